@@ -12,9 +12,9 @@ from accelerator.plain_jobs import plain_history, python_alone
 from accelerator.scheduled_jobs import scheduled_history
 from finality.accelerator import ACCELERATOR
 from finality.core.hashing import item_sum
-from finality.core.jobs.fast.state import FastState
+from finality.core.jobs.accelerated.state import FastState
 from finality.core.jobs.fold import Fold
-from finality.core.quorum import fast_contents
+from finality.core.quorum import accelerated_state_loading
 from finality.core.quorum.replica import Replica
 from finality.core.quorum.state_topic import MARKER, Contents
 from finality.core.records import EVENT, KIND
@@ -129,8 +129,8 @@ def test_the_sum_over_items_is_that_of_hashlib():
 @pytest.mark.parametrize("most", [2**20, 300])
 @pytest.mark.parametrize("seed", range(5))
 def test_the_state_topic_is_read_alike_also_when_python_takes_over(monkeypatch, seed, most):
-    monkeypatch.setattr(fast_contents, "_MOST_BYTES", most)
-    rng, fast, slow = Random(seed), fast_contents.FastContents(), Contents()
+    monkeypatch.setattr(accelerated_state_loading, "_MOST_BYTES", most)
+    rng, fast, slow = Random(seed), accelerated_state_loading.FastContents(), Contents()
     for number in range(400):
         key = rng.choice((MARKER, *[b"j/%d" % rng.randrange(40)] * 8, b"t"))
         value = rng.choice((None, *[b"7 [%d,1]" % rng.choice((0, number))] * 4)) if key != MARKER else b"%d" % number

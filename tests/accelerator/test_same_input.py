@@ -16,8 +16,8 @@ from bench.workloads import write_workload
 from finality.core.interfaces import RawRecord, SourcePartition
 from finality.core.records import HISTORY, TRACE, Record
 from finality.options import RedactOptions
+from finality.sources.canonical_parsing.times import TIMES
 from finality.sources.event_rules import RuleSettings, with_rules
-from finality.sources.own_events.times import TIMES
 from finality.sources.registry import source_by_name
 from finality.workers.ingest import map_batch
 from finality.workers.ingest.delays import Delays

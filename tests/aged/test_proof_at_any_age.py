@@ -16,7 +16,7 @@ from msgspec.structs import replace
 from aged.proved_installation import PARTITIONS, Installation
 from finality.core.errors import DependencyError, Failed
 from finality.core.interfaces import log_of
-from finality.core.log.copying import LogTail
+from finality.core.log.partition_copy import LogTail
 from finality.core.records import Record
 from finality.features.archive.check import verify_archived
 from finality.features.archive.layout import Track, streams_in

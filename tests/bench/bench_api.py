@@ -19,16 +19,16 @@ from statistics import median, quantiles
 from urllib.parse import quote
 
 from bench.bench_rows import Row, Table
+from finality.api.caller_identity import EVERYBODY, Visitor
 from finality.api.http.app import build_app
-from finality.api.http.live import Changes
+from finality.api.http.change_stream import Changes
 from finality.api.http.serve import Server
-from finality.api.visitor import EVERYBODY, Visitor
 from finality.core.hashing import encode
 from finality.core.log.read_entries import CertifiedEntry
 from finality.index.read_index import IndexReader
 from finality.index.tables import open_tables
 from finality.index.write_index import Change, IndexWriter, Mark, change_of
-from finality.runtime.telemetry.serve_pages import Address
+from finality.runtime.telemetry.http_endpoints import Address
 from support.api.api_case import given_of
 
 __all__ = ["api", "written_run"]

@@ -15,7 +15,7 @@ from bench.bench_site import new_site
 from finality.core.contracts.contract import contract_of_tree
 from finality.features.contracts.apply import apply_contract
 from finality.lab.stack import Stack
-from finality.site.own_events import OwnEvents
+from finality.site.internal_events import OwnEvents
 from support.across_runs.dependent_runs import MINUTE, SECOND, document
 from support.servers.postgres import Postgres
 from support.waiting import until

@@ -12,8 +12,8 @@ from bench.bench_site import Clock
 from finality.core.interfaces import Delivery, End, NoStepHook, SinkReport
 from finality.core.log.accept_blocks import first_tip
 from finality.core.log.accept_input import Home
-from finality.core.log.copying import InputTail, LogTail
 from finality.core.log.genesis import decode_genesis
+from finality.core.log.partition_copy import InputTail, LogTail
 from finality.core.log.read_entries import LogView
 from finality.core.names import PLAIN_TOPICS
 from finality.core.records import EVENT, GENESIS, KIND, Headers, Out, Record

@@ -21,13 +21,13 @@ from bench.bench_rows import Row, Table
 from finality.core.contracts.contract import contract_of_tree
 from finality.core.results.nodes import NodeReport, Pressure
 from finality.features.placement.admission import Capacity, admit_policies
-from finality.features.placement.book import Claim
+from finality.features.placement.capacity_ledger import Claim
 from finality.features.placement.evidence import Run
 from finality.features.placement.nodes import Use, node_of
-from finality.features.placer.desk import PlacerState
 from finality.features.placer.server import PlacerServer
+from finality.features.placer.shared_state import PlacerState
 from finality.runtime.run_loop import spare_collector
-from finality.runtime.telemetry.serve_pages import Address
+from finality.runtime.telemetry.http_endpoints import Address
 from finality.settings.placement_table import PlacementOptions, ZoneOptions
 from support.placement.borg_replay import CLASSES, RULES, SCENES, read_tasks, replay
 from support.placement.modelled_cluster import policy

@@ -21,9 +21,9 @@ from bench.bench_rows import Row, Table
 from bench.bench_serve import start
 from bench.bench_site import new_site
 from bench.bench_sizes import OVERVIEW
+from finality.index.job_counts import recount
 from finality.index.postgres.connection import Connection
 from finality.index.tables import PLACE_BITS
-from finality.index.tallies import recount
 from finality.index.write_index import IndexWriter
 from finality.lab.stack import Stack
 from serve.served import Served, request

@@ -53,7 +53,7 @@ def _measure(stack: Stack, name: str, workload: Workload, peer: StreamsPeer | No
     for number in range(_ROUNDS):
         print(f"{name}: round {number + 1} of {_ROUNDS}", flush=True)
         if kernels is not None:
-            with patch("finality.core.jobs.fast.state.FastState", State):  # Python then holds the jobs.
+            with patch("finality.core.jobs.accelerated.state.FastState", State):  # Python then holds the jobs.
                 _round(stack, f"kernels{number}", workload, kernels)
         site = _round(stack, f"{name}{number}", workload, rounds)
         if peer is not None:

@@ -14,8 +14,8 @@ from bench.bench_site import new_site
 from finality.features.alerts.outbox.records import MISSES
 from finality.kafka.notes_topic import read_notes
 from finality.lab.stack import Stack
-from finality.site.leading import leading_site
-from finality.site.own_events import OwnEvents
+from finality.site.active_site import leading_site
+from finality.site.internal_events import OwnEvents
 from support.cases.running import Running
 from support.waiting import until
 from support.web.alert_receivers import SECRET, WebhookServer

@@ -15,10 +15,10 @@ from threading import Event
 
 from bench.bench_rows import Row, Table
 from bench.bench_site import new_site
-from finality.api.access.administer import Tokens
+from finality.api.access.token_admin import Tokens
 from finality.api.documents.settings import TokenRequest
 from finality.lab.stack import Stack
-from finality.site.own_events import OwnEvents
+from finality.site.internal_events import OwnEvents
 from serve.served import OPTIONS, Served, request
 from support.api.costly_requests import costly_check, costly_dry_run
 from support.cases.running import Running

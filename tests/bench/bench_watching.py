@@ -9,10 +9,10 @@ from __future__ import annotations
 from prometheus_client import generate_latest
 
 from bench.bench_rows import Row, Table, cpu_us
-from finality.core.figures import FIGURES, Figure, Spread
+from finality.core.metrics import FIGURES, Figure, Spread
 from finality.runtime.service_log import ServiceLog, plain_lines
 from finality.runtime.telemetry.collect import ServiceMetrics, registry_of
-from finality.runtime.telemetry.pulse import Pulse
+from finality.runtime.telemetry.health import Pulse
 
 __all__ = ["watching"]
 

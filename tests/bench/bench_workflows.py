@@ -14,8 +14,8 @@ from pathlib import Path
 from bench.bench_rows import Row, Table
 from finality.core.event import Event, encode_event
 from finality.features.kubernetes.client import Resource
+from finality.features.kubernetes.leader_term import Term
 from finality.features.kubernetes.streams import Item, Stream
-from finality.features.kubernetes.term import Term
 from support.systems.argo_api import collecting, workflow
 from support.waiting import until
 

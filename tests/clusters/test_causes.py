@@ -10,7 +10,7 @@ import pytest
 from clusters.secured import Authority, Secured
 from finality.core.errors import FinalityError
 from finality.kafka.client.connection import KafkaSettings
-from finality.kafka.client.greet import greet
+from finality.kafka.client.connection_check import greet
 from finality.lab.stack.tcp_ports import HOST
 
 MOST_S = 30.0  # by its own bound 8; a starved machine adds to that

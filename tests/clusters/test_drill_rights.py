@@ -11,7 +11,7 @@ from redis import Redis
 
 from clusters.secured import Secured
 from finality.kafka.setup.acls import Grant, add_missing
-from finality.kafka.setup.rights import Right
+from finality.kafka.setup.permissions import Right
 from support.cases.site_case import SiteCase
 from support.cases.workload import Workload, borg_rows
 from support.tree import ROOT

@@ -13,11 +13,11 @@ from confluent_kafka.admin import ScramCredentialInfo, ScramMechanism, UserScram
 from clusters.secured import Secured
 from finality.core.errors import UsageError
 from finality.kafka.client.connection import KafkaSettings, open_admin
-from finality.kafka.client.greet import greet
+from finality.kafka.client.connection_check import greet
 from finality.kafka.client.msk_login import MSK_IAM, with_msk_login
 from finality.kafka.client.read_to_end import read_to_end
 from finality.kafka.setup.acls import Grant, add_missing
-from finality.kafka.setup.rights import Right
+from finality.kafka.setup.permissions import Right
 from support.servers.kafka_case import KafkaCase, fresh_name
 from support.waiting import until
 from support.web.token_server import token_server, unsigned_token

@@ -8,7 +8,7 @@ from collections.abc import Callable
 import pytest
 
 from clusters.secured import Secured
-from finality.kafka.client.group import progress_of
+from finality.kafka.client.group_reader import progress_of
 from finality.kafka.client.read_to_end import end_offsets
 from support.cases.fault_case import Case, delete_records
 from support.servers.kafka_case import KafkaCase

@@ -7,11 +7,11 @@ import tomllib
 from pathlib import Path
 
 from clusters.test_rights import PRINCIPALS, _written
-from finality.features.drills.real.readiness import readiness_problems
+from finality.features.drills.production.readiness import readiness_problems
 from finality.kafka.send_command import read_control
-from finality.kafka.setup import rights
+from finality.kafka.setup import permissions
 from finality.kafka.setup.acls import add_missing, grants_of
-from finality.site.changes.processes import processes_of
+from finality.site.changes.process_reports import processes_of
 from serve.own_topics import apply_source, command, without_standby
 from serve.served import OPTIONS, Served
 from support.command import finality
@@ -40,7 +40,7 @@ def test_services_keep_working_and_the_status_names_what_is_missing(secured, sit
     # A site of that release runs no indexer, which is off until it is configured.
     principals = {service: user for service, user in PRINCIPALS.items() if service != "indexer"}
     current = [grant for grant in grants_of(here.site.names, PRINCIPALS) if grant.principal in principals.values()]
-    monkeypatch.setattr(rights, "_table", lambda: RELEASED)
+    monkeypatch.setattr(permissions, "_table", lambda: RELEASED)
     released = grants_of(here.site.names, principals)
     (new,) = set(current) - set(released)  # A further permission needs a message in `site status` too.
     for site in (here.site, here.dr):

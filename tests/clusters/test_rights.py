@@ -11,7 +11,7 @@ from litestar.testing import TestClient
 
 from clusters.secured import Secured
 from finality.api.access import access_of
-from finality.api.access.administer import Tokens
+from finality.api.access.token_admin import Tokens
 from finality.api.http.problems import HANDLERS
 from finality.api.intake.routes import intake_routes
 from finality.core.names import Names
@@ -20,7 +20,7 @@ from finality.kafka.alerts_topic import read_alerts
 from finality.kafka.client.connection import KafkaSettings
 from finality.kafka.client.read_to_end import end_offsets, read_to_end
 from finality.kafka.setup.acls import add_missing, grants_of
-from finality.kafka.setup.rights import services
+from finality.kafka.setup.permissions import services
 from finality.settings import load_context
 from support.api.gate_case import signed_in
 from support.cases.site_case import SiteCase

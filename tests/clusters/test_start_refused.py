@@ -6,7 +6,7 @@ from collections.abc import Callable
 
 from clusters.secured import Secured
 from finality.kafka.setup.acls import Grant, add_missing
-from finality.kafka.setup.rights import Right, rights_of
+from finality.kafka.setup.permissions import Right, rights_of
 from support.cases.fault_case import Case
 
 LESS: dict[str, tuple[str, str, Callable[[Right], bool], str]] = {  # user, service, the right that it lacks, words

@@ -12,7 +12,7 @@ import pytest
 import yaml
 
 from finality.features.scaling.keda_server import KedaServer
-from finality.runtime.telemetry.serve_pages import Address
+from finality.runtime.telemetry.http_endpoints import Address
 from support.tree import ROOT
 
 pytestmark = pytest.mark.chaos  # its module has 200 MB

@@ -17,7 +17,7 @@ from finality.kafka.client.appender import KafkaAppender
 from finality.kafka.client.connection import open_admin
 from finality.kafka.client.delete_records import delete_before
 from finality.kafka.client.read_to_end import end_offsets, read_to_end
-from finality.kafka.plain_topics import plain_tail
+from finality.kafka.output_resume import plain_tail
 from support.cases.fault_case import Case
 from support.cases.running import Running
 from support.cases.workload import Load, Workload, borg_rows

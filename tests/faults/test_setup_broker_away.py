@@ -6,8 +6,8 @@ import time
 
 from finality.core.names import Names
 from finality.kafka.client.connection import KafkaSettings, open_admin
-from finality.kafka.setup.copies import copies_of
 from finality.kafka.setup.create_topics import KafkaSite, apply, check
+from finality.kafka.setup.replication_factor import copies_of
 from finality.kafka.setup.topic_plan import new_genesis
 from finality.lab.stack import Stack
 from support.servers.kafka_case import fresh_name

@@ -20,11 +20,11 @@ from finality.api.routes.alerts import alert_routes
 from finality.core.contracts.read_yaml import load_contract
 from finality.core.event import Event
 from finality.features.actions.known_actions import ACTIONS, LOADED, KnownAction, KnownActions
-from finality.features.actions.orders import ORDER, Done
+from finality.features.actions.request_history import ORDER, Done
+from finality.features.alerts.alert_state import ALERT, StoredAlert
 from finality.features.alerts.problem import Problem
-from finality.features.alerts.standing import ALERT, StoredAlert
 from finality.features.contracts.apply import Applied
-from finality.runtime.telemetry.serve_pages import Address
+from finality.runtime.telemetry.http_endpoints import Address
 from manual.pages import fenced
 from support.api.api_case import ApiCase
 from support.api.gate_case import GateCase

@@ -17,7 +17,7 @@ import typer.main
 import yaml
 
 from finality.cli.main import PANELS, command_line
-from finality.core.figures import FIGURES, MetricDefinition
+from finality.core.metrics import FIGURES, MetricDefinition
 
 ROOT = Path(__file__).resolve().parents[2]
 CLI_FOLDER = ROOT / "docs/reference/cli"

@@ -10,7 +10,7 @@ from pathlib import Path
 
 from finality.api.http.serve import Server
 from finality.lab.stack import Stack
-from finality.runtime.telemetry.serve_pages import Address
+from finality.runtime.telemetry.http_endpoints import Address
 from support.api.api_case import ApiCase, model_events
 from support.api.served_site import ServedSite
 from support.api_document import DOCUMENT

@@ -14,7 +14,7 @@ from finality.api.http.serve import Server
 from finality.api.routes.alerts import alert_routes
 from finality.core.log.read_entries import CertifiedEntry
 from finality.features.alerts.listing import Listing
-from finality.runtime.telemetry.serve_pages import Address
+from finality.runtime.telemetry.http_endpoints import Address
 from support.across_runs.morning import served_morning
 from support.across_runs.rolling_site import served_rollout
 from support.across_runs.stored_week import served_week

@@ -9,7 +9,7 @@ import subprocess
 import pytest
 import yaml
 
-from finality.core.figures import FIGURES
+from finality.core.metrics import FIGURES
 from support.servers.prometheus import RULES, tool
 from support.tree import ROOT
 

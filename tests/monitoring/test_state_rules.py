@@ -3,7 +3,7 @@
 import json
 import subprocess
 
-from finality.core.figures import FIGURES
+from finality.core.metrics import FIGURES
 from support.servers.prometheus import RULES, tool
 
 RISING, FALLING, COUNTING = "0x9 1x80", "1x9 0x80", "0x9 1+1x80"

@@ -21,7 +21,7 @@ from finality.cli.main import command_line
 from finality.client import server
 from finality.core.errors import FinalityError
 from finality.formats.document_files import DocumentFile
-from finality.kafka import resend
+from finality.kafka import replay_dead_letters
 from finality.site import roles
 from finality.site.roles import statuses_of
 from promises.model import Fault
@@ -79,7 +79,7 @@ class TeamSite:
         self.statuses = {}
         roles.status_of = lambda context, name: dict(_STATUS)
         status_store.statuses_of = statuses_of
-        _rebind(resend.source_topics, lambda settings, prefix: {})
+        _rebind(replay_dead_letters.source_topics, lambda settings, prefix: {})
         server.build_opener = lambda *_: SimpleNamespace(open=self._open)
         self.tokens = {name: self._token(name, *access) for name, access in CALLERS.items()}
         self.tokens["root"] = self._token("root", "admin", "*")

@@ -11,8 +11,8 @@ from pathlib import Path
 import pytest
 
 from finality.sources.base import SourceSettings
+from finality.sources.older_fold_versions import as_folded
 from finality.sources.openlineage import OpenLineage
-from finality.sources.unrevised import as_folded
 from support.api.served_api import TOKEN, ServedApi
 from support.histories.borg_history import Written, written
 from support.servers.airflow_home import PATIENCE_S, AirflowHome

@@ -16,7 +16,7 @@ from finality.core.hashing import check_domain, encode
 from finality.core.jobs.entries import RANKS
 from finality.core.quorum.replica import Replica
 from finality.verify.refold.events import contents_of, read_event
-from finality.verify.refold.writing import canonical
+from finality.verify.refold.hashing import canonical
 from support.histories.drawn import HOME, JOBS, Shape, build, event_of, seeds
 from support.histories.effort import effort
 

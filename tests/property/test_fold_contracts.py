@@ -11,9 +11,9 @@ from hypothesis import strategies as st
 
 from finality.core.contracts import contract as fast
 from finality.core.contracts import quantity
-from finality.verify.refold.owed import contracts as slow
-from finality.verify.refold.owed import quantities
-from finality.verify.refold.reading import document_of
+from finality.verify.refold.requirements import contracts as slow
+from finality.verify.refold.requirements import quantities
+from finality.verify.refold.strict_json import document_of
 from support.histories.contracts import THEMES, Shape, contract_of
 from support.histories.drawn import seeds
 from support.histories.effort import effort

@@ -12,7 +12,7 @@ from finality.core.contracts.contract import compile_contract
 from finality.core.event import decode_event
 from finality.core.jobs.fold import Fold
 from finality.core.jobs.job import NO_TIME, Job
-from finality.core.jobs.job_item import export_job
+from finality.core.jobs.job_state_item import export_job
 from finality.core.jobs.state import State
 from finality.core.log.genesis import decode_genesis
 from finality.verify.refold.folding import Folding

@@ -16,7 +16,7 @@ from msgspec.structs import replace
 
 from finality.core.interfaces import NoStepHook
 from finality.core.log.accept_blocks import Leader, VoterRow, encode_log_record
-from finality.core.quorum.check_state import check_input, commit_of, find_block, restore_state
+from finality.core.quorum.check_saved_state import check_input, commit_of, find_block, restore_state
 from finality.core.quorum.replica import Replica, Start
 from finality.core.quorum.state_topic import MARKER, CommitRecord, Contents, encode_commit
 from finality.core.records import Record

@@ -8,7 +8,7 @@ from contextlib import chdir
 
 from typer.testing import CliRunner
 
-from finality.api.access.administer import Tokens
+from finality.api.access.token_admin import Tokens
 from finality.cli.main import command_line
 from finality.client import Finality
 from finality.core.errors import FinalityError

@@ -7,7 +7,7 @@ from collections import Counter
 
 from confluent_kafka import Producer
 
-from finality.core.results.plain_record import index_of
+from finality.core.results.output_record import index_of
 from finality.kafka.client.read_to_end import read_to_end
 from finality.kafka.retention.output_progress import read_progress
 from finality.settings import load_context

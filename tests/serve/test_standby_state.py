@@ -6,13 +6,13 @@ import json
 import time
 
 from finality.core.interfaces import ActiveSite
-from finality.features.actions.memory import pause_of
+from finality.features.actions.request_store import pause_of
 from finality.features.topics.apply import read_catalog
 from finality.kafka.notes_topic import read_notes
 from finality.kafka.send_command import read_control
 from finality.settings import load_context
 from finality.site.open_site import open_site
-from finality.site.takeover.order import order
+from finality.site.takeover.epoch_command import order
 from serve.own_topics import all_jobs, apply_source, command, records_of, without_standby
 from serve.served import request, write_config
 from support.servers.kafka_case import KafkaCase, fresh_name

@@ -40,13 +40,13 @@ class Caught(NamedTuple):
 
 
 FOLD, SEAT, LOOP = "core/jobs/fold.py", "workers/reconciler/leader.py", "workers/reconciler/loop.py"
-INGEST, LINK = "workers/ingest/loop.py", "core/transfer.py"
+INGEST, LINK = "workers/ingest/loop.py", "core/sink_buffer.py"
 MAPPER = "workers/ingest/map_batch.py"
 COPIER = "workers/copier/loop.py"
 FLUSHER = "workers/reconciler/flusher.py"
 WRITER = "workers/reconciler/input_writer.py"
 BALLOTS, REPLICA = "core/quorum/votes.py", "core/quorum/replica.py"
-SUCCESSION, VOTING = "workers/reconciler/succession.py", "workers/reconciler/voting.py"
+SUCCESSION, VOTING = "workers/reconciler/failover.py", "workers/reconciler/voting.py"
 AGEING = (
     Mutant(
         "a recreated source topic keeps its old id", INGEST, "            self._restart_recreated()\n", "", "recreate"
@@ -60,14 +60,14 @@ AGEING = (
     ),
     Mutant(
         "a saved state needs its own input record",
-        "core/quorum/check_state.py",
+        "core/quorum/check_saved_state.py",
         "return marker.offset + 1 == first",
         "return False",
         "long-stop",
     ),
     Mutant(
         "a job without a time blocks forgetting",
-        "core/jobs/ageing/forgetting.py",
+        "core/jobs/ageing/eviction.py",
         "if len(gone) >= over and (finished is None or",
         "if len(gone) >= over and (date == NO_TIME or finished is None or",
         "absurd-times,long-stop",
@@ -84,8 +84,10 @@ MUTANTS = (
     *AGEING,
     Mutant("repeats are taken again", FOLD, "known is not None and at <= known", "False", "hole,crash"),
     Mutant("repeats in a pack are taken again", FOLD, "places[0] > known and (before is", "(before is", "hole,crash"),
-    Mutant("the short way forgets an older ending", "core/jobs/usual/events.py", "order < job.order", "False"),
-    Mutant("the short way folds what was finished", "core/jobs/usual/events.py", "key not in state.tombstones", "True"),
+    Mutant("the short way forgets an older ending", "core/jobs/fast_path/events.py", "order < job.order", "False"),
+    Mutant(
+        "the short way folds what was finished", "core/jobs/fast_path/events.py", "key not in state.tombstones", "True"
+    ),
     Mutant("a gap in the source is not noticed", FOLD, "(known is None or before > known)", "False", "hole"),
     Mutant(
         "offsets are committed before the flush",
@@ -158,7 +160,7 @@ MUTANTS = (
     ),
     Mutant(
         "finished jobs leave no horizon",
-        "core/jobs/ageing/forgetting.py",
+        "core/jobs/ageing/eviction.py",
         "date == NO_TIME or date > finished + _DAY",
         "True",
     ),

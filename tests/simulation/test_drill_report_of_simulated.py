@@ -10,13 +10,13 @@ import pytest
 
 from finality.lab.simulation import run
 from finality.lab.simulation.failures.plan import Fault
+from finality.lab.simulation.scheduler import MS
 from finality.lab.simulation.simulated_site import SimulatedSite
 from finality.lab.simulation.workload import RAW, Work
-from finality.lab.simulation.world import MS
 from finality.verify import Finding
 from finality.verify.drill_report import check_report
-from finality.verify.drill_report.figures import compute
 from finality.verify.drill_report.folder import Folder
+from finality.verify.drill_report.measurements import compute
 from support.histories.drill_folder import SIGNER, DrillFolder
 
 BEGAN = 1_700_000_000_000  # when simulated brokers begin to tell the time

@@ -15,22 +15,22 @@ import pytest
 
 from finality.core.errors import Failed
 from finality.core.log.accept_blocks import first_tip
-from finality.core.log.copying import InputTail, LogTail
 from finality.core.log.genesis import decode_genesis
-from finality.core.log.source_places import places_of
+from finality.core.log.partition_copy import InputTail, LogTail
+from finality.core.log.source_offsets import places_of
 from finality.core.quorum.replica import Replica
 from finality.core.records import Record
-from finality.features.drills.figures import figures_of
+from finality.features.drills.measurements import figures_of
 from finality.features.drills.raw_records import Raw
-from finality.features.drills.since import row_of
+from finality.features.drills.start_position import row_of
 from finality.lab.simulation import run
 from finality.lab.simulation.failures.plan import Fault
+from finality.lab.simulation.scheduler import MS
 from finality.lab.simulation.simulated_site import SimulatedSite
 from finality.lab.simulation.workload import RAW, Work
-from finality.lab.simulation.world import MS
 from finality.verify import Finding
-from finality.verify.drill_report.figures import compute
 from finality.verify.drill_report.folder import Folder
+from finality.verify.drill_report.measurements import compute
 from support.histories.drill_folder import DrillFolder
 
 BEGAN = 1_700_000_000_000  # when simulated brokers begin to tell the time

@@ -15,7 +15,7 @@ from finality.lab.simulation.models.kafka import ModelAppender, ModelCluster, Mo
 from finality.lab.simulation.models.network import NetworkLink
 from finality.lab.simulation.models.transactions import Coordinator, ModelSink
 from finality.lab.simulation.models.votes import ModelStore, ModelVoteStore
-from finality.lab.simulation.world import MS, World
+from finality.lab.simulation.scheduler import MS, World
 from support.servers.kafka_conformance import KafkaConformance
 from support.servers.ledger_conformance import LedgerConformance
 

@@ -11,8 +11,8 @@ import pytest
 
 from finality.lab.simulation.failures.plan import KINDS, Fault
 from finality.lab.simulation.run import run_seed
+from finality.lab.simulation.scheduler import World
 from finality.lab.simulation.seeds import Case, Report, Summary, add_to_corpus, read_corpus, run_cases
-from finality.lab.simulation.world import World
 from finality.verify import Finding
 from simulation.mutants import AGEING, CORPUS, MUTANTS, Mutant, hunt
 from support.command import faults_of, finality

@@ -19,9 +19,9 @@ from finality.lab.simulation.clients import open_appender, open_reader
 from finality.lab.simulation.models.kafka import ModelCluster
 from finality.lab.simulation.models.votes import ModelStore, ModelVoteStore
 from finality.lab.simulation.operator import command
+from finality.lab.simulation.scheduler import MS, SECOND, World
 from finality.lab.simulation.simulated_process import WALL, Process
 from finality.lab.simulation.simulated_site import PARTITIONS, VOTERS, SimulatedSite
-from finality.lab.simulation.world import MS, SECOND, World
 from finality.workers.reconciler import Reconciler, ReconcilerInterfaces
 from finality.workers.reconciler.leader import Identity
 from support.histories.drawn import HOME

@@ -9,7 +9,7 @@ from collections.abc import Callable, Mapping
 
 from msgspec.structs import replace
 
-from finality.core.log.copying import Copy
+from finality.core.log.partition_copy import Copy
 from finality.core.records import EVENT, KIND, Out
 from finality.kafka.client.appender import KafkaAppender
 from finality.kafka.setup.topic_plan import copy_limit

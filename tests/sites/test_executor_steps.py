@@ -10,8 +10,8 @@ from datetime import UTC, datetime
 
 import pytest
 
-from finality.features.actions.order import read_order
-from finality.kafka.client.group import progress_of
+from finality.features.actions.action_request import read_order
+from finality.kafka.client.group_reader import progress_of
 from finality.kafka.client.read_to_end import read_to_end
 from finality.site.open_site import OpenSite
 from support.cases.site_case import SiteCase

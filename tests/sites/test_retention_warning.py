@@ -6,7 +6,7 @@ import time
 from types import SimpleNamespace
 
 from finality.kafka.alerts_topic import read_alerts
-from finality.kafka.retention import margin
+from finality.kafka.retention import reader_warnings
 from finality.runtime.build import reconciler_of
 from finality.site.roles import statuses_of
 from support.cases.workload import Workload, borg_rows
@@ -27,12 +27,12 @@ def test_readers_that_are_away_are_reported_after_half_of_the_retention(sites, m
     load.finish()
     here.feed(work, range(5))  # No voter and no copier reads these.
     here.flush()
-    primary, dr = (margin.Cluster(site.name, site.kafka, site.names) for site in (here.site, here.dr))
+    primary, dr = (reader_warnings.Cluster(site.name, site.kafka, site.names) for site in (here.site, here.dr))
 
     def warnings_after(days):
         later = SimpleNamespace(time_ns=lambda: time.time_ns() + days * DAY_NS, monotonic=time.monotonic)
-        monkeypatch.setattr(margin, "time", later)
-        lines = [*margin.reader_warnings(primary), *margin.copy_warnings(primary, dr)]
+        monkeypatch.setattr(reader_warnings, "time", later)
+        lines = [*reader_warnings.reader_warnings(primary), *reader_warnings.copy_warnings(primary, dr)]
         return [line.partition(" still needs")[0].removeprefix("RETENTION: ") for line in lines]
 
     assert warnings_after(3) == []
@@ -40,7 +40,7 @@ def test_readers_that_are_away_are_reported_after_half_of_the_retention(sites, m
     (document,) = statuses_of(here.site.context, ["primary"])
     assert "check that ingest is running" in document["problems"][0]
 
-    watch = margin.RetentionWatch(lambda: margin.reader_warnings(primary), first_s=0)
+    watch = reader_warnings.RetentionWatch(lambda: reader_warnings.reader_warnings(primary), first_s=0)
     leader = reconciler_of(here.site, "r1", "0/1", adapt=lambda ports: ports._replace(retention=watch))
 
     def opened():

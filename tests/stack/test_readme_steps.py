@@ -12,7 +12,7 @@ from typing import Any
 import pytest
 
 from finality.lab.demo import packaged
-from finality.lab.truth import truth_of_table
+from finality.lab.expected_outcomes import truth_of_table
 from support.command import Ended, faults_of, finality
 from support.readme import block_with, checkout
 from support.shell import SECONDS, Shell

@@ -16,10 +16,10 @@ from confluent_kafka.admin import AdminClient
 
 from finality.core.errors import Failed, UsageError
 from finality.lab.stack import Stack, stop_stack
-from finality.lab.stack.home import alone
 from finality.lab.stack.server_process import ServerProcess, recorded
+from finality.lab.stack.stack_folder import alone
 from finality.lab.stack.stack_plan import read_plan, write_plan
-from finality.lab.stack.survey import survey
+from finality.lab.stack.status import survey
 from finality.settings import load_context
 from support.servers.stack_case import PATIENCE_S, Folder, alive, folder, warm_cache
 

@@ -13,7 +13,7 @@ import pytest
 
 from finality.core.errors import DependencyError
 from finality.lab.stack import Stack, stop_stack
-from finality.lab.stack.survey import survey
+from finality.lab.stack.status import survey
 from support.servers.stack_case import PATIENCE_S, Folder, folder, warm_cache
 
 __all__ = ["folder"]

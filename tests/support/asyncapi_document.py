@@ -26,7 +26,7 @@ from finality.core.jobs.entries import (
 )
 from finality.core.jobs.outcome import OUTCOMES
 from finality.core.names import Names
-from finality.core.results.plain_record import MARK_TYPE
+from finality.core.results.output_record import MARK_TYPE
 from finality.sources.registry import SOURCES
 
 __all__ = ["DOCUMENT", "asyncapi_document"]

@@ -12,7 +12,7 @@ from pathlib import Path
 
 from finality.core.jobs.entries import RANKS
 from finality.core.jobs.job_rules import LIFE
-from finality.verify.refold.writing import canonical
+from finality.verify.refold.hashing import canonical
 from support.histories.small_partition import Partition
 
 DOCUMENT = Path(__file__).parents[2] / "docs/internals/FOLD.md"

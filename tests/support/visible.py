@@ -23,7 +23,7 @@ from finality import options, settings
 from finality.cli.main import command_line
 from finality.core.names import PLAIN_TOPICS, Names
 from finality.kafka.setup.topic_plan import topics
-from finality.redis.users import acl_lines, read_model_lines
+from finality.redis.acl_users import acl_lines, read_model_lines
 from support.command import finality
 from support.tree import PACKAGE, ROOT
 

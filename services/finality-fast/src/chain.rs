@@ -31,7 +31,7 @@ impl Chain {
     }
 }
 
-/// An `own_type` for each `Made` of one input record. None of them may be a control entry.
+/// An `own_type` for each `EmittedEntry` of one input record. None of them may be a control entry.
 #[pyfunction]
 pub fn extend_chain<'py>(
     mut chain: Chain,

@@ -83,7 +83,7 @@ pub fn ended_late(job: &Job, shape: &Shape) -> bool {
     job.reason != "NEVER_BEGAN" && is_beyond_deadline(job, shape, job.end.into())
 }
 
-/// Whether an ended job cannot be judged without the slot that the validator sends; see `core/jobs/absence.py`.
+/// Whether an ended job cannot be judged without the slot that the validator sends; see `core/jobs/missing_reports.py`.
 pub fn lacks_schedule(job: &Job, shape: &Shape) -> bool {
     let needs_slot = job.is_v4 && shape.has_schedule && shape.deadline != 0 && job.slot.is_none();
     needs_slot

@@ -1,4 +1,4 @@
-//! The job store as Python sees it. `core/jobs/fast/state.py` describes how jobs pass between the two.
+//! The job store as Python sees it. `core/jobs/accelerated/state.py` describes how jobs pass between the two.
 
 use crate::contracts::Contracts;
 use crate::event::Event;
@@ -17,7 +17,7 @@ use std::collections::VecDeque;
 type Bytes<'py> = Bound<'py, PyBytes>;
 type Finished<'py> = Vec<(i64, String, Bytes<'py>)>;
 
-/// What the store needs to know about the fold around it. `core/jobs/fast/events.py` makes it.
+/// What the store needs to know about the fold around it. `core/jobs/accelerated/events.py` makes it.
 #[derive(FromPyObject)]
 struct Scene<'py>(
     /// The log time.
@@ -67,7 +67,7 @@ fn item_of(key: &str, body: &str) -> String {
     ["j/", key, "\0", body].concat()
 }
 
-/// `made_type` is the class `Made` of `core/jobs/entries.py`.
+/// `made_type` is the class `EmittedEntry` of `core/jobs/entries.py`.
 #[pyclass]
 pub struct Store {
     jobs: Jobs,

@@ -1,5 +1,5 @@
 //! Canonical events as programs usually write them, with RFC 3339 or Unix times and with numbers for metrics.
-//! This is a subset of what `sources/own_events/` reads.
+//! This is a subset of what `sources/canonical_parsing/` reads.
 
 use crate::event::{read_pairs, Event, MAX_METRICS};
 use crate::json::{decimal, Reader, NO_TIME};

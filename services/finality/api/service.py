@@ -11,16 +11,16 @@ from contextlib import ExitStack, suppress
 from typing import Any
 
 from finality.api.backend.served import FollowingBackend
+from finality.api.caller_identity import Access
 from finality.api.http.app import build_app
 from finality.api.http.path_prefix import BelowPrefix
 from finality.api.http.serve import Server
-from finality.api.visitor import Access
 from finality.core.errors import FinalityError
-from finality.core.figures import Figure
+from finality.core.metrics import Figure
 from finality.features.self_monitoring.monitor import Monitor
 from finality.index.database import IndexPending
 from finality.runtime.service_log import SERVICE_LOG
-from finality.runtime.telemetry.serve_pages import Address
+from finality.runtime.telemetry.http_endpoints import Address
 
 __all__ = ["HttpService"]
 

@@ -17,12 +17,12 @@ from finality.cli.target import Target, with_target
 from finality.clock import moment_of
 from finality.core.errors import DependencyError, Failed, UsageError
 from finality.features.actions.action import read_action, rerun_warning
-from finality.features.actions.fill import is_described
+from finality.features.actions.action_request import Order
 from finality.features.actions.http_client import Away
 from finality.features.actions.namespaces import namespace_owners
-from finality.features.actions.order import Order
+from finality.features.actions.placeholders import is_described
 from finality.features.actions.scope import scope_warning
-from finality.features.actions.targets import Means, carry_out
+from finality.features.actions.targets.dispatch import ExecutionContext, carry_out
 
 __all__ = ["app"]
 
@@ -89,7 +89,7 @@ def try_out(
     chosen = known[order.tenant, action]
     owners = namespace_owners(context, (tenant for tenant, _ in known))
     try:
-        result = carry_out(chosen, Means(context.actions, chosen.spec, order, is_rehearsal=True), owners)
+        result = carry_out(chosen, ExecutionContext(context.actions, chosen.spec, order, is_rehearsal=True), owners)
     except Away as away:
         raise DependencyError(
             f"the target of {action} is unreachable ({away}); check its url, or retry later"

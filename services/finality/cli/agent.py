@@ -90,9 +90,9 @@ def _run(settings: AgentSettings, http: str) -> None:
         raise UsageError("the agent needs Linux, because it reads cgroups")
     from finality.features.agent.service import Agent
     from finality.runtime.service_log import SERVICE_LOG
-    from finality.runtime.telemetry.plain_figures import plain_registry
-    from finality.runtime.telemetry.pulse import Pulse
-    from finality.runtime.telemetry.serve_pages import address_of, serve_pages
+    from finality.runtime.telemetry.health import Pulse
+    from finality.runtime.telemetry.http_endpoints import address_of, serve_pages
+    from finality.runtime.telemetry.simple_metrics import plain_registry
 
     address, pulse, stops = address_of(http) if http else None, Pulse(), []
     most = resource.getrlimit(resource.RLIMIT_NOFILE)[1]

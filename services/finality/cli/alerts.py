@@ -17,7 +17,7 @@ from finality.core.contracts.duration_spellings import parse_written_duration
 from finality.core.contracts.quantity import format_duration
 from finality.core.errors import Failed, UsageError
 from finality.features.alerts.listing import silence_row
-from finality.features.alerts.news import iso
+from finality.features.alerts.notification import iso
 from finality.features.alerts.silences import Silence
 from finality.features.alerts.try_receivers import Tried, require_testable
 from finality.features.series.destinations import is_destination

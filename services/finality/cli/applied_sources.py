@@ -17,7 +17,7 @@ from finality.core.errors import UsageError
 from finality.core.plurals import counted
 from finality.features.topics.catalog import Version
 from finality.formats.document_files import read_files
-from finality.runtime.notes import note
+from finality.runtime.stderr_messages import note
 
 __all__ = ["add_commands"]
 

@@ -12,7 +12,7 @@ from finality.api.declarations.site import list_changes
 from finality.cli.output import note, plain, show_json
 from finality.cli.target import Target, with_target
 from finality.core.plurals import counted
-from finality.features.alerts.news import iso
+from finality.features.alerts.notification import iso
 
 __all__ = ["audit"]
 

@@ -15,7 +15,7 @@ from finality.core.errors import FinalityError
 from finality.core.plurals import counted
 
 if TYPE_CHECKING:
-    from finality.features.rollouts.builds import PartitionResult
+    from finality.features.rollouts.build_check import PartitionResult
 
 __all__ = ["check_build"]
 
@@ -38,7 +38,7 @@ def check_build(
     Example: finality rollouts check-build
     """
     from finality.cli.site_option import chosen_site
-    from finality.features.rollouts.builds import check_partition, waves
+    from finality.features.rollouts.build_check import check_partition, waves
     from finality.site.status import tips_of
 
     handle = chosen_site(ctx, site)

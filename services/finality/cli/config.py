@@ -15,7 +15,7 @@ from finality.core.plurals import counted
 from finality.plugins.registry import PLUGINS
 from finality.settings import Context, load_context
 from finality.settings.fingerprints import fingerprint_of, sections_of
-from finality.settings.flat import with_contents
+from finality.settings.flattened import with_contents
 from finality.settings.reloadable import PLUGIN_USERS
 from finality.settings.rules import evaluate_rules, rules_file_of
 

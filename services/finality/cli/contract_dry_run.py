@@ -25,15 +25,15 @@ from finality.core.contracts.write_yaml import write_yaml
 from finality.core.errors import DependencyError, UsageError
 from finality.core.jobs.outcome import OUTCOMES
 from finality.core.plurals import counted
-from finality.features.contracts.coverage import left_out_of_files, objectives_of
 from finality.features.contracts.documents import Comparison, ObjectiveResult
+from finality.features.contracts.dry_run import OPEN, Rehearsal
+from finality.features.contracts.dry_run_notes import left_out_of_files, objectives_of
 from finality.features.contracts.files import load_all
 from finality.features.contracts.preview import NONE, Preview, preview
-from finality.features.contracts.rehearsal import OPEN, Rehearsal
 from finality.features.contracts.spark_warning import spark_notes, spark_runs_in
 from finality.features.contracts.stored_runs import Effort, period_of
-from finality.index.advice import what_to_send
 from finality.index.members import is_placeholder_key
+from finality.index.unproven_advice import what_to_send
 from finality.sources.files import FileRecords
 
 __all__ = [

@@ -13,7 +13,7 @@ from finality.cli.output import plain, show_json, show_table
 from finality.cli.target import Target, with_target
 from finality.core.errors import DependencyError, Failed
 from finality.core.plurals import counted
-from finality.runtime.notes import note
+from finality.runtime.stderr_messages import note
 
 __all__ = ["app"]
 

@@ -19,7 +19,7 @@ from finality.features.placement.history import SEARCHED, recent_placements
 from finality.features.scaling.decisions import Decision, decisions_in
 from finality.kafka.client.connection import KafkaSettings
 from finality.kafka.notes_topic import read_notes
-from finality.runtime.notes import note
+from finality.runtime.stderr_messages import note
 
 __all__ = ["app"]
 

@@ -29,14 +29,14 @@ from finality.core.log.read_entries import LogView
 from finality.core.plurals import counted
 from finality.core.records import Record
 from finality.features.contracts.apply import apply_contract
-from finality.features.drills.conduct import conduct
+from finality.features.drills.lifecycle import conduct
 from finality.kafka.client.read_to_end import read_to_end
 from finality.kafka.client.reader import KafkaReader
 from finality.lab.demo import SERVICES, SHOWN_JOB, Demo, DemoPorts, Marks, Report, packaged
 from finality.lab.example_jobs import FAILED, JOBS, MISSED
 from finality.lab.stack import Stack, stop_stack
 from finality.lab.stack.server_process import ServerProcess
-from finality.runtime.notes import note
+from finality.runtime.stderr_messages import note
 from finality.settings import Context, load_context
 from finality.site.open_site import OpenSite, open_site
 from finality.site.replay import send_files

@@ -23,7 +23,7 @@ from finality.features.contracts.apply import apply_contract
 from finality.lab.example_jobs import MISSED, contract_specs, recurring_events
 from finality.lab.stack import Stack
 from finality.lab.stack.server_process import ServerProcess
-from finality.runtime.notes import note
+from finality.runtime.stderr_messages import note
 from finality.settings import load_context
 from finality.site.open_site import open_site
 from finality.site.replay import send_files

@@ -12,8 +12,8 @@ import typer
 from finality.api.backend.backend import Backend
 from finality.api.backend.notes import DirectNoteStore
 from finality.api.backend.runs import RunStore
+from finality.api.caller_identity import Visitor
 from finality.api.operations.caller import Caller, ShowProgress
-from finality.api.visitor import Visitor
 from finality.cli.context import context_of
 from finality.cli.namespaces import tenants_of
 from finality.cli.output import note, plain

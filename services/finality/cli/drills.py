@@ -14,8 +14,8 @@ from finality.cli.output import show_json, show_table
 from finality.cli.progress import Bar
 from finality.cli.stack import ended_by_signals
 from finality.core.errors import Failed, IntegrityFault, UsageError
-from finality.features.drills.past import REPORTS, WATCHED, past_drills
-from finality.runtime.notes import note
+from finality.features.drills.past_reports import REPORTS, WATCHED, past_drills
+from finality.runtime.stderr_messages import note
 from finality.verify.drill_report import check_report
 
 __all__ = ["OUT", "app", "verify_command"]
@@ -90,7 +90,7 @@ def run(
 
     Example: finality drills run primary-killed --stack
     """
-    from finality.features.drills.conduct import conduct
+    from finality.features.drills.lifecycle import conduct
 
     if for_real and stack:
         raise UsageError("--for-real uses your configured sites and --stack starts new ones; specify only one of them")

@@ -11,7 +11,7 @@ import typer
 from finality.cli.progress import Bar
 from finality.cli.stack import ended_by_signals
 from finality.core.errors import UsageError
-from finality.runtime.notes import note
+from finality.runtime.stderr_messages import note
 from finality.settings import Context
 
 __all__ = ["run_for_real"]
@@ -24,9 +24,9 @@ def run_for_real(
 
     `confirm` is the site that will be active afterwards. If it is empty, the user is prompted for it.
     """
-    from finality.features.drills.real.conduct import conduct_real
-    from finality.features.drills.real.kept import require_room
-    from finality.features.drills.real.plan import plan_of, require_harmless
+    from finality.features.drills.production.lifecycle import conduct_real
+    from finality.features.drills.production.plan import plan_of, require_harmless
+    from finality.features.drills.production.saved_records import require_room
     from finality.features.drills.scenario import read_scenario
 
     told = read_scenario(scenario)

@@ -29,14 +29,14 @@ from finality.clock import SystemClock, moment_of, rfc3339, show_moment
 from finality.core.contracts.quantity import format_duration, parse_duration
 from finality.core.error_line import in_original_order
 from finality.core.errors import UsageError
-from finality.core.jobs.describing.in_entries import NAMING
+from finality.core.jobs.describing.entry_fields import NAMING
 from finality.core.jobs.outcome import OUTCOMES
 from finality.core.plurals import counted
 from finality.core.results.job_filter import OPEN, find_jobs
-from finality.index.advice import what_to_send
-from finality.runtime.notes import note
+from finality.index.unproven_advice import what_to_send
 from finality.runtime.run_loop import patiently
 from finality.runtime.service_log import SERVICE_LOG, tell_troubles
+from finality.runtime.stderr_messages import note
 
 __all__ = ["app", "checked_key"]
 

@@ -9,7 +9,7 @@ import typer
 from finality.cli.context import context_of
 from finality.cli.output import show_json
 from finality.core.plurals import counted
-from finality.runtime.notes import note
+from finality.runtime.stderr_messages import note
 
 __all__ = ["app"]
 

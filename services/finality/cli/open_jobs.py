@@ -13,7 +13,7 @@ from finality.core.contracts.quantity import format_duration
 from finality.core.errors import Failed
 from finality.core.hashing import MAX_INT
 from finality.core.plurals import counted
-from finality.runtime.notes import note
+from finality.runtime.stderr_messages import note
 
 __all__ = ["close", "limit"]
 

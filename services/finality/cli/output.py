@@ -15,7 +15,7 @@ from rich.console import Console
 from rich.table import Table
 from rich.text import Text
 
-from finality.runtime.notes import note
+from finality.runtime.stderr_messages import note
 
 __all__ = ["note", "plain", "show_json", "show_notes", "show_table"]
 

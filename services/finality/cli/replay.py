@@ -12,7 +12,7 @@ from finality.cli.progress import Bar
 from finality.cli.site_option import chosen_site
 from finality.cli.sources import source_names
 from finality.core.plurals import counted
-from finality.runtime.notes import note
+from finality.runtime.stderr_messages import note
 from finality.site.replay import send_files
 
 __all__ = ["replay", "send_files"]

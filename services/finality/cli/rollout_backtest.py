@@ -12,7 +12,7 @@ from finality.cli.target import Target
 from finality.core.contracts.contract import Contract
 from finality.core.errors import FinalityError
 from finality.features.contracts.documents import Comparison
-from finality.features.contracts.rehearsal import OPEN
+from finality.features.contracts.dry_run import OPEN
 from finality.features.rollouts.judge import comparison, is_worse
 from finality.index.misses import MISS_CAUSES
 

@@ -27,9 +27,9 @@ from finality.host.host import Host
 from finality.host.runner import Policy, Runner
 from finality.host.shared import Shared
 from finality.runtime.certificates import check_certificate
-from finality.runtime.notes import note
 from finality.runtime.service_log import SERVICE_LOG
-from finality.runtime.telemetry.serve_pages import address_of
+from finality.runtime.stderr_messages import note
+from finality.runtime.telemetry.http_endpoints import address_of
 from finality.runtime.telemetry.traces import open_traces
 from finality.settings import Context, load_context
 from finality.settings.local_server import recording

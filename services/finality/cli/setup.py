@@ -14,11 +14,11 @@ from finality.core.errors import Failed, UsageError
 from finality.core.hashing import stream_id
 from finality.core.names import PLAIN_TOPICS
 from finality.core.plurals import counted
-from finality.core.results.plain_record import Projected
-from finality.kafka.plain_topics import resume_plain
+from finality.core.results.output_record import Projected
+from finality.kafka.output_resume import resume_plain
 from finality.kafka.setup import create_topics as admin
-from finality.redis.users import acl_lines, read_model_lines
-from finality.runtime.notes import note
+from finality.redis.acl_users import acl_lines, read_model_lines
+from finality.runtime.stderr_messages import note
 from finality.site.check_servers import check_servers, told_limits
 from finality.site.jobs import entries_left
 from finality.site.open_site import open_site, vote_store_names

@@ -14,7 +14,7 @@ from finality.core.errors import Failed, UsageError
 from finality.core.plurals import counted
 from finality.lab.simulation.failures.plan import KINDS, ON_DEMAND
 from finality.lab.simulation.seeds import Case, Report, Summary, add_to_corpus, read_corpus, run_cases
-from finality.runtime.notes import note
+from finality.runtime.stderr_messages import note
 
 __all__ = ["simulate"]
 

@@ -21,10 +21,10 @@ from finality.core.errors import DependencyError, Failed, UsageError
 from finality.core.log.commands import CommandRecord
 from finality.core.log.genesis import FOLD_VERSIONS, Voters
 from finality.core.plurals import counted
-from finality.runtime.notes import note
+from finality.runtime.stderr_messages import note
+from finality.site.active_site import give_command, leading_site
 from finality.site.await_command import await_command
 from finality.site.lag import lag_of
-from finality.site.leading import give_command, leading_site
 from finality.site.open_site import OpenSite, open_site
 from finality.site.status import known_fold, rows_of, tips_of
 

@@ -12,7 +12,7 @@ from finality.cli.site_option import chosen_site
 from finality.core.errors import Failed
 from finality.core.names import Names
 from finality.core.plurals import counted
-from finality.runtime.notes import note
+from finality.runtime.stderr_messages import note
 from finality.site.await_command import await_command
 from finality.site.changes.accept_loss import accept, losses_of
 from finality.site.changes.membership import Change, add_site, rebuild_site, remove_site

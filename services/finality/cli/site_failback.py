@@ -10,11 +10,11 @@ from finality.cli.context import context_of
 from finality.cli.output import show_json
 from finality.core.log.accept_input import Home
 from finality.core.plurals import counted
-from finality.runtime.notes import note
+from finality.runtime.stderr_messages import note
 from finality.site.fork.progress import ProgressLines
 from finality.site.takeover import TakeoverRequest, take_over
 from finality.site.takeover.failback import View, fail_back, missing, step_of
-from finality.site.takeover.way_back import FailbackSteps
+from finality.site.takeover.failback_steps import FailbackSteps
 
 __all__ = ["failback"]
 

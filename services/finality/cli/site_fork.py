@@ -15,7 +15,7 @@ from finality.cli.output import plain, show_json, show_table
 from finality.core.errors import DependencyError, Failed
 from finality.core.plurals import counted
 from finality.core.records import Record
-from finality.runtime.notes import note
+from finality.runtime.stderr_messages import note
 from finality.site.fork import Orphan, fork_of
 from finality.site.fork.progress import ProgressLines
 

@@ -16,7 +16,7 @@ from finality.index.postgres.shared_index import SharedIndex
 from finality.index.read_index import IndexReader, RemoteIndex
 from finality.index.redacting_reader import RedactingReader
 from finality.index.running_index import await_index
-from finality.site.changes.processes import processes_of
+from finality.site.changes.process_reports import processes_of
 from finality.site.open_site import OpenSite
 
 __all__ = ["running_index", "site_index"]

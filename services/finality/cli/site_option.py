@@ -5,7 +5,7 @@ from __future__ import annotations
 import typer
 
 from finality.cli.context import context_of
-from finality.site.leading import leading_site
+from finality.site.active_site import leading_site
 from finality.site.open_site import OpenSite, open_site
 
 __all__ = ["chosen_site"]

@@ -8,7 +8,7 @@ import typer
 
 from finality.cli.context import context_of
 from finality.cli.output import show_json
-from finality.runtime.notes import note
+from finality.runtime.stderr_messages import note
 from finality.site.takeover import TakeoverRequest, take_over
 
 __all__ = ["failover", "switchover", "takeover"]

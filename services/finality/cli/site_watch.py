@@ -9,10 +9,10 @@ import typer
 
 from finality.cli.context import context_of
 from finality.core.errors import DependencyError
-from finality.runtime.notes import note
+from finality.runtime.stderr_messages import note
 from finality.site.takeover import TakeoverRequest, take_over
-from finality.site.takeover.ask import Sites, ask
-from finality.site.takeover.watch_over import Policy, Sight, Watcher, run_program, words_of
+from finality.site.takeover.auto_failover import Policy, Sight, Watcher, run_program, words_of
+from finality.site.takeover.query_sites import Sites, ask
 
 __all__ = ["watch"]
 

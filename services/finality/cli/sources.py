@@ -21,14 +21,14 @@ from finality.cli.target import Target, with_target
 from finality.core.errors import Rejected
 from finality.core.event import ENDED, Event, encode_event
 from finality.core.job_key import parse_job_key
-from finality.core.jobs.describing.in_entries import names_of
+from finality.core.jobs.describing.entry_fields import names_of
 from finality.core.jobs.fold import Fold
 from finality.core.jobs.job import NO_TIME, Job
 from finality.core.jobs.state import State
 from finality.core.log.genesis import FOLD_VERSION, Genesis, Parameters, Voters
 from finality.core.plurals import counted
 from finality.core.records import EVENT
-from finality.runtime.notes import note
+from finality.runtime.stderr_messages import note
 from finality.sources.files import FileRecords
 from finality.sources.lookalike_names import lookalike_series
 from finality.sources.registry import SOURCES

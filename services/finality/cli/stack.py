@@ -15,7 +15,7 @@ import typer
 from finality.cli.output import show_json, show_table
 from finality.core.errors import Failed, UsageError
 from finality.core.plurals import counted
-from finality.runtime.notes import note
+from finality.runtime.stderr_messages import note
 
 __all__ = ["DIRECTORY", "app", "ended_by_signals"]
 
@@ -72,7 +72,7 @@ def status(
 
     Example: finality stack status
     """
-    from finality.lab.stack.survey import survey
+    from finality.lab.stack.status import survey
 
     rows = survey(_home(name))
     if as_json:

@@ -8,7 +8,7 @@ from typing import Any
 from finality.cli.output import show_json, show_table
 from finality.core.errors import IntegrityFault
 from finality.core.plurals import counted
-from finality.runtime.notes import note
+from finality.runtime.stderr_messages import note
 
 __all__ = ["raise_difference", "show_comparison", "show_verdicts"]
 

@@ -12,8 +12,8 @@ import msgspec
 
 from finality.api.documents import Job
 from finality.client.errors import LostPlace, Unavailable
-from finality.client.leader import SiteSelector
 from finality.client.server import Server
+from finality.client.site_selector import SiteSelector
 
 __all__ = ["Changes"]
 

@@ -1,4 +1,4 @@
-"""The client class. Each call goes to the active site, or to another one while that is unreachable; see `leader`."""
+"""The client class. Each call goes to the active site, or to another one while that is unreachable."""
 
 from __future__ import annotations
 
@@ -28,9 +28,9 @@ from finality.api.documents import (
 from finality.api.http.limits import OPERATION_BODY
 from finality.client.changes import Changes
 from finality.client.errors import NotEnded, Refused, Unavailable
-from finality.client.leader import SiteSelector
 from finality.client.operations import Operations
 from finality.client.server import Server
+from finality.client.site_selector import SiteSelector
 from finality.core.errors import UsageError
 from finality.features.causes.documents import CauseReport, Explanation
 from finality.features.contracts.documents import Suggestions

@@ -9,7 +9,7 @@ from finality.clock import SystemClock
 from finality.components.launch import Launch
 from finality.core.errors import UsageError
 from finality.features.collectors.api import token_of
-from finality.features.collectors.outlet import KafkaOutlet, Routing
+from finality.features.collectors.kafka_output import KafkaOutlet, Routing
 from finality.features.collectors.service import Collectors, Connections
 from finality.kafka.alerts_topic import KafkaAlerts
 from finality.outbound.route import Route

@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 from finality.api.access import access_of
-from finality.api.access.gate import Gate
+from finality.api.access.authenticator import Gate
 from finality.components.launch import Launch
 from finality.core.errors import DependencyError, UsageError
 from finality.host.shared import Shared
-from finality.runtime.telemetry.serve_pages import Address, address_of
+from finality.runtime.telemetry.http_endpoints import Address, address_of
 from finality.settings import Context
 
 __all__ = ["gate_of", "open_gate"]

@@ -6,7 +6,7 @@ from finality.components.launch import Launch
 from finality.core.errors import UsageError
 from finality.features.placer.service import PlacerService, logins_of
 from finality.runtime.run_loop import Loop
-from finality.runtime.telemetry.serve_pages import address_of
+from finality.runtime.telemetry.http_endpoints import address_of
 from finality.settings import Context
 
 __all__ = ["build", "check"]

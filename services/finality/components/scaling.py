@@ -11,12 +11,12 @@ from finality.core.contracts.duration_spellings import parse_written_duration
 from finality.core.errors import UsageError
 from finality.host.shared import Shared
 from finality.options import FleetOptions
-from finality.runtime.telemetry.serve_pages import address_of
+from finality.runtime.telemetry.http_endpoints import address_of
 from finality.settings import Context
 
 try:
+    from finality.features.scaling.fleet_store import FleetMemory
     from finality.features.scaling.keda_server import KedaServer
-    from finality.features.scaling.memory import FleetMemory
     from finality.features.scaling.processes import Processes, state_of
     from finality.features.scaling.service import Asked, ScalingService, Workers
 except ModuleNotFoundError as error:

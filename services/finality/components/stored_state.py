@@ -10,7 +10,7 @@ from typing import NamedTuple
 
 from finality.api.access.lockdown import lock
 from finality.core.notes import Notes
-from finality.features.actions.memory import ALL_ACTIONS, PAUSES, Pause
+from finality.features.actions.request_store import ALL_ACTIONS, PAUSES, Pause
 from finality.features.archive.notes import archived_notes
 from finality.features.archive.store import Store
 from finality.site.audit.actor import actor

@@ -9,7 +9,7 @@ from typing import Any, NamedTuple
 from finality.components.launch import Launch
 from finality.runtime.run_loop import Loop
 from finality.settings import Context
-from finality.settings.flat import has_actions
+from finality.settings.flattened import has_actions
 
 __all__ = ["COMPONENTS", "Component"]
 

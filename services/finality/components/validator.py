@@ -11,21 +11,21 @@ from finality.clock import SystemClock
 from finality.components.launch import Launch
 from finality.components.validator_loop import LOOK_S, Validator
 from finality.core.errors import UsageError
-from finality.core.figures import Figure
 from finality.core.interfaces import Clock
+from finality.core.metrics import Figure
 from finality.core.notes import Followed
-from finality.features.alerts.receivers.chosen import kind_of
+from finality.features.alerts.receivers.factory import kind_of
 from finality.features.alerts.sender import Senders
 from finality.features.alerts.service import Alerting
 from finality.features.alerts.top_causes import TopCauses
 from finality.features.self_monitoring.monitor import Monitor
 from finality.host.shared import Shared
-from finality.runtime.telemetry.serve_pages import Address
+from finality.runtime.telemetry.http_endpoints import Address
 from finality.settings import Context
 
 if TYPE_CHECKING:
+    from finality.api.caller_identity import Access
     from finality.api.stream.service import JobStream
-    from finality.api.visitor import Access
 
 __all__ = ["ValidatorOptions", "ValidatorService", "build", "check", "validator_of"]
 

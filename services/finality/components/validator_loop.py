@@ -14,17 +14,17 @@ from collections.abc import Iterator, Mapping, Sequence
 from concurrent.futures import Executor, ThreadPoolExecutor
 from contextlib import ExitStack, contextmanager, suppress
 
-from finality.components.site_upkeep import SiteUpkeep
+from finality.components.failover_readiness import SiteUpkeep
 from finality.components.validator_tasks import CAUGHT_UP, ActiveTasks
 from finality.core.errors import DependencyError
-from finality.core.figures import Figure
 from finality.core.interfaces import Clock
 from finality.core.log.read_entries import CertifiedEntry
+from finality.core.metrics import Figure
 from finality.core.names import Names
 from finality.core.notes import Followed
 from finality.features.across_runs.sender import EvidenceSender
 from finality.features.actions.index_check import IndexCheck
-from finality.features.actions.need import Answerer
+from finality.features.actions.still_needed_check import Answerer
 from finality.features.alerts.rules.drift import Drift
 from finality.features.alerts.service import Alerting
 from finality.features.self_monitoring.monitor import Monitor

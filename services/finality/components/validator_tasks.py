@@ -9,14 +9,14 @@ from functools import partial
 
 from finality.core.contracts.contract import Contract
 from finality.core.contracts.duration_spellings import parse_written_duration
-from finality.core.figures import Figure
 from finality.core.interfaces import Clock
+from finality.core.metrics import Figure
 from finality.core.notes import Followed
 from finality.features.across_runs.input_link import InputLink
 from finality.features.across_runs.sender import EvidenceSender
 from finality.features.across_runs.silent_runs import SilentRuns
-from finality.features.actions.orders import ORDERS
-from finality.features.alerts.changes import ChangeSender
+from finality.features.actions.request_history import ORDERS
+from finality.features.alerts.audit_notifications import ChangeSender
 from finality.features.alerts.rules.approvals import Approvals
 from finality.features.alerts.rules.budgets import Budgets
 from finality.features.alerts.rules.drift import Drift
@@ -25,7 +25,7 @@ from finality.features.alerts.rules.open_jobs import OpenJobAlerts
 from finality.features.alerts.rules.outages import Outages
 from finality.features.alerts.rules.probes import Probes
 from finality.features.alerts.rules.problems import Problems
-from finality.features.alerts.rules.removals import close_removed, last_version
+from finality.features.alerts.rules.removed_contracts import close_removed, last_version
 from finality.features.alerts.rules.settling import release_stalled
 from finality.features.alerts.service import Alerting
 from finality.features.collectors.collector_lag import CollectorLag
@@ -34,7 +34,7 @@ from finality.features.contracts.known_names import publish_names
 from finality.features.contracts.last_selected import record_selected
 from finality.features.rollouts.commands import send
 from finality.features.rollouts.controller import RolloutController, RolloutSite
-from finality.features.rollouts.ledger import Ledger
+from finality.features.rollouts.rollout_state import Ledger
 from finality.features.schedules.checker import ScheduleChecker
 from finality.features.schedules.known_runs import has_scheduled_run, known_runs
 from finality.features.schedules.series_slots import SeriesSlots
@@ -42,7 +42,7 @@ from finality.features.self_monitoring.presence import PRESENCES
 from finality.features.series.registry import Registry
 from finality.features.series.upkeep import end_retirements, expire_excuses
 from finality.host.shared import Shared
-from finality.runtime.kept_answers import KeptAnswer
+from finality.runtime.cached_results import KeptAnswer
 from finality.runtime.tasks import Task, TaskTable
 from finality.site.audit.trail import Trail
 from finality.site.contract_commands import ContractHistory, contract_history

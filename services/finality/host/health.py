@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterable, Sequence
 
 from finality.host.runner import Runner
 from finality.runtime.login_watch import LOGIN_WATCH
-from finality.runtime.telemetry.pulse import Pulse
+from finality.runtime.telemetry.health import Pulse
 
 __all__ = ["HostPulse"]
 

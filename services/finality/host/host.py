@@ -12,7 +12,7 @@ from queue import Empty, SimpleQueue
 from types import FrameType
 
 from finality.core.errors import FinalityError
-from finality.core.figures import Figure
+from finality.core.metrics import Figure
 from finality.host.health import HostPulse
 from finality.host.runner import Runner
 from finality.host.watchdog import TIMEOUT_S, Watchdog
@@ -20,7 +20,7 @@ from finality.kafka.client.logins import LOGINS
 from finality.runtime.free_memory import limit_arenas
 from finality.runtime.service_log import SERVICE_LOG
 from finality.runtime.telemetry.collect import MergedMetrics, registry_of
-from finality.runtime.telemetry.serve_pages import address_of, serve_pages
+from finality.runtime.telemetry.http_endpoints import address_of, serve_pages
 
 __all__ = ["Host"]
 

@@ -23,7 +23,7 @@ from finality.runtime.failures import FAILURES, FATAL, describe_error
 from finality.runtime.run_loop import Loop, Stop, drain, patiently, run_steps
 from finality.runtime.service_log import SERVICE_LOG, ServiceLog
 from finality.runtime.telemetry.collect import ServiceMetrics
-from finality.runtime.telemetry.pulse import Pulse
+from finality.runtime.telemetry.health import Pulse
 
 __all__ = ["Interrupted", "Phase", "Policy", "Runner", "collect_closed", "made_progress"]
 

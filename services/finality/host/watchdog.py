@@ -20,7 +20,7 @@ from contextlib import suppress
 from pathlib import Path
 
 from finality.core.errors import Failed
-from finality.core.figures import Figure, by_label
+from finality.core.metrics import Figure, by_label
 from finality.host.runner import Interrupted, Phase, Runner
 from finality.runtime.service_log import SERVICE_LOG
 

@@ -10,8 +10,8 @@ import msgspec
 from finality.core.contracts.document import BUILT_IN
 from finality.core.heartbeat_probe import PROBE_PREFIX
 from finality.core.log.read_entries import CertifiedEntry
-from finality.core.results.achievement import Achieved
 from finality.core.results.read_model import LatestEntry
+from finality.core.results.success_rate import Achieved
 from finality.index.runs import RUN_ENTRY_KINDS, Run, decode_run
 
 __all__ = ["Change", "Ended", "Mark", "change_of", "count_ended", "ended_of", "is_indexed", "remembered"]

@@ -18,9 +18,9 @@ from typing import Protocol
 from finality.clock import show_moment
 from finality.core.interfaces import RecordReader
 from finality.core.log.read_entries import CertifiedEntry, LogStart, LogView
-from finality.core.results.achievement import Achieved
 from finality.core.results.read_model import Checkpoint, decode_checkpoint, encode_checkpoint
-from finality.core.results.remembered_jobs import entries_of_state
+from finality.core.results.rows_from_state import entries_of_state
+from finality.core.results.success_rate import Achieved
 from finality.index.backfill import Backfill
 from finality.index.pending_changes import Batch
 from finality.index.split_labels import SplitLabels
@@ -29,7 +29,7 @@ from finality.index.write_index import Change, Ended, IndexWriter, Mark, remembe
 from finality.index.write_schedule import WriteSchedule
 from finality.kafka.client.read_to_end import describe, end_offsets
 from finality.kafka.load_state import Verified
-from finality.runtime.gathering import BEAT_S, gathering
+from finality.runtime.read_batching import BEAT_S, gathering
 from finality.runtime.service_log import SERVICE_LOG
 from finality.site.jobs import details_of
 from finality.site.log_reader import LogReader, open_log, saved_state, start_at, view_of

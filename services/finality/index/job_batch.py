@@ -9,6 +9,7 @@ import msgspec
 
 from finality.index.attempt_timers import drop_timer
 from finality.index.database import Database, Texts
+from finality.index.job_counts import Tallied, Tallies
 from finality.index.job_query import MISS
 from finality.index.kinds import KIND, Kind
 from finality.index.member_table import bounded_time, miss_time
@@ -17,7 +18,6 @@ from finality.index.past_entries import period_time, write_past
 from finality.index.runs import Run, decode_run
 from finality.index.search_text import searchable, shares_texts
 from finality.index.series_table import refresh_series
-from finality.index.tallies import Tallied, Tallies
 
 __all__ = ["Entry", "Job", "JobBatch"]
 

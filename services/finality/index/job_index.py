@@ -28,9 +28,9 @@ from typing import IO, NamedTuple
 from finality.clock import SystemClock
 from finality.core.alerts import COMPONENT_FAILED
 from finality.core.errors import DependencyError, FinalityError, IntegrityFault, Retry, UsageError
-from finality.core.figures import Figure
 from finality.core.interfaces import Clock
 from finality.core.log.read_entries import CertifiedEntry
+from finality.core.metrics import Figure
 from finality.index.backlog import CATCHING_UP, Backlog
 from finality.index.database import IndexPending, IndexUnusable
 from finality.index.follow_log import LogFollower, follow_site

@@ -13,7 +13,7 @@ from typing import NamedTuple
 import msgspec
 
 from finality.core.log.read_entries import CertifiedEntry
-from finality.core.results.achievement import Achieved
+from finality.core.results.success_rate import Achieved
 from finality.index.changes import Change, Ended, Mark, count_ended, is_indexed
 from finality.index.entry_head import EntryHead, decode_head
 from finality.index.runs import decode_run

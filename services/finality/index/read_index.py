@@ -13,7 +13,7 @@ from queue import Empty, LifoQueue
 from typing import Concatenate, NamedTuple, ParamSpec, Protocol, TypeVar
 
 from finality.core.errors import Retry
-from finality.core.results.achievement import Achieved
+from finality.core.results.success_rate import Achieved
 from finality.index.count_outcomes import Counted, Group, count_since, find_ended
 from finality.index.database import Database
 from finality.index.find_jobs import find_jobs
@@ -128,7 +128,7 @@ class IndexReader:
         return self._asking(max_s)
 
     def ask(self, query: Callable[Concatenate[Database, _P], _T], *args: _P.args, **named: _P.kwargs) -> _T:
-        """Run a query function, such as those in `series_facts.py`, on a snapshot of the index."""
+        """Run a query function, such as those in `series_queries.py`, on a snapshot of the index."""
         with self._asking() as base:
             return query(base, *args, **named)
 

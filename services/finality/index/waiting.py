@@ -5,10 +5,10 @@ from __future__ import annotations
 from msgspec.structs import replace
 
 from finality.core.event import ENDED
-from finality.index.advice import what_to_send
 from finality.index.attempts import is_reopened
 from finality.index.members import is_placeholder_key
 from finality.index.runs import Run
+from finality.index.unproven_advice import what_to_send
 
 __all__ = ["advice_on", "waits_for", "with_pending_miss"]
 

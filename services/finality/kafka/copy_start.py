@@ -17,7 +17,7 @@ from __future__ import annotations
 from typing import NamedTuple
 
 from finality.core.errors import DependencyError, IntegrityFault
-from finality.core.log.copying import Tail, carried, rebuild_advice
+from finality.core.log.partition_copy import Tail, carried, rebuild_advice
 from finality.core.records import COPY, KIND, SEED, CopyMark, Record, decode_copy
 from finality.kafka.client.connection import KafkaSettings
 from finality.kafka.client.read_to_end import end_offsets, read_to_end, start_offsets

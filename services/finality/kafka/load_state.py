@@ -2,7 +2,8 @@
 
 It reads a `state` partition up to the last stable offset, and repeats that until the offset stops moving, because a
 later flush may arrive meanwhile and the log cleaner may remove what that replaced. The result is then verified
-(`core/quorum/check_state.py`). If a check fails and the end has moved again, the new records are read before giving up.
+(`core/quorum/check_saved_state.py`). If a check fails and the end has moved again, the new records are read before
+giving up.
 
 If the state is unusable, the reason is reported and the whole input is folded again, provided that it and the whole log
 are still retained. Otherwise the service exits with that reason. If only input is missing, it continues once an
@@ -23,15 +24,15 @@ from finality.core.errors import DependencyError, IntegrityFault
 from finality.core.jobs.state import State
 from finality.core.log.accept_blocks import Block, LogTip, decode_log_record, first_tip
 from finality.core.log.accept_input import Home, InputTip
-from finality.core.log.copying import rebuild_advice
 from finality.core.log.genesis import decode_genesis
+from finality.core.log.partition_copy import rebuild_advice
 from finality.core.names import PLAIN_TOPICS, Names
-from finality.core.quorum.check_state import check_input, commit_of, covers_deleted, find_block, restore_state
-from finality.core.quorum.fast_contents import FastContents
+from finality.core.quorum.accelerated_state_loading import FastContents
+from finality.core.quorum.check_saved_state import check_input, commit_of, covers_deleted, find_block, restore_state
 from finality.core.quorum.replica import AcceptedBlock, Replica, Start
 from finality.core.quorum.state_topic import MARKER, CommitRecord, Contents
 from finality.core.records import KIND, SEED, Record
-from finality.core.results.plain_record import index_of
+from finality.core.results.output_record import index_of
 from finality.kafka.client.connection import KafkaSettings
 from finality.kafka.client.read_to_end import (
     end_offsets,

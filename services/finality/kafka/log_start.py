@@ -1,9 +1,9 @@
 """Finds where a reader of the certified log should resume.
 
 A reader starts at the first record if it needs everything and that record still exists. Otherwise it starts at the last
-saved state, which gives a verified offset and tip (`core/quorum/check_state.py`). Earlier entries that the reader needs
-are found by following the hash chain backwards (`kafka/read_backwards.py`). The cost of a start therefore depends on
-what was missed and not on the whole history, and no deleted records are needed.
+saved state, which gives a verified offset and tip (`core/quorum/check_saved_state.py`). Earlier entries that the reader
+needs are found by following the hash chain backwards (`kafka/read_backwards.py`). The cost of a start therefore depends
+on what was missed and not on the whole history, and no deleted records are needed.
 """
 
 from __future__ import annotations

@@ -20,8 +20,8 @@ from finality.core.names import Names
 from finality.core.notes import Notes
 from finality.kafka.client.appender import KafkaAppender
 from finality.kafka.client.connection import KafkaSettings, open_consumer
+from finality.kafka.client.connection_check import greet
 from finality.kafka.client.errors import TopicAbsent
-from finality.kafka.client.greet import greet
 from finality.kafka.client.read_to_end import end_offsets, read_to_end
 from finality.kafka.client.reader import CONSUMER
 

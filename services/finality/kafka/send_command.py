@@ -18,7 +18,7 @@ from finality.core.records import COMMAND, KIND, Headers
 from finality.kafka.client.appender import KafkaAppender
 from finality.kafka.client.connection import KafkaSettings
 from finality.kafka.client.read_to_end import read_to_end
-from finality.kafka.followed_control import follow_control
+from finality.kafka.control_cache import follow_control
 
 __all__ = ["MAX_BATCH", "Build", "append_command", "append_commands", "copy_control", "read_control"]
 

@@ -24,9 +24,9 @@ from finality.core.errors import Failed
 from finality.core.log.read_entries import LogView
 from finality.core.plurals import counted
 from finality.core.records import Record
+from finality.lab.expected_outcomes import Truth, truth_of_rows, truth_of_table, unpack_rows
+from finality.lab.log_progress import Proven, Tally
 from finality.lab.stack.server_process import ServerProcess
-from finality.lab.tally import Proven, Tally
-from finality.lab.truth import Truth, truth_of_rows, truth_of_table, unpack_rows
 from finality.verify import Finding, check_outcomes
 
 __all__ = ["SERVICES", "SHOWN_JOB", "Demo", "DemoPorts", "Marks", "Report", "packaged"]

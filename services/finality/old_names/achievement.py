@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection
 
 from finality.core.contracts.document import BUILT_IN
-from finality.core.results.achievement import Achieved
+from finality.core.results.success_rate import Achieved
 from finality.index.misses import miss_cause
 
 __all__ = ["verdict_of"]

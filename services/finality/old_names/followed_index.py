@@ -6,8 +6,8 @@ from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 
 from finality.api.change_feed import ChangeFeed
-from finality.core.figures import Figure
 from finality.core.log.read_entries import CertifiedEntry
+from finality.core.metrics import Figure
 from finality.index.job_index import JobIndex
 from finality.index.write_index import Change
 from finality.settings import Context

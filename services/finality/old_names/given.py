@@ -15,8 +15,8 @@ from finality.api.backend.notes import NoteStore, read_only
 from finality.api.backend.runs import FollowedRunStore, JobHistory
 from finality.api.backend.served import ServedBackend
 from finality.api.backend.status import DeadLetterTopics, StatusStore
-from finality.api.http.live import Changes
-from finality.api.placement.link import PlacerLink
+from finality.api.http.change_stream import Changes
+from finality.api.placement.placer_client import PlacerLink
 from finality.core.contracts.contract import Contract, Fault
 from finality.core.contracts.contract_set import ContractSet
 from finality.core.log.commands import CommandRecord
@@ -25,10 +25,10 @@ from finality.core.note_collections import Write
 from finality.core.results.dead_letter import Letter, SourceOffset
 from finality.features.contracts.apply import Applied, Stored
 from finality.features.rollouts.commands import Build
-from finality.features.rollouts.ledger import Ledger, Standing
+from finality.features.rollouts.rollout_state import Ledger, Standing
 from finality.index.read_index import IndexReader
 from finality.options import FleetOptions
-from finality.runtime.kept_answers import PATIENCE_S
+from finality.runtime.cached_results import PATIENCE_S
 from finality.settings import Context
 from finality.site.contract_commands import ContractChange, ContractHistory
 from finality.site.open_site import OpenSite

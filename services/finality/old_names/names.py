@@ -23,12 +23,12 @@ NAMES = {  # module: old name: new name, with its module where that is another
         "ValidatorOptions": "finality.components.validator:ValidatorOptions",
         "ValidatorService": "finality.components.validator:ValidatorService",
     },
-    "finality.features.alerts.news": {
+    "finality.features.alerts.notification": {
         "News": "AlertNotification",
-        "KNOWN": "finality.features.alerts.standing:KNOWN",
+        "KNOWN": "finality.features.alerts.alert_state:KNOWN",
         "UTC": "datetime:UTC",
     },
-    "finality.core.results.achievement": {
+    "finality.core.results.success_rate": {
         "BUILT_IN": "finality.core.contracts.document:BUILT_IN",
         "verdict_of": "finality.old_names.achievement:verdict_of",
     },
@@ -38,29 +38,29 @@ NAMES = {  # module: old name: new name, with its module where that is another
         "REHEARSED": "finality.api.http.limits:REHEARSED",
     },
     "finality.cli.contracts": {
-        "OPEN": "finality.features.contracts.rehearsal:OPEN",
+        "OPEN": "finality.features.contracts.dry_run:OPEN",
         "OUTCOMES": "finality.core.jobs.outcome:OUTCOMES",
         "COMMAND": "finality.core.records:COMMAND",
         "EVENT": "finality.core.records:EVENT",
         "MAX_DOCUMENT": "finality.core.contracts.contract:MAX_DOCUMENT",
         "apply_contract": "finality.features.contracts.apply:apply_contract",
         "load": "finality.features.contracts.files:load",
-        "rehearse": "finality.features.contracts.rehearsal:rehearse",
+        "rehearse": "finality.features.contracts.dry_run:rehearse",
     },
-    "finality.kafka.plain_topics": {name: f"finality.core.records:{name}" for name in ("COPY", "KIND", "SEED")},
-    "finality.site.takeover.order": {name: f"finality.core.records:{name}" for name in ("COMMAND", "KIND")},
+    "finality.kafka.output_resume": {name: f"finality.core.records:{name}" for name in ("COPY", "KIND", "SEED")},
+    "finality.site.takeover.epoch_command": {name: f"finality.core.records:{name}" for name in ("COMMAND", "KIND")},
     "finality.core.jobs.state": {"NO_TIME": "finality.core.jobs.job:NO_TIME"},
-    "finality.api.access.administer": {
+    "finality.api.access.token_admin": {
         "SESSION": "finality.api.access.tokens:SESSION",
         "TOKEN": "finality.api.access.tokens:TOKEN",
     },
-    "finality.api.access.gate": {"SESSION": "finality.api.access.tokens:SESSION"},
-    "finality.api.access.keeper": {
+    "finality.api.access.authenticator": {"SESSION": "finality.api.access.tokens:SESSION"},
+    "finality.api.access.token_refresher": {
         "Keeper": "TokenRefresher",
         "USE": "finality.api.access.tokens:USE",
         "FORGOTTEN_NS": "finality.core.notes:FORGOTTEN_NS",
     },
-    "finality.api.access.register": {
+    "finality.api.access.valid_tokens": {
         "SESSION": "finality.api.access.tokens:SESSION",
         "TOKEN": "finality.api.access.tokens:TOKEN",
         "USE": "finality.api.access.tokens:USE",
@@ -72,8 +72,8 @@ NAMES = {  # module: old name: new name, with its module where that is another
         "VERIFY_S": "finality.api.http.limits:VERIFY_S",
     },
     "finality.api.routes.alerts": {"alert_routes": "finality.old_names.api_service:alert_routes"},
-    "finality.api.routes.sites": {"PATIENCE_S": "finality.runtime.kept_answers:PATIENCE_S"},
-    "finality.cli.actions": {"PAUSE": "finality.features.actions.memory:PAUSE"},
+    "finality.api.routes.sites": {"PATIENCE_S": "finality.runtime.cached_results:PATIENCE_S"},
+    "finality.cli.actions": {"PAUSE": "finality.features.actions.request_store:PAUSE"},
     "finality.cli.jobs": {"proof_of": "finality.api.operations.jobs:proof_of"},
     "finality.cli.site": {"judge": "finality.cli.site_status:judge"},
     "finality.features.contracts.apply": {
@@ -81,20 +81,22 @@ NAMES = {  # module: old name: new name, with its module where that is another
         "SOURCES": "finality.sources.registry:SOURCES",
     },
     "finality.cli.fleets": {"FLEET": "finality.features.scaling.decisions:FLEET"},
-    "finality.features.actions.memory": {"ORDER": "finality.features.actions.orders:ORDER"},
-    "finality.features.alerts.administer": {
+    "finality.features.actions.request_store": {"ORDER": "finality.features.actions.request_history:ORDER"},
+    "finality.features.alerts.request_validation": {
         "SILENCE": "finality.features.alerts.silences:SILENCE",
         "AlertNotes": "finality.old_names.note_commands:AlertNotes",
     },
-    "finality.features.actions.orders": {"recorded_orders": "finality.old_names.note_commands:recorded_orders"},
+    "finality.features.actions.request_history": {
+        "recorded_orders": "finality.old_names.note_commands:recorded_orders"
+    },
     "finality.cli.dead_letters": {
         "NAMED": "finality.sources.registry:NAMED",
         "UTC": "datetime:UTC",
         "letters_of": "finality.site.dead_letters:letters_of",
     },
-    "finality.features.alerts.listing": {"ALERT": "finality.features.alerts.standing:ALERT"},
-    "finality.features.alerts.service": {"ALERT": "finality.features.alerts.standing:ALERT"},
-    "finality.features.scaling.memory": {
+    "finality.features.alerts.listing": {"ALERT": "finality.features.alerts.alert_state:ALERT"},
+    "finality.features.alerts.service": {"ALERT": "finality.features.alerts.alert_state:ALERT"},
+    "finality.features.scaling.fleet_store": {
         "DECISION": "finality.features.scaling.decisions:DECISION",
         "FLEET": "finality.features.scaling.decisions:FLEET",
     },
@@ -127,7 +129,7 @@ NAMES = {  # module: old name: new name, with its module where that is another
     "finality.core.log.read_entries": {
         "Attested": "CertifiedEntry",
     },
-    "finality.core.quorum.check_state": {
+    "finality.core.quorum.check_saved_state": {
         "marker_of": "commit_of",
     },
     "finality.core.quorum.replica": {
@@ -157,13 +159,13 @@ NAMES = {  # module: old name: new name, with its module where that is another
         "encode_mark": "encode_checkpoint",
         "word_of": "latest_entry_of",
     },
-    "finality.core.results.remembered_jobs": {
+    "finality.core.results.rows_from_state": {
         "words_of_state": "entries_of_state",
     },
-    "finality.core.transfer": {
+    "finality.core.sink_buffer": {
         "Link": "Transfer",
     },
-    "finality.kafka.client.group": {
+    "finality.kafka.client.group_reader": {
         "Standing": "GroupProgress",
         "standing_of": "progress_of",
     },
@@ -185,7 +187,7 @@ NAMES = {  # module: old name: new name, with its module where that is another
     "finality.lab.simulation.simulated_site": {
         "Site": "SimulatedSite",
     },
-    "finality.lab.stack.survey": {
+    "finality.lab.stack.status": {
         "Row": "ServerState",
     },
     "finality.redis.vote_store": {
@@ -234,23 +236,23 @@ NAMES = {  # module: old name: new name, with its module where that is another
         "Kubernetes": "finality.sources.kubernetes.source:Kubernetes",
         "MAX_BYTES": "finality.sources.reading.limits:MAX_BYTES",
         "MAX_TIME": "finality.core.event:MAX_TIME",
-        "MOST_ATTEMPTS": "finality.sources.kubernetes.words:MOST_ATTEMPTS",
+        "MOST_ATTEMPTS": "finality.sources.kubernetes.status_strings:MOST_ATTEMPTS",
     },
     "finality.sources.kubernetes.states": {
-        "State": "finality.sources.kubernetes.words:State",
-        "WORDS": "finality.sources.kubernetes.words:WORDS",
-        "code": "finality.sources.kubernetes.words:code",
-        "conditions": "finality.sources.kubernetes.words:conditions",
-        "count": "finality.sources.kubernetes.words:count",
+        "State": "finality.sources.kubernetes.status_strings:State",
+        "WORDS": "finality.sources.kubernetes.status_strings:WORDS",
+        "code": "finality.sources.kubernetes.status_strings:code",
+        "conditions": "finality.sources.kubernetes.status_strings:conditions",
+        "count": "finality.sources.kubernetes.status_strings:count",
         "flink": "finality.sources.kubernetes.operators:flink",
         "foreign": "finality.sources.kubernetes.custom:foreign",
-        "phase_of": "finality.sources.kubernetes.words:phase_of",
+        "phase_of": "finality.sources.kubernetes.status_strings:phase_of",
     },
     "finality.core.jobs.job": {
-        "export_extra": "finality.core.jobs.job_item:export_extra",
-        "export_job": "finality.core.jobs.job_item:export_job",
-        "import_job": "finality.core.jobs.job_item:import_job",
-        "text": "finality.core.jobs.job_item:text",
+        "export_extra": "finality.core.jobs.job_state_item:export_extra",
+        "export_job": "finality.core.jobs.job_state_item:export_job",
+        "import_job": "finality.core.jobs.job_state_item:import_job",
+        "text": "finality.core.jobs.job_state_item:text",
     },
     "finality.workers.copier.loop": {
         "CopierPorts": "CopierInterfaces",
@@ -269,7 +271,7 @@ NAMES = {  # module: old name: new name, with its module where that is another
     "finality.workers.reconciler.liveness": {
         "Feed": "Liveness",
     },
-    "finality.lab.simulation.judge": {"RAW": "finality.lab.simulation.workload:RAW"},
+    "finality.lab.simulation.check_invariants": {"RAW": "finality.lab.simulation.workload:RAW"},
     "finality.workers.ingest": {
         "CAUSE": "finality.core.records:CAUSE",
         "EVENT": "finality.core.records:EVENT",
@@ -287,20 +289,20 @@ NAMES = {  # module: old name: new name, with its module where that is another
         "ReconcilerPorts": "ReconcilerInterfaces",
         "TICK": "finality.core.records:TICK",
     },
-    "finality.core.figures": {"Meaning": "MetricDefinition"},
+    "finality.core.metrics": {"Meaning": "MetricDefinition"},
     "finality.core.jobs.fold": {"Made": "EmittedEntry"},
     "finality.core.jobs.entries": {"Made": "EmittedEntry"},
     "finality.core.jobs.unmet_terms": {"Lack": "UnmetTerms"},
-    "finality.core.results.plain_record": {"Said": "EntrySummary"},
+    "finality.core.results.output_record": {"Said": "EntrySummary"},
     "finality.workers.reconciler.partition": {"Place": "PartitionContext"},
-    "finality.verify.refold.life": {"Life": "JobLifecycle"},
+    "finality.verify.refold.job_lifecycle": {"Life": "JobLifecycle"},
     "finality.runtime.run_loop": {"Together": "CombinedLoop"},
-    "finality.features.actions.targets.means": {"Means": "ExecutionContext"},
-    "finality.features.alerts.postman": {"Postman": "SenderThread"},
-    "finality.features.alerts.standing": {"Standing": "StoredAlert", "Told": "DeliveryState"},
-    "finality.features.drills.ground": {"Ground": "DrillServers"},
-    "finality.client.leader": {"Leader": "SiteSelector"},
-    "finality.site.takeover.way_back": {"WayBack": "FailbackSteps"},
-    "finality.site.takeover.judge": {"Wanted": "TakeoverRequest", "Seen": "ObservedSite"},
-    "finality.site.fork.told": {"Told": "DivergedOutcome"},
+    "finality.features.actions.targets.execution_context": {"Means": "ExecutionContext"},
+    "finality.features.alerts.sender_thread": {"Postman": "SenderThread"},
+    "finality.features.alerts.alert_state": {"Standing": "StoredAlert", "Told": "DeliveryState"},
+    "finality.features.drills.servers": {"Ground": "DrillServers"},
+    "finality.client.site_selector": {"Leader": "SiteSelector"},
+    "finality.site.takeover.failback_steps": {"WayBack": "FailbackSteps"},
+    "finality.site.takeover.preconditions": {"Wanted": "TakeoverRequest", "Seen": "ObservedSite"},
+    "finality.site.fork.diverged_outcomes": {"Told": "DivergedOutcome"},
 }

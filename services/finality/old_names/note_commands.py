@@ -7,13 +7,13 @@ from typing import Any
 
 from finality.api.backend.backend import Backend
 from finality.api.backend.notes import NoteStore
+from finality.api.caller_identity import Visitor
 from finality.api.operations.alerts import create_silence, remove_silence
 from finality.api.operations.caller import Caller
-from finality.api.visitor import Visitor
 from finality.core.errors import FinalityError
 from finality.core.names import Names
 from finality.core.notes import note_key
-from finality.features.actions.orders import order_row, orders_in
+from finality.features.actions.request_history import order_row, orders_in
 from finality.features.alerts.silences import Silence
 from finality.kafka.client.connection import KafkaSettings
 from finality.kafka.notes_topic import SharedNotes

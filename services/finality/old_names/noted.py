@@ -1,7 +1,7 @@
 """`finality.api.noted` of earlier releases. Its class is now the backend's store of the notes."""
 
 from finality.api.backend.notes import NoteStore as Noted
-from finality.features.actions.orders import ORDER
+from finality.features.actions.request_history import ORDER
 from finality.features.scaling.decisions import DECISION, FLEET
 
 __all__ = ["DECISION", "FLEET", "ORDER", "Noted"]

@@ -11,10 +11,10 @@ from typing import Any
 
 import msgspec
 
-from finality.core.figures import Figure
+from finality.core.metrics import Figure
 from finality.options import PluginOptions
 from finality.plugins.process import PluginProcess, Reply
-from finality.settings.flat import SECRET_NAME
+from finality.settings.flattened import SECRET_NAME
 from finality.settings.process_checks import seconds
 
 __all__ = ["ManagedPlugin", "Report"]

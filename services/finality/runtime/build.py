@@ -13,8 +13,8 @@ from finality import __version__
 from finality.clock import SystemClock
 from finality.core.errors import DependencyError, IntegrityFault, UsageError
 from finality.core.interfaces import NoStepHook, RecordReader, StepHook
-from finality.core.log.copying import InputTail, LogTail
 from finality.core.log.genesis import FOLD_VERSIONS
+from finality.core.log.partition_copy import InputTail, LogTail
 from finality.core.plurals import counted
 from finality.core.quorum.replica import Replica
 from finality.core.quorum.state_topic import Held, held_in
@@ -25,16 +25,16 @@ from finality.kafka.client.read_to_end import end_offsets, read_to_end
 from finality.kafka.client.reader import KafkaReader
 from finality.kafka.client.transaction import KafkaTransactionSink
 from finality.kafka.copy_start import Resume, resume_copy
-from finality.kafka.intake_beats import EVIDENCE_BEAT, BeatReader, IntakeWatch
+from finality.kafka.intake_heartbeat import EVIDENCE_BEAT, BeatReader, IntakeWatch
 from finality.kafka.load_state import LoadedReplica, accepted_of, is_being_seeded, recover
 from finality.kafka.setup import create_topics as admin
-from finality.kafka.setup.rights import missing_rights, refuse_missing, required_rights
+from finality.kafka.setup.permissions import missing_rights, refuse_missing, required_rights
 from finality.kafka.setup.seed_site import Seeder, Side
 from finality.kafka.setup.topic_plan import copy_limit, write_limit
 from finality.redis.server_clock import RedisClock
 from finality.runtime.build_ingest import ingest_of
-from finality.runtime.elsewhere import LagEverywhere, lag_watch_of, others_of, retention_watch_of
 from finality.runtime.learner_start import learner_starts
+from finality.runtime.other_sites import LagEverywhere, lag_watch_of, others_of, retention_watch_of
 from finality.runtime.run_loop import spare_collector
 from finality.runtime.service_log import SERVICE_LOG, tell_troubles
 from finality.runtime.start_check import require_copier_start, require_start

@@ -11,14 +11,14 @@ from finality.core.interfaces import GroupReader, NoStepHook, StepHook
 from finality.core.log.control_topic import ControlLog
 from finality.core.log.genesis import FOLD_VERSIONS
 from finality.kafka.client.appender import KafkaAppender
-from finality.kafka.client.group import KafkaGroupReader
+from finality.kafka.client.group_reader import KafkaGroupReader
 from finality.kafka.client.reader import KafkaReader
+from finality.kafka.recover_source_offsets import offset_behind
 from finality.kafka.send_command import read_control
 from finality.kafka.setup import create_topics as admin
 from finality.kafka.setup.topic_plan import write_limit
-from finality.kafka.source_marks import offset_behind
-from finality.runtime.elsewhere import is_open_at, others_of, owed_by, reads_packs_at
-from finality.runtime.gathering import BEAT_S, gathering
+from finality.runtime.other_sites import is_open_at, others_of, owed_by, reads_packs_at
+from finality.runtime.read_batching import BEAT_S, gathering
 from finality.runtime.service_log import SERVICE_LOG, tell_troubles
 from finality.runtime.start_check import require_start
 from finality.runtime.telemetry.traces import TracedSources, Traces
@@ -31,7 +31,7 @@ from finality.sources.applied_contracts import AppliedContracts
 from finality.sources.base import Headers, Source, SourceSettings
 from finality.sources.event_rules import RuleSettings, with_rules
 from finality.sources.for_tenant import TenantSources
-from finality.sources.former_descriptions import Dependants
+from finality.sources.legacy_series_names import Dependants
 from finality.sources.registry import build, pick, pin
 from finality.workers.ingest import Ingest, IngestOptions, PartitionKey, Roles, by_job, by_root
 

@@ -14,11 +14,11 @@ from finality.kafka.client.read_to_end import last_records
 from finality.kafka.client.transaction import KafkaTransactionSink
 from finality.kafka.load_state import plain_tails
 from finality.kafka.log_start import resume_log
-from finality.kafka.plain_topics import InputRecords, emptied_outputs, plain_tail
+from finality.kafka.output_resume import InputRecords, emptied_outputs, plain_tail
 from finality.kafka.send_command import read_control
 from finality.kafka.setup.topic_plan import write_limit
 from finality.runtime.build import slot_of
-from finality.runtime.gathering import OUTPUT_BEAT_S, gathering
+from finality.runtime.read_batching import OUTPUT_BEAT_S, gathering
 from finality.runtime.report_progress import ProgressReports
 from finality.runtime.run_loop import CombinedLoop, Loop
 from finality.runtime.service_log import SERVICE_LOG, tell_troubles

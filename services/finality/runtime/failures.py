@@ -15,7 +15,7 @@ from math import inf
 
 from finality.core.alerts import FAILURE_NAMES, Failure
 from finality.core.errors import Fenced, FinalityError, IntegrityFault
-from finality.core.figures import Figure
+from finality.core.metrics import Figure
 from finality.runtime.service_log import SERVICE_LOG
 
 __all__ = ["FAILURES", "FATAL", "Failures", "describe_error"]

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from finality.core.contracts.check import ContractError
 from finality.core.errors import DependencyError
-from finality.core.jobs.fast.state import state_class
+from finality.core.jobs.accelerated.state import state_class
 from finality.core.jobs.state import State
-from finality.core.quorum.check_state import find_block
+from finality.core.quorum.check_saved_state import find_block
 from finality.core.quorum.snapshot import Snapshot
 from finality.kafka.client.read_to_end import read_to_end, start_offsets
 from finality.kafka.snapshots_topic import continued_snapshots

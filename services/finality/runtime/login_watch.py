@@ -15,7 +15,7 @@ from typing import Any
 from finality.core.alerts import LOGIN_FAILED
 from finality.core.errors import FinalityError
 from finality.kafka.client.connection import KafkaSettings
-from finality.kafka.client.greet import log_in
+from finality.kafka.client.connection_check import log_in
 from finality.kafka.client.logins import LOGINS, LoginKey, LoginRefused, login_key
 from finality.runtime.failures import FAILURES
 from finality.runtime.service_log import SERVICE_LOG

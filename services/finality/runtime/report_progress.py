@@ -6,7 +6,7 @@ from collections.abc import Collection
 from time import monotonic, sleep
 
 from finality.core.errors import FinalityError
-from finality.core.figures import Figure
+from finality.core.metrics import Figure
 from finality.kafka.client.appender import KafkaAppender
 from finality.kafka.client.read_to_end import end_offsets
 from finality.kafka.retention.output_progress import Published, append_progress

@@ -16,11 +16,11 @@ from typing import Protocol, TypeVar
 
 from finality.clock import SystemClock
 from finality.core.errors import DependencyError, Disposition, FinalityError
-from finality.core.figures import Figure
+from finality.core.metrics import Figure
 from finality.kafka.client.switch_interval import SWITCH_INTERVAL
 from finality.runtime.free_memory import FREED_MEMORY
 from finality.runtime.service_log import ServiceLog, plain_lines
-from finality.runtime.telemetry.pulse import Pulse
+from finality.runtime.telemetry.health import Pulse
 
 __all__ = [
     "CombinedLoop",

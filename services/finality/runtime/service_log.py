@@ -22,7 +22,7 @@ from time import monotonic
 from typing import Any, Protocol
 
 from finality.core.interfaces import Level
-from finality.runtime.notes import note
+from finality.runtime.stderr_messages import note
 
 __all__ = ["SERVICE_LOG", "ServiceLog", "Write", "plain_lines", "tell_troubles"]
 

@@ -7,7 +7,7 @@ failure later.
 from __future__ import annotations
 
 from finality.kafka.setup.create_topics import KafkaSite, require_sizes
-from finality.kafka.setup.rights import missing_rights, refuse_missing, required_rights
+from finality.kafka.setup.permissions import missing_rights, refuse_missing, required_rights
 from finality.runtime.service_log import SERVICE_LOG
 from finality.site.check_servers import told_limits
 from finality.site.open_site import OpenSite

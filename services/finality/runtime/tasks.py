@@ -7,8 +7,8 @@ from dataclasses import dataclass
 
 from finality.core.alerts import TASK_FAILED
 from finality.core.errors import DependencyError
-from finality.core.figures import Figure
 from finality.core.interfaces import Clock
+from finality.core.metrics import Figure
 from finality.runtime.failures import FAILURES, FATAL, describe_error
 from finality.runtime.service_log import SERVICE_LOG
 

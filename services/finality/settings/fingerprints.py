@@ -15,7 +15,7 @@ from typing import Any
 
 import msgspec
 
-from finality.settings.flat import CONTENTS, Flat, Key, flatten, is_secret, masked, name_of, without_login
+from finality.settings.flattened import CONTENTS, Flat, Key, flatten, is_secret, masked, name_of, without_login
 from finality.settings.reloadable import PLUGIN_USERS, TLS
 from finality.settings.tables import Context
 

@@ -10,7 +10,7 @@ from typing import Any
 
 import msgspec
 
-from finality.settings.flat import Key, document_of, without_login
+from finality.settings.flattened import Key, document_of, without_login
 from finality.settings.tables import Context
 
 __all__ = ["EVERY", "PLUGIN_USERS", "TLS", "is_connection", "readers_of", "reloadable_part"]

@@ -12,7 +12,7 @@ import msgspec
 from finality.core.cel import compile_value
 from finality.core.errors import UsageError
 from finality.settings.file_errors import syntax_error
-from finality.settings.flat import Key, document_of, masked, name_of
+from finality.settings.flattened import Key, document_of, masked, name_of
 from finality.settings.tables import Context
 
 __all__ = ["RuleResult", "evaluate_rules", "rules_file_of"]

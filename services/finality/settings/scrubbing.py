@@ -10,7 +10,7 @@ from urllib.parse import unquote
 
 from finality.core.cel import compiled_pattern
 from finality.core.scrubber import Scrubber
-from finality.settings.flat import SECRET_NAME, flatten, is_secret
+from finality.settings.flattened import SECRET_NAME, flatten, is_secret
 from finality.settings.tables import Context
 
 __all__ = ["configure_scrubber", "remember_secret", "scrub", "secret_scope", "secrets_of"]

@@ -6,12 +6,12 @@ from functools import partial
 from typing import Any
 
 from finality.core.log.commands import CommandRecord
-from finality.kafka.client.group import progress_of
+from finality.kafka.client.group_reader import progress_of
 from finality.kafka.client.read_to_end import start_offsets
+from finality.kafka.recover_source_offsets import offset_behind
 from finality.kafka.send_command import read_control
 from finality.kafka.setup.whole_namespace import topic_names
-from finality.kafka.source_marks import offset_behind
-from finality.site.leading import give_command
+from finality.site.active_site import give_command
 from finality.site.open_site import OpenSite
 
 __all__ = ["close_gap", "record_gap", "source_gaps"]

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from typing import Any
 
 from finality.core.errors import IntegrityFault
-from finality.core.log.copying import LogTail
+from finality.core.log.partition_copy import LogTail
 from finality.core.records import Record
 from finality.kafka.client.read_to_end import RecordPicker, end_offsets, start_offsets
 from finality.kafka.log_head import log_head

@@ -13,8 +13,8 @@ from collections.abc import Callable, Iterator
 from typing import Any, NamedTuple
 
 from finality.core.errors import FinalityError
-from finality.core.jobs.describing.in_entries import described_fields
-from finality.core.jobs.job_item import text as time_text
+from finality.core.jobs.describing.entry_fields import described_fields
+from finality.core.jobs.job_state_item import text as time_text
 from finality.core.jobs.outcome import judge
 from finality.core.jobs.state import State
 from finality.core.log.accept_blocks import Block, decode_log_record
@@ -29,7 +29,7 @@ from finality.core.results.read_model import (
     latest_entry_of,
     read_row,
 )
-from finality.core.results.remembered_jobs import entries_of_state
+from finality.core.results.rows_from_state import entries_of_state
 from finality.kafka.client.read_to_end import RecordPicker, end_offsets
 from finality.kafka.read_backwards import blocks_before
 from finality.redis.read_model_store import Head, RedisReadModel

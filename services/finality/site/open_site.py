@@ -11,13 +11,13 @@ from pathlib import Path
 from finality.clock import SystemClock
 from finality.core.log.accept_blocks import first_tip
 from finality.core.log.accept_input import Home
-from finality.core.log.copying import InputTail, LogTail
 from finality.core.log.genesis import Genesis
 from finality.core.log.mirror_copy import Mirrored
+from finality.core.log.partition_copy import InputTail, LogTail
 from finality.core.names import Names
 from finality.core.records import Record
 from finality.kafka.client.connection import KafkaSettings
-from finality.kafka.client.greet import greet
+from finality.kafka.client.connection_check import greet
 from finality.kafka.client.read_to_end import read_to_end
 from finality.kafka.client.reader import KafkaReader
 from finality.kafka.mirror_reader import MirrorReader

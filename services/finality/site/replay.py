@@ -15,7 +15,7 @@ from finality.kafka.client.read_to_end import describe
 from finality.site.changes.fold_switch import FoldSwitch
 from finality.site.open_site import OpenSite
 from finality.sources.base import Reading, Source
-from finality.sources.own_events.older_form import older_record
+from finality.sources.canonical_parsing.strip_new_fields import older_record
 from finality.sources.registry import source_by_name
 
 __all__ = ["send_files"]

@@ -11,8 +11,8 @@ from finality.core.interfaces import ActiveSite
 from finality.core.log.control_topic import ControlLog
 from finality.kafka.send_command import read_control
 from finality.settings import Context
-from finality.settings.flat import has_actions
-from finality.site.changes.processes import (
+from finality.settings.flattened import has_actions
+from finality.site.changes.process_reports import (
     ProcessReport,
     failure_alerts,
     missing_components,
@@ -20,7 +20,7 @@ from finality.site.changes.processes import (
     settings_status,
 )
 from finality.site.changes.readiness import problems_of
-from finality.site.fork.ask import was_planned
+from finality.site.fork.query_sites import was_planned
 from finality.site.open_site import OpenSite, open_site
 from finality.site.status import status_of
 from finality.site.takeover.failback import left_by

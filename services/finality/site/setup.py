@@ -10,7 +10,7 @@ from finality.core.log.control_topic import ControlLog
 from finality.core.log.genesis import Genesis, LogTimeMode, Parameters, Voters
 from finality.core.names import Names
 from finality.kafka.client.connection import KafkaSettings
-from finality.kafka.client.greet import greet
+from finality.kafka.client.connection_check import greet
 from finality.kafka.client.read_to_end import end_offsets
 from finality.kafka.setup import create_topics as admin
 from finality.kafka.setup.acls import Grant, add_missing, grants_of, missing_grants

@@ -8,7 +8,7 @@ from contextlib import suppress
 from finality.core.contracts.contract import Contract, ContractError, compile_contract
 from finality.core.log.commands import CommandRecord, decode_command
 from finality.core.log.control_topic import ControlLog
-from finality.sources.former_descriptions import Dependants
+from finality.sources.legacy_series_names import Dependants
 
 __all__ = ["AppliedContracts"]
 

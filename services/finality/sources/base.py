@@ -96,15 +96,16 @@ class Source(Protocol):
 
     A source can describe its format to the shared readers with these optional attributes:
     - `pages = ("workflow_runs",)`: the lists in an API response whose entries are separate records;
-    - `revised_in = 2`: the fold version since which its events carry revisions, see `unrevised.py`;
-    - `map_before_3`: a method like `map`, for sites below fold version 3, see `unrevised.py`;
-    - `before_4`: a method that returns the source for sites below fold version 4, see `unrevised.py`;
-    - `added_in_3 = ("node",)`: labels and metrics that it leaves out below fold version 3, see `unrevised.py`;
-    - `former`: a method that returns the source before a correction of its series, see `former_descriptions.py`;
-    - `other_forms`: formats of its system that it does not read, see `reading/other_forms.py`.
+    - `revised_in = 2`: the fold version since which its events carry revisions, see `older_fold_versions.py`;
+    - `map_before_3`: a method like `map`, for sites below fold version 3, see `older_fold_versions.py`;
+    - `before_4`: a method that returns the source for sites below fold version 4, see `older_fold_versions.py`;
+    - `added_in_3 = ("node",)`: labels and metrics that it leaves out below fold version 3, see
+    `older_fold_versions.py`;
+    - `former`: a method that returns the source before a correction of its series, see `legacy_series_names.py`;
+    - `other_forms`: formats of its system that it does not read, see `reading/unsupported_formats.py`.
 
-    `looks_like` should test the top-level members (`reading/members.py`), and never rely on text anywhere in the bytes.
-    `read` takes its records from `reading/documents.py`, which opens any file, pipe or compressed stream.
+    `looks_like` should test the top-level members (`reading/top_level_fields.py`), and never rely on text anywhere in
+    the bytes. `read` takes its records from `reading/documents.py`, which opens any file, pipe or compressed stream.
     """
 
     name: str  # This is stable, because it is the second part of the job keys.

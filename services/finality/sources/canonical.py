@@ -1,8 +1,8 @@
 """The source for Finality's own event format, for programs that report directly.
 
-A record is the JSON of `finality.core.event.Event`. One in exactly that form is used as it is, and `own_events/` reads
-the more lenient forms. The event then gets the same checks as in the state machine, and must fit into an input record,
-so that a mistake becomes a dead letter here.
+A record is the JSON of `finality.core.event.Event`. One in exactly that form is used as it is, and `canonical_parsing/`
+reads the more lenient forms. The event then gets the same checks as in the state machine, and must fit into an input
+record, so that a mistake becomes a dead letter here.
 
 The rejection codes are those of `payload`, BAD_FIELD (an unknown field or a wrong type) and BAD_EVENT (an invalid
 value). Each names the field, the value that was found, and what was expected.
@@ -21,13 +21,13 @@ from finality.core.errors import Rejected
 from finality.core.event import MAX_EVENT_BYTES, Event, Precision, check_event, encode_event
 from finality.core.job_key import MAX_KEY_BYTES
 from finality.sources.base import Headers, Mapped, Reading, SourceSettings
-from finality.sources.own_events.fields import event_fields
-from finality.sources.own_events.key import PARTS, shown
-from finality.sources.own_events.times import NANOSECONDS, Times
+from finality.sources.canonical_parsing.fields import event_fields
+from finality.sources.canonical_parsing.key import PARTS, shown
+from finality.sources.canonical_parsing.times import NANOSECONDS, Times
 from finality.sources.reading.limits import MAX_ENTRIES
-from finality.sources.reading.members import members
 from finality.sources.reading.payload import clip, json_object, read_json
 from finality.sources.reading.times import zone_of
+from finality.sources.reading.top_level_fields import members
 
 __all__ = ["Canonical", "plain_size"]
 

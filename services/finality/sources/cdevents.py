@@ -32,9 +32,9 @@ from finality.core.errors import Rejected
 from finality.core.event import Event
 from finality.sources.base import NOTHING, Headers, Keys, Mapped, Reading, SourceSettings
 from finality.sources.reading.descriptions import message_of, series_of, url_of, with_trigger
-from finality.sources.reading.members import members
 from finality.sources.reading.payload import clip, json_object, object_at, read_json, text_at
 from finality.sources.reading.times import iso, zone_of
+from finality.sources.reading.top_level_fields import members
 
 __all__ = ["CUSTOM", "PREFIX", "CDEvents"]
 

@@ -33,8 +33,8 @@ from finality.sources.base import Headers, Mapped, Reading, SourceSettings
 from finality.sources.canonical import Canonical, plain_size
 from finality.sources.cdevents import CUSTOM, PREFIX, CDEvents
 from finality.sources.kubernetes.source import Kubernetes
-from finality.sources.reading.members import members
 from finality.sources.reading.payload import json_object, read_json
+from finality.sources.reading.top_level_fields import members
 
 __all__ = ["EVENT_TYPE", "CloudEvents", "Envelope", "open_envelope"]
 

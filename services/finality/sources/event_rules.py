@@ -24,13 +24,13 @@ from finality.core.scrubber import HINTS, MASK, Scrubber
 from finality.options import RedactOptions, SourceOptions
 from finality.sources.base import Headers, Mapped, Source
 from finality.sources.canonical import Canonical
-from finality.sources.former_descriptions import Dependants, KeepingFormer
 from finality.sources.google_borg import GoogleBorg
 from finality.sources.label_limit import with_room_for
+from finality.sources.legacy_series_names import Dependants, KeepingFormer
+from finality.sources.older_fold_versions import as_folded
 from finality.sources.reading.descriptions import OTHER_CAUSES
 from finality.sources.reading.payload import UNCUT, clip
 from finality.sources.reading.rerun_marks import MARK_LABELS, MARK_PREFIX, has_mark, with_repairs
-from finality.sources.unrevised import as_folded
 
 __all__ = ["MASK", "EventRules", "RuleSettings", "is_link", "with_rules"]
 

@@ -67,12 +67,12 @@ from finality.sources.reading.lineage_facets import (
     schedule_of,
     shares_run_id,
 )
-from finality.sources.reading.members import members
-from finality.sources.reading.other_forms import OtherForm
 from finality.sources.reading.payload import PartReader, clip, count_of, object_at, text_at
 from finality.sources.reading.rerun_marks import airflow_mark, marked
 from finality.sources.reading.spark_facets import launcher_of, puts_application_in_doubt, spark_error
 from finality.sources.reading.times import iso, zone_of
+from finality.sources.reading.top_level_fields import members
+from finality.sources.reading.unsupported_formats import OtherForm
 
 __all__ = ["OpenLineage"]
 

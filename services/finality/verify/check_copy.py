@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Hashable, Iterable
 from typing import NamedTuple
 
-from finality.core.log.copying import Tail, carried
+from finality.core.log.partition_copy import Tail, carried
 from finality.core.records import COPY, Record, decode_copy
 from finality.verify.findings import Finding, compare_sequences
 

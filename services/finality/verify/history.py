@@ -16,12 +16,12 @@ from typing import Any, NamedTuple
 from finality.core.log.accept_input import Home
 from finality.core.quorum.snapshot import Snapshot, Unreadable
 from finality.core.records import Record
+from finality.verify.check_snapshots import Claims, snapshot_fault
 from finality.verify.refold import Refold
 from finality.verify.refold.accepting import Input, Log, LogRow, Rule, rules_of
 from finality.verify.refold.checking import damage_in, difference_of
+from finality.verify.refold.hashing import stream_of
 from finality.verify.refold.log_walk import HEAD_WINDOW, LogWalk, walk_from_head
-from finality.verify.refold.writing import stream_of
-from finality.verify.snapshot_claims import Claims, snapshot_fault
 
 __all__ = ["Run", "Stored", "verify_history"]
 

@@ -19,7 +19,7 @@ from threading import Condition, Thread
 from typing import Any
 
 from finality.core.errors import FinalityError
-from finality.verify.capacity import is_short_of_memory, usable_cores
+from finality.verify.resource_limits import is_short_of_memory, usable_cores
 
 __all__ = ["check_all"]
 

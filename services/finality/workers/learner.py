@@ -11,15 +11,15 @@ from collections.abc import Callable, Iterable, Mapping
 from typing import NamedTuple
 
 from finality.core.alerts import Alert
-from finality.core.figures import Figure, by_label
+from finality.core.batch_size import Portion
 from finality.core.interfaces import Alerts, Log, RecordReader, log_of
 from finality.core.jobs.fold import Fold
 from finality.core.jobs.state import State
 from finality.core.log.accept_input import Home, InputTip, accept_input
 from finality.core.log.genesis import decode_genesis
 from finality.core.log.read_entries import LogStart, LogView
+from finality.core.metrics import Figure, by_label
 from finality.core.plurals import counted
-from finality.core.portion import Portion
 from finality.core.quorum.compare_entries import Comparison
 from finality.core.quorum.state_topic import CommitRecord
 

@@ -26,17 +26,17 @@ from collections import Counter, deque
 from collections.abc import Callable, Collection, Mapping
 from typing import NamedTuple
 
+from finality.core.batch_size import Portion
 from finality.core.errors import DependencyError, Disposition, IntegrityFault
-from finality.core.figures import Figure, Spread, by_label
 from finality.core.heartbeat_probe import PROBE_PREFIX
 from finality.core.interfaces import Clock, RecordReader, Sink, StepHook, unread_of
 from finality.core.jobs.outcome import OUTCOMES
 from finality.core.log.read_entries import CertifiedEntry, LogView
+from finality.core.metrics import Figure, Spread, by_label
 from finality.core.names import PLAIN_TOPICS
-from finality.core.portion import Portion
 from finality.core.records import Record
-from finality.core.results.plain_record import TOPICS, EntrySummary, PlainRecords, read_said
-from finality.core.transfer import Transfer
+from finality.core.results.output_record import TOPICS, EntrySummary, PlainRecords, read_said
+from finality.core.sink_buffer import Transfer
 
 __all__ = ["Projector", "ProjectorOptions"]
 

@@ -19,11 +19,11 @@ from typing import NamedTuple
 
 from msgspec import structs
 
-from finality.core.figures import Figure
+from finality.core.batch_size import Portion
 from finality.core.interfaces import Clock, RecordReader
 from finality.core.log.accept_blocks import LogTip
 from finality.core.log.read_entries import LogView
-from finality.core.portion import Portion
+from finality.core.metrics import Figure
 from finality.core.records import Record
 from finality.core.results.read_model import (
     Checkpoint,

@@ -13,7 +13,7 @@ from confluent_kafka.admin import NewTopic  # type: ignore[attr-defined]
 
 from finality.kafka.client.appender import KafkaAppender
 from finality.kafka.client.connection import open_admin
-from finality.lab.truth import truth_of_rows
+from finality.lab.expected_outcomes import truth_of_rows
 from support.cases.fault_case import Case
 from support.cases.workload import Workload, borg_rows
 from support.command import Ended, faults_of, finality

@@ -12,7 +12,7 @@ from collections.abc import Callable
 
 from finality.core.job_key import partition_of
 from finality.kafka.client.delete_records import delete_before
-from finality.kafka.client.group import progress_of
+from finality.kafka.client.group_reader import progress_of
 from finality.kafka.client.read_to_end import end_offsets
 from support.cases.fault_case import Case
 from support.cases.workload import SOURCE, Workload, borg_rows

@@ -9,7 +9,7 @@ from confluent_kafka import Consumer, Producer, TopicPartition
 from confluent_kafka.admin import NewTopic
 
 from finality.kafka.client.connection import open_admin
-from finality.kafka.client.group import progress_of
+from finality.kafka.client.group_reader import progress_of
 from support.waiting import until
 
 

@@ -12,19 +12,19 @@ from finality.components.table import COMPONENTS
 from finality.core.errors import DependencyError, Disposition, Fenced
 from finality.core.interfaces import NoStepHook
 from finality.core.log.read_entries import LogView
-from finality.core.results.plain_record import index_of
-from finality.features.topics.follow import FollowedCatalog
+from finality.core.results.output_record import index_of
+from finality.features.topics.catalog_follower import FollowedCatalog
 from finality.features.topics.lag import scopes_of
 from finality.features.topics.service import _Cluster as ExistingTopics
 from finality.host.shared import Shared
-from finality.kafka.intake_beats import EVIDENCE_BEAT, BeatReader, IntakeWatch
-from finality.lab.simulation.begin import begin, open_state
+from finality.kafka.intake_heartbeat import EVIDENCE_BEAT, BeatReader, IntakeWatch
 from finality.lab.simulation.models.consumer_group import ModelLag
 from finality.lab.simulation.models.network import NetworkLink
 from finality.lab.simulation.models.transactions import ModelSink
 from finality.lab.simulation.models.votes import ModelStore, ModelVoteStore
+from finality.lab.simulation.recover_replica import begin, open_state
 from finality.runtime.build_ingest import ingest_of
-from finality.runtime.elsewhere import others_of
+from finality.runtime.other_sites import others_of
 from finality.runtime.run_loop import Stop
 from finality.site.open_site import open_site
 from finality.workers.copier import Copier, CopierInterfaces, CopierOptions, Tails

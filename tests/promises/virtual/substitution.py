@@ -31,8 +31,8 @@ from finality.api.analysis.pool import InProcess
 from finality.features.alerts.http_post import http_post
 from finality.features.alerts.smtp_post import Reply
 from finality.features.scripts.background import RETRY_S
-from finality.lab.simulation.begin import begin
 from finality.lab.simulation.models.votes import ModelVoteStore
+from finality.lab.simulation.recover_replica import begin
 from finality.outbound.messages import PossiblySent, Response
 from finality.runtime.run_loop import spare_collector
 from promises.virtual import kafka
@@ -73,7 +73,7 @@ def substitute(installation):
     for module, name, value in names:
         if id(value) in replaced:
             setattr(module, name, replaced[id(value)])
-    sys.modules["finality.api.intake.outbox"]._LOOK_S = 0
+    sys.modules["finality.api.intake.kafka_producer"]._LOOK_S = 0
     os.urandom = random._urandom = installation.world.dice("urandom").randbytes
     litestar.concurrency._run_sync_asyncio = _call_now
     subprocess.Popen = partial(_run_action, installation)

@@ -14,7 +14,7 @@ from finality.api.access.session_routes import session_routes
 from finality.api.http.problems import HANDLERS
 from finality.api.http.serve import Server
 from finality.lab.stack.tcp_ports import choose_ports
-from finality.runtime.telemetry.serve_pages import Address
+from finality.runtime.telemetry.http_endpoints import Address
 from support.api.gate_case import GateCase
 from support.engine.installing import PATH, install_packages
 from support.waiting import until

@@ -11,7 +11,7 @@ from litestar import Litestar
 from litestar.testing import TestClient
 
 from finality.api.http.problems import HANDLERS
-from finality.api.intake.outbox import Outbox
+from finality.api.intake.kafka_producer import Outbox
 from finality.api.intake.routes import intake_routes
 from finality.core.names import Names
 from finality.core.records import Record

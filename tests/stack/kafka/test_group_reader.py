@@ -13,7 +13,7 @@ from confluent_kafka import Consumer, KafkaError, KafkaException, Producer, Topi
 
 from finality.core.errors import Disposition, FinalityError, IntegrityFault
 from finality.core.interfaces import RawRecord, SourcePartition
-from finality.kafka.client.group import KafkaGroupReader, progress_of
+from finality.kafka.client.group_reader import KafkaGroupReader, progress_of
 from finality.lab.stack import Stack
 from support.servers.kafka_case import PATIENCE_S, KafkaCase
 from support.waiting import until

@@ -7,7 +7,7 @@ import pytest
 from finality.core.errors import DependencyError, IntegrityFault
 from finality.core.names import Names
 from finality.kafka.client import connection, idle_consumers, shared_admin
-from finality.kafka.client.greet import greet
+from finality.kafka.client.connection_check import greet
 from finality.kafka.client.read_to_end import read_to_end
 from finality.kafka.setup.generations import newest_names
 from support.servers.kafka_case import fresh_name

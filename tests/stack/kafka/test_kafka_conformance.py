@@ -10,7 +10,7 @@ import pytest
 from confluent_kafka.admin import ConfigResource
 
 from finality.core.interfaces import Appender, GroupReader, RecordReader, Sink
-from finality.kafka.client.group import KafkaGroupReader
+from finality.kafka.client.group_reader import KafkaGroupReader
 from finality.kafka.client.read_to_end import last_records, read_to_end
 from finality.kafka.client.reader import KafkaReader
 from finality.kafka.client.transaction import KafkaTransactionSink

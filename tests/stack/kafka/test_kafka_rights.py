@@ -16,7 +16,7 @@ from confluent_kafka.admin import (
 
 from finality.core.errors import UsageError
 from finality.kafka.client.connection import KafkaSettings, open_admin
-from finality.kafka.setup.rights import require_rights
+from finality.kafka.setup.permissions import require_rights
 from finality.lab.stack import Stack
 from support.servers.stack_fixture import DEADLINE_S
 from support.waiting import until

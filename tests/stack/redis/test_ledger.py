@@ -20,8 +20,8 @@ from finality.core.quorum.votes import (
     VoterState,
     VoteWrite,
 )
+from finality.redis.acl_users import acl_lines, redis_user
 from finality.redis.server import RedisOptions
-from finality.redis.users import acl_lines, redis_user
 from finality.redis.vote_store import RedisVoteStore
 from support.servers.ledger_conformance import VOTERS, LedgerConformance, hash_of, owner, see, vote
 from support.servers.redis_servers import RedisServer, flavours

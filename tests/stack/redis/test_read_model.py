@@ -24,9 +24,9 @@ from finality.core.results.read_model import (
     latest_entry_of,
     read_row,
 )
+from finality.redis.acl_users import read_model_lines, redis_user
 from finality.redis.read_model_store import RedisReadModel
 from finality.redis.server import RedisOptions
-from finality.redis.users import read_model_lines, redis_user
 from finality.redis.vote_store import RedisVoteStore
 from finality.workers.read_model_writer import ReadModelOptions, ReadModelWriter
 from support.cases.workload import Workload, borg_rows

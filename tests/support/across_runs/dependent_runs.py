@@ -7,7 +7,7 @@ import random
 from pathlib import Path
 
 from finality.core.contracts.contract import Contract, contract_of_tree
-from finality.features.contracts.rehearsal import Rehearsal
+from finality.features.contracts.dry_run import Rehearsal
 from finality.sources.files import FileRecords
 
 SECOND = 10**9

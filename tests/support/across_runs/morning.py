@@ -8,14 +8,14 @@ from contextlib import closing, contextmanager
 from pathlib import Path
 
 from finality.api.access.session_routes import session_routes
+from finality.api.caller_identity import EVERYBODY, Visitor
 from finality.api.http.app import build_app
-from finality.api.http.live import Changes
+from finality.api.http.change_stream import Changes
 from finality.api.http.serve import Server
 from finality.api.routes.alerts import alert_routes
-from finality.api.visitor import EVERYBODY, Visitor
 from finality.features.alerts.listing import Listing
 from finality.features.contracts.apply import Applied
-from finality.runtime.telemetry.serve_pages import Address
+from finality.runtime.telemetry.http_endpoints import Address
 from support.across_runs.dependent_runs import MINUTE, SECOND, contract, key, run
 from support.across_runs.indexed_site import IndexedSite
 from support.api.api_case import given_of

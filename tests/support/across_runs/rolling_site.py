@@ -12,10 +12,10 @@ from msgspec.structs import replace
 
 from finality.api.access.session_routes import session_routes
 from finality.api.backend.notes import NoteStore
+from finality.api.caller_identity import EVERYBODY
 from finality.api.http.app import build_app
-from finality.api.http.live import Changes
+from finality.api.http.change_stream import Changes
 from finality.api.http.serve import Server
-from finality.api.visitor import EVERYBODY
 from finality.core.errors import DependencyError
 from finality.core.hashing import encode
 from finality.core.log.commands import CommandRecord
@@ -25,9 +25,9 @@ from finality.features.contracts.apply import Applied
 from finality.features.rollouts import commands
 from finality.features.rollouts.controller import RolloutController, RolloutSite
 from finality.features.rollouts.documents import BundleConsumer, RolloutPlan
-from finality.features.rollouts.ledger import Ledger
+from finality.features.rollouts.rollout_state import Ledger
 from finality.features.rollouts.status import CONSUMERS, status_of
-from finality.runtime.telemetry.serve_pages import Address
+from finality.runtime.telemetry.http_endpoints import Address
 from finality.site.audit.actor import actor
 from finality.site.audit.control_tail import GivenCommand
 from support.across_runs.dependent_runs import MINUTE, SECOND, contract, run

@@ -8,12 +8,12 @@ from contextlib import closing, contextmanager
 from pathlib import Path
 
 from finality.api.access.session_routes import session_routes
+from finality.api.caller_identity import Visitor
 from finality.api.http.app import build_app
-from finality.api.http.live import Changes
+from finality.api.http.change_stream import Changes
 from finality.api.http.serve import Server
-from finality.api.visitor import Visitor
 from finality.features.contracts.apply import Applied
-from finality.runtime.telemetry.serve_pages import Address
+from finality.runtime.telemetry.http_endpoints import Address
 from support.across_runs.dependent_runs import MINUTE
 from support.across_runs.morning import Morning
 from support.api.api_case import given_of

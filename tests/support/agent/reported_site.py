@@ -11,7 +11,7 @@ import msgspec
 
 from finality.api.access.session_routes import session_routes
 from finality.api.http.app import build_app
-from finality.api.http.live import Changes
+from finality.api.http.change_stream import Changes
 from finality.api.http.serve import Server
 from finality.api.intake.admission import Admission
 from finality.api.intake.rate_buckets import RateBuckets
@@ -29,7 +29,7 @@ from finality.features.contracts.apply import Applied
 from finality.index.read_index import IndexReader
 from finality.index.tables import open_tables
 from finality.index.write_index import IndexWriter, change_of
-from finality.runtime.telemetry.serve_pages import Address
+from finality.runtime.telemetry.http_endpoints import Address
 from finality.sources.registry import source_by_name
 from support.api.api_case import given_of
 from support.api.gate_case import GateCase

@@ -12,10 +12,10 @@ import msgspec
 from litestar.testing import TestClient
 
 from finality.api.backend.notes import NoteStore
+from finality.api.caller_identity import EVERYBODY, Visitor
 from finality.api.http.app import build_app
-from finality.api.http.live import Changes
+from finality.api.http.change_stream import Changes
 from finality.api.http.show_jobs import job_of_change
-from finality.api.visitor import EVERYBODY, Visitor
 from finality.core.log.read_entries import CertifiedEntry, LogView
 from finality.index.follow_log import LogFollower
 from finality.index.read_index import IndexReader

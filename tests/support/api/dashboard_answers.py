@@ -31,7 +31,7 @@ from finality.api.documents import (
     Voter,
 )
 from finality.core.job_key import job_key
-from finality.features.alerts.why import JobNotifications, Notification
+from finality.features.alerts.explain_notifications import JobNotifications, Notification
 from support.api.cause_answers import causes_answer, explanation_answer
 from support.api.fleet_answers import ACHIEVED, DECISIONS, FLEETS, NOTHING, decision
 from support.api.series_answers import NIGHT, OWED, job, series_answers

@@ -7,8 +7,8 @@ from contextlib import suppress
 
 import msgspec
 
-from finality.api.access.gate import Believed, Gate, SignedIn
-from finality.api.access.keeper import TokenRefresher
+from finality.api.access.authenticator import Believed, Gate, SignedIn
+from finality.api.access.token_refresher import TokenRefresher
 from finality.api.access.tokens import TOKEN, Grade, Made, Token, make
 from finality.core.errors import DependencyError
 from finality.core.notes import note_key

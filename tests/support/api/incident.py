@@ -13,7 +13,7 @@ from finality.api.http.serve import Server
 from finality.api.routes.alerts import alert_routes
 from finality.core.event import Event
 from finality.features.alerts.listing import Listing
-from finality.runtime.telemetry.serve_pages import Address
+from finality.runtime.telemetry.http_endpoints import Address
 from support.api.api_case import ApiCase
 from support.api.gate_case import GateCase
 from support.api.recurring_jobs import current_fold

@@ -20,7 +20,7 @@ from finality.core.event import Event
 from finality.core.hashing import encode
 from finality.core.notes import Note, note_key
 from finality.core.records import Record
-from finality.runtime.telemetry.serve_pages import Address
+from finality.runtime.telemetry.http_endpoints import Address
 from finality.settings import Context
 from finality.sources.event_rules import RuleSettings
 from finality.sources.for_tenant import TenantSources

@@ -17,7 +17,7 @@ from collections.abc import Callable
 from math import ceil
 from typing import NamedTuple
 
-from finality.core.results.achievement import Achieved
+from finality.core.results.success_rate import Achieved
 from finality.features.scaling.governor import Governor, Limits, Seen
 from finality.lab.demo import packaged
 

@@ -10,7 +10,7 @@ from finality.api.routes.alerts import alert_routes
 from finality.core.contracts.read_yaml import load_contract
 from finality.core.event import Event
 from finality.features.alerts.rules.problems import Problems
-from finality.runtime.telemetry.serve_pages import Address
+from finality.runtime.telemetry.http_endpoints import Address
 from support.api.alert_case import MINUTE, AlertCase
 from support.api.api_case import ApiCase
 from support.api.gate_case import GateCase

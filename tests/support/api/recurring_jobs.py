@@ -22,11 +22,11 @@ from finality.api.http.serve import Server
 from finality.api.routes.alerts import alert_routes
 from finality.core.contracts.read_yaml import load_contract
 from finality.core.log.genesis import FOLD_VERSION, decode_genesis, encode_genesis
+from finality.features.alerts.alert_state import ALERT, StoredAlert
 from finality.features.alerts.problem import Problem
-from finality.features.alerts.standing import ALERT, StoredAlert
 from finality.features.contracts.apply import Applied
 from finality.lab.example_jobs import recurring_events
-from finality.runtime.telemetry.serve_pages import Address
+from finality.runtime.telemetry.http_endpoints import Address
 from support.api.api_case import ApiCase
 from support.api.gate_case import GateCase
 from support.histories import log_history

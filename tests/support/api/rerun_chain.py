@@ -11,7 +11,7 @@ import msgspec
 from finality.core.event import ORDER_LABEL, Event
 from finality.core.log.commands import CommandRecord
 from finality.features.actions.known_actions import ACTIONS, LOADED, KnownAction, KnownActions
-from finality.features.actions.orders import ORDER, Approval, Done
+from finality.features.actions.request_history import ORDER, Approval, Done
 from support.api.api_case import CONTRACT, ApiCase
 from support.api.gate_case import GateCase
 from support.api.recurring_jobs import current_fold

@@ -12,10 +12,10 @@ from pathlib import Path
 from threading import Thread
 from typing import Any, TypeVar
 
+from finality.api.caller_identity import Visitor
 from finality.api.http.serve import Server
-from finality.api.visitor import Visitor
 from finality.lab.stack.tcp_ports import choose_ports
-from finality.runtime.telemetry.serve_pages import Address
+from finality.runtime.telemetry.http_endpoints import Address
 from support.api.api_case import CONTRACT, ApiCase
 from support.histories.borg_history import Written
 

@@ -10,8 +10,8 @@ from urllib.error import HTTPError
 from urllib.request import Request, urlopen
 
 from finality.lab.demo import packaged
+from finality.lab.expected_outcomes import truth_of_table
 from finality.lab.stack import Stack
-from finality.lab.truth import truth_of_table
 from support.cases.running import Running
 from support.cases.running import finality as start
 from support.command import finality

@@ -36,8 +36,8 @@ from finality.runtime.build_projector import projector_of
 from finality.runtime.run_loop import Loop, patiently, run_loop
 from finality.runtime.service_log import SERVICE_LOG, plain_lines
 from finality.runtime.telemetry.collect import ServiceMetrics, registry_of
-from finality.runtime.telemetry.pulse import Pulse
-from finality.runtime.telemetry.serve_pages import address_of, serve_pages
+from finality.runtime.telemetry.health import Pulse
+from finality.runtime.telemetry.http_endpoints import address_of, serve_pages
 from finality.settings import load_context
 from finality.site.open_site import open_site
 from finality.workers.reconciler import ReconcilerOptions

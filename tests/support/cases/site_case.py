@@ -13,7 +13,7 @@ from typing import Any
 from msgspec.structs import replace
 
 from finality.core.log.accept_input import Home
-from finality.core.log.copying import InputTail, LogTail, carried
+from finality.core.log.partition_copy import InputTail, LogTail, carried
 from finality.core.records import COMMAND, COPY, KIND, CopyMark, Headers, Record, encode_copy
 from finality.kafka.client.appender import KafkaAppender
 from finality.kafka.client.read_to_end import read_to_end

@@ -12,7 +12,7 @@ from pathlib import Path
 
 from finality.core.alerts import Told
 from finality.kafka.alerts_topic import read_alerts
-from finality.redis.users import redis_user
+from finality.redis.acl_users import redis_user
 from finality.site.open_site import vote_store_names
 from support.cases.fault_case import Case
 from support.cases.running import Running

@@ -1,8 +1,8 @@
 """A small piece of the Borg trace, what it must come to, and a load that sends it little by little.
 
-Outcomes are known twice: from the rows alone (`finality.lab.truth`, turned into outcomes of the built-in contract
-here), and from folding the very events in one go without any fault. A test of faults compares with the first; a unit
-test holds the second against it.
+Outcomes are known twice: from the rows alone (`finality.lab.expected_outcomes`, turned into outcomes of the built-in
+contract here), and from folding the very events in one go without any fault. A test of faults compares with the first;
+a unit test holds the second against it.
 """
 
 from __future__ import annotations
@@ -13,7 +13,7 @@ from importlib.resources import files
 
 from finality.core.event import Event, encode_event
 from finality.core.records import Coordinate
-from finality.lab.truth import truth_of_rows, unpack_rows
+from finality.lab.expected_outcomes import truth_of_rows, unpack_rows
 from finality.sources.base import Source
 from finality.sources.registry import source_by_name
 

@@ -28,7 +28,7 @@ from confluent_kafka.admin import (
 )
 
 from finality.core.names import Names
-from finality.kafka.setup.rights import Right, rights_of, services
+from finality.kafka.setup.permissions import Right, rights_of, services
 
 __all__ = ["granted", "must_be_refused"]
 

@@ -9,7 +9,7 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from finality.lab.demo import packaged
-from finality.lab.truth import truth_of_rows
+from finality.lab.expected_outcomes import truth_of_rows
 from support.cases.workload import borg_rows
 from support.engine.project import Outcomes, Project
 

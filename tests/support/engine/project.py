@@ -14,7 +14,7 @@ from pathlib import Path
 from typing import Any
 
 from finality.lab.demo import packaged
-from finality.lab.truth import truth_of_rows, truth_of_table, unpack_rows
+from finality.lab.expected_outcomes import truth_of_rows, truth_of_table, unpack_rows
 from support.command import Ended, finality
 from support.engine.engine import Engine
 from support.tree import ROOT

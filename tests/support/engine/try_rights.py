@@ -15,7 +15,7 @@ from typing import Any
 import redis
 
 from finality.core.names import Names
-from finality.kafka.setup.rights import services
+from finality.kafka.setup.permissions import services
 from finality.settings import Context, load_context
 from finality.site.setup import planned_topics
 from support.engine import kafka_attempts, redis_attempts

@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from finality.core.records import Headers, Record
-from finality.kafka import followed_control, send_command
+from finality.kafka import control_cache, send_command
 from finality.kafka.client.connection import KafkaSettings
 
 KAFKA = KafkaSettings({"bootstrap.servers": "in-memory"})
@@ -25,10 +25,10 @@ class ControlInMemory:
         self.records: list[Record] = []
         self.start = self.fetched = self.flushes = 0
         self.before_append: Callable[[], object] | None = None
-        monkeypatch.setattr(followed_control, "_snapshots", {})
-        monkeypatch.setattr(followed_control, "read_to_end", self._read)
-        monkeypatch.setattr(followed_control, "start_offsets", lambda *_: {0: self.start})
-        monkeypatch.setattr(followed_control, "end_offsets", lambda *_: {0: len(self.records)})
+        monkeypatch.setattr(control_cache, "_snapshots", {})
+        monkeypatch.setattr(control_cache, "read_to_end", self._read)
+        monkeypatch.setattr(control_cache, "start_offsets", lambda *_: {0: self.start})
+        monkeypatch.setattr(control_cache, "end_offsets", lambda *_: {0: len(self.records)})
         appender = SimpleNamespace(append=self.append, flush=self._flush, poll=list, close=lambda: None)
         monkeypatch.setattr(send_command, "KafkaAppender", lambda *_, **__: appender)
 

@@ -10,8 +10,8 @@ from finality.core.hashing import encode
 from finality.core.log.accept_blocks import VoterRow, encode_log_record, first_tip
 from finality.core.log.accept_input import Home
 from finality.core.log.control_topic import Numbered
-from finality.core.log.copying import Copy, InputTail, LogTail, Tail
 from finality.core.log.genesis import decode_genesis
+from finality.core.log.partition_copy import Copy, InputTail, LogTail, Tail
 from finality.core.quorum.replica import Replica
 from finality.core.records import (
     COMMAND,

@@ -2,17 +2,17 @@
 
 from __future__ import annotations
 
-from finality.api.access.gate import Gate
-from finality.api.access.keeper import TokenRefresher
+from finality.api.access.authenticator import Gate
+from finality.api.access.token_refresher import TokenRefresher
 from finality.api.access.tokens import SESSIONS, TOKENS, Session, Token, make
 from finality.core.interfaces import Delivery
 from finality.core.names import Names
 from finality.core.notes import Notes
 from finality.core.results.agent_reports import INTERVENTIONS, Interventions
 from finality.core.results.nodes import NODES, NodeReport
-from finality.features.actions.orders import ORDERS, Done
+from finality.features.actions.request_history import ORDERS, Done
+from finality.features.alerts.alert_state import ALERTS, StoredAlert
 from finality.features.alerts.silences import SILENCES, Silence
-from finality.features.alerts.standing import ALERTS, StoredAlert
 from finality.host.notes import NotesHub
 from finality.kafka.notes_topic import FollowedNotes
 

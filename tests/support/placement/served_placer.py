@@ -7,19 +7,19 @@ from contextlib import closing, contextmanager, suppress
 
 import msgspec
 
-from finality.api.placement.link import PlacerLink
+from finality.api.placement.placer_client import PlacerLink
 from finality.core.errors import Failed
 from finality.features.placement.claims import ClaimAsked
 from finality.features.placement.documents import STATUS, iso_time
 from finality.features.placement.evidence import Run
 from finality.features.placement.nodes import Use, node_of
 from finality.features.placer.claims import ClaimsFront
-from finality.features.placer.desk import PlacerState
 from finality.features.placer.extender import Extender
 from finality.features.placer.reporting import Reporting
 from finality.features.placer.server import PlacerServer
 from finality.features.placer.service import routes_of
-from finality.runtime.telemetry.serve_pages import Address
+from finality.features.placer.shared_state import PlacerState
+from finality.runtime.telemetry.http_endpoints import Address
 from finality.settings import Context, Site
 from finality.settings.placement_table import PlacementOptions
 

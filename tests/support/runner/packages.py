@@ -17,7 +17,7 @@ INDIRECT = {
     "core/jobs/families": "tests/unit/core/jobs/test_life.py",
     "core/jobs/reruns": "tests/unit/core/jobs/test_rerun_chains.py",
     "core/jobs/rollouts": "tests/unit/features/rollouts/test_canaries_in_fold.py",
-    "core/jobs/usual": "tests/property/test_usual_borders.py",
+    "core/jobs/fast_path": "tests/property/test_usual_borders.py",
     "features/redaction": "tests/promises/test_accountability.py",
     "old_names": "tests/unit/released/test_released.py",
     "workers/copier": "tests/sites/test_copier_resumes.py",

@@ -92,7 +92,8 @@ SUITES = {
     ),
     "registry": Suite(("tests/systems/registry",), ("features/topics",)),
     "rollouts": Suite(
-        ("tests/systems/rollouts",), ("features/rollouts", "api/rollouts", "site/audit", "features/alerts/changes.py")
+        ("tests/systems/rollouts",),
+        ("features/rollouts", "api/rollouts", "site/audit", "features/alerts/audit_notifications.py"),
     ),
     "schedules": Suite(("tests/systems/schedules",), ("features/schedules/calendar",)),
     "settings": Suite(("tests/systems/settings",), ("components/reloading", "host", "plugins")),

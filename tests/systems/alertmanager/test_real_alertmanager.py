@@ -13,7 +13,7 @@ import pytest
 from aiosmtpd.controller import Controller
 
 from finality.clock import SystemClock
-from finality.features.alerts.news import iso
+from finality.features.alerts.notification import iso
 from finality.features.alerts.receivers import alertmanager as receiver
 from finality.features.alerts.service import Alerting
 from finality.lab.stack.tcp_ports import choose_ports

@@ -11,7 +11,7 @@ from typing import Any
 
 import pytest
 
-from finality.features.actions.order import Order
+from finality.features.actions.action_request import Order
 from finality.features.actions.targets import ExecutionContext, carry_out
 from finality.settings import ActionOptions
 from serve.conftest import serve

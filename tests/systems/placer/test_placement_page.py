@@ -11,7 +11,7 @@ from finality.api.http.serve import Server
 from finality.api.routes.alerts import alert_routes
 from finality.core.notes import Notes, note_key
 from finality.features.alerts.listing import Listing
-from finality.runtime.telemetry.serve_pages import Address
+from finality.runtime.telemetry.http_endpoints import Address
 from support.api.api_case import ApiCase, model_events
 from support.api.gate_case import GateCase
 from support.placement.served_placer import served_placer

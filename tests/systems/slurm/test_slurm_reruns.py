@@ -8,8 +8,8 @@ from pathlib import Path
 
 import pytest
 
+from finality.features.actions.action_request import Order
 from finality.features.actions.http_client import Away, InDoubt
-from finality.features.actions.order import Order
 from finality.features.actions.targets import ExecutionContext, Result, carry_out
 from finality.settings import ActionOptions
 from serve.conftest import serve

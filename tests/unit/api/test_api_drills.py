@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from finality.api.visitor import Visitor
+from finality.api.caller_identity import Visitor
 from support.api.api_case import ApiCase
 
 

@@ -11,7 +11,7 @@ import msgspec
 import pytest
 from litestar.testing import TestClient
 
-from finality.api.visitor import Visitor
+from finality.api.caller_identity import Visitor
 from finality.core.hashing import chain_next, entry_hash
 from finality.core.job_key import job_key
 from finality.core.log.read_entries import LogView

@@ -12,12 +12,12 @@ import pytest
 from litestar.testing import TestClient
 
 from finality.api.backend.notes import NoteStore
-from finality.api.visitor import Visitor
+from finality.api.caller_identity import Visitor
 from finality.core.job_key import job_key
 from finality.core.notes import Notes, note_key
-from finality.features.actions.orders import ORDER, Done
+from finality.features.actions.request_history import ORDER, Done
+from finality.features.alerts.alert_state import ALERT, StoredAlert
 from finality.features.alerts.problem import Problem
-from finality.features.alerts.standing import ALERT, StoredAlert
 from support.api.api_case import ApiCase, model_events
 from support.histories.borg_history import Written
 

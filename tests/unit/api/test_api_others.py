@@ -14,7 +14,7 @@ import msgspec
 import pytest
 from litestar.testing import TestClient
 
-from finality.api.visitor import Visitor
+from finality.api.caller_identity import Visitor
 from finality.core.contracts.contract import Contract, Fault
 from finality.core.errors import Retry
 from finality.core.job_key import job_key

@@ -12,7 +12,7 @@ import pytest
 from litestar.testing import TestClient
 
 from finality.api.backend.notes import NoteStore
-from finality.api.visitor import Visitor
+from finality.api.caller_identity import Visitor
 from finality.core.job_key import job_key
 from finality.core.notes import Notes, note_key
 from finality.features.scaling.decisions import DECISION, FLEET, Decision, FleetState, Rule

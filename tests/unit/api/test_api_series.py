@@ -14,11 +14,11 @@ import pytest
 from litestar.testing import TestClient
 from typer.testing import CliRunner
 
+from finality.api.caller_identity import Visitor
 from finality.api.documents import Job
 from finality.api.http.serve import Server
 from finality.api.http.show_jobs import job_of
 from finality.api.stream.messages import message_of
-from finality.api.visitor import Visitor
 from finality.cli.series import app
 from finality.client import Finality
 from finality.core.contracts.read_yaml import load_contract
@@ -28,7 +28,7 @@ from finality.index.find_series import SeriesQuery
 from finality.index.read_index import IndexReader
 from finality.index.tables import open_tables
 from finality.index.write_index import IndexWriter, Mark
-from finality.runtime.telemetry.serve_pages import Address
+from finality.runtime.telemetry.http_endpoints import Address
 from support.api.api_case import ApiCase
 from support.api.written_runs import HOUR, T0, index_runs, run_entry
 from support.command import faults_of

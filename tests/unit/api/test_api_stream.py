@@ -10,9 +10,9 @@ from typing import Any
 
 import pytest
 
-from finality.api.http.live import Changes, stream_of
-from finality.api.http.missed_jobs import MissedJobs
-from finality.api.visitor import EVERYBODY, Visitor
+from finality.api.caller_identity import EVERYBODY, Visitor
+from finality.api.http.change_stream import Changes, stream_of
+from finality.api.http.stream_catch_up import MissedJobs
 from support.api.api_case import ApiCase, model_events
 
 

@@ -5,7 +5,7 @@ from contextlib import closing
 
 import pytest
 
-from finality.api.visitor import Visitor
+from finality.api.caller_identity import Visitor
 from finality.core.contracts.read_yaml import load_contract
 from finality.features.contracts.apply import Applied
 from support.api.api_case import ApiCase

@@ -16,12 +16,12 @@ from litestar.exceptions import TooManyRequestsException
 
 from finality.api.backend.backend import Backend
 from finality.api.backend.notes import NoteStore
+from finality.api.caller_identity import Visitor
 from finality.api.declarations.operation import all_operations
 from finality.api.operations import site
 from finality.api.operations.alerts import create_silence
 from finality.api.operations.caller import Caller
 from finality.api.routes import operations as routes
-from finality.api.visitor import Visitor
 from finality.client.operations import Operations
 from finality.core.contracts.read_yaml import MAX_FILE
 from finality.core.errors import Forbidden, UsageError

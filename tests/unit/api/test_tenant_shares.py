@@ -9,10 +9,10 @@ from types import SimpleNamespace
 import pytest
 from msgspec.structs import replace
 
-from finality.api.http.live import news_of
+from finality.api.caller_identity import Visitor
+from finality.api.http.change_stream import news_of
 from finality.api.http.shared_slots import SharedSlots
 from finality.api.routes import exports
-from finality.api.visitor import Visitor
 from finality.core.errors import Retry, UsageError
 from finality.core.note_collections import CollectionFull
 from finality.core.notes import Notes

@@ -12,8 +12,8 @@ from litestar.exceptions import TooManyRequestsException
 
 from finality.api.analysis.pool import WorkerPool
 from finality.api.analysis.worker import Budget
+from finality.api.caller_identity import Visitor
 from finality.api.http.app import build_app
-from finality.api.visitor import Visitor
 from finality.core.contracts.check import ContractError
 from finality.core.contracts.contract import compile_contract
 from finality.core.contracts.read_yaml import load_contract

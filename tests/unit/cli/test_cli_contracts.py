@@ -9,8 +9,8 @@ import pytest
 
 from finality.core.jobs.outcome import OUTCOMES
 from finality.features.contracts.apply import load
-from finality.features.contracts.rehearsal import rehearse
-from finality.lab.truth import truth_of_table
+from finality.features.contracts.dry_run import rehearse
+from finality.lab.expected_outcomes import truth_of_table
 from finality.sources.files import FileRecords
 from support.command import faults_of, finality
 from support.records.mapped_files import DATA, SHIPPED

@@ -15,7 +15,7 @@ from finality.cli.main import command_line
 from finality.core.errors import UsageError
 from finality.core.interfaces import ActiveSite
 from finality.site.takeover import TakeoverRequest
-from finality.site.takeover.judge import ObservedSite, judge
+from finality.site.takeover.preconditions import ObservedSite, judge
 
 CONFIGURATION = """
 [sites.primary]

@@ -3,7 +3,7 @@
 from finality.cli.alerts import _alert_cells
 from finality.cli.jobs import _print_job
 from finality.cli.series import _show
-from finality.core.jobs.describing.in_entries import NAMING
+from finality.core.jobs.describing.entry_fields import NAMING
 from finality.features.series.documents import SeriesSettings
 
 

@@ -15,7 +15,7 @@ from finality.api.http.serve import Server
 from finality.api.routes.receivers import receiver_routes
 from finality.cli.serve_settings import LocalSettings
 from finality.core.errors import UsageError
-from finality.runtime.telemetry.serve_pages import Address
+from finality.runtime.telemetry.http_endpoints import Address
 from finality.settings import CURRENT, load_context, local_server
 from finality.settings.local_server import recording, running_server
 from support.api.alert_case import KINDS, PATHS

@@ -6,7 +6,7 @@ import json
 import re
 from pathlib import Path
 
-from finality.kafka.setup.rights import services
+from finality.kafka.setup.permissions import services
 from support.command import faults_of, finality
 from support.tree import ROOT
 

@@ -219,8 +219,8 @@ def told_by(api: ServedApi) -> list[Job]:
 def test_the_site_that_leads_is_asked_and_the_other_one_while_it_is_away(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("finality.client.leader._FRESH_S", 0.0)
-    monkeypatch.setattr("finality.client.leader._RARELY", 0)
+    monkeypatch.setattr("finality.client.site_selector._FRESH_S", 0.0)
+    monkeypatch.setattr("finality.client.site_selector._RARELY", 0)
     (tmp_path / "one").mkdir()
     (tmp_path / "two").mkdir()
     one = ServedApi(tmp_path / "one", model_events(), "one", epoch=0)
@@ -250,8 +250,8 @@ def test_the_site_that_leads_is_asked_and_the_other_one_while_it_is_away(
 
 
 def test_a_stream_moves_to_the_site_that_takes_over(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("finality.client.leader._FRESH_S", 0.0)
-    monkeypatch.setattr("finality.client.leader._RARELY", 0)
+    monkeypatch.setattr("finality.client.site_selector._FRESH_S", 0.0)
+    monkeypatch.setattr("finality.client.site_selector._RARELY", 0)
     (tmp_path / "one").mkdir()
     (tmp_path / "two").mkdir()
     one = ServedApi(tmp_path / "one", model_events(), "one", epoch=1)

@@ -14,7 +14,7 @@ from finality.components.table import COMPONENTS
 from finality.core.errors import UsageError
 from finality.core.log.accept_input import Home
 from finality.core.names import Names
-from finality.kafka.setup.rights import rights_of
+from finality.kafka.setup.permissions import rights_of
 from finality.settings import Context
 from serve.served import OPTIONS, Served
 from support.cases.running import Running

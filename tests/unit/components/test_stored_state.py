@@ -7,7 +7,7 @@ import time
 from finality.api.access.lockdown import is_locked
 from finality.components.stored_state import NOTES, TOPICS, notes_to_restore
 from finality.core.names import Names
-from finality.features.actions.memory import ALL_ACTIONS, PAUSES
+from finality.features.actions.request_store import ALL_ACTIONS, PAUSES
 from finality.features.archive.store import FolderStore
 from finality.kafka.setup.topic_plan import topics
 from support.notes.declared import declared_collections

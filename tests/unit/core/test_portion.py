@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from finality.core.portion import Portion
+from finality.core.batch_size import Portion
 from finality.core.records import Record
 
 

@@ -9,7 +9,7 @@ import pytest
 from finality.core.errors import IntegrityFault
 from finality.core.interfaces import SinkReport
 from finality.core.records import Out
-from finality.core.transfer import Transfer
+from finality.core.sink_buffer import Transfer
 
 
 class Target:

@@ -15,7 +15,7 @@ import pytest
 from finality.core.errors import UsageError
 from finality.host.runner import Phase, Policy, Runner
 from finality.host.watchdog import Watchdog
-from finality.runtime.telemetry.pulse import Pulse
+from finality.runtime.telemetry.health import Pulse
 from support.waiting import until
 
 PROGRAM = """

@@ -17,10 +17,10 @@ from msgspec.structs import replace
 from typer.testing import CliRunner
 
 from finality.api.backend.notes import NoteStore
+from finality.api.caller_identity import EVERYBODY
 from finality.api.http.app import build_app
-from finality.api.http.live import Changes
+from finality.api.http.change_stream import Changes
 from finality.api.service import ApiOptions, ApiService
-from finality.api.visitor import EVERYBODY
 from finality.cli import jobs as jobs_command
 from finality.core.errors import Failed, IntegrityFault, Retry
 from finality.core.event import Event
@@ -37,8 +37,8 @@ from finality.index.job_query import JobQuery
 from finality.index.write_index import IndexWriter
 from finality.options import IndexOptions
 from finality.runtime.telemetry.collect import ServiceMetrics
-from finality.runtime.telemetry.pulse import Pulse
-from finality.runtime.telemetry.serve_pages import Address
+from finality.runtime.telemetry.health import Pulse
+from finality.runtime.telemetry.http_endpoints import Address
 from finality.settings import Context
 from finality.site import jobs, log_reader
 from support.api.api_case import CONTRACT, given_of

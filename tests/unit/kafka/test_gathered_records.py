@@ -10,9 +10,9 @@ from confluent_kafka import KafkaError, KafkaException
 
 from finality.core.errors import FinalityError
 from finality.core.interfaces import SourcePartition
-from finality.kafka.client import group as module
+from finality.kafka.client import group_reader as module
 from finality.kafka.client.connection import ClientEvents, KafkaSettings
-from finality.kafka.client.group import KafkaGroupReader
+from finality.kafka.client.group_reader import KafkaGroupReader
 
 PLACE = SourcePartition("raw.a", "id", 0)
 

@@ -5,7 +5,7 @@ from types import SimpleNamespace
 import pytest
 
 from finality.core.errors import DependencyError
-from finality.kafka.retention import margin
+from finality.kafka.retention import reader_warnings
 
 
 class Watched:
@@ -13,11 +13,11 @@ class Watched:
 
     def __init__(self, monkeypatch):
         self.now, self.answer, self.checks = 0, [], []
-        monkeypatch.setattr(margin, "time", SimpleNamespace(monotonic=lambda: self.now))
+        monkeypatch.setattr(reader_warnings, "time", SimpleNamespace(monotonic=lambda: self.now))
         monkeypatch.setattr(
-            margin, "threading", SimpleNamespace(Thread=lambda target, **_: SimpleNamespace(start=target))
+            reader_warnings, "threading", SimpleNamespace(Thread=lambda target, **_: SimpleNamespace(start=target))
         )
-        self.watch = margin.RetentionWatch(self.check)
+        self.watch = reader_warnings.RetentionWatch(self.check)
 
     def check(self):
         self.checks.append(self.now)

@@ -6,7 +6,7 @@ from types import SimpleNamespace
 import pytest
 from confluent_kafka import KafkaError, KafkaException
 
-from finality.kafka.client import shared_rounds, watch
+from finality.kafka.client import shared_requests, watch
 from finality.kafka.client.connection import KafkaSettings
 from finality.kafka.client.watch import TopicWatch
 
@@ -62,7 +62,7 @@ def cluster(monkeypatch):
     monkeypatch.setattr(watch, "shared_admin", lambda settings: made)
     monkeypatch.setattr(watch, "_list_places", made.list_places)
     monkeypatch.setattr(watch, "_describe_topics", made.describe)
-    for module in (watch, shared_rounds):
+    for module in (watch, shared_requests):
         monkeypatch.setattr(module, "monotonic_ns", made.monotonic_ns)
     made.watches = {topic: TopicWatch(NOWHERE, topic, [0], made, "read_uncommitted") for topic in made.ends}
     made.run(3)

@@ -11,7 +11,7 @@ from confluent_kafka import KafkaError, KafkaException
 
 from finality.core.interfaces import SinkReport
 from finality.core.records import Out
-from finality.core.transfer import Transfer
+from finality.core.sink_buffer import Transfer
 from finality.kafka.client import transaction
 from finality.kafka.client.connection import KafkaSettings
 from finality.kafka.client.transaction import KafkaTransactionSink

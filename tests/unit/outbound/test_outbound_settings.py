@@ -13,8 +13,8 @@ from clusters.secured import Authority
 from finality.api.access.code_flow import Attempt, Endpoints, exchanged
 from finality.api.access.issuer import Issuer
 from finality.core.errors import DependencyError, UsageError
+from finality.features.actions.action_request import read_order
 from finality.features.actions.http_client import Away
-from finality.features.actions.order import read_order
 from finality.features.actions.service import actions_of
 from finality.features.actions.targets import ExecutionContext, carry_out
 from finality.features.alerts.service import Alerting

@@ -74,11 +74,12 @@ def test_an_old_path_is_the_new_module() -> None:
 @pytest.mark.parametrize(
     ("package", "child", "new"),
     [
-        ("alerting", "changes", "features.alerts.changes"),
+        ("alerting", "postman", "features.alerts.sender_thread"),
+        ("alerting", "audience", "features.alerts.audience"),
         ("alerting.receivers", "mail", "features.alerts.receivers.mail"),
         ("validator", "service", "components.validator_loop"),
         ("validator.expected", "timetable", "features.schedules.timetable"),
-        ("site.promises", "orders", "features.actions.orders"),
+        ("site.promises", "orders", "features.actions.request_history"),
         ("site.across_runs", "runs", "index.runs"),
         ("drills.page", "markup", "formats.markup"),
     ],

@@ -7,7 +7,7 @@ from types import SimpleNamespace
 import pytest
 
 from finality.core.errors import DependencyError, Retry
-from finality.runtime.kept_answers import Answer, KeptAnswer
+from finality.runtime.cached_results import Answer, KeptAnswer
 
 
 @pytest.fixture

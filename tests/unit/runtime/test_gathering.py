@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from finality.runtime.gathering import gathering
+from finality.runtime.read_batching import gathering
 
 
 class Topic:

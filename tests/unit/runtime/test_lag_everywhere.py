@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from finality.core.interfaces import ActiveSite
-from finality.runtime.elsewhere import LagEverywhere
+from finality.runtime.other_sites import LagEverywhere
 
 
 class Says:

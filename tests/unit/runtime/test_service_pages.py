@@ -11,10 +11,10 @@ import pytest
 from prometheus_client.parser import text_string_to_metric_families
 
 from finality.core.errors import UsageError
-from finality.core.figures import Figure, Spread
+from finality.core.metrics import Figure, Spread
 from finality.runtime.telemetry.collect import ServiceMetrics, registry_of
-from finality.runtime.telemetry.pulse import HANGS_S, Pulse
-from finality.runtime.telemetry.serve_pages import Address, address_of, serve_pages
+from finality.runtime.telemetry.health import HANGS_S, Pulse
+from finality.runtime.telemetry.http_endpoints import Address, address_of, serve_pages
 
 
 class Service:

@@ -3,8 +3,8 @@
 import pytest
 
 from finality.core.errors import Fenced, IntegrityFault, Retry
+from finality.runtime.failed_items import SetAside
 from finality.runtime.failures import Failures
-from finality.runtime.set_aside import SetAside
 from finality.runtime.tasks import Task, TaskTable
 from finality.runtime.tenant_queue import in_turns
 

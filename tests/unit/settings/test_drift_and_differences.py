@@ -3,12 +3,12 @@
 import msgspec
 import pytest
 
-from finality.components.reloading.trail import difference
+from finality.components.reloading.audit_trail import difference
 from finality.settings import load_context
 from finality.settings.fingerprints import fingerprint_of, sections_of
-from finality.settings.flat import changed, flatten, name_of, with_contents
+from finality.settings.flattened import changed, flatten, name_of, with_contents
 from finality.settings.reloadable import readers_of, reloadable_part
-from finality.site.changes.processes import ProcessReport, current_reports, settings_status
+from finality.site.changes.process_reports import ProcessReport, current_reports, settings_status
 
 BASE = """
 log_level = "info"

@@ -19,7 +19,7 @@ from finality.features.contracts import admission
 from finality.kafka import event_writer
 from finality.runtime.build_ingest import chooser, sources_of
 from finality.settings import Context
-from finality.site import own_events, replay
+from finality.site import internal_events, replay
 from finality.site.changes import fold_switch
 from finality.workers.ingest.map_batch import BatchMapper, Session
 from support.contract_documents import contract
@@ -72,7 +72,7 @@ def test_every_writer_waits_for_the_last_partition(
 ) -> None:
     site: Any = Site(monkeypatch, folds)
     (tmp_path / "events").write_text(json.dumps(NEW))
-    own_events.OwnEvents(site).send([NEW])
+    internal_events.OwnEvents(site).send([NEW])
     list(replay.send_files(site, "canonical", [tmp_path / "events"]))
     assert [*site.sent, ingested(site, NEW)[0][1]] == [written] * 3
 

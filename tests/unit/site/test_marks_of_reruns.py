@@ -15,8 +15,8 @@ import pytest
 from finality.core.event import ORDER_LABEL
 from finality.core.interfaces import RawRecord, SourcePartition
 from finality.core.records import EVENT, Record
-from finality.features.schedules.begun_runs import BegunRuns, selectors_of
 from finality.features.schedules.placeholders import missed_job
+from finality.features.schedules.started_runs import BegunRuns, selectors_of
 from finality.options import RedactOptions
 from finality.sources.event_rules import RuleSettings, with_rules
 from finality.sources.registry import source_by_name

@@ -12,8 +12,8 @@ from finality.core.event import Event
 from finality.core.log.accept_blocks import first_tip
 from finality.core.log.genesis import decode_genesis
 from finality.core.log.read_entries import LogView
-from finality.core.quorum.check_state import find_block
-from finality.site.fork.told import SharedLog, outcomes_behind
+from finality.core.quorum.check_saved_state import find_block
+from finality.site.fork.diverged_outcomes import SharedLog, outcomes_behind
 from finality.site.jobs import speaks_of
 from finality.verify.drill_report.history import Partition, Site
 from finality.verify.refold import Refold

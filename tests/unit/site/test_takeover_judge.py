@@ -11,8 +11,8 @@ import pytest
 from finality.core.errors import FinalityError, IntegrityFault
 from finality.core.interfaces import ActiveSite
 from finality.site.roles import Said, roles_of
-from finality.site.takeover import give_again, run
-from finality.site.takeover.judge import Move, ObservedSite, TakeoverRequest, judge
+from finality.site.takeover import reapply_commands, run
+from finality.site.takeover.preconditions import Move, ObservedSite, TakeoverRequest, judge
 
 FIRST = ActiveSite(1, "a", 1)
 A = ObservedSite(leads=FIRST, voters={"r1": 2}, quorum=1)
@@ -118,7 +118,9 @@ def test_the_command_that_the_status_advises_is_accepted_at_any_age() -> None:
 
 def test_a_failover_that_the_logs_no_longer_hold_is_still_recorded_at_the_old_site(monkeypatch) -> None:
     sites, order = MagicMock(), Mock()
-    monkeypatch.setattr(give_again, "give_again", Mock(side_effect=IntegrityFault("RETENTION_OVERTOOK", "too old")))
+    monkeypatch.setattr(
+        reapply_commands, "give_again", Mock(side_effect=IntegrityFault("RETENTION_OVERTOOK", "too old"))
+    )
     monkeypatch.setattr(run, "order", order)
     assert run._settle(Mock(sites=()), sites, Move("a", MOVED, False, True), FORCED, print) == []
     order.assert_called_once_with(sites.open.return_value, MOVED, "power off")

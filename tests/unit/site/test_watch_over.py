@@ -7,7 +7,7 @@ import sys
 import pytest
 
 from finality.core.errors import DependencyError, UsageError
-from finality.site.takeover.watch_over import Policy, Sight, Watcher, run_program, words_of
+from finality.site.takeover.auto_failover import Policy, Sight, Watcher, run_program, words_of
 
 AWAY = Sight("primary", "no broker answers")
 WELL = Sight("primary", "")

@@ -12,8 +12,8 @@ from finality.core.errors import UsageError
 from finality.core.event import Event
 from finality.options import RedactOptions, SourceOptions
 from finality.sources.base import Mapped
+from finality.sources.canonical_parsing.strip_new_fields import older_record
 from finality.sources.event_rules import EventRules, RuleSettings, with_rules
-from finality.sources.own_events.older_form import older_record
 from finality.sources.registry import source_by_name
 
 JOB = "acme/canonical/prod/run/a%2Fb"

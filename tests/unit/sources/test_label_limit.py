@@ -6,7 +6,7 @@ import pytest
 
 from finality.core.jobs.describing.description import MAX_LABELS, describe
 from finality.sources.event_rules import RuleSettings, with_rules
-from finality.sources.former_descriptions import Dependants
+from finality.sources.legacy_series_names import Dependants
 from finality.sources.registry import source_by_name
 from support.across_runs.dependent_runs import contract
 

@@ -7,7 +7,7 @@ import json
 import pytest
 
 from finality.cli.sources import check_files
-from finality.features.contracts.rehearsal import Rehearsal
+from finality.features.contracts.dry_run import Rehearsal
 from finality.sources.files import FileRecords
 from support.contract_documents import contract
 

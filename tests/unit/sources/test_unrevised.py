@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from finality.sources.base import SourceSettings
+from finality.sources.older_fold_versions import as_folded
 from finality.sources.registry import SOURCES
-from finality.sources.unrevised import as_folded
 
 BORG = b"604046279,,3418309,4,3"
 

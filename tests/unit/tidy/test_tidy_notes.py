@@ -14,8 +14,8 @@ from support.tree import PACKAGE, nodes_of, python_files
 ALLOWED = {
     "core/notes.py": {"note_key", "Note", "table"},
     "core/note_collections.py": {"note_key", "say", "changes_of", "table"},
-    "api/access/keeper.py": {"note_key", "say"},
-    "api/access/gate.py": {"say"},
+    "api/access/token_refresher.py": {"note_key", "say"},
+    "api/access/authenticator.py": {"say"},
     "api/backend/notes.py": {"note_key", "say"},
     "old_names/note_commands.py": {"note_key", "say"},
     "api/intake/open_runs.py": {"note_key"},

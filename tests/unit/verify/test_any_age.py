@@ -13,14 +13,14 @@ from msgspec.structs import replace
 from aged.aged_history import HOME, AgedHistory, changed, run_of
 from finality.core.log.accept_blocks import first_tip
 from finality.core.log.accept_input import Home
-from finality.core.log.copying import LogTail
 from finality.core.log.genesis import FOLD_VERSIONS, decode_genesis
+from finality.core.log.partition_copy import LogTail
 from finality.core.quorum.snapshot import Snapshot, Unreadable, snapshot_of
 from finality.core.records import COPY, KIND, SEED, Record
 from finality.kafka.snapshots_topic import snapshots_in
 from finality.verify import FarLog, compare_logs
 from finality.verify.history import Run, Stored, verify_history
-from finality.verify.refold.writing import digest_of
+from finality.verify.refold.hashing import digest_of
 from support.command import faults_of
 
 

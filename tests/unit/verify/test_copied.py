@@ -11,9 +11,9 @@ from msgspec.structs import replace
 from finality.core.errors import IntegrityFault
 from finality.core.log.accept_blocks import first_tip
 from finality.core.log.accept_input import Home
-from finality.core.log.copying import Copy, InputTail, LogTail
 from finality.core.log.genesis import decode_genesis
 from finality.core.log.mirror_copy import Mirrored
+from finality.core.log.partition_copy import Copy, InputTail, LogTail
 from finality.core.records import COPY, KIND, Out, Record
 from finality.verify import FarLog, check_copy, compare_logs
 from support.histories.made_history import GENESIS_VALUE, HOME, History

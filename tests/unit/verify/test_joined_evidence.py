@@ -10,9 +10,9 @@ import pytest
 
 from finality.verify.refold.events import ENDED, STEPS, read_event
 from finality.verify.refold.evidence import Observation
+from finality.verify.refold.hashing import Digests, digest_of
 from finality.verify.refold.jobs import Job
-from finality.verify.refold.owed.contracts import built_in
-from finality.verify.refold.writing import Digests, digest_of
+from finality.verify.refold.requirements.contracts import built_in
 from support.histories.whole_evidence import WholeDescription, WholeEvidence
 
 JOB = "acme/canonical/prod/run/1"

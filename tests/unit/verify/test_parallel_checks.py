@@ -12,8 +12,8 @@ import pytest
 
 from finality.core.errors import Retry
 from finality.verify import parallel
-from finality.verify.capacity import is_short_of_memory, usable_cores
 from finality.verify.parallel import check_all
+from finality.verify.resource_limits import is_short_of_memory, usable_cores
 from support.histories.shared_checks import check_beside_a_worker
 from support.waiting import until
 

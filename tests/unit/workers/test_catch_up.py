@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import re
 
-from finality.core.quorum import check_state
-from finality.core.quorum.check_state import REASONS
+from finality.core.quorum import check_saved_state
+from finality.core.quorum.check_saved_state import REASONS
 from finality.workers.reconciler.catch_up import CatchUp, CatchUps, ReplicaStart
 
 
@@ -17,5 +17,5 @@ def test_a_first_start_says_that_there_was_no_state_to_go_on_from() -> None:
 
 def test_every_reason_is_explained() -> None:
     """LOG_SHRUNK is none to go on from: it ends the process."""
-    table = re.findall(r"^\| ([A-Z_, ]+) \|", check_state.__doc__ or "", re.MULTILINE)
+    table = re.findall(r"^\| ([A-Z_, ]+) \|", check_saved_state.__doc__ or "", re.MULTILINE)
     assert {name for row in table for name in row.split(", ")} - {"LOG_SHRUNK"} == set(REASONS)

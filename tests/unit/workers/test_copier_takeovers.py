@@ -7,7 +7,7 @@ import pytest
 from finality.core.errors import Fenced
 from finality.core.interfaces import NoStepHook
 from finality.core.log.accept_input import Home, InputTip
-from finality.core.log.copying import InputTail, LogTail
+from finality.core.log.partition_copy import InputTail, LogTail
 from finality.runtime.run_loop import SystemClock
 from finality.workers.copier import Copier, CopierInterfaces, Tails
 

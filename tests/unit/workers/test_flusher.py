@@ -9,7 +9,7 @@ import pytest
 from finality.core.interfaces import NoStepHook
 from finality.core.jobs.state import State
 from finality.core.log.accept_blocks import encode_log_record
-from finality.core.quorum.check_state import commit_of, restore_state
+from finality.core.quorum.check_saved_state import commit_of, restore_state
 from finality.core.quorum.replica import Replica
 from finality.core.quorum.state_topic import CommitRecord
 from finality.core.records import EVENT, GENESIS, KIND, Record

@@ -17,11 +17,11 @@ from finality.core.log.genesis import Voters
 from finality.core.quorum.replica import Replica
 from finality.core.quorum.votes import LeaderLease, LeaseWrite, PartitionView, Vote, VoterState
 from finality.core.records import EVENT, GENESIS, KIND, Record
-from finality.workers.reconciler.clocks import Clocks
 from finality.workers.reconciler.leader import Identity, Leadership, Role
 from finality.workers.reconciler.lease import LeaseHolder
 from finality.workers.reconciler.liveness import Liveness
 from finality.workers.reconciler.raise_alerts import Alarms
+from finality.workers.reconciler.voter_clocks import Clocks
 from support.histories.logs import PRIMARY, VOTERS, two_sites
 
 SECOND = 1_000_000_000

@@ -9,7 +9,7 @@ from finality.core.hashing import encode
 from finality.core.interfaces import IntakeGaps
 from finality.core.log.ticks import Completeness
 from finality.core.records import TICK
-from finality.kafka.intake_beats import IntakeWatch
+from finality.kafka.intake_heartbeat import IntakeWatch
 from finality.workers.reconciler.tick_contents import TickContents
 from support.histories.long_partition import DAY, SECOND, START, LongPartition, key
 

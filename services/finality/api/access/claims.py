@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any, cast, get_args
 
-from finality.api.visitor import Role, Visitor
+from finality.api.caller_identity import Role, Visitor
 from finality.settings import IssuerOptions
 
 __all__ = ["claim_at", "visitor_in"]

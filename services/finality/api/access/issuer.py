@@ -18,7 +18,7 @@ import msgspec
 
 from finality.api.access.claims import claim_at, visitor_in
 from finality.api.access.code_flow import Attempt, Endpoints, exchanged, issuer_route, log_refusal, way_there
-from finality.api.access.register import Guest
+from finality.api.access.valid_tokens import Guest
 from finality.core.errors import DependencyError, Retry
 from finality.outbound.messages import Request, RequestFailed
 from finality.outbound.request import send

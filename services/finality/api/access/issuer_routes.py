@@ -13,11 +13,11 @@ from litestar.datastructures import Cookie
 from litestar.exceptions import PermissionDeniedException
 from litestar.params import FromQuery, QueryParameter
 
+from finality.api.access.authenticator import Gate
 from finality.api.access.code_flow import Attempt, People, is_own_place, log_refusal
-from finality.api.access.gate import Gate
 from finality.api.access.session_routes import cookies_of, is_local
 from finality.api.http.problems import may_answer
-from finality.api.http.ways_in import ANYBODY
+from finality.api.http.security_schemes import ANYBODY
 from finality.core.contracts.duration_spellings import parse_written_duration
 from finality.options import CALLBACK_PATH
 

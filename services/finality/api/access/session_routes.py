@@ -11,12 +11,12 @@ from litestar.exceptions import NotAuthorizedException, PermissionDeniedExceptio
 from litestar.openapi.datastructures import ResponseSpec
 from litestar.params import JSONBody
 
-from finality.api.access.gate import COOKIE, Gate
+from finality.api.access.authenticator import COOKIE, Gate
 from finality.api.access.origins import is_direct, is_foreign
-from finality.api.http.methods import with_options
+from finality.api.caller_identity import Role, Visitor
+from finality.api.http.options_method import with_options
 from finality.api.http.problems import may_answer
-from finality.api.http.ways_in import ANYBODY
-from finality.api.visitor import Role, Visitor
+from finality.api.http.security_schemes import ANYBODY
 
 __all__ = ["SIGNED_IN", "Me", "SignIn", "cookies_of", "is_local", "session_routes"]
 

@@ -15,7 +15,7 @@ from typing import Literal, NamedTuple
 import msgspec
 
 from finality.core.note_collections import Collection, Expiry, after_days
-from finality.features.alerts.news import iso
+from finality.features.alerts.notification import iso
 from finality.site.audit.notes import audited_as
 
 __all__ = [

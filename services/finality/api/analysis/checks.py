@@ -12,7 +12,7 @@ from finality.core.contracts.contract import Contract, Fault
 from finality.core.contracts.read_yaml import load_contracts
 from finality.core.contracts.resource_form import TenantOf
 from finality.features.contracts.admission import faults_alone, faults_beside
-from finality.features.contracts.noticed import time_limit_warnings
+from finality.features.contracts.blind_spots import time_limit_warnings
 
 __all__ = ["check_contracts", "fault_row"]
 

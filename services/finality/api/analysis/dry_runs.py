@@ -7,25 +7,25 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any
 
+from finality.api.caller_identity import Visitor
 from finality.api.documents import Rehearsal, RehearsalAsked, RehearsedJob
 from finality.api.http.limits import REHEARSED
-from finality.api.visitor import Visitor
 from finality.core.contracts.contract import Contract, Fault
 from finality.core.contracts.read_yaml import load_contracts
 from finality.core.contracts.resource_form import TenantOf
 from finality.core.error_line import error_line
 from finality.core.errors import Forbidden, UsageError
 from finality.features.contracts.admission import faults_alone
-from finality.features.contracts.coverage import left_out_of_files, objectives_of
+from finality.features.contracts.dry_run import Rehearsal as Fold
+from finality.features.contracts.dry_run_notes import left_out_of_files, objectives_of
 from finality.features.contracts.preview import preview
-from finality.features.contracts.rehearsal import Rehearsal as Fold
 from finality.features.contracts.spark_warning import spark_notes, spark_runs_in
 from finality.features.contracts.stored_runs import Effort, period_of
 from finality.index.misses import miss_of_result
 from finality.index.read_index import IndexReader
 from finality.sources.event_rules import RuleSettings
 from finality.sources.files import FileRecords
-from finality.sources.reading.other_forms import shown_path
+from finality.sources.reading.unsupported_formats import shown_path
 
 __all__ = ["on_events", "on_history", "sound_contract"]
 

@@ -14,7 +14,7 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import NamedTuple, TypeVar
 
-from finality.api.analysis.wire import encode
+from finality.api.analysis.pickling import encode
 from finality.core.errors import Retry, UsageError
 
 __all__ = ["Budget", "Worker"]
@@ -40,7 +40,7 @@ class Worker:
         self._budget, self._used_at = budget, time.monotonic()
         self._folder = TemporaryDirectory(prefix="finality-worker-")  # A killed process cannot delete its files.
         self._connection, other = Pipe()
-        program = [sys.executable, "-P", "-m", "finality.api.analysis.child"]
+        program = [sys.executable, "-P", "-m", "finality.api.analysis.worker_main"]
         with other:
             self._process = subprocess.Popen(
                 [*program, str(other.fileno()), str(budget.cpu_s), str(_IDLE_S)],

@@ -17,7 +17,7 @@ from finality.features.causes.report import MOST_RUNS
 from finality.features.placement.documents import Placement
 from finality.features.placement.history import placements_of
 from finality.settings import Context
-from finality.site.leading import leading_site
+from finality.site.active_site import leading_site
 from finality.site.open_site import OpenSite, open_site
 
 __all__ = ["AnalysisLimits", "Backend"]

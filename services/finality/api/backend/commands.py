@@ -11,9 +11,9 @@ from finality.core.log.commands import CommandRecord
 from finality.features.actions.reruns import rerun_job
 from finality.features.contracts.apply import Stored, apply_all, removal_of, remove_contract
 from finality.features.rollouts import commands as rollout_commands
-from finality.features.rollouts.ledger import Ledger
+from finality.features.rollouts.rollout_state import Ledger
+from finality.site.active_site import give_command
 from finality.site.await_command import Answers, await_command
-from finality.site.leading import give_command
 from finality.site.open_site import OpenSite
 
 __all__ = ["CommandPlace", "CommandStore"]

@@ -8,13 +8,13 @@ from contextlib import suppress
 from threading import Lock
 from typing import TypeVar
 
-from finality.api.backend.contact import KafkaContact
 from finality.api.backend.freshness import Freshness, report_stale
+from finality.api.backend.kafka_reachability import KafkaContact
 from finality.core.contracts.contract_set import ContractSet
 from finality.core.errors import DependencyError
 from finality.features.contracts.apply import Applied, applied_contracts, applied_set
-from finality.features.rollouts.ledger import Ledger, Standing
-from finality.runtime.kept_answers import PATIENCE_S, KeptAnswer
+from finality.features.rollouts.rollout_state import Ledger, Standing
+from finality.runtime.cached_results import PATIENCE_S, KeptAnswer
 from finality.site.contract_commands import ContractHistory, contract_history
 from finality.site.open_site import OpenSite
 

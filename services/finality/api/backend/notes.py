@@ -17,7 +17,7 @@ from finality.core.notes import Notes, note_key
 from finality.core.results.agent_reports import INTERVENTIONS, Interventions
 from finality.core.results.nodes import NODES, NodeReport
 from finality.features.actions.known_actions import KnownActions, actions_in
-from finality.features.actions.orders import ORDERS, Done, with_decisions
+from finality.features.actions.request_history import ORDERS, Done, with_decisions
 from finality.features.alerts.acknowledgements import ACKNOWLEDGEMENTS, Acknowledgement
 from finality.features.alerts.listing import Listing
 from finality.features.placement.policy import POLICIES, Policy, policies_in, policy_trees

@@ -9,10 +9,10 @@ from typing import NamedTuple
 
 import msgspec
 
-from finality.api.backend.contact import KafkaContact
 from finality.api.backend.freshness import Freshness
+from finality.api.backend.kafka_reachability import KafkaContact
 from finality.api.backend.notes import NoteStore
-from finality.api.visitor import Visitor
+from finality.api.caller_identity import Visitor
 from finality.clock import NS_PER_S
 from finality.core.errors import DependencyError, Retry
 from finality.core.job_key import partition_of

@@ -13,18 +13,18 @@ from finality.api.analysis.dry_runs import HISTORY_RUNS, HISTORY_S
 from finality.api.analysis.pool import InProcess, WorkerPool
 from finality.api.analysis.worker import Budget
 from finality.api.backend.backend import AnalysisLimits, Backend
-from finality.api.backend.contact import KafkaContact
 from finality.api.backend.contracts import FollowedContractStore
 from finality.api.backend.freshness import Freshness
+from finality.api.backend.kafka_reachability import KafkaContact
 from finality.api.backend.notes import DirectNoteStore, NoteStore
 from finality.api.backend.runs import FollowedRunStore
 from finality.api.backend.stall import SiteStall
 from finality.api.backend.status import FollowedStatusStore
 from finality.api.change_feed import ChangeFeed
+from finality.api.http.change_stream import Changes
 from finality.api.http.limits import CAUSES_RUNS, CAUSES_S, VERIFY_S
-from finality.api.http.live import Changes
-from finality.api.placement.link import PlacerLink
-from finality.api.verify_beside import VerifyBeside
+from finality.api.placement.placer_client import PlacerLink
+from finality.api.verify_subprocess import VerifyBeside
 from finality.core.errors import Retry
 from finality.core.names import Names
 from finality.core.notes import Notes

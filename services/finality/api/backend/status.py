@@ -13,11 +13,11 @@ from finality.api.backend.notes import NoteStore
 from finality.core.errors import FinalityError
 from finality.core.results.dead_letter import Letter
 from finality.features.topics.catalog import Catalog
-from finality.features.topics.located import ExistingTopics
+from finality.features.topics.existing_topics import ExistingTopics
 from finality.kafka.client.connection import KafkaSettings
-from finality.kafka.client.greet import greet
-from finality.kafka.resend import Sent, reoffer, source_topics
-from finality.runtime.kept_answers import PATIENCE_S, KeptAnswer
+from finality.kafka.client.connection_check import greet
+from finality.kafka.replay_dead_letters import Sent, reoffer, source_topics
+from finality.runtime.cached_results import PATIENCE_S, KeptAnswer
 from finality.settings import Context
 from finality.site.dead_letters import letters_of
 from finality.site.fork import takeovers_of

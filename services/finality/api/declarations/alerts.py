@@ -6,8 +6,8 @@ import msgspec
 
 from finality.api.declarations.operation import operation
 from finality.api.documents import Acknowledged
+from finality.features.alerts.explain_notifications import JobNotifications
 from finality.features.alerts.silences import Silence
-from finality.features.alerts.why import JobNotifications
 
 __all__ = [
     "ListedAlert",

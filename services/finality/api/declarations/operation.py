@@ -13,7 +13,7 @@ from typing import Annotated, Any, Generic, ParamSpec, TypeVar, get_type_hints
 import msgspec
 
 from finality.api import declarations
-from finality.api.visitor import Role
+from finality.api.caller_identity import Role
 
 __all__ = ["Operation", "Wait", "all_operations", "documented", "operation"]
 

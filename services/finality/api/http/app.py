@@ -13,6 +13,7 @@ from litestar.openapi.spec import Components, Server
 
 from finality.api.access.session_routes import SignIn
 from finality.api.backend.served import ServedBackend
+from finality.api.caller_identity import Access
 from finality.api.declarations.operation import all_operations
 from finality.api.documents import (
     AcknowledgementAsked,
@@ -23,12 +24,12 @@ from finality.api.documents import (
     SilenceAsked,
 )
 from finality.api.documents.settings import ReceiverTestRequest, TokenRequest
+from finality.api.http.auth_guard import doorkeeper
 from finality.api.http.key_paths import KeyPaths
 from finality.api.http.limits import BODY
 from finality.api.http.problems import HANDLERS
+from finality.api.http.security_schemes import SCHEMES, VISITORS
 from finality.api.http.stale_header import StaleHeader
-from finality.api.http.visitors import doorkeeper
-from finality.api.http.ways_in import SCHEMES, VISITORS
 from finality.api.nodes.routes import node_routes
 from finality.api.placement.policy_routes import PolicyAsked, policy_routes
 from finality.api.placement.routes import placement_routes
@@ -54,7 +55,6 @@ from finality.api.routes.series import series_routes
 from finality.api.routes.sites import site_routes
 from finality.api.routes.streams import stream_routes
 from finality.api.routes.summary import summary_routes
-from finality.api.visitor import Access
 from finality.features.placement.claims import ClaimAsked
 from finality.features.placement.policy import PolicyConstraints, PreemptibleFallback, TopologyAware
 

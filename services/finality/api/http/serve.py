@@ -13,13 +13,13 @@ from typing import Any
 import uvicorn
 
 from finality.api.access.proxies import MarkProxied
-from finality.api.http.arrival import TimedProtocol
 from finality.api.http.limits import OPERATIONS
+from finality.api.http.ping_arrival_time import TimedProtocol
 from finality.core.errors import UsageError
 from finality.runtime.certificates import check_certificate
 from finality.runtime.log_lines import LibraryLines
 from finality.runtime.service_log import SERVICE_LOG
-from finality.runtime.telemetry.serve_pages import Address
+from finality.runtime.telemetry.http_endpoints import Address
 
 __all__ = ["Server", "check_certificate"]
 

@@ -8,11 +8,11 @@ from typing import Any, TypeVar
 import msgspec
 
 from finality.api.documents import ApprovalRow, ContractState, HistoryEntry, Job, OrderRow, Proof
-from finality.api.http.moments import time_of, time_of_ms
+from finality.api.http.timestamps import time_of, time_of_ms
 from finality.core.error_line import error_line, in_original_order
 from finality.core.job_key import parse_job_key
 from finality.core.log.read_entries import CertifiedEntry
-from finality.features.actions.orders import Approval, Done
+from finality.features.actions.request_history import Approval, Done
 from finality.features.alerts.wording import unmet_of
 from finality.features.series.documents import excuse_document
 from finality.features.series.registry import Registry

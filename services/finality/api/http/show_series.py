@@ -11,8 +11,8 @@ from typing import Literal
 
 from finality.api.documents import Limit, Series, SeriesPage, SeriesRun
 from finality.api.documents.series import AwaitedSeries, SeriesMember
-from finality.api.http.moments import time_of
 from finality.api.http.show_jobs import job_with_excuse, seconds_of
+from finality.api.http.timestamps import time_of
 from finality.core.contracts.contract import Contract
 from finality.core.contracts.document import Expect
 from finality.core.contracts.quantity import format_duration, parse_bound, parse_duration

@@ -9,9 +9,9 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any
 
+from finality.api.caller_identity import Visitor
 from finality.api.documents import Alert, Partition, SiteRow, TakeoverRow, Voter
-from finality.api.http.moments import time_of
-from finality.api.visitor import Visitor
+from finality.api.http.timestamps import time_of
 
 __all__ = ["alerts_of", "partition_of_row", "sites_for", "takeovers_for"]
 

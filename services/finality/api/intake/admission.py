@@ -17,13 +17,13 @@ from litestar.exceptions import (
     TooManyRequestsException,
 )
 
-from finality.api.access.gate import Gate
+from finality.api.access.authenticator import Gate
+from finality.api.caller_identity import Visitor
 from finality.api.http.limits import Rate
 from finality.api.intake.bodies import TooLarge
-from finality.api.intake.outbox import Outbox
+from finality.api.intake.kafka_producer import Outbox
 from finality.api.intake.rate_buckets import RateBuckets
 from finality.api.intake.records import Foreign, Sent
-from finality.api.visitor import Visitor
 from finality.core.errors import DependencyError, Rejected, UsageError
 from finality.core.note_collections import Write
 from finality.core.records import ADMITTED

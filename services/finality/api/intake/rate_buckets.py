@@ -10,7 +10,7 @@ import math
 import time
 from collections.abc import Callable, Mapping
 
-from finality.core.figures import Figure, by_label
+from finality.core.metrics import Figure, by_label
 from finality.options import TenantOptions
 from finality.workers.ingest.rate_windows import WINDOW_S
 

@@ -5,15 +5,15 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import NamedTuple
 
+from finality.api.caller_identity import Visitor
 from finality.api.intake.bodies import cloudevent_headers, entries_of, lines_of
-from finality.api.visitor import Visitor
 from finality.core.errors import DependencyError, Rejected, UsageError
 from finality.core.event import Event
 from finality.core.job_key import parse_job_key
 from finality.core.records import Headers
 from finality.sources.base import Source
 from finality.sources.for_tenant import TenantSources, tenant_header
-from finality.sources.reading.members import members
+from finality.sources.reading.top_level_fields import members
 
 __all__ = ["BATCH", "JSON", "LINES", "Foreign", "Sent", "records_in", "values_in"]
 

@@ -14,17 +14,17 @@ from litestar.openapi.datastructures import ResponseSpec
 from litestar.openapi.spec import OpenAPIMediaType, OpenAPIType, Operation, RequestBody, Schema
 from litestar.params import FromPath, FromQuery
 
-from finality.api.access.gate import Gate
+from finality.api.access.authenticator import Gate
 from finality.api.documents import Problem
 from finality.api.http.problems import PROBLEM, may_answer
-from finality.api.http.ways_in import SENDERS
+from finality.api.http.security_schemes import SENDERS
 from finality.api.intake.admission import Admission, refusals
 from finality.api.intake.bodies import BODY, gunzip
-from finality.api.intake.declared import DeclaredIntake
-from finality.api.intake.outbox import Outbox
+from finality.api.intake.custom_sources import DeclaredIntake
+from finality.api.intake.kafka_producer import Outbox
 from finality.api.intake.rate_buckets import RateBuckets
 from finality.api.intake.records import JSON, LINES, records_in
-from finality.api.intake.signed import is_signed
+from finality.api.intake.webhook_signatures import is_signed
 from finality.clock import SystemClock
 from finality.core.names import Names
 from finality.core.records import HISTORY

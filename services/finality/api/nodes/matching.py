@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Callable
 
-from finality.api.visitor import Visitor
+from finality.api.caller_identity import Visitor
 from finality.core.event import ENDED
 from finality.core.job_key import is_job_key, parse_job_key
 from finality.core.results.agent_reports import JobReport

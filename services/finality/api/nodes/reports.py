@@ -9,10 +9,10 @@ from msgspec.structs import replace
 
 from finality.api.backend.freshness import Freshness
 from finality.api.backend.served import ServedBackend
+from finality.api.caller_identity import Visitor
 from finality.api.intake.records import Sent
 from finality.api.nodes.matching import find_job
 from finality.api.nodes.summaries import PEAK, combined
-from finality.api.visitor import Visitor
 from finality.core.contracts.contract import Contract
 from finality.core.contracts.quantity import parse_duration
 from finality.core.event import ENDED, Event, encode_event

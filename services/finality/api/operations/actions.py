@@ -12,9 +12,9 @@ from finality.api.declarations import actions as declared
 from finality.api.declarations.actions import ActionRequest, ActionRequests, Pause
 from finality.api.operations.caller import Caller, implements
 from finality.core.errors import NotFound, UsageError
-from finality.features.actions.memory import ALL_ACTIONS, PAUSES, pause_of
-from finality.features.actions.memory import Pause as StoredPause
-from finality.features.actions.orders import APPROVALS, Done, decide, order_in, order_row, orders_in
+from finality.features.actions.request_history import APPROVALS, Done, decide, order_in, order_row, orders_in
+from finality.features.actions.request_store import ALL_ACTIONS, PAUSES, pause_of
+from finality.features.actions.request_store import Pause as StoredPause
 from finality.settings.scrubbing import scrub
 from finality.site.audit.actor import is_verified
 from finality.site.audit.notes import record_change

@@ -8,9 +8,9 @@ from functools import wraps
 from typing import Any, TypeVar, cast
 
 from finality.api.backend.backend import Backend
+from finality.api.caller_identity import Role, Visitor
 from finality.api.declarations.jobs import checked_key
 from finality.api.declarations.operation import Operation
-from finality.api.visitor import Role, Visitor
 from finality.core.errors import Forbidden
 from finality.core.job_key import parse_job_key
 from finality.site.audit.actor import acting_as

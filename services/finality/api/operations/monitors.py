@@ -14,7 +14,7 @@ from finality.api.declarations import monitors as declared
 from finality.api.declarations.monitors import MAX_LENGTHS, Monitor
 from finality.api.operations.caller import Caller, implements
 from finality.api.operations.contracts import store_contracts, visible_contracts
-from finality.api.operations.monitor_words import describe_monitor
+from finality.api.operations.monitor_description import describe_monitor
 from finality.api.operations.series import current_overview, editor_for, series_tenant
 from finality.core.contracts.contract import Contract
 from finality.core.contracts.selectors import SelectorIndex

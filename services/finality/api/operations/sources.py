@@ -16,7 +16,7 @@ from finality.core.errors import Forbidden, NotFound, UsageError
 from finality.features.topics.apply import Change, apply_changes
 from finality.features.topics.catalog import Applied, Version
 from finality.features.topics.clusters import clusters_of, is_allowed, is_pattern_allowed
-from finality.features.topics.complete import require_visible
+from finality.features.topics.missing_offsets import require_visible
 from finality.features.topics.samples import sample_topic
 from finality.formats.document_files import DocumentFiles
 from finality.site.close_gap import close_gap

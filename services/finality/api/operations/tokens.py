@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from finality.api.access.administer import Tokens
+from finality.api.access.token_admin import Tokens
 from finality.api.backend.backend import Backend
 from finality.api.documents.settings import CreatedToken, TokenList, TokenRequest
 from finality.api.operations.caller import Caller, requires

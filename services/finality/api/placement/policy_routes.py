@@ -15,9 +15,9 @@ from litestar.params import JSONBody, Parameter
 
 from finality.api.backend.freshness import Freshness
 from finality.api.backend.served import ServedBackend
-from finality.api.http.methods import with_options
+from finality.api.http.auth_guard import acting_for, visitor_of
+from finality.api.http.options_method import with_options
 from finality.api.http.problems import may_answer
-from finality.api.http.visitors import acting_for, visitor_of
 from finality.api.placement.routes import operator_of
 from finality.api.routes.jobs import Word
 from finality.core.errors import UsageError

@@ -13,9 +13,9 @@ from litestar.handlers import HTTPRouteHandler
 from litestar.params import JSONBody, Parameter
 
 from finality.api.backend.served import ServedBackend
-from finality.api.http.methods import with_options
+from finality.api.http.auth_guard import must_be, visitor_of
+from finality.api.http.options_method import with_options
 from finality.api.http.problems import may_answer
-from finality.api.http.visitors import must_be, visitor_of
 from finality.api.routes.jobs import Word
 from finality.core.errors import Failed
 from finality.features.placement.claims import CLAIM_ID, ClaimAsked, ClaimGranted

@@ -20,8 +20,8 @@ from litestar.openapi.datastructures import ResponseSpec
 from litestar.params import JSONBody, Parameter
 
 from finality.api.backend.served import ServedBackend
+from finality.api.http.auth_guard import still_counts, visitor_of
 from finality.api.http.problems import may_answer
-from finality.api.http.visitors import still_counts, visitor_of
 from finality.api.rollouts.signed_bundles import Bundle, SignedBundles
 from finality.core.errors import Retry
 from finality.core.note_collections import CollectionFull

@@ -12,7 +12,7 @@ import jwt
 
 from finality.core.errors import DependencyError, UsageError
 from finality.features.rollouts.bundles import bundle_data, pack_bundle, revision_of
-from finality.features.rollouts.ledger import Standing
+from finality.features.rollouts.rollout_state import Standing
 
 __all__ = ["Bundle", "SignedBundles"]
 

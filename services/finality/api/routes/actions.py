@@ -13,14 +13,14 @@ from litestar.params import JSONBody, Parameter
 
 from finality.api.backend.served import ServedBackend
 from finality.api.documents import ActionRow, ApprovalAsked, Job, OrderRow, RerunAsked
+from finality.api.http.auth_guard import caller_of, must_be, visitor_of
 from finality.api.http.problems import may_answer
 from finality.api.http.show_jobs import job_of, order_of
-from finality.api.http.visitors import caller_of, must_be, visitor_of
 from finality.api.operations.actions import decide_action_request, find_action_requests
 from finality.api.operations.jobs import request_rerun
 from finality.api.routes.job import Key, visible_job
 from finality.core.event import ORDER_LABEL
-from finality.features.actions.orders import order_in
+from finality.features.actions.request_history import order_in
 from finality.index.job_query import JobQuery
 from finality.index.read_index import Row
 

@@ -12,18 +12,18 @@ from litestar.handlers import HTTPRouteHandler
 from litestar.params import JSONBody, Parameter
 
 from finality.api.backend.backend import Backend
+from finality.api.caller_identity import Access
 from finality.api.declarations.alerts import ListedAlert
 from finality.api.documents import AcknowledgementAsked, JobAlert, SilenceAsked, SilenceRow
-from finality.api.http.methods import with_options
+from finality.api.http.auth_guard import caller_of, doorkeeper
+from finality.api.http.options_method import with_options
 from finality.api.http.problems import may_answer
-from finality.api.http.visitors import caller_of, doorkeeper
 from finality.api.operations import alerts as operations
 from finality.api.routes.jobs import Word
-from finality.api.visitor import Access
 from finality.core.errors import UsageError
-from finality.features.alerts.administer import exactly
 from finality.features.alerts.history import MAX_ENDED
 from finality.features.alerts.listing import Listing, silence_row
+from finality.features.alerts.request_validation import exactly
 from finality.features.alerts.silences import Silence
 
 __all__ = ["job_alert_routes"]

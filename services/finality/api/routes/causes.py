@@ -10,9 +10,9 @@ from litestar.handlers import HTTPRouteHandler
 from litestar.params import Parameter
 
 from finality.api.backend.served import ServedBackend
-from finality.api.http.moments import moment
+from finality.api.http.auth_guard import caller_of, visitor_of
 from finality.api.http.problems import may_answer
-from finality.api.http.visitors import caller_of, visitor_of
+from finality.api.http.timestamps import moment
 from finality.api.operations.analyses import explain_run, find_causes
 from finality.api.routes.job import Key, require_current, visible_job
 from finality.api.routes.jobs import InSeries, Since, Until, Word

@@ -21,10 +21,10 @@ from finality.api.documents import (
     ContractRow,
     ContractText,
 )
-from finality.api.http.methods import with_options
-from finality.api.http.moments import time_of
+from finality.api.http.auth_guard import caller_of, must_be, visitor_of
+from finality.api.http.options_method import with_options
 from finality.api.http.problems import may_answer
-from finality.api.http.visitors import caller_of, must_be, visitor_of
+from finality.api.http.timestamps import time_of
 from finality.api.operations.contracts import store_contracts, visible_contracts
 from finality.api.routes.dry_runs import dry_run_routes
 from finality.core.contracts.contract import Fault

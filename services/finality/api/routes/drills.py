@@ -15,9 +15,9 @@ from litestar.params import FromPath
 
 from finality.api.backend.served import ServedBackend
 from finality.api.documents import DrillRow
-from finality.api.http.moments import time_of_ms
+from finality.api.http.auth_guard import visitor_of
 from finality.api.http.problems import may_answer
-from finality.api.http.visitors import visitor_of
+from finality.api.http.timestamps import time_of_ms
 
 __all__ = ["drill_routes"]
 

@@ -11,9 +11,9 @@ from litestar.handlers import HTTPRouteHandler
 from finality.api.backend.freshness import Freshness
 from finality.api.backend.served import ServedBackend
 from finality.api.documents import ExpectedRuns
+from finality.api.http.auth_guard import caller_of
 from finality.api.http.problems import may_answer
 from finality.api.http.show_contracts import expected_runs_of
-from finality.api.http.visitors import caller_of
 from finality.api.operations.contracts import find_expected_runs
 
 __all__ = ["expected_routes"]

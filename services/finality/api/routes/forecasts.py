@@ -10,8 +10,8 @@ from litestar import Request, get
 from litestar.handlers import HTTPRouteHandler
 
 from finality.api.backend.served import ServedBackend
+from finality.api.http.auth_guard import visitor_of
 from finality.api.http.problems import may_answer
-from finality.api.http.visitors import visitor_of
 from finality.api.routes.jobs import InSeries, Word
 from finality.api.routes.series import Name
 from finality.core.contracts.contract import Contract

@@ -14,7 +14,9 @@ from litestar.params import Parameter
 
 from finality.api.backend.freshness import Freshness
 from finality.api.backend.served import ServedBackend
+from finality.api.caller_identity import Visitor
 from finality.api.documents import ContractState, HistoryEntry, OrderRow, Verdict
+from finality.api.http.auth_guard import caller_of, visitor_of
 from finality.api.http.key_paths import readings_of
 from finality.api.http.problems import may_answer
 from finality.api.http.shared_slots import SharedSlots
@@ -27,15 +29,13 @@ from finality.api.http.show_jobs import (
     unproven_state_of,
     with_excuse,
 )
-from finality.api.http.visitors import caller_of, visitor_of
 from finality.api.operations.actions import find_action_requests
 from finality.api.operations.alerts import explain_notifications
 from finality.api.operations.caller import Caller
 from finality.api.operations.jobs import find_run
-from finality.api.visitor import Visitor
 from finality.core.errors import UsageError
 from finality.core.job_key import parse_job_key
-from finality.features.alerts.why import JobNotifications
+from finality.features.alerts.explain_notifications import JobNotifications
 from finality.index.read_index import Row
 from finality.index.runs import RUN_ENTRY_KINDS
 

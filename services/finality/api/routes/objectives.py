@@ -16,12 +16,12 @@ from litestar.params import QueryParameter
 from litestar.response import Stream
 
 from finality.api.backend.served import ServedBackend
+from finality.api.http.auth_guard import caller_of, visitor_of
 from finality.api.http.limits import EXPORT_S, EXPORTS
-from finality.api.http.moments import moment
 from finality.api.http.problems import may_answer
 from finality.api.http.shared_slots import SharedSlots
 from finality.api.http.show_contracts import ObjectiveCache
-from finality.api.http.visitors import caller_of, visitor_of
+from finality.api.http.timestamps import moment
 from finality.api.operations.reports import open_report
 from finality.api.routes.job import require_current
 from finality.api.routes.jobs import Since, Until, Word

@@ -12,7 +12,8 @@ from litestar.exceptions import NotFoundException, TooManyRequestsException
 from litestar.params import JSONBody
 from msgspec.structs import replace
 
-from finality.api.access.gate import Gate
+from finality.api.access.authenticator import Gate
+from finality.api.caller_identity import Visitor
 from finality.api.documents.settings import (
     LastDelivery,
     ReceiverAnswer,
@@ -21,11 +22,10 @@ from finality.api.documents.settings import (
     ReceiverTestRequest,
     ReceiverTestResult,
 )
-from finality.api.http.moments import time_of_ms
+from finality.api.http.auth_guard import acting_for, doorkeeper, must_be, visitor_of
 from finality.api.http.problems import may_answer
 from finality.api.http.shared_slots import SharedSlots
-from finality.api.http.visitors import acting_for, doorkeeper, must_be, visitor_of
-from finality.api.visitor import Visitor
+from finality.api.http.timestamps import time_of_ms
 from finality.core.errors import UsageError
 from finality.features.alerts.tenant_receivers import RECEIVER_TESTS, ReceiverTest, deliveries_of, routable
 from finality.features.alerts.try_receivers import require_testable, try_receivers

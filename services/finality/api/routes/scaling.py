@@ -11,14 +11,14 @@ from litestar.handlers import HTTPRouteHandler
 from litestar.params import Parameter
 
 from finality.api.backend.served import ServedBackend
+from finality.api.caller_identity import Visitor
 from finality.api.documents import AchievedRow, Achievement, DecisionRow, FleetRow, RuleRow
-from finality.api.http.moments import moment, time_of, time_of_ms
+from finality.api.http.auth_guard import visitor_of
 from finality.api.http.problems import may_answer
-from finality.api.http.visitors import visitor_of
+from finality.api.http.timestamps import moment, time_of, time_of_ms
 from finality.api.routes.jobs import Word
-from finality.api.visitor import Visitor
 from finality.core.contracts.quantity import format_duration, parse_duration
-from finality.core.results.achievement import Achieved
+from finality.core.results.success_rate import Achieved
 from finality.index.read_index import JobKind
 
 __all__ = ["scaling_routes"]

@@ -15,11 +15,11 @@ from litestar.params import Parameter
 
 from finality.api.backend.served import ServedBackend
 from finality.api.documents import SeriesAction, SeriesDay, SeriesDetail, SeriesPage
+from finality.api.http.auth_guard import caller_of, visitor_of
 from finality.api.http.limits import PAGE, SERIES_MOST
 from finality.api.http.problems import may_answer
 from finality.api.http.show_jobs import order_of
 from finality.api.http.show_series import limits_of, member_of_row, series_of
-from finality.api.http.visitors import caller_of, visitor_of
 from finality.api.operations import series as operations
 from finality.api.routes.job import require_current
 from finality.api.routes.jobs import Word

@@ -14,11 +14,11 @@ from litestar.params import HeaderParameter
 from litestar.response import Stream
 
 from finality.api.backend.served import ServedBackend
+from finality.api.http.auth_guard import still_counts, visitor_of
+from finality.api.http.change_stream import stream_of
 from finality.api.http.limits import STREAMS
-from finality.api.http.live import stream_of
-from finality.api.http.missed_jobs import MissedJobs
 from finality.api.http.problems import may_answer
-from finality.api.http.visitors import still_counts, visitor_of
+from finality.api.http.stream_catch_up import MissedJobs
 
 __all__ = ["stream_routes"]
 

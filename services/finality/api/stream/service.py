@@ -6,10 +6,10 @@ from collections.abc import Callable, Mapping, Sequence
 
 import msgspec
 
+from finality.api.caller_identity import Access
 from finality.api.change_feed import ChangeFeed
 from finality.api.stream.outcome_filter import OutcomeFilter
 from finality.api.stream.server import Streamed, StreamServer
-from finality.api.visitor import Access
 from finality.core.errors import FinalityError
 from finality.core.job_key import parse_job_key
 from finality.index.job_index import JobIndex
@@ -19,7 +19,7 @@ from finality.index.redacting_reader import RedactingReader
 from finality.index.runs import Run
 from finality.index.write_index import Change
 from finality.runtime.service_log import SERVICE_LOG
-from finality.runtime.telemetry.serve_pages import Address
+from finality.runtime.telemetry.http_endpoints import Address
 from finality.site.open_site import OpenSite
 
 __all__ = ["JobStream"]

@@ -1,6 +1,6 @@
 """Changes the settings of a running process.
 
 `validate.py` checks settings offline and against the servers. `reloader.py` notices a change and decides what to do,
-and `swap.py` drains, rebuilds and probes the components. `reports.py` publishes the state of the process, `trail.py`
-writes the audit trail, and `process.py` puts these parts around a host.
+and `rebuild_components.py` drains, rebuilds and probes the components. `reports.py` publishes the state of the process,
+`audit_trail.py` writes the audit trail, and `process.py` puts these parts around a host.
 """

@@ -8,15 +8,15 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import NamedTuple
 
 from finality.components.launch import Launch
+from finality.components.reloading.audit_trail import Trail
 from finality.components.reloading.reloader import Hooks, Reloader
 from finality.components.reloading.reports import Reports
-from finality.components.reloading.trail import Trail
 from finality.components.reloading.validate import clusters_of
 from finality.components.table import COMPONENTS
 from finality.core.names import Names
 from finality.host.host import Host
 from finality.host.runner import Runner, made_progress
-from finality.kafka.setup.rights import rights_of
+from finality.kafka.setup.permissions import rights_of
 from finality.plugins.registry import PLUGINS
 from finality.runtime.log_lines import open_lines
 from finality.runtime.login_watch import LOGIN_WATCH

@@ -10,10 +10,10 @@ from math import inf
 from pathlib import Path
 from typing import NamedTuple
 
-from finality.components.reloading.swap import Stopping, Swap
+from finality.components.reloading.rebuild_components import Stopping, Swap
 from finality.components.reloading.validate import check_files, check_values, probe_servers, require_rules, usable
 from finality.core.errors import FinalityError, UsageError
-from finality.core.figures import Figure, by_label
+from finality.core.metrics import Figure, by_label
 from finality.host.host import Host
 from finality.host.shared import Shared
 from finality.plugins.managed import ManagedPlugin
@@ -22,7 +22,17 @@ from finality.runtime.certificates import check_certificate
 from finality.runtime.service_log import SERVICE_LOG
 from finality.settings import Context
 from finality.settings.checks import check_context
-from finality.settings.flat import CONTENTS, Flat, Key, action_files, changed, files_of, flatten, name_of, with_contents
+from finality.settings.flattened import (
+    CONTENTS,
+    Flat,
+    Key,
+    action_files,
+    changed,
+    files_of,
+    flatten,
+    name_of,
+    with_contents,
+)
 from finality.settings.process_checks import seconds
 from finality.settings.reloadable import EVERY, PLUGIN_USERS, TLS, is_connection, readers_of, reloadable_part
 

@@ -13,7 +13,7 @@ import msgspec
 from finality.components.reloading.reloader import Reloader, Revision, needed_plugins
 from finality.core.alerts import Failure
 from finality.core.errors import FinalityError
-from finality.core.figures import Figure
+from finality.core.metrics import Figure
 from finality.core.names import Names
 from finality.host.shared import Shared
 from finality.kafka.client.appender import KafkaAppender
@@ -22,7 +22,7 @@ from finality.runtime.failures import FAILURES
 from finality.runtime.service_log import SERVICE_LOG
 from finality.settings.fingerprints import fingerprint_of, sections_of
 from finality.settings.scrubbing import scrub, secrets_of
-from finality.site.changes.processes import EVERY_S, ProcessReport
+from finality.site.changes.process_reports import EVERY_S, ProcessReport
 
 __all__ = ["Reports"]
 

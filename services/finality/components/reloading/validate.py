@@ -14,13 +14,13 @@ from finality.components.table import COMPONENTS
 from finality.core.errors import UsageError
 from finality.core.names import Names
 from finality.kafka.client.connection import KafkaSettings, open_producer
-from finality.kafka.client.greet import greet
-from finality.kafka.setup.rights import missing_rights, refuse_missing, required_rights
+from finality.kafka.client.connection_check import greet
+from finality.kafka.setup.permissions import missing_rights, refuse_missing, required_rights
 from finality.outbound.route import Route
 from finality.plugins.registry import require_free_names
 from finality.redis.redis_service import RedisService
 from finality.settings import Context
-from finality.settings.flat import Key
+from finality.settings.flattened import Key
 from finality.settings.rules import evaluate_rules, rules_file_of
 from finality.site.open_site import redis_options
 from finality.sources.base import Keys, SourceSettings
@@ -92,7 +92,7 @@ def usable(context: Context, components: Collection[str]) -> Context:
     """
     if "validator" not in components:
         return context
-    from finality.features.alerts.receivers.chosen import key_of
+    from finality.features.alerts.receivers.factory import key_of
 
     receivers = {
         name: replace(row, key=key_of(name, row), key_file="")

@@ -13,12 +13,12 @@ from finality.core.errors import UsageError
 from finality.core.names import Names
 from finality.core.plurals import counted
 from finality.kafka.client.connection import KafkaSettings, open_admin
-from finality.kafka.client.greet import greet
+from finality.kafka.client.connection_check import greet
 from finality.kafka.client.read_to_end import end_offsets
 from finality.kafka.setup import create_topics as admin
 from finality.kafka.setup.cluster_topics import create_missing
-from finality.kafka.setup.copies import copies_of
-from finality.kafka.setup.rights import missing_rights, refuse_missing, required_rights
+from finality.kafka.setup.permissions import missing_rights, refuse_missing, required_rights
+from finality.kafka.setup.replication_factor import copies_of
 from finality.kafka.setup.topic_plan import topics
 from finality.kafka.setup.whole_namespace import topic_names
 from finality.runtime.service_log import SERVICE_LOG

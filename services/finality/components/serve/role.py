@@ -9,7 +9,7 @@ from finality.core.errors import FinalityError, UsageError
 from finality.core.interfaces import ActiveSite
 from finality.core.log.accept_input import Home
 from finality.host.active_site import Epoch
-from finality.site.fork.ask import was_planned
+from finality.site.fork.query_sites import was_planned
 from finality.site.fork.report import takeover_of
 from finality.site.open_site import OpenSite, open_site
 from finality.site.status import tips_of

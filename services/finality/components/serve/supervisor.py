@@ -10,8 +10,8 @@ from finality.components.launch import Launch
 from finality.components.serve.plan import VOTER, Task, tasks_of
 from finality.components.serve.role import Kind, Role, role_of
 from finality.components.table import COMPONENTS
-from finality.core.figures import Figure
 from finality.core.interfaces import ActiveSite
+from finality.core.metrics import Figure
 from finality.host.runner import Policy, Runner, collect_closed
 from finality.runtime.service_log import SERVICE_LOG
 from finality.site.open_site import open_site

@@ -306,7 +306,7 @@ def version_faults(contract: Contract, version: int) -> list[Fault]:
 def contract_of_tree(tree: Any, limit_cost: bool = False) -> tuple[Contract | None, list[Fault]]:
     """Compile a contract from a parsed tree. Return it, or None if it is rejected, with all errors and warnings.
 
-    `limit_cost` also applies the limits of `cost.py`.
+    `limit_cost` also applies the limits of `pattern_cost.py`.
     """
     tree, renamed, doubled = with_on(tree)
     tree, clashing = plain_schedule(tree)

@@ -14,7 +14,7 @@ from collections.abc import Callable
 import msgspec
 
 from finality.core.contracts.contract import ContractError, compile_contract
-from finality.core.jobs.ageing.forgetting import switch_to_log_time
+from finality.core.jobs.ageing.eviction import switch_to_log_time
 from finality.core.jobs.entries import ControlEntry, Entry
 from finality.core.jobs.job import Job
 from finality.core.jobs.rollouts.commands import end_rollout, set_rollout

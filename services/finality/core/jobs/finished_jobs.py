@@ -14,7 +14,7 @@ from __future__ import annotations
 from collections.abc import Iterator, MutableMapping
 
 from finality.core.jobs.key_index import KeyIndex
-from finality.core.jobs.packing import Packing
+from finality.core.jobs.row_compression import Packing
 
 __all__ = ["FinishedJobs"]
 

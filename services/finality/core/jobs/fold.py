@@ -30,14 +30,15 @@ from finality.core.event import (
     has_version_3_field,
     has_version_4_field,
 )
-from finality.core.jobs.absence import take_tick
-from finality.core.jobs.across_runs.taking import take_evidence
-from finality.core.jobs.ageing.closing import close_jobs, pass_milestone
+from finality.core.jobs.accelerated.events import FastEvents, Settled
+from finality.core.jobs.accelerated.state import FastState, state_class
+from finality.core.jobs.across_runs.apply_evidence import take_evidence
+from finality.core.jobs.ageing.close_silent_jobs import close_jobs, pass_milestone
 from finality.core.jobs.ageing.event_clock import follow_event, in_own_time
-from finality.core.jobs.ageing.forgetting import date_of_event
+from finality.core.jobs.ageing.eviction import date_of_event
 from finality.core.jobs.ageing.timeline import LEAP
 from finality.core.jobs.apply_commands import Control
-from finality.core.jobs.describing.in_entries import fitted
+from finality.core.jobs.describing.entry_fields import fitted
 from finality.core.jobs.entries import (
     RANKS,
     BeyondMemoryEntry,
@@ -51,16 +52,15 @@ from finality.core.jobs.entries import (
     RejectedEntry,
     encode_entry,
 )
-from finality.core.jobs.fast.events import FastEvents, Settled
-from finality.core.jobs.fast.state import FastState, state_class
+from finality.core.jobs.fast_path.events import UsualEvents
 from finality.core.jobs.job import NO_TIME, Job
 from finality.core.jobs.job_rules import JobRules
+from finality.core.jobs.missing_reports import take_tick
 from finality.core.jobs.quarantine import dispute
 from finality.core.jobs.reruns.attempts import request_rerun, take_rerun
 from finality.core.jobs.state import State
 from finality.core.jobs.timers import COMMAND as COMMAND_WAIT
 from finality.core.jobs.timers import HOLD, SETTLE
-from finality.core.jobs.usual.events import UsualEvents
 from finality.core.log.arrivals import Arrival, read_arrivals
 from finality.core.log.evidence import decode_evidence
 from finality.core.log.genesis import Genesis
@@ -81,7 +81,7 @@ from finality.core.records import (
     decode_place,
 )
 
-__all__ = ["Fold", "Made"]
+__all__ = ["EmittedEntry", "Fold"]
 
 _HOUR = 3_600_000_000_000
 

@@ -29,7 +29,7 @@ import msgspec
 from finality.core.contracts.contract import Contract
 from finality.core.event import ENDED, OPEN, TRIGGER, UNSCHEDULED, Event, phase_rank
 from finality.core.jobs.describing.description import Description, describe
-from finality.core.jobs.values import Values, current_metrics, merge_values
+from finality.core.jobs.latest_values import Values, current_metrics, merge_values
 from finality.core.log.evidence import Findings
 
 __all__ = [

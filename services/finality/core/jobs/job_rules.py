@@ -33,12 +33,12 @@ from sys import intern
 
 from finality.core.contracts.contract import Contract
 from finality.core.event import ENDED, Event
-from finality.core.jobs import absence
 from finality.core.jobs import compensation as compensate
+from finality.core.jobs import missing_reports
 from finality.core.jobs import revision_gap as barrier
 from finality.core.jobs import time_limits as limits
-from finality.core.jobs.across_runs import waiting
-from finality.core.jobs.describing.in_entries import describe_delta, gains_of, size_of
+from finality.core.jobs.across_runs import await_evidence
+from finality.core.jobs.describing.entry_fields import describe_delta, gains_of, size_of
 from finality.core.jobs.describing.outcome_entry import outcome_entry
 from finality.core.jobs.entries import DeltaEntry, Entry, OutcomeEntry
 from finality.core.jobs.families.cascades import leave_family
@@ -174,7 +174,7 @@ class JobRules:
         """Re-evaluate a whole job. `moved` means that its highest order key changed, which restarts the settle time."""
         self.children.note(job)
         if contract.terms is not None or job.flags & AWAITING:
-            waiting.drop_stale(job, moved)
+            await_evidence.drop_stale(job, moved)
         if job.is_v4 and (job.due or job.flags or contract.latency or job.phase == "RUNNING"):
             limits.watch_limits(self.state, job)
         if job.flags & QUARANTINED:
@@ -203,7 +203,7 @@ class JobRules:
                 self.conclude(job, contract, EXPIRED)
             else:
                 self._publish_delta(job, contract)
-        elif not (wait := contract.settle if contract.expect is None else absence.settle_time(job)):
+        elif not (wait := contract.settle if contract.expect is None else missing_reports.settle_time(job)):
             if job.is_v4 and not job.flags & AWAITING:
                 job.settle = 0
             self.conclude(job, contract, 0)
@@ -217,7 +217,7 @@ class JobRules:
 
         A job that has not ended gets here only through its deadline, possibly after compensations that did not help.
         """
-        absence.note_gap(self.state, job)
+        missing_reports.note_gap(self.state, job)
         if job.phase not in ENDED:
             flag = EXPIRED
         elif job.flags & CANARY and adopt_new_version(self.state, job):
@@ -225,7 +225,7 @@ class JobRules:
             return
         elif contract.terms is not None:
             is_unproven = self.outcome(job, contract, "outcome", flag).outcome == "UNPROVEN"
-            if waiting.awaits_evidence(self.state, job, is_unproven):
+            if await_evidence.awaits_evidence(self.state, job, is_unproven):
                 self._publish_delta(job, contract)
                 return
         if contract.compensations:
@@ -278,13 +278,13 @@ class JobRules:
         plain = contract.owes_times_only and not due and job.extra is None and not job.flags and not job.rivals
         late = limits.overdue_for(self.state, job) if due and job.phase not in ENDED else 0
         lack = self.lack_of_phase(job, contract) if plain else lack_of(job, contract, due, late, self.state.log_time)
-        stamp = "" if contract.terms is None else waiting.stamp_of(job)
+        stamp = "" if contract.terms is None else await_evidence.stamp_of(job)
         previous, job.signature = job.signature, intern(lack.signature + stamp + gains_of(job))
         if job.signature == previous:
             return
         entry = DeltaEntry(
             lack.actual,
-            "due" if due and not (stamp and waiting.is_only_waiting(job, lack.delta)) else "pending",
+            "due" if due and not (stamp and await_evidence.is_only_waiting(job, lack.delta)) else "pending",
             (contract.name, contract.version),
             lack.delta,
             lack.expected,
@@ -298,7 +298,7 @@ class JobRules:
             describe_delta(entry, job, previous)
             entry.reruns = self.state.requests.reruns(job.key)
         if stamp:
-            waiting.add_findings(entry, job)
+            await_evidence.add_findings(entry, job)
         self.emit(entry, job)
 
     def lack_of_phase(self, job: Job, contract: Contract) -> UnmetTerms:
@@ -366,7 +366,7 @@ class JobRules:
                 self.cascade(key)
             return
         job = state.jobs.get(key)
-        if job is None or (state.behind and absence.postpone(state, job, kind, due)):
+        if job is None or (state.behind and missing_reports.postpone(state, job, kind, due)):
             return
         extra = job.extra
         contract = job.contract
@@ -378,7 +378,7 @@ class JobRules:
             job.settle = 0
             if job.due:
                 job.flags |= BEYOND_LIMIT
-                absence.note_gap(state, job)
+                missing_reports.note_gap(state, job)
                 self._publish_delta(job, contract)
             else:
                 self.conclude(job, contract, 0)

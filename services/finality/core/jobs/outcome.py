@@ -29,8 +29,8 @@ from finality.core.jobs.job import (
     STALE,
     Job,
 )
+from finality.core.jobs.latest_values import judged_labels
 from finality.core.jobs.marks import GAP_IN_REPORTS, HISTORY, OVERDUE
-from finality.core.jobs.values import judged_labels
 from finality.core.log.evidence import MAY_BE_LOST
 
 __all__ = [

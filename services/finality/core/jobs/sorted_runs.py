@@ -6,7 +6,7 @@ from collections.abc import Iterable, Iterator
 from heapq import merge
 from typing import Generic, TypeVar
 
-from finality.core.jobs.packing import Packing
+from finality.core.jobs.row_compression import Packing
 
 __all__ = ["MANY", "SortedRuns"]
 

@@ -10,8 +10,8 @@ from typing import Protocol
 
 from finality.core.contracts.schedule_fields import FINISH_METRIC
 from finality.core.event import ENDED, Event
-from finality.core.jobs.absence import RECHECK
 from finality.core.jobs.job import BEYOND_LIMIT, EXPIRED, IMPORTED, NO_TIME, QUARANTINED, Job
+from finality.core.jobs.missing_reports import RECHECK
 from finality.core.jobs.outcome import finish_of
 from finality.core.jobs.state import State
 from finality.core.jobs.timers import DEADLINE, SETTLE

@@ -13,7 +13,7 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
-from finality.core.log.copying import Tail, carried
+from finality.core.log.partition_copy import Tail, carried
 from finality.core.records import COPY, CopyMark, Record, encode_copy
 
 __all__ = ["Mirrored"]

@@ -35,7 +35,7 @@ from finality.core.log.commands import CommandRecord
 from finality.core.log.control_topic import ControlLog
 from finality.core.log.genesis import Genesis
 from finality.core.log.read_entries import CertifiedEntry
-from finality.core.log.source_places import Marks
+from finality.core.log.source_offsets import Marks
 from finality.core.quorum.replica import AcceptedBlock, Start
 
 __all__ = ["start_after_loss"]

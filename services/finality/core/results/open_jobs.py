@@ -6,7 +6,7 @@ from collections.abc import Iterable, Iterator
 from typing import NamedTuple
 
 from finality.core.hashing import encode
-from finality.core.jobs.ageing.closing import obstacle_of
+from finality.core.jobs.ageing.close_silent_jobs import obstacle_of
 from finality.core.jobs.job import NO_TIME, Job
 from finality.core.jobs.state import State
 from finality.core.log.accept_input import MAX_COMMAND

@@ -8,7 +8,7 @@ A reader loads the rows and then reads the log from the checkpoint on, so its re
 lags.
 
 If retention has deleted the start of the log, a new table is seeded with the jobs in the fold's state
-(`remembered_jobs.py`). Seeding takes many writes. Until the last one, the checkpoint's offset is negative and readers
+(`rows_from_state.py`). Seeding takes many writes. Until the last one, the checkpoint's offset is negative and readers
 ignore the table.
 """
 

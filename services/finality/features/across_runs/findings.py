@@ -8,7 +8,8 @@ from typing import NamedTuple
 from finality.core.contracts.contract import Contract
 from finality.core.log.evidence import MAX_ACTUAL, MAY_BE_LOST, EvidenceRecord, Finding, Findings
 from finality.features.across_runs.baselines import relative_finding
-from finality.features.across_runs.neighbours import (
+from finality.features.across_runs.other_tenant import NOT_EVALUATED, NOT_SHARED, shared_finding
+from finality.features.across_runs.upstream_and_follow_up import (
     STILL_OPEN,
     HasGap,
     WasOpen,
@@ -16,7 +17,6 @@ from finality.features.across_runs.neighbours import (
     follow_up_finding,
     no_gap,
 )
-from finality.features.across_runs.shared import NOT_EVALUATED, NOT_SHARED, shared_finding
 from finality.index.runs import History, Run
 
 __all__ = ["Decision", "decide"]

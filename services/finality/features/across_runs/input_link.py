@@ -16,7 +16,7 @@ from finality.core.records import EVIDENCE, KIND, TICK
 from finality.kafka.client.appender import KafkaAppender
 from finality.kafka.client.read_to_end import end_offsets, offsets_at
 from finality.kafka.client.reader import KafkaReader
-from finality.kafka.intake_beats import EVIDENCE_BEAT, IntakeBeat
+from finality.kafka.intake_heartbeat import EVIDENCE_BEAT, IntakeBeat
 from finality.kafka.send_command import read_control
 from finality.site.open_site import OpenSite
 

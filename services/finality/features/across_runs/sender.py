@@ -15,23 +15,23 @@ from typing import Protocol
 
 from finality.core.contracts.contract import Contract, default_contract
 from finality.core.event import ENDED
-from finality.core.figures import Figure
 from finality.core.interfaces import Clock
 from finality.core.log.evidence import EvidenceRecord, Findings
+from finality.core.metrics import Figure
 from finality.core.notes import Notes
 from finality.features.across_runs.dependents import Dependents
 from finality.features.across_runs.findings import decide
-from finality.features.across_runs.neighbours import HasGap, no_gap
 from finality.features.across_runs.silent_runs import SilentRuns
 from finality.features.across_runs.step_history import StepHistory
+from finality.features.across_runs.upstream_and_follow_up import HasGap, no_gap
 from finality.features.series.records import SHARES
 from finality.features.series.registry import Registry
 from finality.index.find_runs import RunQuery
 from finality.index.indexed_runs import IndexedRuns
 from finality.index.read_index import IndexReader
 from finality.index.runs import Run
+from finality.runtime.failed_items import SetAside
 from finality.runtime.service_log import SERVICE_LOG
-from finality.runtime.set_aside import SetAside
 from finality.runtime.tasks import STEP_BUDGET_NS
 from finality.runtime.tenant_queue import TenantQueue
 

@@ -11,11 +11,11 @@ from dataclasses import dataclass, field
 
 import msgspec
 
+from finality.core.batch_size import Portion
 from finality.core.errors import IntegrityFault
 from finality.core.event import ENDED, is_time
 from finality.core.interfaces import Clock, RecordReader
 from finality.core.log.packs import single_records
-from finality.core.portion import Portion
 from finality.core.records import EVENT, KIND, Record
 
 __all__ = ["OpenInput", "SilentRuns"]

@@ -32,7 +32,7 @@ from finality.core.contracts.field_types import Duration, Url
 from finality.core.contracts.quantity import parse_duration
 from finality.core.contracts.read_yaml import load_other
 from finality.core.errors import UsageError
-from finality.features.actions.fill import NAMES, reported_names, unknown_names
+from finality.features.actions.placeholders import NAMES, reported_names, unknown_names
 
 __all__ = [
     "Action",

@@ -11,8 +11,8 @@ from typing import NamedTuple
 from finality.core.errors import FinalityError
 from finality.core.interfaces import Clock
 from finality.core.notes import Notes
-from finality.features.actions.need import BEHIND, Question
 from finality.features.actions.outdated import answer_from
+from finality.features.actions.still_needed_check import BEHIND, Question
 from finality.index.job_index import JobIndex
 from finality.index.running_index import missing_records
 from finality.kafka.client.read_to_end import end_offsets

@@ -29,19 +29,19 @@ from typing import Protocol
 from msgspec.structs import replace
 
 from finality.core.errors import FinalityError, Retry
-from finality.core.figures import Figure, by_label
 from finality.core.interfaces import Clock, GroupReader, Level, Log, SourcePartition, StepHook
+from finality.core.metrics import Figure, by_label
 from finality.features.actions.action import Action
+from finality.features.actions.action_request import Order, read_order
 from finality.features.actions.http_client import Away, InDoubt
 from finality.features.actions.known_actions import KnownAction, KnownActions
 from finality.features.actions.limits import Limits
-from finality.features.actions.memory import Memory
-from finality.features.actions.need import WAITING, NeedCheck, Question
-from finality.features.actions.order import Order, read_order
-from finality.features.actions.orders import Approval, Done, State
+from finality.features.actions.request_history import Approval, Done, State
+from finality.features.actions.request_store import Memory
+from finality.features.actions.still_needed_check import WAITING, NeedCheck, Question
 from finality.features.actions.targets import Result, may_repeat
+from finality.runtime.failed_items import SetAside, report_item
 from finality.runtime.failures import FATAL
-from finality.runtime.set_aside import SetAside, report_item
 
 __all__ = ["Answers", "CarryOut", "Executor"]
 

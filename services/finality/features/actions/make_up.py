@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from finality.core.event import ENDED, MAX_TIME, TRIGGER
-from finality.features.actions.need import WAITING
+from finality.features.actions.still_needed_check import WAITING
 from finality.index.indexed_runs import IndexedRuns
 from finality.index.members import SILENCE, Member, is_placeholder_key
 from finality.index.read_index import IndexReader

@@ -9,10 +9,10 @@ from finality.core.errors import FinalityError
 from finality.core.event import DELAYED, ENDED, MAX_TIME, TRIGGER
 from finality.core.job_key import parse_job_key
 from finality.core.notes import Notes
+from finality.features.actions.action_request import Order
 from finality.features.actions.make_up import make_up_obstacle
-from finality.features.actions.need import UNMARKED, Question
-from finality.features.actions.order import Order
-from finality.features.actions.orders import ORDERS, Done
+from finality.features.actions.request_history import ORDERS, Done
+from finality.features.actions.still_needed_check import UNMARKED, Question
 from finality.features.series.registry import Registry
 from finality.features.series.slot_ids import slot_id
 from finality.index.find_runs import RunQuery

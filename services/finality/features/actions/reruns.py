@@ -7,8 +7,8 @@ from msgspec.structs import replace
 from finality.core.errors import NotProcessed, UsageError
 from finality.core.log.commands import CommandRecord
 from finality.features.actions.known_actions import KnownActions
+from finality.site.active_site import give_command
 from finality.site.await_command import Answers, await_command
-from finality.site.leading import give_command
 from finality.site.open_jobs.commands import require_version_3
 from finality.site.open_site import OpenSite
 

@@ -6,9 +6,9 @@ from collections.abc import Mapping
 from fnmatch import fnmatchcase
 
 from finality.features.actions.action import Action, Argo, Kubernetes, LocalCommand, Slurm
-from finality.features.actions.fill import fill, reported_names
 from finality.features.actions.http_client import Refused
 from finality.features.actions.namespaces import NamespaceOwners
+from finality.features.actions.placeholders import fill, reported_names
 from finality.settings.scrubbing import scrub
 
 __all__ = ["check_values", "scope_warning"]

@@ -15,23 +15,23 @@ from finality.core.interfaces import NoStepHook, StepHook
 from finality.core.notes import Notes
 from finality.core.plurals import counted
 from finality.features.actions.action import Action, read_actions
+from finality.features.actions.action_request import Order
 from finality.features.actions.limits import Limits
 from finality.features.actions.loop import Executor
-from finality.features.actions.memory import Memory
 from finality.features.actions.namespaces import namespace_owners
-from finality.features.actions.need import NeedCheck, Question, ask_validator
-from finality.features.actions.order import Order
+from finality.features.actions.request_store import Memory
 from finality.features.actions.scope import scope_warning
-from finality.features.actions.targets import Means, Result, carry_out
+from finality.features.actions.still_needed_check import NeedCheck, Question, ask_validator
+from finality.features.actions.targets.dispatch import ExecutionContext, Result, carry_out
 from finality.host.shared import Shared
-from finality.kafka.client.group import KafkaGroupReader
+from finality.kafka.client.group_reader import KafkaGroupReader
 from finality.kafka.client.read_to_end import start_offsets
 from finality.kafka.send_command import read_control
 from finality.outbound.route import Route
 from finality.runtime.service_log import SERVICE_LOG
 from finality.settings import Context
+from finality.site.internal_events import OwnEvents
 from finality.site.open_site import OpenSite
-from finality.site.own_events import OwnEvents
 
 __all__ = ["actions_of", "executor_of"]
 
@@ -86,7 +86,7 @@ def executor_of(
 
     def work(action: Action, order: Order, is_again: bool) -> Result:
         owners = namespace_owners(context, tenants(notes.notes, clock.wall_ns()).union(tenant for tenant, _ in actions))
-        return carry_out(action, Means(context.actions, action.spec, order, is_again=is_again), owners)
+        return carry_out(action, ExecutionContext(context.actions, action.spec, order, is_again=is_again), owners)
 
     for warning in filter(None, map(scope_warning, actions.values())):
         SERVICE_LOG.event("scope_unstated", warning, "warning")

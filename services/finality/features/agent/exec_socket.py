@@ -20,7 +20,7 @@ import msgspec
 
 from finality.core.errors import UsageError
 from finality.features.agent.cgroups import read
-from finality.features.agent.own_tree import JOB_CGROUP
+from finality.features.agent.owned_cgroups import JOB_CGROUP
 from finality.features.agent.processes import process_of
 
 __all__ = ["ExecSocket"]

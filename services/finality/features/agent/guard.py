@@ -8,7 +8,7 @@ from msgspec.structs import replace
 
 from finality.core.results.agent_reports import Action, JobPolicy
 from finality.features.agent.job import WatchedJob
-from finality.features.agent.own_tree import OwnTree
+from finality.features.agent.owned_cgroups import OwnTree
 from finality.features.agent.settings import AgentSettings
 
 __all__ = ["Guard", "Record"]

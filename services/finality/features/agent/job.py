@@ -11,7 +11,7 @@ from finality.features.agent.cgroups import Cgroup
 from finality.features.agent.ebpf.write_probe import LAST_WRITE
 from finality.features.agent.numa import local_share
 from finality.features.agent.outbox import Entry
-from finality.features.agent.units import UnitRun
+from finality.features.agent.systemd_units import UnitRun
 from finality.features.agent.usage import Usage
 
 __all__ = ["WatchedJob"]

@@ -11,7 +11,7 @@ from contextlib import ExitStack
 
 from msgspec.structs import replace
 
-from finality.core.figures import Figure
+from finality.core.metrics import Figure
 from finality.core.results.agent_reports import Action, AgentReport, Intervention
 from finality.features.agent.api_link import ApiLink
 from finality.features.agent.cgroups import read, root_cgroup
@@ -22,11 +22,11 @@ from finality.features.agent.guard import Guard
 from finality.features.agent.job import WatchedJob
 from finality.features.agent.node import Node
 from finality.features.agent.outbox import Outbox
-from finality.features.agent.own_tree import OwnTree
+from finality.features.agent.owned_cgroups import OwnTree
 from finality.features.agent.settings import AgentSettings
 from finality.features.agent.state_file import State, StateFile, lock
+from finality.features.agent.systemd_units import MOVE, must_stay, run_in
 from finality.features.agent.thaw_on_exit import ThawOnExit
-from finality.features.agent.units import MOVE, must_stay, run_in
 from finality.features.agent.watchdog import Watchdog
 from finality.features.agent.watched_jobs import MAX_WATCHED, WatchedJobs
 from finality.features.scripts.systemd_unit import managed_path, unit_in

@@ -12,7 +12,7 @@ import msgspec
 from finality.core.errors import UsageError
 from finality.features.agent.outbox import Entry
 from finality.features.agent.stability import History
-from finality.features.agent.units import UnitRun
+from finality.features.agent.systemd_units import UnitRun
 from finality.runtime.service_log import SERVICE_LOG
 
 __all__ = ["State", "StateFile", "lock"]

@@ -8,7 +8,7 @@ from functools import partial
 
 from finality.features.agent.guard import Record
 from finality.features.agent.job import WatchedJob
-from finality.features.agent.own_tree import OwnTree
+from finality.features.agent.owned_cgroups import OwnTree
 from finality.features.agent.processes import signal_all
 
 __all__ = ["Watchdog"]

@@ -16,8 +16,8 @@ from finality.features.agent.ebpf.write_probe import WriteProbe
 from finality.features.agent.job import WatchedJob
 from finality.features.agent.numa import numa_nodes
 from finality.features.agent.outbox import Entry, Outbox
-from finality.features.agent.own_tree import JOB_CGROUP, OwnTree
-from finality.features.agent.units import UnitRun
+from finality.features.agent.owned_cgroups import JOB_CGROUP, OwnTree
+from finality.features.agent.systemd_units import UnitRun
 from finality.runtime.service_log import SERVICE_LOG
 
 __all__ = ["MAX_WATCHED", "WatchedJobs"]

@@ -11,11 +11,11 @@ from collections.abc import Callable, Iterator
 from typing import NamedTuple
 
 from finality.core.notes import Notes
+from finality.features.alerts.alert_state import ALERTS, DeliveryState, StoredAlert, alert_id
 from finality.features.alerts.outbox.delivery import GIVEN_UP_MS
 from finality.features.alerts.outbox.digest import describe_alert
 from finality.features.alerts.outbox.grouping import ending_of
 from finality.features.alerts.outbox.records import MISSES, RETENTION_MS, Miss
-from finality.features.alerts.standing import ALERTS, DeliveryState, StoredAlert, alert_id
 
 __all__ = ["MAX_ENDED", "ended_alerts"]
 

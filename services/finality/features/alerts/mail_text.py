@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from textwrap import indent
 
-from finality.features.alerts.news import AlertNotification, brief_of
+from finality.features.alerts.alert_state import BrokenJob
+from finality.features.alerts.notification import AlertNotification, brief_of
 from finality.features.alerts.problem import NOTICES
-from finality.features.alerts.standing import BrokenJob
 from finality.features.alerts.times import moment
 
 __all__ = ["mail_text"]

@@ -10,10 +10,10 @@ from msgspec.structs import replace
 from finality.core.notes import Notes
 from finality.features.alerts.acknowledgements import ACKNOWLEDGEMENTS
 from finality.features.alerts.http_post import Answer
-from finality.features.alerts.live_messages import MESSAGES, LiveMessage
-from finality.features.alerts.receivers.kind import Verdict
+from finality.features.alerts.receivers.interface import Verdict
 from finality.features.alerts.receivers.slack_bot import SlackBot
 from finality.features.alerts.sender import Channel, retry_pause_ms
+from finality.features.alerts.slack_threads import MESSAGES, LiveMessage
 from finality.features.redaction.records import REDACTIONS
 from finality.options import ReceiverOptions
 from finality.runtime.service_log import SERVICE_LOG

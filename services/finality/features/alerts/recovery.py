@@ -6,10 +6,10 @@ from typing import NamedTuple
 
 from finality.core.note_collections import Derived, Index
 from finality.core.notes import Notes
+from finality.features.alerts.alert_state import ALERTS, StoredAlert
 from finality.features.alerts.outbox import grouping
 from finality.features.alerts.outbox.miss_table import MissTable
 from finality.features.alerts.outbox.records import MISSES
-from finality.features.alerts.standing import ALERTS, StoredAlert
 
 __all__ = ["Recoveries", "Recovery"]
 

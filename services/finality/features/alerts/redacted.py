@@ -5,8 +5,8 @@ from __future__ import annotations
 from msgspec.structs import replace
 
 from finality.core.notes import Notes
-from finality.features.alerts.news import AlertNotification
-from finality.features.alerts.standing import BrokenJob, StoredAlert
+from finality.features.alerts.alert_state import BrokenJob, StoredAlert
+from finality.features.alerts.notification import AlertNotification
 from finality.features.redaction.records import REDACTIONS
 from finality.index.redaction import REDACTED
 

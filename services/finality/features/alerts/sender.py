@@ -17,10 +17,10 @@ import msgspec
 from finality.clock import MS_PER_S, NS_PER_MS
 from finality.core.interfaces import Clock
 from finality.core.notes import Notes
+from finality.features.alerts.checkpoints import UNWANTED, Unwanted
 from finality.features.alerts.http_post import Answer, Post
-from finality.features.alerts.postman import SenderThread
-from finality.features.alerts.progress import UNWANTED, Unwanted
-from finality.features.alerts.receivers.kind import Kind, Verdict
+from finality.features.alerts.receivers.interface import Kind, Verdict
+from finality.features.alerts.sender_thread import SenderThread
 from finality.outbound.route import Route
 from finality.runtime.service_log import SERVICE_LOG
 from finality.settings import ReceiverOptions

@@ -16,9 +16,9 @@ from finality.core.contracts.glob import Glob
 from finality.core.errors import UsageError
 from finality.core.note_collections import Collection, Expiry, Limit
 from finality.core.notes import Notes
-from finality.features.alerts.news import iso
+from finality.features.alerts.alert_state import StoredAlert
+from finality.features.alerts.notification import iso
 from finality.features.alerts.recurrence import Every, every_of
-from finality.features.alerts.standing import StoredAlert
 from finality.features.series.profile import NO_PROFILE, Profile
 from finality.site.audit.notes import audited_as
 from finality.sources.reading.times import zone_of

@@ -11,8 +11,8 @@ import msgspec
 
 from finality.core.note_collections import Collection, after_days
 from finality.core.notes import Notes
-from finality.features.alerts.news import iso
-from finality.features.alerts.standing import ALERTS
+from finality.features.alerts.alert_state import ALERTS
+from finality.features.alerts.notification import iso
 from finality.features.series.destinations import receiver_for
 from finality.options import AlertOptions, ReceiverOptions
 from finality.site.audit.notes import audited_as

@@ -9,12 +9,12 @@ from typing import TYPE_CHECKING
 
 from finality.core.contracts.duration_words import rounded_duration
 from finality.core.plurals import counted
+from finality.features.alerts.alert_state import KNOWN, BrokenJob
 from finality.features.alerts.problem import ENDINGS, NOTICES, PROBE_SAYS
-from finality.features.alerts.standing import KNOWN, BrokenJob
 from finality.features.alerts.times import moment
 
 if TYPE_CHECKING:
-    from finality.features.alerts.news import AlertNotification
+    from finality.features.alerts.notification import AlertNotification
 
 __all__ = ["title_of"]
 

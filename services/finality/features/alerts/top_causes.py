@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from finality.core.errors import FinalityError
+from finality.features.alerts.alert_state import StoredAlert
 from finality.features.alerts.problem import ENDINGS
-from finality.features.alerts.standing import StoredAlert
 from finality.features.causes.from_index import indexed_report
 from finality.index.job_query import JobQuery
 from finality.index.read_index import IndexReader

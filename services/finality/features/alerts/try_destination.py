@@ -11,8 +11,8 @@ from finality.core.errors import RateLimited, UsageError
 from finality.core.note_collections import Write
 from finality.core.notes import Notes
 from finality.features.alerts.http_post import Answer, http_post, receiver_route
-from finality.features.alerts.receivers.chosen import kind_of
-from finality.features.alerts.receivers.kind import Verdict
+from finality.features.alerts.receivers.factory import kind_of
+from finality.features.alerts.receivers.interface import Verdict
 from finality.features.alerts.tenant_receivers import RECEIVER_TESTS, ReceiverTest, explained
 from finality.features.alerts.try_receivers import sample_news
 from finality.features.series.destinations import is_destination, receiver_for, require_allowed

@@ -9,12 +9,12 @@ from secrets import token_hex
 from typing import NamedTuple
 
 from finality.core.errors import UsageError
+from finality.features.alerts.alert_state import BrokenJob
 from finality.features.alerts.http_post import Answer, http_post, receiver_route
-from finality.features.alerts.news import AlertNotification
+from finality.features.alerts.notification import AlertNotification
 from finality.features.alerts.receivers.alertmanager import Alertmanager
-from finality.features.alerts.receivers.chosen import kind_of
-from finality.features.alerts.receivers.kind import Verdict
-from finality.features.alerts.standing import BrokenJob
+from finality.features.alerts.receivers.factory import kind_of
+from finality.features.alerts.receivers.interface import Verdict
 from finality.features.alerts.tenant_receivers import routable
 from finality.settings import AlertOptions
 

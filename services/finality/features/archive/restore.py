@@ -23,7 +23,7 @@ from finality.features.archive.check import input_spans, require_streams
 from finality.features.archive.layout import Span, Stream, Track, control_of
 from finality.features.archive.store import Store
 from finality.kafka.client.connection import KafkaSettings
-from finality.kafka.client.greet import greet
+from finality.kafka.client.connection_check import greet
 from finality.kafka.load_state import verified_state
 from finality.kafka.setup.refill_topics import Refill
 from finality.settings import Context

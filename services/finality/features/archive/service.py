@@ -10,7 +10,7 @@ import time
 
 from finality.core.contracts.duration_spellings import parse_written_duration
 from finality.core.errors import FinalityError, Retry
-from finality.core.figures import Figure
+from finality.core.metrics import Figure
 from finality.features.archive.store import open_store, options_of
 from finality.features.archive.writer import ArchiveWriter
 from finality.runtime.service_log import SERVICE_LOG

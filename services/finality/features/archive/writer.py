@@ -25,11 +25,11 @@ from finality.features.archive.notes import NotesWriter
 from finality.features.archive.store import Store
 from finality.kafka.client.errors import TopicAbsent
 from finality.kafka.client.read_to_end import describe, end_offsets, last_records, read_to_end, start_offsets
-from finality.kafka.setup.rights import Right, missing_rights
+from finality.kafka.setup.permissions import Right, missing_rights
 from finality.kafka.snapshots_topic import continued_snapshots, read_checkpoint
 from finality.runtime.failures import FAILURES
 from finality.settings import Context
-from finality.site.leading import leading_site
+from finality.site.active_site import leading_site
 from finality.site.open_site import OpenSite, open_site
 
 __all__ = ["ArchiveWriter"]

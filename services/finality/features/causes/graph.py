@@ -14,13 +14,13 @@ import msgspec
 
 from finality.core.contracts.duration_words import rounded_duration
 from finality.features.causes.documents import Explanation, GraphNode, Stretch, iso_time
-from finality.features.causes.life import Moment, life_of, moves_of, stretch_name
 from finality.features.causes.scheduling import gaps_of
+from finality.features.causes.timeline import Moment, life_of, moves_of, stretch_name
 from finality.features.causes.timing import MOVED, THRESHOLD, ns_of, times_of
-from finality.index.advice import what_to_send
 from finality.index.job_query import JobQuery
 from finality.index.read_index import IndexReader, Row
 from finality.index.runs import Run, decode_run
+from finality.index.unproven_advice import what_to_send
 
 __all__ = ["explain"]
 

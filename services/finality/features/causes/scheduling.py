@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from itertools import pairwise
 
 from finality.features.causes.documents import DriftClass, SchedulingGap
-from finality.features.causes.life import Moment, stretch_name
+from finality.features.causes.timeline import Moment, stretch_name
 from finality.features.causes.timing import times_of, verdict_on
 from finality.index.job_query import OPEN, Cursor, JobQuery
 from finality.index.read_index import IndexReader

@@ -14,8 +14,8 @@ from urllib.parse import urlencode, urljoin, urlsplit
 import msgspec
 
 from finality.core.errors import DependencyError, UsageError
+from finality.features.collectors.etag_cache import KeptPages
 from finality.features.collectors.systems.base import Pause
-from finality.features.collectors.unchanged_pages import KeptPages
 from finality.options import GITHUB_URL, CollectorOptions
 from finality.outbound.messages import Request, RequestFailed, Response
 from finality.outbound.request import send

@@ -8,8 +8,8 @@ from typing import NamedTuple
 
 from finality.core.contracts.contract import Contract
 from finality.core.contracts.duration_spellings import parse_written_duration
-from finality.core.figures import Figure
 from finality.core.job_key import parse_job_key
+from finality.core.metrics import Figure
 from finality.core.notes import Notes
 from finality.features.collectors.item_owners import items_selected
 from finality.options import SourceOptions

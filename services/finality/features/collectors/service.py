@@ -10,8 +10,8 @@ from typing import NamedTuple
 from finality.core.alerts import Alert
 from finality.core.contracts.duration_spellings import parse_written_duration
 from finality.core.errors import FinalityError
-from finality.core.figures import Figure
 from finality.core.interfaces import Alerts, Clock
+from finality.core.metrics import Figure
 from finality.core.notes import Followed
 from finality.features.collectors.poller import starting_position
 from finality.features.collectors.worker import CountingOutlet, Worker

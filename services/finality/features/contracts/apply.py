@@ -16,9 +16,9 @@ from finality.core.errors import UsageError
 from finality.core.log.commands import CommandRecord
 from finality.features.contracts.admission import Admission, admit
 from finality.features.contracts.files import FileContract, contract_files, load, load_all, read_all
+from finality.site.active_site import give_commands
 from finality.site.audit.changes import tree_differences
 from finality.site.contract_commands import last_commands
-from finality.site.leading import give_commands
 from finality.site.open_site import OpenSite
 
 __all__ = [

@@ -12,7 +12,7 @@ from finality.core.contracts.contract import Contract
 from finality.core.contracts.document import API_VERSION, BUILT_IN, KIND
 from finality.core.contracts.read_yaml import load_contract
 from finality.features.contracts.admission import faults_alone
-from finality.features.contracts.noticed import Noticed, noticed_by
+from finality.features.contracts.blind_spots import Noticed, noticed_by
 from finality.features.contracts.spark_warning import hidden_spark_failure
 
 __all__ = ["Draft", "free_name"]

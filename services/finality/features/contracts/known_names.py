@@ -26,7 +26,7 @@ from finality.features.series.overview import named_series
 from finality.features.series.records import SHARES
 from finality.features.series.registry import Registry
 from finality.index.read_index import IndexReader
-from finality.index.series_facts import series_names
+from finality.index.series_queries import series_names
 from finality.options import ReceiverOptions
 
 if TYPE_CHECKING:

@@ -9,9 +9,9 @@ from typing import Any, NamedTuple
 from finality.core.contracts.contract import Contract
 from finality.core.event import ENDED
 from finality.core.plurals import counted
-from finality.features.contracts.coverage import left_out_of_history, objectives_of, unstored_items
 from finality.features.contracts.documents import ChangedRun, Comparison, ObjectiveResult
-from finality.features.contracts.rehearsal import OPEN, Rehearsal
+from finality.features.contracts.dry_run import OPEN, Rehearsal
+from finality.features.contracts.dry_run_notes import left_out_of_history, objectives_of, unstored_items
 from finality.features.contracts.replay import is_misdated, replay
 from finality.features.contracts.spark_warning import spark_notes
 from finality.features.contracts.stored_runs import Effort, Period, StoredRuns, is_placeholder, tenant_of

@@ -11,8 +11,8 @@ from finality.core.contracts.contract import Contract
 from finality.core.contracts.quantity import parse_duration
 from finality.core.contracts.schedule_fields import FINISH_METRIC
 from finality.core.event import ENDED, TRIGGER, UNSCHEDULED, Event
-from finality.features.contracts.coverage import replayable
-from finality.features.contracts.rehearsal import Rehearsal
+from finality.features.contracts.dry_run import Rehearsal
+from finality.features.contracts.dry_run_notes import replayable
 from finality.features.contracts.stored_runs import Effort, Period, is_placeholder, tenant_of
 from finality.index.runs import Run
 

@@ -10,7 +10,7 @@ import msgspec
 
 from finality.core.contracts.contract import Contract, Fault
 from finality.features.contracts.stored_runs import tenant_of
-from finality.index.launched import is_launched
+from finality.index.launched_spark_runs import is_launched
 from finality.index.runs import Run
 
 __all__ = ["hidden_spark_failure", "reports_only_complete", "spark_notes", "spark_runs_in", "spark_warnings"]

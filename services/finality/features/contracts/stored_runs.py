@@ -12,7 +12,7 @@ from finality.core.contracts.contract import Contract
 from finality.core.errors import UsageError
 from finality.core.job_key import parse_job_key
 from finality.features.objectives.compliance import iso
-from finality.features.schedules.begun_runs import selectors_of
+from finality.features.schedules.started_runs import selectors_of
 from finality.index.find_runs import RunQuery
 from finality.index.job_query import JobQuery
 from finality.index.members import is_placeholder_key

@@ -19,9 +19,9 @@ from finality.features.contracts.admission import MOST
 from finality.features.contracts.backtest import Backtest
 from finality.features.contracts.documents import SkippedSeries, Suggestion, Suggestions
 from finality.features.contracts.draft import Draft, free_name
+from finality.features.contracts.dry_run import Rehearsal
 from finality.features.contracts.limits import quantile
 from finality.features.contracts.lineage import Lineage
-from finality.features.contracts.rehearsal import Rehearsal
 from finality.features.contracts.replay import Applied, is_misdated, replay
 from finality.features.contracts.series_draft import LEAST_RUNS, Given, draft_series, successful
 from finality.features.contracts.stored_runs import Effort, Period, StoredRuns, is_placeholder, tenant_of

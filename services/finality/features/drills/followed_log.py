@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from contextlib import suppress
 
 from finality.core.errors import DependencyError
-from finality.core.log.source_places import marks_of
+from finality.core.log.source_offsets import marks_of
 from finality.site.log_reader import LogReader, open_log
 from finality.site.open_site import OpenSite
 

@@ -1,6 +1,6 @@
 """Reads the input and the log of one site and generation once, for all metrics of a drill.
 
-The records start at the beginning of the topic, or after a certified position (`since.py`).
+The records start at the beginning of the topic, or after a certified position (`start_position.py`).
 """
 
 from __future__ import annotations
@@ -9,12 +9,12 @@ from collections.abc import Iterable
 from typing import Any, NamedTuple
 
 from finality.core.log.accept_input import Home
-from finality.core.log.copying import InputTail
 from finality.core.log.packs import events_in
+from finality.core.log.partition_copy import InputTail
 from finality.core.log.read_entries import LogStart, LogView
-from finality.core.log.source_places import places_of
+from finality.core.log.source_offsets import places_of
 from finality.core.records import COPY, EVENT, KIND, PACK, SOURCE, Record
-from finality.features.drills.since import Since
+from finality.features.drills.start_position import Since
 
 __all__ = ["Chain", "Counted", "InputHistory", "Led", "LogHistory"]
 

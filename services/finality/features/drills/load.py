@@ -16,7 +16,7 @@ from finality.core.errors import Retry
 from finality.core.job_key import job_key, partition_of
 from finality.kafka.client.appender import KafkaAppender
 from finality.kafka.client.read_to_end import describe
-from finality.lab.truth import truth_of_rows, unpack_rows
+from finality.lab.expected_outcomes import truth_of_rows, unpack_rows
 from finality.site.open_site import OpenSite
 
 __all__ = ["SOURCE", "TENANT", "Load"]

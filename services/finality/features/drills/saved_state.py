@@ -12,7 +12,7 @@ from finality.core.log.accept_input import Home
 from finality.core.log.genesis import decode_genesis
 from finality.core.quorum.replica import AcceptedBlock, Replica, Start
 from finality.core.quorum.snapshot import Snapshot
-from finality.features.drills.since import since_of
+from finality.features.drills.start_position import since_of
 
 __all__ = ["STATE_FILE", "replicas_from", "state_rows"]
 

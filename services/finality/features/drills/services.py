@@ -12,7 +12,7 @@ import time
 from collections.abc import Sequence
 from pathlib import Path
 
-from finality.features.drills.ground import Place
+from finality.features.drills.servers import Place
 from finality.lab.stack.server_process import ServerProcess
 
 __all__ = ["Command", "Services"]

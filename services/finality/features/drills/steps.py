@@ -13,12 +13,12 @@ from contextlib import nullcontext
 from functools import partial
 
 from finality.core.errors import Failed
-from finality.features.drills.ground import DrillServers
 from finality.features.drills.journal import Journal
 from finality.features.drills.load import Load
+from finality.features.drills.notification_check import Witness
 from finality.features.drills.scenario import SITES, Scenario, Step, seconds
+from finality.features.drills.servers import DrillServers
 from finality.features.drills.services import Command, Services
-from finality.features.drills.witness import Witness
 from finality.site.open_site import open_site
 
 __all__ = ["Operator"]

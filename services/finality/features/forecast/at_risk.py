@@ -16,7 +16,7 @@ from finality.core.contracts.quantity import parse_duration
 from finality.core.contracts.selectors import SelectorIndex
 from finality.core.event import ENDED, TRIGGER, UNSCHEDULED
 from finality.core.jobs.marks import HISTORY as IMPORTED
-from finality.features.across_runs.neighbours import after_finding
+from finality.features.across_runs.upstream_and_follow_up import after_finding
 from finality.features.forecast.documents import AtRisk
 from finality.features.forecast.durations import HISTORY, LEAST, Durations
 from finality.features.schedules.calendar.compiled import schedule_of

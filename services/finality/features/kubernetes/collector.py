@@ -15,9 +15,9 @@ from finality.core.event import ENDED, Event, check_event
 from finality.features.kubernetes.changed_nodes import ChangedNodes
 from finality.features.kubernetes.checkpoint import Checkpoints
 from finality.features.kubernetes.client import JOBS, PODS, Client, Refusal
+from finality.features.kubernetes.event_outputs import Outlet
 from finality.features.kubernetes.finalizer import FINALIZER, JobName, set_finalizer
 from finality.features.kubernetes.job_events import JobEvents, lost_events
-from finality.features.kubernetes.outlets import Outlet
 from finality.features.kubernetes.streams import Item
 from finality.runtime.service_log import SERVICE_LOG
 from finality.settings import Context

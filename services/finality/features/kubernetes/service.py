@@ -8,15 +8,15 @@ from contextlib import ExitStack
 
 from finality.core.contracts.duration_spellings import parse_written_duration
 from finality.core.errors import Retry
-from finality.core.figures import Figure, by_label
+from finality.core.metrics import Figure, by_label
 from finality.features.kubernetes.checkpoint import Checkpoints
 from finality.features.kubernetes.client import Client
 from finality.features.kubernetes.collector import Collector
+from finality.features.kubernetes.event_outputs import HttpOutlet, KafkaOutlet, Outlet
+from finality.features.kubernetes.leader_term import Term
 from finality.features.kubernetes.lease import Lease
 from finality.features.kubernetes.login import login_of
-from finality.features.kubernetes.outlets import HttpOutlet, KafkaOutlet, Outlet
 from finality.features.kubernetes.site_link import SiteLink
-from finality.features.kubernetes.term import Term
 from finality.features.kubernetes.webhook import Webhook
 from finality.host.shared import Shared
 from finality.runtime.service_log import SERVICE_LOG

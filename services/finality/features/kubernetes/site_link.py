@@ -11,14 +11,14 @@ from finality.core.contracts.contract import Contract
 from finality.core.errors import FinalityError, Retry
 from finality.core.job_key import job_key
 from finality.features.contracts.apply import applied_contracts
-from finality.features.kubernetes.arrivals import Arrivals
 from finality.features.kubernetes.client import Client
+from finality.features.kubernetes.contract_propagation import Arrivals
 from finality.features.kubernetes.controller import Controller, Result
 from finality.features.kubernetes.guard.node_guard import NodeGuard
 from finality.features.kubernetes.job_events import instance_of
+from finality.features.kubernetes.leader_term import Term
 from finality.features.kubernetes.owners import Owners
 from finality.features.kubernetes.statuses import Statuses
-from finality.features.kubernetes.term import Term
 from finality.host.shared import Shared
 from finality.runtime.service_log import SERVICE_LOG
 from finality.site.collector_positions import KUBERNETES, Position, position_in, save_position

@@ -18,7 +18,7 @@ from finality.features.kubernetes.client import Box
 from finality.features.kubernetes.resources import checked_contract, source_of, tree_of_resource
 from finality.options import KubernetesOptions
 from finality.runtime.certificates import check_certificate
-from finality.runtime.telemetry.serve_pages import address_of
+from finality.runtime.telemetry.http_endpoints import address_of
 
 __all__ = ["Webhook", "review"]
 

@@ -14,7 +14,7 @@ from finality.core.jobs.marks import GAP_IN_REPORTS
 from finality.features.objectives.documents import ExcusedRun
 from finality.features.objectives.inputs import ReportInputs
 from finality.features.objectives.lost_slots import slot_of_make_up
-from finality.features.objectives.terms import version_of
+from finality.features.objectives.objective_history import version_of
 from finality.features.schedules.calendar.compiled import schedule_of
 from finality.features.schedules.schedule import fault_of
 from finality.index.job_query import OPEN

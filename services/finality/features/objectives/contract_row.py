@@ -23,7 +23,7 @@ from finality.features.objectives.documents import (
     Verdict,
 )
 from finality.features.objectives.inputs import NotedFacts, Notice, ReportInputs
-from finality.features.objectives.terms import Term, Terms
+from finality.features.objectives.objective_history import Term, Terms
 from finality.features.series.overview import named_series
 from finality.index.members import DAY
 from finality.index.period_jobs import PeriodJobs, Place

@@ -9,7 +9,7 @@ from typing import NamedTuple
 from finality.clock import rfc3339
 from finality.core.notes import Notes
 from finality.features.objectives.documents import ExcusedRun, ReportedPause, ReportScope
-from finality.features.objectives.terms import Terms
+from finality.features.objectives.objective_history import Terms
 from finality.features.schedules.calendar.compiled import schedule_of
 from finality.features.schedules.expected_runs import TIMETABLES, timetable_id
 from finality.features.schedules.schedule import fault_of, slots

@@ -15,8 +15,8 @@ from finality.core.notes import Notes
 from finality.features.objectives.compliance import checksum_of, compliance_report, period_of
 from finality.features.objectives.documents import Compliance, ComplianceReport, ExcusedRun
 from finality.features.objectives.inputs import NotedFacts, Notice, ReportInputs
+from finality.features.objectives.objective_history import Terms
 from finality.features.objectives.recompute import RESTORE_ADVICE, index_up_to
-from finality.features.objectives.terms import Terms
 from finality.features.series.records import EXCUSES
 from finality.features.series.registry import had_begun
 from finality.index.period_jobs import PeriodJobs, Place

@@ -12,7 +12,7 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import NamedTuple
 
 from finality.core.results.nodes import STALE_MS, NodeReport
-from finality.features.placement.book import CapacityLedger, Claim, ZoneId
+from finality.features.placement.capacity_ledger import CapacityLedger, Claim, ZoneId
 from finality.features.placement.constraints import class_objections
 from finality.features.placement.evidence import Evidence, SeriesView
 from finality.features.placement.nodes import Node

@@ -8,7 +8,7 @@ from math import inf
 from statistics import median_high
 from typing import NamedTuple
 
-from finality.features.placement.book import CapacityLedger
+from finality.features.placement.capacity_ledger import CapacityLedger
 from finality.features.placement.documents import PlacerStatus, Rebalancing, TenantQuota, iso_time
 from finality.features.placement.quotas import Quotas
 from finality.features.placement.request import Request

@@ -10,12 +10,12 @@ import msgspec
 
 from finality.core.errors import Failed, Retry, UsageError
 from finality.core.job_key import is_job_key, parse_job_key
-from finality.features.placement.book import Claim
+from finality.features.placement.capacity_ledger import Claim
 from finality.features.placement.claims import ClaimAsked, ClaimGranted
 from finality.features.placement.documents import iso_time
 from finality.features.placement.ranking import Ranking
 from finality.features.placement.request import Request, stability_of
-from finality.features.placer.desk import PlacerState
+from finality.features.placer.shared_state import PlacerState
 from finality.settings.placement_table import bytes_of, millicores_of
 
 __all__ = ["ClaimsFront"]

@@ -11,10 +11,10 @@ from typing import NamedTuple
 
 from finality.features.kubernetes.client import Box, Client, Resource
 from finality.features.kubernetes.streams import Item, Stream
-from finality.features.placement.book import Claim
+from finality.features.placement.capacity_ledger import Claim
 from finality.features.placement.nodes import Node
-from finality.features.placer.desk import PlacerState
 from finality.features.placer.objects import claim_id_of, created_at, is_unschedulable, node_from, size_of
+from finality.features.placer.shared_state import PlacerState
 
 __all__ = ["ClusterWatch"]
 

@@ -19,7 +19,7 @@ import msgspec
 
 from finality.clock import SystemClock
 from finality.core.errors import FinalityError, Retry
-from finality.features.placement.book import Claim
+from finality.features.placement.capacity_ledger import Claim
 from finality.features.placement.documents import Placement
 from finality.features.placement.history import CLAIMS, DECISIONS
 from finality.kafka.client.appender import KafkaAppender

@@ -12,7 +12,7 @@ from finality.features.placement.nodes import Node, Use, node_of
 from finality.features.placement.request import Request
 from finality.settings.placement_table import bytes_of, millicores_of
 from finality.sources.kubernetes.descriptions import object_series
-from finality.sources.kubernetes.words import conditions
+from finality.sources.kubernetes.status_strings import conditions
 from finality.sources.reading.descriptions import series_of
 from finality.sources.reading.items import rows_of
 from finality.sources.reading.payload import object_at, text_at

@@ -13,10 +13,10 @@ from typing import Any
 from finality.core.errors import FinalityError
 from finality.core.event import ENDED
 from finality.core.job_key import parse_job_key
-from finality.core.results.achievement import Achieved
+from finality.core.results.success_rate import Achieved
 from finality.features.placement.evidence import WINDOW_S
 from finality.features.placement.evidence import Run as NodeRun
-from finality.features.placer.desk import PlacerState
+from finality.features.placer.shared_state import PlacerState
 from finality.index.job_index import Subscriber
 from finality.index.job_query import JobQuery
 from finality.index.read_index import IndexReader

@@ -7,7 +7,7 @@ from itertools import islice
 
 import msgspec
 
-from finality.core.figures import Figure
+from finality.core.metrics import Figure
 from finality.core.notes import Followed
 from finality.core.results.nodes import NODES, NodeReport, nodes_in
 from finality.features.placement.documents import (
@@ -20,7 +20,7 @@ from finality.features.placement.documents import (
     status_in,
 )
 from finality.features.placement.policy import POLICIES, Policy, policies_in
-from finality.features.placer.desk import PlacerState
+from finality.features.placer.shared_state import PlacerState
 
 __all__ = ["Reporting"]
 

@@ -17,7 +17,7 @@ import msgspec
 import orjson
 
 from finality.core.errors import DependencyError, Failed, UsageError
-from finality.runtime.telemetry.serve_pages import Address
+from finality.runtime.telemetry.http_endpoints import Address
 from finality.settings.placement_table import PlacementOptions
 
 __all__ = ["PlacerServer", "Routes"]

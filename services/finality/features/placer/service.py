@@ -11,7 +11,7 @@ from typing import Any
 import msgspec
 
 from finality.core.errors import DependencyError
-from finality.core.figures import Figure
+from finality.core.metrics import Figure
 from finality.core.names import Names
 from finality.features.contracts.apply import applied_contracts
 from finality.features.kubernetes.client import Client
@@ -21,17 +21,17 @@ from finality.features.placement.claims import ClaimAsked
 from finality.features.placement.nodes import Use, node_of
 from finality.features.placer.claims import ClaimsFront
 from finality.features.placer.cluster import ClusterWatch
-from finality.features.placer.desk import PlacerState
 from finality.features.placer.extender import Extender
 from finality.features.placer.journal import Journal
 from finality.features.placer.outcomes import Outcomes
 from finality.features.placer.reporting import Reporting
 from finality.features.placer.server import PlacerServer, Routes
+from finality.features.placer.shared_state import PlacerState
 from finality.host.shared import Shared
 from finality.kafka.client.connection import KafkaSettings
 from finality.kafka.client.errors import TopicAbsent
 from finality.runtime.service_log import SERVICE_LOG
-from finality.runtime.telemetry.serve_pages import Address
+from finality.runtime.telemetry.http_endpoints import Address
 from finality.settings import Context
 from finality.settings.placement_table import bytes_of, millicores_of
 

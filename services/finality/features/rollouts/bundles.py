@@ -14,7 +14,7 @@ from hashlib import sha256
 from typing import Any
 
 from finality.core.contracts.contract import Contract
-from finality.features.rollouts.ledger import Standing
+from finality.features.rollouts.rollout_state import Standing
 
 __all__ = ["bundle_data", "pack_bundle", "revision_of"]
 

@@ -20,9 +20,9 @@ from finality.core.hashing import encode
 from finality.core.log.accept_input import MAX_COMMAND
 from finality.core.log.commands import CommandRecord
 from finality.features.rollouts.documents import Rollout, RolloutPlan
-from finality.features.rollouts.ledger import Ledger, Place, Running, Standing
+from finality.features.rollouts.rollout_state import Ledger, Place, Running, Standing
+from finality.site.active_site import give_command
 from finality.site.audit.actor import actor
-from finality.site.leading import give_command
 from finality.site.open_site import OpenSite
 
 __all__ = ["MAX_RUNNING", "Build", "abort", "advance", "send", "stable_of", "start"]

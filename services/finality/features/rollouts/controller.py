@@ -11,18 +11,18 @@ from msgspec.structs import replace
 
 from finality.core.contracts.contract import Contract
 from finality.core.errors import FinalityError
-from finality.core.figures import Figure
 from finality.core.interfaces import Clock
+from finality.core.metrics import Figure
 from finality.core.notes import Notes
 from finality.features.rollouts.commands import Build, abort, advance
 from finality.features.rollouts.documents import Measurement
 from finality.features.rollouts.judge import judge
-from finality.features.rollouts.ledger import ROLLED_BACK, Running, Standing
 from finality.features.rollouts.measure import measure
+from finality.features.rollouts.rollout_state import ROLLED_BACK, Running, Standing
 from finality.features.rollouts.status import MEASUREMENTS
 from finality.index.read_index import IndexReader
+from finality.runtime.failed_items import report_item
 from finality.runtime.service_log import SERVICE_LOG
-from finality.runtime.set_aside import report_item
 from finality.site.audit.actor import acting_as
 
 __all__ = ["RolloutController", "RolloutSite"]

@@ -11,12 +11,12 @@ from typing import Any
 
 from finality.core.contracts.contract import Contract
 from finality.core.plurals import counted
-from finality.features.contracts.coverage import left_out_of_history
-from finality.features.contracts.rehearsal import OPEN, Rehearsal
+from finality.features.contracts.dry_run import OPEN, Rehearsal
+from finality.features.contracts.dry_run_notes import left_out_of_history
 from finality.features.contracts.replay import replay
 from finality.features.contracts.stored_runs import Effort, Period, StoredRuns, is_placeholder
 from finality.features.rollouts.documents import MOST_RUNS, Measurement, NewMiss
-from finality.features.rollouts.ledger import Place, Running
+from finality.features.rollouts.rollout_state import Place, Running
 from finality.index.job_query import JobQuery
 from finality.index.misses import miss_of_entry
 from finality.index.read_index import IndexReader

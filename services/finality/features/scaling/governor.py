@@ -17,7 +17,7 @@ from itertools import pairwise
 from math import ceil, inf
 from typing import NamedTuple
 
-from finality.core.results.achievement import Achieved
+from finality.core.results.success_rate import Achieved
 from finality.features.scaling.controller import Controller
 from finality.features.scaling.decisions import Decision, Rule
 from finality.features.scaling.modes import CALM_LOAD, Load, Mode, next_mode

@@ -17,7 +17,7 @@ import grpc
 
 from finality.runtime.certificates import check_certificate
 from finality.runtime.serve_grpc import GrpcServer, messages_of
-from finality.runtime.telemetry.serve_pages import Address
+from finality.runtime.telemetry.http_endpoints import Address
 
 __all__ = ["KedaServer", "message"]
 

@@ -16,22 +16,22 @@ from typing import Any, NamedTuple, Protocol
 import msgspec
 
 from finality.core.errors import FinalityError
-from finality.core.figures import Figure
 from finality.core.interfaces import Clock
+from finality.core.metrics import Figure
 from finality.core.names import Names
 from finality.core.plurals import counted
 from finality.features.scaling.decisions import Decision, FleetState
+from finality.features.scaling.fleet_store import FleetMemory
 from finality.features.scaling.governor import Governor, Seen
-from finality.features.scaling.memory import FleetMemory
+from finality.features.scaling.observations import limits_of, seen_by
 from finality.features.scaling.pools import Pools
-from finality.features.scaling.view import limits_of, seen_by
 from finality.host.shared import Shared
 from finality.index.job_index import Subscriber
 from finality.index.write_index import Change
 from finality.kafka.client.connection import KafkaSettings
 from finality.kafka.unread_sources import behind
 from finality.options import FleetOptions
-from finality.runtime.kept_answers import KeptAnswer
+from finality.runtime.cached_results import KeptAnswer
 from finality.runtime.service_log import SERVICE_LOG
 from finality.settings import Context
 from finality.site.roles import statuses_of

@@ -20,7 +20,6 @@ from finality.core.errors import IntegrityFault
 from finality.core.interfaces import Clock
 from finality.core.log.ticks import Gap
 from finality.core.notes import Followed
-from finality.features.schedules.begun_runs import Begun
 from finality.features.schedules.contract_schedule import ContractSchedule, Surroundings
 from finality.features.schedules.expected_runs import RETIRED_NS, TIMETABLES, Decided, decided_in, timetable_id
 from finality.features.schedules.gap_slots import NotJudged
@@ -28,16 +27,17 @@ from finality.features.schedules.input_runs import InputRuns, read_runs
 from finality.features.schedules.rereader import Rereader
 from finality.features.schedules.schedule import fault_of
 from finality.features.schedules.series_slots import SeriesSlots
+from finality.features.schedules.started_runs import Begun
 from finality.features.schedules.timetable import Run
 from finality.features.schedules.versions import Place
 from finality.features.schedules.wake_queue import WakeQueue
+from finality.runtime.failed_items import SetAside
 from finality.runtime.service_log import SERVICE_LOG
-from finality.runtime.set_aside import SetAside
 from finality.runtime.tasks import STEP_BUDGET_NS
 from finality.runtime.tenant_queue import TenantQueue
 from finality.site.contract_changes import ContractHistory
+from finality.site.internal_events import OwnEvents
 from finality.site.open_site import OpenSite
-from finality.site.own_events import OwnEvents
 
 __all__ = ["ScheduleChecker"]
 

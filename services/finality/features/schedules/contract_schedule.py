@@ -14,7 +14,6 @@ from finality.core.errors import Retry, UsageError
 from finality.core.interfaces import Clock
 from finality.core.log.ticks import Completeness, Gap
 from finality.core.notes import Followed
-from finality.features.schedules.begun_runs import evidence_for
 from finality.features.schedules.calendar.days_off import NEVER
 from finality.features.schedules.expected_runs import Decided, timetable_id
 from finality.features.schedules.gap_slots import NotJudged, ends_earlier_slot, gap_over, slot_filled_late
@@ -23,12 +22,13 @@ from finality.features.schedules.periods import Period, Periods
 from finality.features.schedules.placeholders import is_selected, missed_run, under_version
 from finality.features.schedules.series_slots import SeriesSlots
 from finality.features.schedules.slot_record import SlotRecord
+from finality.features.schedules.started_runs import evidence_for
 from finality.features.schedules.timetable import Owner, Run, Timetable
 from finality.features.schedules.triggers import ScheduledSeries
 from finality.features.schedules.unjudged_slots import record_unjudged
 from finality.features.schedules.versions import ContractVersions, Place
+from finality.runtime.failed_items import report_item
 from finality.runtime.service_log import SERVICE_LOG
-from finality.runtime.set_aside import report_item
 
 __all__ = ["ContractSchedule", "Surroundings"]
 

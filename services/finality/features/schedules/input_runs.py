@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping
 
+from finality.core.batch_size import Portion
 from finality.core.contracts.selectors import SelectorIndex
 from finality.core.interfaces import RecordReader
 from finality.core.log.packs import single_records
 from finality.core.log.ticks import Completeness
-from finality.core.portion import Portion
 from finality.core.records import EVENT, GENESIS, KIND, TICK, Record
-from finality.features.schedules.begun_runs import Begun, BegunRuns
+from finality.features.schedules.started_runs import Begun, BegunRuns
 from finality.kafka.client.read_to_end import offsets_at, start_offsets
 from finality.site.open_site import OpenSite
 

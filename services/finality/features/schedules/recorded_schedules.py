@@ -17,13 +17,13 @@ from msgspec.json import encode
 from finality.core.contracts.contract import Contract
 from finality.core.event import Event, is_time
 from finality.core.plurals import counted
-from finality.features.schedules.begun_runs import Begun, BegunRuns, evidence_for, selectors_of
 from finality.features.schedules.example_job import example_job
 from finality.features.schedules.expected_runs import moment
 from finality.features.schedules.per_series import MOST_OWNERS, PerSeries, timetable_for
 from finality.features.schedules.placeholders import NO_START_ADVICE, missed_run, needs_start
 from finality.features.schedules.pruned_history import PrunedHistory
 from finality.features.schedules.schedule import fault_of, schedule_warnings
+from finality.features.schedules.started_runs import Begun, BegunRuns, evidence_for, selectors_of
 from finality.features.schedules.timetable import Owner, Run, Timetable
 from finality.features.schedules.triggers import ScheduledSeries
 from finality.features.schedules.zone_hint import zone_hint

@@ -7,8 +7,8 @@ from collections.abc import Mapping
 from finality.core.contracts.selectors import SelectorIndex
 from finality.core.errors import IntegrityFault
 from finality.core.interfaces import Clock
-from finality.features.schedules.begun_runs import Begun
 from finality.features.schedules.input_runs import InputRuns, read_runs
+from finality.features.schedules.started_runs import Begun
 from finality.features.schedules.versions import Place
 from finality.site.open_site import OpenSite
 

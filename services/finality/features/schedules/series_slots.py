@@ -19,7 +19,7 @@ from finality.features.series.labels import recent_labels
 from finality.features.series.records import BREAKS, Break
 from finality.features.series.registry import Registry
 from finality.index.read_index import IndexReader
-from finality.index.series_facts import latest_real_run_of_contract
+from finality.index.series_queries import latest_real_run_of_contract
 
 __all__ = ["SeriesSlots"]
 

@@ -9,7 +9,7 @@ from functools import cached_property
 
 from finality.core.contracts.contract import Contract, ContractError, compile_contract
 from finality.core.contracts.selectors import SelectorIndex
-from finality.features.schedules.begun_runs import selectors_of
+from finality.features.schedules.started_runs import selectors_of
 from finality.site.contract_changes import ContractChange, ContractHistory
 
 __all__ = ["ContractVersions", "Place", "Version"]

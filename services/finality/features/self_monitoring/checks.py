@@ -15,7 +15,7 @@ from finality.kafka.alerts_topic import read_alerts
 from finality.kafka.client.read_to_end import end_offsets, offsets_at, read_to_end
 from finality.runtime.collector_watch import expected_collectors
 from finality.settings import Context
-from finality.site.changes.processes import current_reports, missing_components
+from finality.site.changes.process_reports import current_reports, missing_components
 from finality.site.collector_positions import position_in
 from finality.site.open_site import OpenSite
 

@@ -18,11 +18,11 @@ from msgspec.structs import replace
 
 from finality.core.alerts import MONITOR_NAMES
 from finality.core.errors import DependencyError, FinalityError, Retry, UsageError
-from finality.core.figures import Figure
 from finality.core.interfaces import Clock
-from finality.features.alerts.line import ReceiverHealth
-from finality.features.alerts.news import moment
-from finality.features.alerts.progress import UNWANTED
+from finality.core.metrics import Figure
+from finality.features.alerts.checkpoints import UNWANTED
+from finality.features.alerts.notification import moment
+from finality.features.alerts.receiver_delivery import ReceiverHealth
 from finality.features.alerts.sender import Senders
 from finality.features.alerts.service import Alerting
 from finality.features.self_monitoring.checks import check_collectors, check_log_time, check_processes, failure_findings
@@ -37,7 +37,7 @@ from finality.runtime.failures import FAILURES, describe_error
 from finality.runtime.login_watch import LOGIN_WATCH
 from finality.runtime.service_log import SERVICE_LOG
 from finality.runtime.task_thread import repeat
-from finality.settings.flat import has_actions
+from finality.settings.flattened import has_actions
 from finality.settings.scrubbing import scrub, secrets_of
 from finality.site.collector_positions import POSITIONS
 from finality.site.open_site import OpenSite, open_site

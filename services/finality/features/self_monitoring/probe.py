@@ -10,11 +10,11 @@ from math import ceil
 from finality.core.heartbeat_probe import PROBE_PREFIX
 from finality.core.job_key import partition_of
 from finality.core.log.read_entries import CertifiedEntry
-from finality.features.alerts.news import iso
+from finality.features.alerts.notification import iso
 from finality.index.job_index import Subscriber
 from finality.index.write_index import Change
+from finality.site.internal_events import OwnEvents
 from finality.site.open_site import OpenSite
-from finality.site.own_events import OwnEvents
 
 __all__ = ["Place", "Probe"]
 

@@ -42,7 +42,7 @@ from finality.features.series.records import (
 from finality.features.series.registry import Registry
 from finality.index.read_index import IndexReader
 from finality.index.runs import Run
-from finality.index.series_facts import first_runs_after
+from finality.index.series_queries import first_runs_after
 from finality.options import ReceiverOptions
 from finality.settings.scrubbing import scrub
 from finality.site.audit.actor import actor

@@ -20,7 +20,7 @@ from finality.index.members import is_placeholder_key
 from finality.index.read_index import IndexReader, Row, SeriesRuns
 from finality.index.runs import LATEST, Run, RunState
 from finality.index.search_text import searchable, tag_of
-from finality.index.series_facts import SeriesHead, first_runs_after, latest_real_runs, series_heads
+from finality.index.series_queries import SeriesHead, first_runs_after, latest_real_runs, series_heads
 from finality.index.series_table import STATUS_OF, rank_of_state
 
 __all__ = ["Overview", "Selection", "named_series"]

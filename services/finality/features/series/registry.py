@@ -12,7 +12,7 @@ from finality.features.series.records import BREAKS, EXCUSES, SETTINGS, SHARES, 
 from finality.index.members import is_placeholder_key
 from finality.index.read_index import IndexReader
 from finality.index.runs import Run
-from finality.index.series_facts import first_runs_after
+from finality.index.series_queries import first_runs_after
 
 __all__ = ["Registry", "had_begun"]
 

@@ -10,7 +10,7 @@ from finality.index.find_series import RecentRun, SeriesQuery
 from finality.index.job_query import Cursor, JobQuery
 from finality.index.read_index import IndexReader
 from finality.index.runs import LATEST
-from finality.index.series_facts import latest_real_runs
+from finality.index.series_queries import latest_real_runs
 
 __all__ = ["successor_of"]
 

@@ -6,7 +6,7 @@ from finality.features.series.editor import Editor
 from finality.features.series.records import BREAKS, EXCUSES
 from finality.features.series.registry import Registry
 from finality.index.read_index import IndexReader
-from finality.index.series_facts import first_runs_after
+from finality.index.series_queries import first_runs_after
 from finality.site.audit.actor import acting_as
 
 __all__ = ["end_retirements", "expire_excuses"]

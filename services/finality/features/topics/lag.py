@@ -13,8 +13,8 @@ from finality.clock import SystemClock
 from finality.core.errors import FinalityError
 from finality.core.log.ticks import EVERY_SOURCE
 from finality.features.topics.catalog import Catalog
+from finality.features.topics.catalog_follower import FollowedCatalog
 from finality.features.topics.clusters import clusters_of, is_read
-from finality.features.topics.follow import FollowedCatalog
 from finality.features.topics.resume import group_of
 from finality.kafka.send_command import read_control
 from finality.kafka.source_lag import NOT_KNOWN_YET, KafkaLagWatch

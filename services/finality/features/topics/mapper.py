@@ -17,7 +17,7 @@ from finality.settings.scrubbing import secrets_of
 from finality.sources.base import Mapped
 from finality.sources.declared.mapping import Declared, compile_source
 from finality.sources.event_rules import RuleSettings
-from finality.sources.former_descriptions import Dependants
+from finality.sources.legacy_series_names import Dependants
 
 if TYPE_CHECKING:
     from finality.features.topics.registry.decoder import Decoder

@@ -12,11 +12,11 @@ from functools import lru_cache, partial
 from time import monotonic
 
 from finality.core.errors import Rejected, Retry
-from finality.core.figures import Figure
 from finality.core.interfaces import Log, RawRecord, SourcePartition
+from finality.core.metrics import Figure
 from finality.features.topics.catalog import Applied, Catalog
+from finality.features.topics.catalog_follower import FollowedCatalog
 from finality.features.topics.clusters import is_allowed, is_read
-from finality.features.topics.follow import FollowedCatalog
 from finality.features.topics.mapper import Mapper
 from finality.kafka.client.existing_topics import ExistingTopicReader
 from finality.settings import Context

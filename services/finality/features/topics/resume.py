@@ -13,10 +13,10 @@ from finality.core.errors import IntegrityFault, Retry
 from finality.core.hashing import stream_id
 from finality.core.interfaces import SourcePartition
 from finality.core.log.control_topic import ControlLog
-from finality.core.log.source_places import Marks
+from finality.core.log.source_offsets import Marks
 from finality.features.topics.catalog import Catalog
-from finality.kafka.source_marks import offset_behind
-from finality.site.fork.opening import find_opening
+from finality.kafka.recover_source_offsets import offset_behind
+from finality.site.fork.epoch_start import find_opening
 from finality.site.fork.partition import KafkaPartition
 from finality.site.open_site import OpenSite
 

@@ -13,10 +13,10 @@ from functools import partial
 
 from finality.clock import SystemClock
 from finality.core.errors import Disposition, Fenced, FinalityError
-from finality.core.figures import Figure
 from finality.core.interfaces import NoStepHook
+from finality.core.metrics import Figure
+from finality.features.topics.catalog_follower import FollowedCatalog
 from finality.features.topics.clusters import clusters_of
-from finality.features.topics.follow import FollowedCatalog
 from finality.features.topics.mapper import Mapper
 from finality.features.topics.reader import MappingReader
 from finality.features.topics.registry.watch import SchemaWatch

@@ -6,7 +6,7 @@ import time
 from contextlib import suppress
 
 from finality.core.errors import DependencyError, IntegrityFault, Retry
-from finality.core.figures import Figure
+from finality.core.metrics import Figure
 from finality.core.results.read_model import Checkpoint, encode_checkpoint
 from finality.index.backlog import Backlog
 from finality.index.database import IndexUnusable

@@ -10,8 +10,8 @@ import time
 from collections.abc import Collection, Mapping
 
 from finality.core.errors import IntegrityFault
-from finality.core.results.achievement import Achieved
 from finality.core.results.read_model import decode_checkpoint
+from finality.core.results.success_rate import Achieved
 from finality.index.changes import Change, Ended, Mark
 from finality.index.database import Database, IndexPending, IndexUnusable
 from finality.index.follow_log import LogFollower, NotYet, Other, Tell, log_identity, read_from

@@ -13,7 +13,7 @@ from finality.core.interfaces import RawRecord, SourcePartition
 from finality.core.plurals import counted
 from finality.kafka.client.connection import KafkaSettings
 from finality.kafka.client.errors import translate
-from finality.kafka.client.group import KafkaGroupReader, Stood
+from finality.kafka.client.group_reader import KafkaGroupReader, Stood
 from finality.kafka.client.shared_admin import shared_admin
 
 __all__ = ["ExistingTopicReader", "Floor", "standing_of", "visible_topics"]

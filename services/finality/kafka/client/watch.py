@@ -30,7 +30,7 @@ from finality.kafka.client.connection import Admin, KafkaSettings
 from finality.kafka.client.errors import TopicAbsent, error_of, meaning, translate
 from finality.kafka.client.offset_lookup import EARLIEST, LATEST
 from finality.kafka.client.shared_admin import shared_admin
-from finality.kafka.client.shared_rounds import SharedRounds, rounds_of
+from finality.kafka.client.shared_requests import SharedRounds, rounds_of
 
 __all__ = [
     "GONE",

@@ -15,7 +15,7 @@ from finality.core.log.control_topic import ControlLog
 from finality.core.log.genesis import decode_genesis
 from finality.core.log.input_loss import InputLoss
 from finality.core.log.read_entries import CertifiedEntry, entries_of
-from finality.core.log.source_places import predecessors
+from finality.core.log.source_offsets import predecessors
 from finality.core.names import Names
 from finality.core.quorum.lost_input import start_after_loss
 from finality.core.quorum.replica import AcceptedBlock, Start

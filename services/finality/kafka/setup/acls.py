@@ -18,7 +18,7 @@ from finality.core.errors import UsageError
 from finality.core.names import Names
 from finality.kafka.client.connection import KafkaSettings, open_admin
 from finality.kafka.client.watch import ask
-from finality.kafka.setup.rights import Right, rights_of, services
+from finality.kafka.setup.permissions import Right, rights_of, services
 
 __all__ = ["Grant", "add_missing", "grants_of", "missing_grants"]
 

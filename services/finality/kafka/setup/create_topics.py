@@ -31,8 +31,8 @@ from finality.kafka.client.errors import TopicAbsent
 from finality.kafka.client.read_to_end import end_offsets, first_record, read_to_end, start_offsets
 from finality.kafka.setup.broker_limits import broker_limits
 from finality.kafka.setup.cluster_topics import KafkaSite, create_missing, describe_topics, options_of
-from finality.kafka.setup.copies import copies_of
 from finality.kafka.setup.refused_settings import describe_differences, warn
+from finality.kafka.setup.replication_factor import copies_of
 from finality.kafka.setup.topic_plan import (
     Difference,
     TopicPlan,

@@ -15,8 +15,8 @@ from finality.kafka.client.connection import KafkaSettings, open_admin
 from finality.kafka.client.errors import translate
 from finality.kafka.client.idle_consumers import quick_metadata
 from finality.kafka.setup.cluster_topics import KafkaSite, create_missing
-from finality.kafka.setup.copies import copies_of
 from finality.kafka.setup.create_topics import read_genesis, require_plan
+from finality.kafka.setup.replication_factor import copies_of
 from finality.kafka.setup.topic_plan import generation_steps
 
 __all__ = ["create_generation", "names_there", "newest_names"]

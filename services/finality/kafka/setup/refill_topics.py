@@ -15,7 +15,7 @@ from finality.kafka.client.connection import KafkaSettings, open_admin
 from finality.kafka.client.delete_records import delete_before
 from finality.kafka.client.read_to_end import end_offsets, last_records, read_to_end
 from finality.kafka.setup.cluster_topics import KafkaSite, create_missing
-from finality.kafka.setup.copies import copies_of
+from finality.kafka.setup.replication_factor import copies_of
 from finality.kafka.setup.topic_plan import copy_limit, topics
 from finality.kafka.snapshots_topic import write_snapshot
 

@@ -12,7 +12,7 @@ from typing import NamedTuple
 
 from finality.core.errors import DependencyError
 from finality.core.log.accept_input import Home
-from finality.core.log.copying import LogTail, carried
+from finality.core.log.partition_copy import LogTail, carried
 from finality.core.names import Names
 from finality.core.quorum.replica import AcceptedBlock
 from finality.core.records import COPY, CopyMark, decode_copy, encode_copy

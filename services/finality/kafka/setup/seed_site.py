@@ -1,10 +1,10 @@
 """Seeds a new site from a verified state, when retention has deleted the first records at the source.
 
 A copier cannot fill an empty site from such a source. But the source's saved state is verifiable
-(`core/quorum/check_state.py`), and three things let another site continue as if it had folded everything: the state's
-items, the input record at which it was saved, and the retained log up to the block that certified it. They are written
-as a copier would have written them, including their positions. Recovery, the copier and the standby therefore need no
-special handling, and verify this state like any other.
+(`core/quorum/check_saved_state.py`), and three things let another site continue as if it had folded everything: the
+state's items, the input record at which it was saved, and the retained log up to the block that certified it. They are
+written as a copier would have written them, including their positions. Recovery, the copier and the standby therefore
+need no special handling, and verify this state like any other.
 
 | step | purpose |
 | --- | --- |
@@ -28,7 +28,7 @@ from msgspec.structs import replace
 
 from finality.core.errors import DependencyError, IntegrityFault, Retry
 from finality.core.interfaces import Log, StepHook, log_of
-from finality.core.log.copying import carried
+from finality.core.log.partition_copy import carried
 from finality.core.quorum.replica import AcceptedBlock
 from finality.core.quorum.state_topic import MARKER, CommitRecord, Held, encode_commit
 from finality.core.records import COPY, KIND, SEED, CopyMark, Out, Record, encode_copy
@@ -39,7 +39,7 @@ from finality.kafka.client.read_to_end import end_offsets, first_record, read_to
 from finality.kafka.client.transaction import KafkaTransactionSink
 from finality.kafka.load_state import is_being_seeded, verified_state
 from finality.kafka.log_head import log_head
-from finality.kafka.setup.rights import require_rights
+from finality.kafka.setup.permissions import require_rights
 from finality.kafka.setup.seed_log import LogCopy, Side
 from finality.kafka.setup.topic_plan import copy_limit
 

@@ -1,8 +1,8 @@
 """A deterministic simulator that runs the product's own loops on models of Kafka and Redis, in virtual time.
 
-Process tests cover the faults that a developer thought of, and random seeds find the others. `world.py` provides time
-and processes, and `models/` provides Kafka, Redis and the network. `faults.py` injects faults, `simulated_site.py`
-builds the services, `judge.py` checks the invariants, and `run.py` runs one seed from start to result.
+Process tests cover the faults that a developer thought of, and random seeds find the others. `scheduler.py` provides
+time and processes, and `models/` provides Kafka, Redis and the network. `faults.py` injects faults, `simulated_site.py`
+builds the services, `check_invariants.py` checks the invariants, and `run.py` runs one seed from start to result.
 
 Every service runs except the learner: ingest, reconcilers, projectors with the job table, copiers and standby replicas.
 In some runs the voters sign their votes, and in some, finished jobs are forgotten quickly. A passing seed proves

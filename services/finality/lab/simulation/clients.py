@@ -6,13 +6,13 @@ from finality.core.interfaces import ActiveSite
 from finality.core.log.accept_blocks import first_tip
 from finality.core.log.accept_input import Home
 from finality.core.log.control_topic import ControlLog
-from finality.core.log.copying import InputTail, LogTail, Tail
 from finality.core.log.genesis import decode_genesis
+from finality.core.log.partition_copy import InputTail, LogTail, Tail
 from finality.core.records import COPY, decode_copy
 from finality.lab.simulation.models.kafka import ModelAppender, ModelCluster, ModelReader
 from finality.lab.simulation.models.network import NetworkLink
+from finality.lab.simulation.scheduler import MS
 from finality.lab.simulation.simulated_process import Process
-from finality.lab.simulation.world import MS
 from finality.workers.copier import Copier, CopierInterfaces, CopierOptions, Tails
 
 __all__ = ["ModelOtherSites", "copier_of", "open_appender", "open_reader"]

@@ -11,10 +11,10 @@ import json
 
 from finality.core.event import Event, encode_event
 from finality.core.jobs.state import State
+from finality.lab.simulation.scheduler import SECOND
 from finality.lab.simulation.simulated_process import WALL
 from finality.lab.simulation.simulated_site import MEMORY, SimulatedSite
 from finality.lab.simulation.workload import RAW, Work
-from finality.lab.simulation.world import SECOND
 from finality.verify import Finding
 from finality.workers.reconciler import Reconciler
 from finality.workers.reconciler.leader import Role

@@ -11,10 +11,10 @@ from __future__ import annotations
 import msgspec
 
 from finality.core.event import ORDER_LABEL, Event, encode_event
+from finality.lab.simulation.scheduler import MS, SECOND
 from finality.lab.simulation.simulated_process import WALL
 from finality.lab.simulation.simulated_site import SimulatedSite
 from finality.lab.simulation.workload import RAW, Work
-from finality.lab.simulation.world import MS, SECOND
 from finality.verify import Finding
 
 __all__ = ["CHAIN_CONTRACT", "Chains"]

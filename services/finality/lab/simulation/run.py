@@ -11,18 +11,18 @@ import msgspec
 from finality.core.contracts.read_yaml import load_contract
 from finality.core.log.genesis import FOLD_VERSION, FOLD_VERSIONS
 from finality.core.records import COMMAND, KIND
+from finality.lab.simulation.check_invariants import Said, have_met, judge, judge_cut
+from finality.lab.simulation.failures.inject import heal, strike
 from finality.lab.simulation.failures.plan import KINDS, ON_DEMAND, Fault, draw_faults, draw_takeover
-from finality.lab.simulation.failures.striking import heal, strike
-from finality.lab.simulation.judge import Said, have_met, judge, judge_cut
+from finality.lab.simulation.live_invariants import CopyWatch, TickWatch
 from finality.lab.simulation.long_stop import check_forgotten, stop_and_start
 from finality.lab.simulation.operator import command
 from finality.lab.simulation.reruns import CHAIN_CONTRACT, Chains
+from finality.lab.simulation.scheduler import SECOND, World, on_one_core
 from finality.lab.simulation.signers import can_sign
 from finality.lab.simulation.simulated_site import SimulatedSite
 from finality.lab.simulation.takeover import TAKEOVERS, control_of, has_all_commands
-from finality.lab.simulation.watching import CopyWatch, TickWatch
 from finality.lab.simulation.workload import CONTRACTS, LATE_CONTRACT, Work
-from finality.lab.simulation.world import SECOND, World, on_one_core
 from finality.verify import Finding
 
 __all__ = ["Outcome", "run_seed", "shrink"]

@@ -10,7 +10,7 @@ from msgspec.structs import replace
 from finality.core.records import Record
 from finality.lab.simulation.models.kafka import ModelCluster, ModelReader
 from finality.lab.simulation.models.network import NetworkLink
-from finality.lab.simulation.world import Task, World
+from finality.lab.simulation.scheduler import Task, World
 
 __all__ = ["WALL", "DamagedReader", "Loop", "Process"]
 

@@ -18,15 +18,14 @@ from finality.core.interfaces import NoOtherSites, OtherSites, Sink
 from finality.core.log.accept_blocks import LogTip
 from finality.core.log.accept_input import Home
 from finality.core.log.control_topic import ControlLog
-from finality.core.log.copying import InputTail
 from finality.core.log.genesis import FOLD_VERSION, Genesis, Parameters, Voters, encode_genesis
 from finality.core.log.packs import single_records
+from finality.core.log.partition_copy import InputTail
 from finality.core.log.read_entries import LogView
-from finality.core.log.source_places import folded_marks, least_offsets
+from finality.core.log.source_offsets import folded_marks, least_offsets
 from finality.core.names import PLAIN_TOPICS
 from finality.core.records import COPY, GENESIS, KIND, Headers, Record, decode_copy
-from finality.core.results.plain_record import index_of
-from finality.lab.simulation.begin import begin, open_state
+from finality.core.results.output_record import index_of
 from finality.lab.simulation.clients import ModelOtherSites, copier_of, open_appender, open_reader
 from finality.lab.simulation.models.consumer_group import ModelGroup, ModelGroupReader, ModelLag
 from finality.lab.simulation.models.job_rows import ModelRows, ModelRowStore
@@ -34,10 +33,11 @@ from finality.lab.simulation.models.kafka import ModelCluster
 from finality.lab.simulation.models.transactions import Coordinator, ModelSink
 from finality.lab.simulation.models.votes import ModelStore, ModelVoteStore
 from finality.lab.simulation.operator import Gap, close_gaps
+from finality.lab.simulation.recover_replica import begin, open_state
+from finality.lab.simulation.scheduler import MS, SECOND, World
 from finality.lab.simulation.signers import signers_of
 from finality.lab.simulation.simulated_process import WALL, DamagedReader, Loop, Process
 from finality.lab.simulation.workload import RAW
-from finality.lab.simulation.world import MS, SECOND, World
 from finality.sources.base import Source, SourceSettings
 from finality.sources.canonical import Canonical
 from finality.sources.event_rules import RuleSettings, with_rules

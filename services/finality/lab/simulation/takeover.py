@@ -14,14 +14,14 @@ from finality.core.hashing import encode
 from finality.core.log.accept_input import InputTip, accept_input
 from finality.core.log.commands import CommandRecord, decode_command
 from finality.core.log.control_topic import ControlLog
-from finality.core.log.copying import carried
-from finality.core.log.given_again import to_give_again
+from finality.core.log.partition_copy import carried
 from finality.core.log.read_entries import LogView
+from finality.core.log.reissued_commands import to_give_again
 from finality.core.records import COMMAND, KIND, Record
 from finality.lab.simulation.models.kafka import ModelCluster
 from finality.lab.simulation.operator import command
+from finality.lab.simulation.scheduler import MS, SECOND
 from finality.lab.simulation.simulated_site import PARTITIONS, TAKERS, Place, SimulatedSite
-from finality.lab.simulation.world import MS, SECOND
 from finality.verify import Finding, LogReport, check_log
 
 __all__ = [

@@ -13,7 +13,7 @@ import time
 from pathlib import Path
 
 from finality.core.errors import Failed
-from finality.lab.stack.home import alone, end_all, erase, unset_current
+from finality.lab.stack.stack_folder import alone, end_all, erase, unset_current
 
 __all__ = ["Guard"]
 

@@ -14,10 +14,10 @@ from time import monotonic
 from finality.core.errors import Failed, FinalityError
 from finality.core.interfaces import Log
 from finality.lab.stack.broker import Broker
-from finality.lab.stack.home import alone
 from finality.lab.stack.redis_server import RedisServer
 from finality.lab.stack.server_process import recorded
 from finality.lab.stack.stack import Stack
+from finality.lab.stack.stack_folder import alone
 
 __all__ = ["restarting"]
 

@@ -17,13 +17,13 @@ from types import TracebackType
 from finality.core.errors import UsageError
 from finality.lab.stack.broker import SMALL_JVM, Broker, KafkaProgram
 from finality.lab.stack.guard import Guard
-from finality.lab.stack.home import alone, end_all, erase, redis_urls, unset_current
 from finality.lab.stack.install.jars import JarCache, cache_folders, local_repository
 from finality.lab.stack.install.java import find_java
 from finality.lab.stack.install.lock import load_lock
 from finality.lab.stack.ready import await_all
 from finality.lab.stack.redis_server import RedisServer, find_redis
 from finality.lab.stack.server_process import ServerProcess
+from finality.lab.stack.stack_folder import alone, end_all, erase, redis_urls, unset_current
 from finality.lab.stack.stack_plan import SITES, StackPlan, read_plan
 from finality.lab.stack.startup import Startup, Wish
 from finality.lab.stack.tcp_ports import HOST

@@ -18,12 +18,12 @@ import msgspec
 from finality.core.errors import DependencyError, UsageError
 from finality.core.plurals import counted
 from finality.lab.stack.broker import Broker
-from finality.lab.stack.home import context_text, end_all, erase, redis_urls, set_current
 from finality.lab.stack.install.jars import JarCache
 from finality.lab.stack.install.lock import KAFKA
 from finality.lab.stack.ready import await_all, explain, pings
 from finality.lab.stack.redis_server import RedisServer
 from finality.lab.stack.server_process import ServerProcess, recorded
+from finality.lab.stack.stack_folder import context_text, end_all, erase, redis_urls, set_current
 from finality.lab.stack.stack_plan import BrokerPlan, RedisPlan, StackPlan, new_cluster_id, read_plan, write_plan
 from finality.lab.stack.tcp_ports import choose_ports, is_free, take_ports
 

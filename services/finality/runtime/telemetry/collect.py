@@ -11,10 +11,10 @@ from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily, Histo
 from prometheus_client.registry import Collector
 
 from finality import __version__
-from finality.core.figures import FIGURES, Figure, Spread, by_label
+from finality.core.metrics import FIGURES, Figure, Spread, by_label
 from finality.kafka.client.connection import ERRORS
 from finality.runtime.run_loop import Loop
-from finality.runtime.telemetry.pulse import Pulse
+from finality.runtime.telemetry.health import Pulse
 from finality.workers.reconciler import Reconciler
 
 __all__ = ["MergedMetrics", "ServiceMetrics", "registry_of"]

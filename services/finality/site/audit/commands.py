@@ -11,7 +11,7 @@ from urllib.parse import unquote
 import msgspec
 
 from finality.core.log.commands import CommandRecord
-from finality.core.log.given_again import contract_named
+from finality.core.log.reissued_commands import contract_named
 from finality.site.audit.changes import Change, change_of
 from finality.site.audit.control_tail import GivenCommand
 

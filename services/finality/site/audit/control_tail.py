@@ -9,7 +9,7 @@ import msgspec
 from finality.core.log.commands import CommandRecord
 from finality.core.log.control_topic import ControlLog
 from finality.core.records import FORCED, Record
-from finality.kafka.followed_control import ControlSnapshot, follow_control
+from finality.kafka.control_cache import ControlSnapshot, follow_control
 from finality.site.audit.actor import BY, VERIFIED
 from finality.site.open_site import OpenSite
 

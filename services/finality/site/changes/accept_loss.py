@@ -5,15 +5,15 @@ from __future__ import annotations
 from typing import Any, NamedTuple
 
 from finality.core.errors import Failed, UsageError
-from finality.core.log.copying import rebuild_advice
 from finality.core.log.input_loss import InputLoss
+from finality.core.log.partition_copy import rebuild_advice
 from finality.kafka.client.read_to_end import end_offsets
 from finality.kafka.load_state import stranded_partitions
-from finality.kafka.plain_topics import Emptied, emptied_outputs
+from finality.kafka.output_resume import Emptied, emptied_outputs
 from finality.kafka.retention.output_progress import Published, write_progress
 from finality.kafka.send_command import read_control
+from finality.site.active_site import give_command
 from finality.site.close_gap import close_gap, source_gaps
-from finality.site.leading import give_command
 from finality.site.open_site import OpenSite
 from finality.site.status import rows_of, tips_of
 

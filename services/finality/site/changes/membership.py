@@ -17,15 +17,15 @@ from finality.core.log.genesis import Voters
 from finality.core.names import Names
 from finality.core.plurals import counted
 from finality.kafka.client.connection import KafkaSettings, open_admin
+from finality.kafka.client.connection_check import greet
 from finality.kafka.client.errors import TopicAbsent
-from finality.kafka.client.greet import greet
 from finality.kafka.client.read_to_end import end_offsets
 from finality.kafka.notes_topic import read_notes, write_notes
 from finality.kafka.send_command import append_command, copy_control, read_control
 from finality.kafka.setup.cluster_topics import KafkaSite, create_missing
-from finality.kafka.setup.copies import copies_of
 from finality.kafka.setup.create_topics import require_usable
 from finality.kafka.setup.generations import create_generation, newest_names
+from finality.kafka.setup.replication_factor import copies_of
 from finality.kafka.setup.topic_plan import topics
 from finality.kafka.unread_sources import unread_sources
 from finality.redis.remove_keys import remove_keys

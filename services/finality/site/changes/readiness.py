@@ -7,7 +7,7 @@ from typing import Any
 
 from finality.core.errors import FinalityError
 from finality.core.plurals import counted
-from finality.kafka.retention.margin import Cluster, copy_warnings, reader_warnings
+from finality.kafka.retention.reader_warnings import Cluster, copy_warnings, reader_warnings
 from finality.site.lag import lag_of
 from finality.site.open_site import OpenSite
 from finality.site.takeover.failback import MOST_AGE_MS, MOST_BEHIND

@@ -11,8 +11,8 @@ from collections.abc import Iterable, Sequence
 
 from finality.core.log.commands import decode_command
 from finality.core.log.control_topic import Numbered
-from finality.core.log.given_again import bare, matter_of
-from finality.site.fork.orphans import Orphan
+from finality.core.log.reissued_commands import bare, matter_of
+from finality.site.fork.unreplicated_records import Orphan
 
 __all__ = ["find_commands"]
 

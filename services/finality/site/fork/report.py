@@ -17,16 +17,16 @@ from finality.core.hashing import stream_id
 from finality.core.log.accept_input import Home
 from finality.core.log.commands import decode_command
 from finality.core.log.control_topic import Numbered
-from finality.core.log.copying import InputTail
 from finality.core.log.genesis import decode_genesis
+from finality.core.log.partition_copy import InputTail
 from finality.core.records import FORCED, Record
 from finality.kafka.unread_sources import UnreadSource
 from finality.site.fork.commands import find_commands
-from finality.site.fork.opening import Opening, find_opening
-from finality.site.fork.orphans import FATES, Beyond, Orphan, find_earlier, orphans_of
-from finality.site.fork.parting import Sides, follow_new, follow_old
+from finality.site.fork.diverged_outcomes import DivergedOutcome, outcomes_behind, shared_log
+from finality.site.fork.divergence_point import Sides, follow_new, follow_old
+from finality.site.fork.epoch_start import Opening, find_opening
 from finality.site.fork.partition import Partition
-from finality.site.fork.told import DivergedOutcome, outcomes_behind, shared_log
+from finality.site.fork.unreplicated_records import FATES, Beyond, Orphan, find_earlier, orphans_of
 
 __all__ = ["Histories", "Keep", "Progress", "Takeover", "opening_of", "report_of", "takeover_of"]
 

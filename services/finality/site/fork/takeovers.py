@@ -7,7 +7,7 @@ from typing import Any
 from finality.core.errors import FinalityError
 from finality.core.log.commands import decode_command
 from finality.settings import Context
-from finality.site.fork.ask import fork_of, newest_control
+from finality.site.fork.query_sites import fork_of, newest_control
 
 __all__ = ["takeovers_of"]
 

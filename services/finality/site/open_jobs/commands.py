@@ -8,8 +8,8 @@ from finality.core.errors import NotProcessed, UsageError
 from finality.core.log.commands import CommandRecord, decode_command, is_limit
 from finality.core.plurals import counted
 from finality.kafka.send_command import read_control
+from finality.site.active_site import give_command
 from finality.site.await_command import await_command
-from finality.site.leading import give_command
 from finality.site.open_site import OpenSite
 from finality.site.status import tips_of
 

@@ -8,8 +8,8 @@ from finality.kafka.send_command import copy_control, read_control
 from finality.site.audit.actor import acting_as
 from finality.site.open_site import OpenSite, open_site
 from finality.site.status import tips_of
-from finality.site.takeover.give_again import give_again_if_retained, is_opening_pending
-from finality.site.takeover.order import carry_over
+from finality.site.takeover.epoch_command import carry_over
+from finality.site.takeover.reapply_commands import give_again_if_retained, is_opening_pending
 
 __all__ = ["COMPLETED", "complete_takeover", "replicate_commands"]
 

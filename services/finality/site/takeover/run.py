@@ -18,11 +18,11 @@ from finality.kafka.client.concurrent_calls import map_concurrently
 from finality.kafka.send_command import read_control
 from finality.settings import Context
 from finality.site.open_site import OpenSite
-from finality.site.takeover.ask import Sites, ask
-from finality.site.takeover.follow import FollowedLog, Reached
-from finality.site.takeover.give_again import give_again_if_retained
-from finality.site.takeover.judge import Move, TakeoverRequest, judge
-from finality.site.takeover.order import carry_over, order, ordered_at
+from finality.site.takeover.epoch_command import carry_over, order, ordered_at
+from finality.site.takeover.preconditions import Move, TakeoverRequest, judge
+from finality.site.takeover.progress import FollowedLog, Reached
+from finality.site.takeover.query_sites import Sites, ask
+from finality.site.takeover.reapply_commands import give_again_if_retained
 
 __all__ = ["Tell", "take_over"]
 

@@ -14,9 +14,9 @@ from typing import Any
 
 from finality.core.errors import Rejected
 from finality.core.event import MAX_METRIC, MAX_REASON, UNREADABLE
+from finality.sources.canonical_parsing.key import shown
 from finality.sources.declared.paths import embedded, scalar_text
-from finality.sources.declared.shape import Take
-from finality.sources.own_events.key import shown
+from finality.sources.declared.schema import Take
 from finality.sources.reading.descriptions import url_of
 from finality.sources.reading.limits import MAX_ENTRIES
 from finality.sources.reading.payload import clip

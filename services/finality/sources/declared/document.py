@@ -1,6 +1,6 @@
 """Reads, validates and encodes Source documents.
 
-A document is valid when it has the structure of `shape.py` and compiles. Files and stored bytes get the same checks.
+A document is valid when it has the structure of `schema.py` and compiles. Files and stored bytes get the same checks.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ from finality.core.errors import DependencyError, Rejected
 from finality.formats.document_files import Readable, content_of
 from finality.sources.declared.mapping import compile_source
 from finality.sources.declared.problems import SourceError
-from finality.sources.declared.shape import Metadata, SourceDocument, Spec
+from finality.sources.declared.schema import Metadata, SourceDocument, Spec
 from finality.sources.reading.payload import json_value
 
 __all__ = [

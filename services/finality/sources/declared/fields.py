@@ -34,7 +34,7 @@ from finality.sources.declared.conversions import Convert, id_text
 from finality.sources.declared.paths import Context, Getter, compile_path, embedded, scalar_text
 from finality.sources.declared.problems import Problems
 from finality.sources.declared.run_times import apply_duration, duration_reader, ending_paths
-from finality.sources.declared.shape import Fields, Spec, Take, Value
+from finality.sources.declared.schema import Fields, Spec, Take, Value
 from finality.sources.declared.times import time_reader
 from finality.sources.declared.values import as_take, compile_condition, compile_origin, compile_value, lookup
 from finality.sources.reading.descriptions import MAX_ERROR_TEXT

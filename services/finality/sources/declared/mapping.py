@@ -14,20 +14,20 @@ import orjson
 
 from finality.core.errors import Rejected
 from finality.sources.base import NOTHING, Headers, Mapped, Reading, Source, SourceSettings
+from finality.sources.declared.csv_tables import TITLES_HEADER, Table
 from finality.sources.declared.decoded import as_json
-from finality.sources.declared.exports import MAX_RECORD_BYTES, read_export
 from finality.sources.declared.paths import Context
 from finality.sources.declared.problems import Problems, SourceError
+from finality.sources.declared.read_files import MAX_RECORD_BYTES, read_export
 from finality.sources.declared.records import RecordMapper
-from finality.sources.declared.shape import Csv, Fields, SourceDocument, Spec
-from finality.sources.declared.tables import TITLES_HEADER, Table
+from finality.sources.declared.schema import Csv, Fields, SourceDocument, Spec
 from finality.sources.event_rules import EventRules, RuleSettings, with_rules
+from finality.sources.older_fold_versions import before_version_3
 from finality.sources.reading.limits import size_text
 from finality.sources.reading.payload import json_value
 from finality.sources.reading.rerun_marks import has_mark, with_repairs
 from finality.sources.reading.times import iso, zone_of
 from finality.sources.registry import SOURCES, source_by_name
-from finality.sources.unrevised import before_version_3
 
 __all__ = ["Declared", "compile_source", "unframed"]
 

@@ -11,7 +11,7 @@ from typing import Any
 from finality.core.event import MAX_TIME, UNREADABLE
 from finality.sources.declared.conversions import NULLS, Convert, metric
 from finality.sources.declared.paths import MEMBER_NAME, MEMBERS
-from finality.sources.declared.shape import Spec, Take, Value
+from finality.sources.declared.schema import Spec, Take, Value
 from finality.sources.declared.used_paths import used_paths
 from finality.sources.declared.values import as_take
 

@@ -21,10 +21,10 @@ from msgspec.structs import replace
 from finality.core.errors import Rejected
 from finality.core.event import MAX_TIME
 from finality.core.pasted_characters import ODD_SPACES
+from finality.sources.canonical_parsing.key import shown
 from finality.sources.declared.conversions import NULLS
 from finality.sources.declared.paths import scalar_text
-from finality.sources.declared.shape import Take
-from finality.sources.own_events.key import shown
+from finality.sources.declared.schema import Take
 from finality.sources.reading.payload import clip
 from finality.sources.reading.spelled_times import MONTH_NUMBERS, as_iso
 from finality.sources.reading.times import UNKNOWN_TIME, is_iso, iso, zone_of

@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterator
 from typing import Any
 
-from finality.sources.declared.shape import Fields, Spec, Take
+from finality.sources.declared.schema import Fields, Spec, Take
 
 __all__ = ["paths_by_type", "used_paths"]
 

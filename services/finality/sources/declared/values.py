@@ -14,7 +14,7 @@ from finality.core.contracts.glob import Glob
 from finality.core.errors import Rejected
 from finality.sources.declared.expressions import compile_cel
 from finality.sources.declared.paths import Context, Getter, compile_path, scalar_text
-from finality.sources.declared.shape import Condition, Take, Value
+from finality.sources.declared.schema import Condition, Take, Value
 
 __all__ = ["Test", "as_take", "compile_condition", "compile_origin", "compile_value", "lookup"]
 

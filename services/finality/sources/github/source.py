@@ -11,7 +11,7 @@ is waiting for a person.
 
 Accepted input: a webhook body with the X-GitHub-Event header; `{"event": …, "payload": …}`; an object under its own
 name (`{"workflow_run": …}`, with or without `observed_at`); an API page (`workflow_runs`, `jobs`, `check_runs`,
-`check_suites`); a bare run or job; the output of `gh` (`command_line.py`). Pull requests, pushes and other webhooks
+`check_suites`); a bare run or job; the output of `gh` (`gh_cli_output.py`). Pull requests, pushes and other webhooks
 without a job state produce no events.
 
 Rejection codes: those of `payload` and of job keys; NO_ID (the object has no ID); NO_STATE (it has no status or state).
@@ -32,14 +32,14 @@ from msgspec.structs import replace
 from finality.core.errors import Rejected
 from finality.core.event import ENDED, Event
 from finality.sources.base import NOTHING, Headers, Keys, Mapped, Reading, SourceSettings
-from finality.sources.github.command_line import MARKS, as_answer, is_from_cli
 from finality.sources.github.descriptions import described
-from finality.sources.github.words import COMMIT_STATES, DEPLOYMENT_STATES, NO_STATES, by_state, by_status
+from finality.sources.github.gh_cli_output import MARKS, as_answer, is_from_cli
+from finality.sources.github.statuses import COMMIT_STATES, DEPLOYMENT_STATES, NO_STATES, by_state, by_status
 from finality.sources.reading.documents import read_json
 from finality.sources.reading.items import first_members, map_items
-from finality.sources.reading.other_forms import OtherForm
 from finality.sources.reading.payload import clip, count_of, json_value, number_text, object_at, text_at
 from finality.sources.reading.times import UNKNOWN_TIME, iso
+from finality.sources.reading.unsupported_formats import OtherForm
 
 __all__ = ["GitHub"]
 

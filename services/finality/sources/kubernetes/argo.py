@@ -23,7 +23,7 @@ import zlib
 from collections.abc import Iterator
 
 from finality.core.errors import Rejected
-from finality.sources.kubernetes.words import Box, State, phase_of, why_told
+from finality.sources.kubernetes.status_strings import Box, State, phase_of, why_told
 from finality.sources.reading.payload import MAX_BYTES, clip, json_object, object_at, text_at
 
 __all__ = ["Node", "nodes_of", "workflow"]

@@ -18,7 +18,7 @@ from collections.abc import Callable
 
 from finality.core.event import ENDED
 from finality.sources.kubernetes.operators import k6, spark, workload
-from finality.sources.kubernetes.words import (
+from finality.sources.kubernetes.status_strings import (
     OVER,
     Box,
     State,

@@ -10,7 +10,7 @@ import re
 
 from finality.core.event import TRIGGER
 from finality.sources.kubernetes.custom import is_plan
-from finality.sources.kubernetes.words import Box, conditions
+from finality.sources.kubernetes.status_strings import Box, conditions
 from finality.sources.reading.descriptions import series_of
 from finality.sources.reading.items import rows_of
 from finality.sources.reading.payload import number_text, object_at, text_at

@@ -14,7 +14,7 @@ Spark operator `ApplicationStateSummary`, `ApplicationStatus`; k6-operator `test
 from __future__ import annotations
 
 from finality.core.event import ENDED
-from finality.sources.kubernetes.words import (
+from finality.sources.kubernetes.status_strings import (
     MOST_ATTEMPTS,
     Box,
     State,

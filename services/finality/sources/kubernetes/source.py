@@ -35,7 +35,6 @@ from finality.core.errors import Rejected
 from finality.core.event import ENDED, MAX_TIME, Event
 from finality.sources.base import NOTHING, Headers, Keys, Mapped, Reading, SourceSettings
 from finality.sources.kubernetes.argo import Node, nodes_of, workflow
-from finality.sources.kubernetes.corrections import corrected
 from finality.sources.kubernetes.custom import foreign, is_plan
 from finality.sources.kubernetes.descriptions import (
     BACKUP_SCHEDULE,
@@ -46,14 +45,15 @@ from finality.sources.kubernetes.descriptions import (
     placement_of,
     schedule_of,
 )
+from finality.sources.kubernetes.state_corrections import corrected
 from finality.sources.kubernetes.states import KINDS
-from finality.sources.kubernetes.words import MOST_ATTEMPTS, Box, State, guess
+from finality.sources.kubernetes.status_strings import MOST_ATTEMPTS, Box, State, guess
 from finality.sources.reading.descriptions import message_of, seconds_of, with_placement, with_trigger
 from finality.sources.reading.documents import read_json
 from finality.sources.reading.items import map_items
-from finality.sources.reading.members import Members, members
 from finality.sources.reading.payload import clip, json_object, number_text, object_at, text_at
 from finality.sources.reading.times import epoch, iso
+from finality.sources.reading.top_level_fields import Members, members
 
 __all__ = ["Kubernetes"]
 
@@ -114,7 +114,7 @@ class Kubernetes:
         return self._object(record, "")
 
     def map_before_3(self, value: bytes, headers: Headers) -> Mapped:
-        """Like `map`, but without the schedule, placement and `corrections.py`.
+        """Like `map`, but without the schedule, placement and `state_corrections.py`.
 
         A user's `trigger` label is unchanged.
         """

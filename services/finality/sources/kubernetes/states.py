@@ -16,7 +16,7 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from finality.sources.kubernetes.operators import flink, ray
-from finality.sources.kubernetes.words import (
+from finality.sources.kubernetes.status_strings import (
     MOST_ATTEMPTS,
     Box,
     State,

@@ -27,7 +27,7 @@ from finality.core.errors import UsageError
 from finality.sources.base import Reading
 from finality.sources.reading.input_file import InputFile, fetch
 from finality.sources.reading.limits import MAX_BYTES, MAX_FILE_BYTES, size_text
-from finality.sources.reading.other_forms import shown_path
+from finality.sources.reading.unsupported_formats import shown_path
 from finality.sources.reading.yaml_documents import is_yaml, read_yaml
 
 __all__ = ["read_documents", "read_json", "read_lines"]

@@ -24,8 +24,8 @@ from pathlib import Path, PosixPath
 from typing import IO, Any, NamedTuple, cast
 
 from finality.core.errors import DependencyError, UsageError
-from finality.sources.reading.expansion import CountedReader, within_ratio
-from finality.sources.reading.other_forms import refuse_packed, shown_path
+from finality.sources.reading.compression_bombs import CountedReader, within_ratio
+from finality.sources.reading.unsupported_formats import refuse_packed, shown_path
 
 __all__ = ["InputFile", "fetch", "open_input"]
 
@@ -46,7 +46,7 @@ class InputFile(PosixPath):
     It works as a normal path, and this package's readers reuse the open file.
     """
 
-    limits_expansion = False  # Whether a compression bomb is rejected; see `expansion.py`.
+    limits_expansion = False  # Whether a compression bomb is rejected; see `compression_bombs.py`.
     _opening: _Opening | None = None
     _begun: _Begun | None = None
 

@@ -10,7 +10,7 @@ import msgspec
 from finality.core.errors import Rejected
 from finality.core.event import Event
 from finality.sources.base import NOTHING, Mapped
-from finality.sources.reading.members import Members, members
+from finality.sources.reading.top_level_fields import Members, members
 
 __all__ = ["first_members", "map_items", "rows_of"]
 

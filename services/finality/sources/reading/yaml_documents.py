@@ -21,7 +21,7 @@ from finality.core.errors import UsageError
 from finality.sources.base import Reading
 from finality.sources.reading.input_file import InputFile, fetch
 from finality.sources.reading.limits import MAX_DEPTH, MAX_YAML_BYTES, size_text
-from finality.sources.reading.other_forms import shown_path
+from finality.sources.reading.unsupported_formats import shown_path
 
 __all__ = ["is_yaml", "read_yaml"]
 

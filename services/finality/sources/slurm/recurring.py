@@ -18,7 +18,7 @@ from finality.core.errors import Rejected
 from finality.sources.base import Headers, Reading
 from finality.sources.reading.lenient_json import text_of
 from finality.sources.reading.payload import json_object, text_at
-from finality.sources.slurm.messages import is_message, row_of
+from finality.sources.slurm.jobcomp_messages import is_message, row_of
 from finality.sources.slurm.rows import cells_of, titles_of
 
 __all__ = ["RESUBMISSION_S", "RUN_HEADER", "RecurringRuns", "has_cron_start", "run_in", "scripted_run", "with_runs"]

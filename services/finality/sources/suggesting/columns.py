@@ -7,8 +7,8 @@ import re
 from collections.abc import Iterator, Sequence
 from typing import Any, NamedTuple
 
+from finality.sources.declared.csv_tables import plain_name
 from finality.sources.declared.paths import MEMBER_NAME, scalar_text
-from finality.sources.declared.tables import plain_name
 
 __all__ = ["Column", "columns_of", "is_null", "keyed_in", "lists_in", "quoted"]
 

@@ -12,10 +12,10 @@ from finality.core.event import ENDED
 from finality.core.plurals import counted
 from finality.sources.declared.conversions import has_thousands_commas
 from finality.sources.declared.paths import MEMBER_NAME
-from finality.sources.suggesting.clocks import Clock, find_clocks
 from finality.sources.suggesting.columns import Column, columns_of, is_null, quoted
+from finality.sources.suggesting.series_columns import is_subject, name_column, series_columns
 from finality.sources.suggesting.statuses import Status, find_status
-from finality.sources.suggesting.subjects import is_subject, name_column, series_columns
+from finality.sources.suggesting.time_columns import Clock, find_clocks
 from finality.sources.suggesting.time_roles import assign_roles
 from finality.sources.suggesting.triggers import find_trigger
 

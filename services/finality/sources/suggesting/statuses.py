@@ -6,7 +6,7 @@ import re
 from collections import defaultdict
 from typing import NamedTuple
 
-from finality.sources.declared.tables import plain_name
+from finality.sources.declared.csv_tables import plain_name
 from finality.sources.suggesting.columns import Column, is_null, quoted
 
 __all__ = ["Status", "find_status"]

@@ -13,21 +13,21 @@ import orjson
 
 from finality.core.errors import Rejected, UsageError
 from finality.sources.base import Reading
+from finality.sources.declared.csv_tables import Table
 from finality.sources.declared.decoded import as_json
 from finality.sources.declared.document import load_source_documents
-from finality.sources.declared.exports import read_export
 from finality.sources.declared.mapping import Declared, compile_source, unframed
 from finality.sources.declared.paths import MEMBER_NAME
 from finality.sources.declared.presets import preset_text
-from finality.sources.declared.shape import Csv, Spec
-from finality.sources.declared.tables import Table
-from finality.sources.reading.other_forms import shown_path
+from finality.sources.declared.read_files import read_export
+from finality.sources.declared.schema import Csv, Spec
 from finality.sources.reading.payload import json_value
+from finality.sources.reading.unsupported_formats import shown_path
 from finality.sources.registry import SOURCES, build, detect
 from finality.sources.suggesting.columns import columns_of, keyed_in, lists_in, quoted
 from finality.sources.suggesting.fields import Guess
+from finality.sources.suggesting.id_trials import tested_lines
 from finality.sources.suggesting.matching_preset import preset_for
-from finality.sources.suggesting.trials import tested_lines
 
 __all__ = ["MAX_SAMPLES", "name_from", "suggest_for_file", "suggest_source"]
 

@@ -9,7 +9,7 @@ import re
 from collections import defaultdict
 from typing import NamedTuple
 
-from finality.sources.suggesting.clocks import ROLES, Clock
+from finality.sources.suggesting.time_columns import ROLES, Clock
 
 __all__ = ["TimeRoles", "assign_roles"]
 

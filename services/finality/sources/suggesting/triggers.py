@@ -6,7 +6,7 @@ import re
 from collections.abc import Sequence
 from typing import NamedTuple
 
-from finality.sources.declared.tables import plain_name
+from finality.sources.declared.csv_tables import plain_name
 from finality.sources.suggesting.columns import Column, quoted
 
 __all__ = ["Trigger", "find_trigger"]

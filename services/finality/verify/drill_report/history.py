@@ -14,12 +14,12 @@ from collections.abc import Callable, Iterator
 
 from finality.core.errors import UsageError
 from finality.verify.drill_report.chain import Chain
-from finality.verify.drill_report.commands import Home
+from finality.verify.drill_report.epochs import Home
 from finality.verify.drill_report.records import Place, Record, places_of
-from finality.verify.drill_report.since import Since
+from finality.verify.drill_report.start_positions import Since
 from finality.verify.refold import Refold
 from finality.verify.refold.accepting import Input, Log, LogRow, accept_log, accept_record, copy_position
-from finality.verify.refold.writing import stream_of
+from finality.verify.refold.hashing import stream_of
 
 __all__ = ["Partition", "Site"]
 

@@ -6,7 +6,7 @@ from typing import Any
 
 from finality.core.errors import Failed
 from finality.verify.drill_report.folder import Folder
-from finality.verify.drill_report.witness import Witnessed
+from finality.verify.drill_report.observed_notifications import Witnessed
 
 __all__ = ["JOURNAL", "Journal"]
 

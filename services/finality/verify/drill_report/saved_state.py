@@ -6,11 +6,11 @@ from collections.abc import Iterator, Sequence
 from itertools import groupby
 
 from finality.core.errors import Failed
-from finality.verify.drill_report.commands import Home
+from finality.verify.drill_report.epochs import Home
 from finality.verify.drill_report.folder import Folder
-from finality.verify.drill_report.since import Since
+from finality.verify.drill_report.start_positions import Since
 from finality.verify.refold import Refold
-from finality.verify.refold.control import LARGEST
+from finality.verify.refold.commands import LARGEST
 from finality.verify.refold.log_walk import LogWalk
 
 __all__ = ["resumed_refolds"]

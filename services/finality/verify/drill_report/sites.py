@@ -9,14 +9,14 @@ from itertools import groupby
 from operator import itemgetter
 
 from finality.core.errors import Failed
-from finality.verify.drill_report.commands import Commands, Home, Takeover
+from finality.verify.drill_report.epochs import Commands, Home, Takeover
 from finality.verify.drill_report.folder import Folder
 from finality.verify.drill_report.history import Partition, Site
 from finality.verify.drill_report.jobs import Jobs
 from finality.verify.drill_report.journal import JOURNAL, Journal
 from finality.verify.drill_report.records import Record, Stream, records
 from finality.verify.drill_report.saved_state import resumed_refolds
-from finality.verify.drill_report.since import Since, since_of
+from finality.verify.drill_report.start_positions import Since, since_of
 from finality.verify.refold import Refold
 
 __all__ = ["Sources", "read_sites", "site_names"]

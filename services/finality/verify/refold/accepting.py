@@ -11,8 +11,9 @@ from dataclasses import dataclass, replace
 from typing import Any
 
 from finality.core.signing import is_signed, statement
-from finality.verify.refold.control import LARGEST, epoch_command, has_sound_keys, voters_row
-from finality.verify.refold.reading import (
+from finality.verify.refold.commands import LARGEST, epoch_command, has_sound_keys, voters_row
+from finality.verify.refold.hashing import ZERO, chain_start, extend_chain, extend_input
+from finality.verify.refold.strict_json import (
     BadJson,
     Pairs,
     document_of,
@@ -25,7 +26,6 @@ from finality.verify.refold.reading import (
     shaped,
     spans,
 )
-from finality.verify.refold.writing import ZERO, chain_start, extend_chain, extend_input
 
 __all__ = ["Input", "Log", "LogRow", "accept_log", "accept_record", "copy_position", "rules_of"]
 

@@ -6,7 +6,7 @@ from typing import Any
 
 from finality.verify.refold.events import UNKNOWN_TIME
 from finality.verify.refold.jobs import DISPUTED, Job
-from finality.verify.refold.world import World
+from finality.verify.refold.partition_interface import World
 
 __all__ = ["AHEAD", "Ageing", "date_of_event", "source_of"]
 

@@ -7,7 +7,7 @@ from collections.abc import Iterable
 from typing import Any
 
 from finality.verify.refold.evidence import Evidence, Observation, Order
-from finality.verify.refold.writing import canonical
+from finality.verify.refold.hashing import canonical
 
 __all__ = ["TEXTS", "Description", "fitted"]
 

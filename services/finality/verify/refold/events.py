@@ -9,7 +9,8 @@ import re
 from operator import itemgetter
 from typing import Any
 
-from finality.verify.refold.reading import (
+from finality.verify.refold.hashing import canonical
+from finality.verify.refold.strict_json import (
     BadJson,
     document_of,
     is_text,
@@ -20,7 +21,6 @@ from finality.verify.refold.reading import (
     maybe,
     shaped,
 )
-from finality.verify.refold.writing import canonical
 
 __all__ = [
     "ENDED",

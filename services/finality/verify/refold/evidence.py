@@ -32,7 +32,7 @@ class Observation:
         is_bound = version >= 4 and (not event["phase"] or event["phase"] in ENDED)
         self.created = int(created) if created else None if is_bound else self.at
         self.attempt: int = event["attempt"]
-        self.metrics: dict[str, str] = event["metrics"] if version < 4 else {}  # See `values.py`.
+        self.metrics: dict[str, str] = event["metrics"] if version < 4 else {}  # See `latest_values.py`.
         self.conditions: dict[str, bool] = event["conditions"]
         self.parts: list[str] = event["parts"]
         self.deleted: bool = event["deleted"]

@@ -10,20 +10,20 @@ from hashlib import sha256
 from typing import Any
 
 from finality.verify.refold.ageing import AHEAD, Ageing, date_of_event, source_of
-from finality.verify.refold.control import Control
+from finality.verify.refold.commands import Control
 from finality.verify.refold.describing import fitted
 from finality.verify.refold.events import Refused, cause_of, read_event
+from finality.verify.refold.hashing import Digests, canonical
+from finality.verify.refold.job_lifecycle import JobLifecycle
 from finality.verify.refold.jobs import CLOSED, DISPUTED, STALE, Job
-from finality.verify.refold.life import JobLifecycle
-from finality.verify.refold.origins import PLACE, senders_of
-from finality.verify.refold.owed.children import end_children
-from finality.verify.refold.owed.contracts import Contract, built_in
-from finality.verify.refold.owed.selecting import Catalog
+from finality.verify.refold.missing_reports import Silence
 from finality.verify.refold.packs import Headers, events_of
+from finality.verify.refold.requirements.children import end_children
+from finality.verify.refold.requirements.contracts import Contract, built_in
+from finality.verify.refold.requirements.selecting import Catalog
 from finality.verify.refold.reruns import ask_for_rerun, repair
-from finality.verify.refold.silence import Silence
+from finality.verify.refold.source_headers import PLACE, senders_of
 from finality.verify.refold.timing import deduct_pause
-from finality.verify.refold.writing import Digests, canonical
 
 __all__ = ["Folding"]
 

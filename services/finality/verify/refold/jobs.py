@@ -13,11 +13,11 @@ from typing import Any
 
 from finality.verify.refold.describing import Description
 from finality.verify.refold.evidence import Evidence, Observation
-from finality.verify.refold.owed.contracts import Contract
-from finality.verify.refold.owed.schedules import FINISH, finish_at
-from finality.verify.refold.stored_facts import observations_in
-from finality.verify.refold.values import Table
-from finality.verify.refold.writing import canonical
+from finality.verify.refold.hashing import canonical
+from finality.verify.refold.latest_values import Table
+from finality.verify.refold.requirements.contracts import Contract
+from finality.verify.refold.requirements.schedules import FINISH, finish_at
+from finality.verify.refold.restore_evidence import observations_in
 
 __all__ = [
     "AWAITING",

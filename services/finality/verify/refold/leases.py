@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 from finality.verify.refold.jobs import LEASE_LOST, Job
-from finality.verify.refold.world import World
+from finality.verify.refold.partition_interface import World
 
 __all__ = ["lease_step"]
 

@@ -15,9 +15,9 @@ from typing import Any
 
 from finality.verify.refold.accepting import Input, Log, LogRow, accept_record
 from finality.verify.refold.folding import Folding
+from finality.verify.refold.hashing import chain_start, extend_chain, stream_of
 from finality.verify.refold.log_walk import LogWalk
 from finality.verify.refold.restoring import restored
-from finality.verify.refold.writing import chain_start, extend_chain, stream_of
 
 __all__ = ["Refold", "Verdict"]
 

@@ -5,11 +5,11 @@ from __future__ import annotations
 import re
 from typing import Any
 
+from finality.verify.refold.action_requests import command_id
 from finality.verify.refold.events import ENDED, key_of_order, read_event
+from finality.verify.refold.hashing import canonical
+from finality.verify.refold.job_lifecycle import JobLifecycle
 from finality.verify.refold.jobs import RERUN, Job
-from finality.verify.refold.life import JobLifecycle
-from finality.verify.refold.orders import command_id
-from finality.verify.refold.writing import canonical
 
 __all__ = ["ask_for_rerun", "repair"]
 

@@ -9,10 +9,10 @@ from typing import Any
 from finality.verify.refold.events import time_of
 from finality.verify.refold.folding import Folding
 from finality.verify.refold.jobs import DELETED, MANY, Job
-from finality.verify.refold.owed.contracts import compiled
-from finality.verify.refold.reading import document_of
-from finality.verify.refold.silence import Silence
-from finality.verify.refold.values import Table
+from finality.verify.refold.latest_values import Table
+from finality.verify.refold.missing_reports import Silence
+from finality.verify.refold.requirements.contracts import compiled
+from finality.verify.refold.strict_json import document_of
 
 __all__ = ["restored"]
 

@@ -6,7 +6,7 @@ from typing import Any
 
 from finality.verify.refold.events import ENDED, time_of
 from finality.verify.refold.jobs import BEYOND_LIMIT, DISPUTED, EXPIRED, IMPORTED, Job
-from finality.verify.refold.world import World
+from finality.verify.refold.partition_interface import World
 
 __all__ = ["MINUTE", "deduct_pause", "limits_of", "prepare", "reschedule", "start_deadline", "watch"]
 

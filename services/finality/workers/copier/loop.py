@@ -21,15 +21,15 @@ from math import inf
 from typing import NamedTuple
 
 from finality.core.errors import DependencyError, Fenced, IntegrityFault
-from finality.core.figures import Figure
 from finality.core.interfaces import Appender, Clock, RecordReader, StepHook, unread_of
 from finality.core.log.accept_input import Home
-from finality.core.log.copying import Copy, InputTail, LogTail, rebuild_advice
+from finality.core.log.partition_copy import Copy, InputTail, LogTail, rebuild_advice
+from finality.core.metrics import Figure
 from finality.core.plurals import counted
 from finality.core.records import Out, Record
-from finality.core.transfer import Transfer
-from finality.workers.copier.freshness import Freshness
-from finality.workers.copier.stream import Stream, partition_of
+from finality.core.sink_buffer import Transfer
+from finality.workers.copier.replication_lag import Freshness
+from finality.workers.copier.target_sink import Stream, partition_of
 
 __all__ = ["Copier", "CopierInterfaces", "CopierOptions", "Tails"]
 

@@ -22,7 +22,6 @@ from collections.abc import Callable, Iterator, Mapping
 from typing import NamedTuple
 
 from finality.core.errors import DependencyError, Disposition, Fenced, Retry
-from finality.core.figures import Figure, Spread
 from finality.core.interfaces import (
     Appender,
     Clock,
@@ -38,6 +37,7 @@ from finality.core.interfaces import (
 )
 from finality.core.log.accept_input import Home
 from finality.core.log.control_topic import ControlLog
+from finality.core.metrics import Figure, Spread
 from finality.core.records import Headers
 from finality.sources.base import Source
 from finality.workers.ingest.commits import Commits

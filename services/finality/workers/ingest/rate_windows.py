@@ -9,8 +9,8 @@ from __future__ import annotations
 from collections import OrderedDict
 from collections.abc import Iterable, Mapping
 
-from finality.core.figures import Figure, by_label
 from finality.core.interfaces import RawRecord, SourcePartition
+from finality.core.metrics import Figure, by_label
 from finality.core.records import ADMITTED
 from finality.core.results.dead_letter import REPLAY
 

@@ -11,7 +11,7 @@ from typing import NamedTuple
 
 from finality.core.interfaces import Log, log_of
 from finality.core.plurals import counted
-from finality.core.quorum.check_state import REASONS
+from finality.core.quorum.check_saved_state import REASONS
 from finality.core.quorum.replica import Replica
 from finality.workers.reconciler.liveness import Liveness
 

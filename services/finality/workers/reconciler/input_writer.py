@@ -12,10 +12,10 @@ from finality.core.log.block_rows import SHARING_FOLD
 from finality.core.log.control_topic import ControlLog, Numbered
 from finality.core.quorum.votes import quorum_clock
 from finality.core.records import COMMAND, KIND, TICK
-from finality.workers.reconciler.clocks import ReferenceClock
 from finality.workers.reconciler.leader import Role
 from finality.workers.reconciler.partition import PartitionContext
 from finality.workers.reconciler.tick_contents import TickContents
+from finality.workers.reconciler.voter_clocks import ReferenceClock
 
 __all__ = ["InputWriter"]
 

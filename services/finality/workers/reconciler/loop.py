@@ -4,7 +4,7 @@ It is single-threaded, and `step()` never blocks for long.
 
 One process folds its share of the partitions for one voter of one site. At a standby site, the same loop folds the
 replicated input and compares it with the replicated log at every block. It writes nothing until its site is to become
-active (`succession.py`).
+active (`failover.py`).
 
 A step serves only the partitions that have work. Every partition is checked in each *round*, several times a second.
 Between rounds, an idle process waits for the next record.
@@ -17,7 +17,7 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import NamedTuple
 
 from finality.core.alerts import Alert
-from finality.core.figures import Figure, Spread, by_label
+from finality.core.batch_size import Portion
 from finality.core.interfaces import (
     Alerts,
     Appender,
@@ -33,7 +33,7 @@ from finality.core.interfaces import (
     StepHook,
 )
 from finality.core.log.control_topic import ControlLog
-from finality.core.portion import Portion
+from finality.core.metrics import Figure, Spread, by_label
 from finality.core.quorum.replica import Replica
 from finality.core.quorum.votes import (
     LeaseWrite,
@@ -42,6 +42,7 @@ from finality.core.quorum.votes import (
 )
 from finality.workers.reconciler.catch_up import CatchUps
 from finality.workers.reconciler.checkpoints import LastSave, renew_checkpoint
+from finality.workers.reconciler.failover import Succession
 from finality.workers.reconciler.flusher import Flusher, OpenState
 from finality.workers.reconciler.input_writer import InputWriter
 from finality.workers.reconciler.leader import Identity, Leadership, Role
@@ -49,7 +50,6 @@ from finality.workers.reconciler.lease import LeaseHolder
 from finality.workers.reconciler.liveness import Liveness
 from finality.workers.reconciler.partition import PartitionContext
 from finality.workers.reconciler.raise_alerts import Alarms
-from finality.workers.reconciler.succession import Succession
 from finality.workers.reconciler.tick_contents import TickContents
 from finality.workers.reconciler.voting import Voting
 

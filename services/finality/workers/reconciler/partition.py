@@ -2,16 +2,16 @@
 
 from __future__ import annotations
 
-from finality.core.figures import Figure
 from finality.core.log.accept_input import Home
+from finality.core.metrics import Figure
 from finality.core.quorum.votes import PartitionView
-from finality.workers.reconciler.clocks import Clocks
+from finality.workers.reconciler.failover import Succession
 from finality.workers.reconciler.flusher import Flusher
 from finality.workers.reconciler.leader import Leadership, Role
 from finality.workers.reconciler.lease import LeaseHolder
 from finality.workers.reconciler.liveness import Liveness
 from finality.workers.reconciler.raise_alerts import Alarms
-from finality.workers.reconciler.succession import Succession
+from finality.workers.reconciler.voter_clocks import Clocks
 
 __all__ = ["PartitionContext"]
 

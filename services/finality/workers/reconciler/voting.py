@@ -7,8 +7,8 @@ from contextlib import suppress
 from typing import TYPE_CHECKING
 
 from finality.core.errors import Retry
-from finality.core.figures import Spread
 from finality.core.interfaces import ActiveSite
+from finality.core.metrics import Spread
 from finality.core.quorum.replica import Replica
 from finality.core.quorum.votes import PartitionView, Proposal, ProposeWrite, Vote, VoterState, VoteWrite, Write
 from finality.workers.reconciler.input_writer import InputWriter

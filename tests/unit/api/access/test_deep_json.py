@@ -13,7 +13,7 @@ from litestar.testing import TestClient
 from finality.api.access.issuer_routes import issuer_routes
 from finality.api.access.session_routes import session_routes
 from finality.api.http.problems import PROBLEM
-from finality.api.intake.outbox import Outbox
+from finality.api.intake.kafka_producer import Outbox
 from finality.api.intake.routes import intake_routes
 from finality.api.routes.alerts import alert_routes
 from finality.core.names import Names

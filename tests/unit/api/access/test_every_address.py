@@ -9,17 +9,17 @@ import msgspec
 import pytest
 from litestar.testing import TestClient
 
-from finality.api.access.gate import COOKIE
+from finality.api.access.authenticator import COOKIE
 from finality.api.access.session_routes import session_routes
 from finality.api.access.tokens import Made
 from finality.api.http.problems import PROBLEM
-from finality.api.intake.outbox import Outbox
+from finality.api.intake.kafka_producer import Outbox
 from finality.api.intake.routes import intake_routes
 from finality.api.routes.alerts import alert_routes
 from finality.core.names import Names
 from finality.core.notes import note_key
+from finality.features.alerts.alert_state import ALERT, StoredAlert
 from finality.features.alerts.silences import SILENCE, Silence
-from finality.features.alerts.standing import ALERT, StoredAlert
 from finality.settings import Context
 from support.api.alert_case import HOUR, problem
 from support.api.api_case import CONTRACT, ApiCase, model_events

@@ -12,18 +12,18 @@ from typing import Any
 import pytest
 from litestar import Litestar
 
-from finality.api.access import access_of, open_access, proxies
-from finality.api.access.gate import Gate
-from finality.api.access.keeper import TokenRefresher
+from finality.api.access import access_of, proxies, startup
+from finality.api.access.authenticator import Gate
 from finality.api.access.session_routes import session_routes
+from finality.api.access.token_refresher import TokenRefresher
 from finality.api.access.tokens import TOKEN
+from finality.api.caller_identity import EVERYBODY
 from finality.api.http import serve
 from finality.api.http.problems import HANDLERS
-from finality.api.visitor import EVERYBODY
 from finality.core.errors import DependencyError
 from finality.core.notes import Notes, note_key
 from finality.kafka.notes_topic import NotesAbsent
-from finality.runtime.telemetry.serve_pages import Address
+from finality.runtime.telemetry.http_endpoints import Address
 from finality.settings import Context, Site
 from support.api.gate_case import DAY_NS, GateCase
 from support.api.kept_notes import KeptNotes
@@ -88,8 +88,8 @@ def test_a_site_stays_closed_until_it_has_read_the_other_sites_notes(
             raise NotesAbsent("the topic is missing")
         return other.kept.notes, {}
 
-    monkeypatch.setattr(open_access, "read_notes", read_notes)
-    monkeypatch.setattr(open_access, "_ASK_S", 0.01)
+    monkeypatch.setattr(startup, "read_notes", read_notes)
+    monkeypatch.setattr(startup, "_ASK_S", 0.01)
     site = Site({"bootstrap.servers": "unused"})
     gate = access_of(Context(sites={"primary": site, "dr": site}), "dr", is_local=True, notes=KeptNotes())
     try:

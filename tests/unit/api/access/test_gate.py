@@ -7,9 +7,9 @@ from collections.abc import Iterator
 
 import pytest
 
-from finality.api.access.gate import COOKIE
+from finality.api.access.authenticator import COOKIE
 from finality.api.access.tokens import GRADES, Grade
-from finality.api.visitor import EVERYBODY, Visitor
+from finality.api.caller_identity import EVERYBODY, Visitor
 from finality.core.errors import DependencyError
 from support.api.gate_case import DAY_NS, GateCase
 

@@ -10,7 +10,7 @@ import pytest
 
 from finality.api.access import issuer as module
 from finality.api.access.issuer import Issuer
-from finality.api.visitor import Visitor
+from finality.api.caller_identity import Visitor
 from finality.core.errors import Retry
 from finality.settings import IssuerOptions
 from support.api.gate_case import GateCase

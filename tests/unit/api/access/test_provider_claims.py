@@ -9,7 +9,7 @@ import pytest
 
 from finality.api.access.claims import visitor_in
 from finality.api.access.code_flow import Attempt, Endpoints, way_there
-from finality.api.visitor import Visitor
+from finality.api.caller_identity import Visitor
 from finality.core.errors import UsageError
 from finality.options import GroupOptions, IssuerOptions
 from finality.settings import load_context

@@ -8,7 +8,7 @@ import pytest
 from litestar import Litestar
 from litestar.testing import TestClient
 
-from finality.api.access.gate import COOKIE
+from finality.api.access.authenticator import COOKIE
 from finality.api.access.session_routes import SIGNED_IN, session_routes
 from finality.api.http.problems import HANDLERS, PROBLEM
 from support.api.gate_case import GateCase

@@ -12,8 +12,8 @@ import pytest
 from litestar.testing import TestClient
 
 from finality.api.routes.alerts import alert_routes
+from finality.features.alerts.alert_state import ALERT, StoredAlert
 from finality.features.alerts.silences import SILENCE, Silence
-from finality.features.alerts.standing import ALERT, StoredAlert
 from support.api.alert_case import HOUR, problem
 from support.api.api_case import ApiCase
 from support.api.gate_case import GateCase

@@ -13,7 +13,7 @@ import pytest
 from clusters.secured import Authority
 from finality.api.http.serve import Server, check_certificate
 from finality.core.errors import UsageError
-from finality.runtime.telemetry.serve_pages import Address
+from finality.runtime.telemetry.http_endpoints import Address
 from support.api.api_case import ApiCase, model_events
 from support.waiting import PATIENCE_S
 

@@ -8,12 +8,12 @@ import pytest
 from litestar import Litestar
 from litestar.testing import TestClient
 
-from finality.api.access.administer import MAX_TOKENS
-from finality.api.access.gate import COOKIE
-from finality.api.access.register import Guest
+from finality.api.access.authenticator import COOKIE
+from finality.api.access.token_admin import MAX_TOKENS
 from finality.api.access.token_routes import token_routes
+from finality.api.access.valid_tokens import Guest
+from finality.api.caller_identity import Visitor
 from finality.api.http.problems import HANDLERS
-from finality.api.visitor import Visitor
 from finality.clock import rfc3339
 from finality.site.audit.notes import noted_changes
 from support.api.gate_case import DAY_NS, GateCase

@@ -9,13 +9,13 @@ from typing import Any
 import grpc
 import pytest
 
+from finality.api.caller_identity import Visitor
 from finality.api.stream.messages import SERVICE, message
 from finality.api.stream.outcome_filter import Layer, OutcomeFilter
 from finality.api.stream.server import Streamed, StreamServer
-from finality.api.visitor import Visitor
 from finality.core.errors import UsageError
 from finality.core.job_key import parse_job_key
-from finality.runtime.telemetry.serve_pages import Address
+from finality.runtime.telemetry.http_endpoints import Address
 from support.api.api_case import ApiCase, model_events
 from support.compiled_proto import compiled
 from support.tree import PACKAGE

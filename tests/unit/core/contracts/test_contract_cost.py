@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from finality.core.cel import compiled_pattern
-from finality.core.contracts.cost import width_of
+from finality.core.contracts.pattern_cost import width_of
 from finality.core.contracts.read_yaml import load_contract
 from finality.features.contracts import admission
 from finality.features.contracts.admission import faults_alone, faults_beside

@@ -14,8 +14,8 @@ from finality.core.jobs.fold import Fold
 from finality.core.log.accept_blocks import MAX_ENTRY_BYTES
 from finality.core.log.genesis import Genesis, Parameters, Voters
 from finality.core.records import COMMAND, EVENT
-from finality.verify.refold.owed.contracts import compiled
-from finality.verify.refold.reading import document_of
+from finality.verify.refold.requirements.contracts import compiled
+from finality.verify.refold.strict_json import document_of
 
 JOB = "default/s/i/k/" + "x" * (MAX_KEY_BYTES - 14)
 

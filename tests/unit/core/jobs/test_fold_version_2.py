@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from finality.core.results.remembered_jobs import entries_of_state
+from finality.core.results.rows_from_state import entries_of_state
 from support.histories.small_partition import JOB, Partition
 
 LATE = {"targetState": {"phase": "SUCCEEDED"}, "deadline": "10ns", "settle": "none"}

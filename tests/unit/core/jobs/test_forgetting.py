@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from finality.core.jobs.ageing import forgetting
+from finality.core.jobs.ageing import eviction
 from finality.verify.refold import ageing
 from support.histories.long_partition import DAY, HOUR, START, YEAR, LongPartition, key
 
@@ -72,7 +72,7 @@ def test_a_retired_source_is_forgotten_and_later_its_horizon_too(mode: str) -> N
 
 
 def test_the_sources_that_were_used_last_are_kept(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(forgetting, "MAX_SOURCES", 3)
+    monkeypatch.setattr(eviction, "MAX_SOURCES", 3)
     monkeypatch.setattr(ageing, "SOURCES", 3)
     part = LongPartition()
     for name in "edcba":

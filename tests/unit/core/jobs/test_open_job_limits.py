@@ -8,10 +8,10 @@ import msgspec
 import pytest
 
 from finality.core.event import Event, encode_event
-from finality.core.figures import FIGURES
 from finality.core.jobs.ageing.tenant_limits import TenantLimits
 from finality.core.log.commands import CommandRecord
-from finality.core.log.given_again import to_give_again
+from finality.core.log.reissued_commands import to_give_again
+from finality.core.metrics import FIGURES
 from finality.core.records import EVENT
 from finality.core.results.dead_letter import Letter, limited_events, remedy, ways_out
 from finality.sources.base import SourceSettings

@@ -8,7 +8,7 @@ import msgspec
 
 from finality.core.hashing import encode
 from finality.core.log.commands import CommandRecord
-from finality.core.log.given_again import to_give_again
+from finality.core.log.reissued_commands import to_give_again
 
 
 def contract(name: str, text: str) -> CommandRecord:

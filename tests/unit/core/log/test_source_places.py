@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from finality.core.log.source_places import folded_marks
+from finality.core.log.source_offsets import folded_marks
 from finality.core.records import EVENT, KIND, SOURCE, Coordinate, Record
 
 PLACE = ("raw", 0)

@@ -7,7 +7,7 @@ import random
 
 import pytest
 
-from finality.core.jobs.describing.in_entries import described_fields
+from finality.core.jobs.describing.entry_fields import described_fields
 from finality.core.jobs.fold import Fold
 from finality.core.jobs.state import State
 from finality.core.log.accept_blocks import LogTip

@@ -15,10 +15,10 @@ from finality.core.errors import Rejected
 from finality.core.log.read_entries import CertifiedEntry, LogView
 from finality.core.names import Names
 from finality.core.records import EVENT, FAULT, SOURCE, Record
-from finality.core.results.plain_record import project
+from finality.core.results.output_record import project
 from finality.sources.base import SourceSettings
 from finality.sources.canonical import Canonical
-from finality.verify.refold.writing import canonical
+from finality.verify.refold.hashing import canonical
 from support.api.api_case import CONTRACT, DATA, model_events
 from support.asyncapi_document import DOCUMENT, asyncapi_document
 from support.histories.borg_history import HOME

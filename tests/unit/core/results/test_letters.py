@@ -10,7 +10,7 @@ from finality.core.event import Event, encode_event
 from finality.core.log.read_entries import CertifiedEntry
 from finality.core.records import FAULT, RAW, SOURCE, Coordinate, Headers, Record, SourceMark, encode_source
 from finality.core.results.dead_letter import SourceOffset, is_event, letter_of, place_of, raw_headers, remedy, ways_out
-from finality.core.results.plain_record import project
+from finality.core.results.output_record import project
 
 HASH = "0" * 64
 MARK = encode_source(SourceMark("AAAAAAAAAAAAAAAAAAAAAA", 3, 0, Coordinate(17, 1), None, 5))

@@ -8,7 +8,7 @@ from finality.core.hashing import encode
 from finality.core.log.read_entries import CertifiedEntry
 from finality.core.names import PLAIN_TOPICS
 from finality.core.records import SOURCE, Record
-from finality.core.results.plain_record import PlainRecords, project
+from finality.core.results.output_record import PlainRecords, project
 
 STREAM = bytes(range(32))
 JOB = "t/s/i/k/1"

@@ -6,8 +6,8 @@ import pytest
 
 from finality.core.contracts.document import After
 from finality.features.across_runs import sender
-from finality.features.across_runs.neighbours import after_finding
 from finality.features.across_runs.step_history import StepHistory
+from finality.features.across_runs.upstream_and_follow_up import after_finding
 from finality.index.runs import LATEST, Run
 from support.across_runs.dependent_runs import MINUTE, SECOND, contract, run
 from support.across_runs.indexed_site import IndexedSite

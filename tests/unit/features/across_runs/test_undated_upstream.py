@@ -5,7 +5,7 @@ from unittest.mock import Mock
 import pytest
 
 from finality.core.contracts.document import After
-from finality.features.across_runs.neighbours import after_finding
+from finality.features.across_runs.upstream_and_follow_up import after_finding
 from finality.index.runs import Run
 
 SECOND = 10**9

@@ -4,7 +4,7 @@ import pytest
 
 from finality.core.contracts.document import After
 from finality.core.log.evidence import MAY_BE_LOST
-from finality.features.across_runs.neighbours import after_finding
+from finality.features.across_runs.upstream_and_follow_up import after_finding
 from finality.index.runs import LATEST, Run
 
 SECOND = 10**9

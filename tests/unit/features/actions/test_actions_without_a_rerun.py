@@ -2,7 +2,7 @@
 
 from contextlib import closing
 
-from finality.features.actions.orders import orders_in
+from finality.features.actions.request_history import orders_in
 from support.api.order_case import OrderCase, action_of, order_of
 
 JOB = "acme/canonical/prod/run/1"

@@ -14,15 +14,15 @@ from typer.testing import CliRunner
 
 from finality.api.backend.backend import Backend
 from finality.api.backend.notes import NoteStore
+from finality.api.caller_identity import Visitor
 from finality.api.operations.actions import decide_action_request
 from finality.api.operations.caller import Caller
-from finality.api.visitor import Visitor
 from finality.cli import actions as commands
 from finality.core.errors import DependencyError, Forbidden, UsageError
 from finality.core.notes import note_key
 from finality.features.actions.known_actions import KnownAction, KnownActions, actions_in
 from finality.features.actions.loop import Executor
-from finality.features.actions.orders import APPROVALS, Approval, Done, decide, orders_in
+from finality.features.actions.request_history import APPROVALS, Approval, Done, decide, orders_in
 from finality.features.actions.reruns import check_answers, rerun_command
 from finality.features.contracts import admission
 from finality.site.audit.notes import noted_changes

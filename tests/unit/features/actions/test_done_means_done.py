@@ -14,9 +14,9 @@ from typing import Any
 
 import pytest
 
+from finality.features.actions.action_request import Order
 from finality.features.actions.http_client import Away
-from finality.features.actions.order import Order
-from finality.features.actions.orders import orders_in
+from finality.features.actions.request_history import orders_in
 from finality.features.actions.targets import ExecutionContext, Result, carry_out
 from finality.outbound.route import Route
 from finality.settings import ActionOptions

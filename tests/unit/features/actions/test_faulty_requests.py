@@ -1,6 +1,6 @@
 """An unexpected error in one action request does not stop the executor."""
 
-from finality.features.actions.memory import Memory
+from finality.features.actions.request_store import Memory
 from finality.features.actions.targets import Result
 from support.api import order_case
 from support.api.order_case import OrderCase, action_of, order_of

@@ -12,8 +12,8 @@ import pytest
 from finality.core.errors import DependencyError
 from finality.core.job_key import job_key
 from finality.core.notes import note_key
-from finality.features.actions.memory import PAUSE, Memory
-from finality.features.actions.orders import Done, State, orders_in
+from finality.features.actions.request_history import Done, State, orders_in
+from finality.features.actions.request_store import PAUSE, Memory
 from support.api.order_case import Killed, OrderCase, action_of, order_of
 from support.waiting import PATIENCE_S, until
 from support.web.order_target import OrderTarget

@@ -9,10 +9,10 @@ import pytest
 
 from finality.core.event import DELAYED
 from finality.features.actions.action import read_actions
-from finality.features.actions.need import UNMARKED, WAITING, Answerer, NeedCheck, Question, ask_validator
-from finality.features.actions.order import Order
-from finality.features.actions.orders import Done, orders_in
+from finality.features.actions.action_request import Order
 from finality.features.actions.outdated import later_run, reason_to_withdraw
+from finality.features.actions.request_history import Done, orders_in
+from finality.features.actions.still_needed_check import UNMARKED, WAITING, Answerer, NeedCheck, Question, ask_validator
 from finality.features.series.slot_ids import slot_id
 from finality.index.read_index import IndexReader
 from finality.runtime.failures import FAILURES

@@ -11,8 +11,8 @@ from typing import Any
 import pytest
 
 from finality.features.actions.action import read_actions
-from finality.features.actions.order import Order
-from finality.features.actions.orders import orders_in
+from finality.features.actions.action_request import Order
+from finality.features.actions.request_history import orders_in
 from finality.features.actions.targets import ExecutionContext, Result, carry_out
 from finality.settings import ActionOptions
 from support.api.order_case import Killed, OrderCase, action_of, order_of

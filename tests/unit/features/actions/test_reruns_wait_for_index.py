@@ -14,10 +14,10 @@ from finality.core.event import Event
 from finality.core.log.genesis import decode_genesis
 from finality.core.names import Names
 from finality.features.actions import index_check
+from finality.features.actions.action_request import Order
 from finality.features.actions.index_check import IndexCheck
-from finality.features.actions.need import BEHIND, NeedCheck, Question, ask_validator
-from finality.features.actions.order import Order
-from finality.features.actions.orders import orders_in
+from finality.features.actions.request_history import orders_in
+from finality.features.actions.still_needed_check import BEHIND, NeedCheck, Question, ask_validator
 from finality.index import follow_log, job_index
 from finality.index.job_index import JobIndex
 from finality.index.tables import connect

@@ -5,7 +5,7 @@ from contextlib import closing
 
 import pytest
 
-from finality.features.actions.orders import orders_in
+from finality.features.actions.request_history import orders_in
 from finality.runtime.log_lines import lines_to
 from finality.site.audit.changes import change_of
 from support.api.order_case import OrderCase, action_of, order_of

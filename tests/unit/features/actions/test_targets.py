@@ -11,8 +11,8 @@ from typing import Any
 
 import pytest
 
+from finality.features.actions.action_request import read_order
 from finality.features.actions.http_client import Away
-from finality.features.actions.order import read_order
 from finality.features.actions.targets import ExecutionContext, Result, carry_out
 from finality.settings import ActionOptions
 from support.api.order_case import OrderCase, action_of, order_of

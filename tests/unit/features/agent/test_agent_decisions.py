@@ -133,6 +133,6 @@ def test_an_invalid_option_gets_one_line(option, tmp_path):
 
 
 def test_the_agent_loads_no_large_library():
-    modules = "finality.cli.agent, finality.features.agent.service, finality.runtime.telemetry.plain_figures"
+    modules = "finality.cli.agent, finality.features.agent.service, finality.runtime.telemetry.simple_metrics"
     loaded = subprocess.check_output([sys.executable, "-c", f"import sys, {modules}; print(*sys.modules)"], text=True)
     assert not {"confluent_kafka", "redis", "cel_expr_python", "httpx", "litestar", "yaml"} & set(loaded.split())

@@ -12,8 +12,8 @@ from litestar.testing import TestClient
 from finality.core.contracts.contract import ContractError, compile_contract
 from finality.core.results.nodes import NODES
 from finality.index.usage_labels import usage_labels
-from finality.verify.refold.owed.contracts import compiled
-from finality.verify.refold.reading import document_of
+from finality.verify.refold.requirements.contracts import compiled
+from finality.verify.refold.strict_json import document_of
 from support.agent.reported_site import ReportedSite
 from support.histories.small_partition import BASE
 

@@ -19,9 +19,9 @@ from finality.features.agent.job import WatchedJob
 from finality.features.agent.node import Node
 from finality.features.agent.numa import numa_nodes
 from finality.features.agent.outbox import Entry
-from finality.features.agent.own_tree import OwnTree
+from finality.features.agent.owned_cgroups import OwnTree
 from finality.features.agent.stability import History
-from finality.features.agent.units import must_stay
+from finality.features.agent.systemd_units import must_stay
 from finality.features.agent.usage import Usage
 from finality.features.scripts.systemd_unit import managed_path
 

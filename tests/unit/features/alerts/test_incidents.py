@@ -5,10 +5,10 @@ from contextlib import closing
 import pytest
 from msgspec.structs import replace
 
-from finality.features.alerts.progress import position_of
+from finality.features.alerts.checkpoints import position_of
+from finality.features.alerts.explain_notifications import MISSES_OF_JOB, notifications_of
 from finality.features.alerts.rules.upstream import upstream_of
 from finality.features.alerts.silences import SILENCES, Silence
-from finality.features.alerts.why import MISSES_OF_JOB, notifications_of
 from finality.settings import ReceiverOptions
 from support.across_runs.dependent_runs import MINUTE, SECOND
 from support.across_runs.pipeline_day import TEAMS, PipelineDay

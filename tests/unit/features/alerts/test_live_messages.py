@@ -7,16 +7,16 @@ from contextlib import closing
 import pytest
 
 from finality.features.alerts.acknowledgements import ACKNOWLEDGEMENTS, Acknowledgement
-from finality.features.alerts.changes import news_of_change
+from finality.features.alerts.alert_state import BrokenJob
+from finality.features.alerts.audit_notifications import news_of_change
 from finality.features.alerts.http_post import http_post
 from finality.features.alerts.listing import Listed, alert_row
-from finality.features.alerts.live_messages import MESSAGES
-from finality.features.alerts.news import AlertNotification
+from finality.features.alerts.notification import AlertNotification
 from finality.features.alerts.receivers.alertmanager import Alertmanager
-from finality.features.alerts.receivers.chosen import kind_of
+from finality.features.alerts.receivers.factory import kind_of
 from finality.features.alerts.receivers.pagerduty import PagerDuty
 from finality.features.alerts.receivers.standard_webhook import webhook_body
-from finality.features.alerts.standing import BrokenJob
+from finality.features.alerts.slack_threads import MESSAGES
 from finality.features.alerts.try_receivers import try_receivers
 from finality.features.redaction.records import REDACTIONS, Redaction
 from finality.features.series.profile import Profile

@@ -10,7 +10,7 @@ from typing import Any
 import msgspec
 import pytest
 
-from finality.features.alerts.receivers.chosen import kind_of
+from finality.features.alerts.receivers.factory import kind_of
 from finality.features.alerts.receivers.pagerduty import PagerDuty
 from finality.settings import ReceiverOptions
 from support.api.alert_case import HOUR, KINDS, MINUTE, ROUTING_KEY, AlertCase, problem

@@ -5,10 +5,10 @@ from itertools import count
 import pytest
 from msgspec.structs import replace
 
+from finality.features.alerts.alert_state import ALERTS, DeliveryState, StoredAlert, ident_of
+from finality.features.alerts.checkpoints import MARKS, Mark, position_of
 from finality.features.alerts.outbox import machine
 from finality.features.alerts.outbox.records import MISSES
-from finality.features.alerts.progress import MARKS, Mark, position_of
-from finality.features.alerts.standing import ALERTS, DeliveryState, StoredAlert, ident_of
 from support.across_runs.dependent_runs import MINUTE, SECOND, contract
 from support.across_runs.watched_site import DAY, WatchedSite
 

@@ -9,7 +9,7 @@ import pytest
 
 from finality.clock import SystemClock
 from finality.core.errors import UsageError
-from finality.features.alerts.receivers.chosen import kind_of
+from finality.features.alerts.receivers.factory import kind_of
 from finality.features.alerts.service import Alerting
 from finality.runtime.log_lines import secrets_of
 from finality.settings import Context, load_context

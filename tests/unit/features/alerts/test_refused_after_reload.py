@@ -5,8 +5,8 @@ from types import SimpleNamespace
 
 import pytest
 
+from finality.components.reloading.rebuild_components import _failure
 from finality.components.reloading.reloader import _changed_receivers
-from finality.components.reloading.swap import _failure
 from support.api.alert_case import HOUR, MINUTE, AlertCase, problem
 from support.api.team_case import TeamCase
 from support.web.alert_receivers import Fault

@@ -7,7 +7,7 @@ import pytest
 from finality.core.notes import Notes
 from finality.features.alerts import sender
 from finality.features.alerts.http_post import Answer, Post
-from finality.features.alerts.receivers.kind import Rhythm, Verdict, verdict_of
+from finality.features.alerts.receivers.interface import Rhythm, Verdict, verdict_of
 from finality.features.alerts.sender import Senders
 from finality.settings import ReceiverOptions
 

@@ -5,8 +5,8 @@ from __future__ import annotations
 import msgspec
 import pytest
 
+from finality.features.alerts.alert_state import KNOWN, StoredAlert, short_name
 from finality.features.alerts.problem import ENDINGS
-from finality.features.alerts.standing import KNOWN, StoredAlert, short_name
 from support.api.alert_case import HOUR, MINUTE, problem
 
 T = 1_750_000_000_000

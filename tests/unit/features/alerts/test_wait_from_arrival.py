@@ -4,11 +4,11 @@ from types import SimpleNamespace
 
 import pytest
 
+from finality.features.alerts.alert_state import BrokenJob
 from finality.features.alerts.outbox.machine import Outbox
 from finality.features.alerts.outbox.receipts import Receiver
 from finality.features.alerts.outbox.records import Miss
 from finality.features.alerts.rules import problems
-from finality.features.alerts.standing import BrokenJob
 from finality.index.runs import Run
 from finality.options import ReceiverOptions
 

@@ -8,14 +8,14 @@ from contextlib import closing
 import pytest
 
 from finality.api.backend.served import ServedBackend
+from finality.api.caller_identity import Visitor
 from finality.api.http.serve import Server
-from finality.api.visitor import Visitor
 from finality.core.errors import DependencyError
 from finality.core.event import encode_event
 from finality.features.alerts.service import Alerting
 from finality.features.alerts.top_causes import TopCauses
 from finality.index.read_index import IndexReader
-from finality.runtime.telemetry.serve_pages import Address
+from finality.runtime.telemetry.http_endpoints import Address
 from finality.settings import AlertOptions
 from support.api.alert_case import AlertCase, problem
 from support.api.incident import CONTRACT, SLOW, incident_case, incident_events, key_of, run_events

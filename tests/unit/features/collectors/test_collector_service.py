@@ -11,7 +11,7 @@ import pytest
 from finality.components.collector import check
 from finality.core.errors import DependencyError, UsageError
 from finality.features.collectors import service
-from finality.features.collectors.outlet import Routing
+from finality.features.collectors.kafka_output import Routing
 from finality.features.collectors.service import Collectors, Connections
 from finality.features.collectors.systems import slurm
 from finality.features.collectors.systems.base import RawRecord, Window, json_record

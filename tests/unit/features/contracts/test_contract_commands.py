@@ -21,8 +21,8 @@ from finality.core.notes import Notes
 from finality.core.records import COMMAND, FORCED, KIND, Record
 from finality.features.contracts import admission
 from finality.features.contracts import apply as contracts
-from finality.features.contracts.neighbours import Neighbours
-from finality.features.rollouts.ledger import Ledger
+from finality.features.contracts.related_contracts import Neighbours
+from finality.features.rollouts.rollout_state import Ledger
 from finality.site import await_command, contract_commands
 from finality.site.audit.trail import Trail
 from support.contract_documents import contract

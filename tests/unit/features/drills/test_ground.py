@@ -8,8 +8,8 @@ import msgspec
 import pytest
 
 from finality.core.errors import UsageError
-from finality.features.drills.ground import clusters, config_text
 from finality.features.drills.scenario import read_scenario
+from finality.features.drills.servers import clusters, config_text
 from finality.settings import Context, load_context
 
 TEXT = """

@@ -14,7 +14,7 @@ import jsonschema_rs
 import pytest
 
 from finality.features.drills.page import page_of
-from finality.features.drills.page.words import duration
+from finality.features.drills.page.formatting import duration
 from finality.formats.markup import plain
 from support.cases.drill_reports import HOSTILE, REPORTS, goal, report, takeover
 from support.tree import ROOT

@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 from pathlib import Path
 
-from finality.features.drills.past import past_drills
+from finality.features.drills.past_reports import past_drills
 from support.command import faults_of, finality
 
 

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from finality.core.errors import UsageError
-from finality.features.drills.real.plan import Move, moves_of, require_harmless
+from finality.features.drills.production.plan import Move, moves_of, require_harmless
 from finality.features.drills.scenario import ScenarioFile, read_scenario, shipped
 from support.command import finality
 

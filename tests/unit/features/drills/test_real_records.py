@@ -11,9 +11,9 @@ from finality.cli.drills_for_real import run_for_real
 from finality.core.errors import DependencyError
 from finality.core.names import Names
 from finality.core.records import Record
-from finality.features.drills.real import conduct, plan
-from finality.features.drills.real.kept import Extent
-from finality.features.drills.real.sources import speaks_of
+from finality.features.drills.production import lifecycle, plan
+from finality.features.drills.production.saved_records import Extent
+from finality.features.drills.production.sources import speaks_of
 from finality.settings import Context, SourceOptions
 
 
@@ -41,7 +41,7 @@ def test_no_site_is_switched_for_a_report_that_does_not_fit(tmp_path: Path, monk
     def drill(records: int) -> None:
         planned = SimpleNamespace(extent=Extent({}, records), lines=[], last="dr")
         monkeypatch.setattr(plan, "plan_of", lambda *_: planned)
-        monkeypatch.setattr(conduct, "conduct_real", lambda *_: conducted.append(records))
+        monkeypatch.setattr(lifecycle, "conduct_real", lambda *_: conducted.append(records))
         run_for_real("planned", Context(sites={}), "primary", "dr", out, None)
 
     drill(0)

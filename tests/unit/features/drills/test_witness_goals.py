@@ -5,11 +5,11 @@ from __future__ import annotations
 import pytest
 
 from finality.core.alerts import Failure
-from finality.features.drills.real.readiness import readiness_problems
+from finality.features.drills.notification_goals import witness_goals
+from finality.features.drills.production.readiness import readiness_problems
 from finality.features.drills.scenario import read_scenario
-from finality.features.drills.witness_goals import witness_goals
-from finality.site.changes.processes import ProcessReport
-from finality.verify.drill_report.witness import Witnessed
+from finality.site.changes.process_reports import ProcessReport
+from finality.verify.drill_report.observed_notifications import Witnessed
 
 START = [{"do": "witness"}, {"do": "trial", "failing": "bad", "healthy": "good", "since": 1_000}]
 RERUN, NOTIFIED = {"do": "rerun", "job": "bad"}, {"do": "notified", "job": "bad", "received": 8_000}

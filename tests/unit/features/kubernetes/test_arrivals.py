@@ -8,7 +8,7 @@ from types import SimpleNamespace
 import pytest
 
 from finality.core.records import COMMAND, KIND, TICK, Record
-from finality.features.kubernetes import arrivals
+from finality.features.kubernetes import contract_propagation
 from finality.features.kubernetes.controller import Result
 
 SITE = SimpleNamespace(kafka=None, names=SimpleNamespace(topic=str), genesis=SimpleNamespace(partitions=2))
@@ -37,9 +37,9 @@ class Input:
 @pytest.fixture
 def topic(monkeypatch):
     found = Input()
-    monkeypatch.setattr(arrivals, "end_offsets", found.ends)
-    monkeypatch.setattr(arrivals, "read_to_end", found.rest)
-    monkeypatch.setattr(arrivals, "await_command", lambda site, place, wait: found.certified)
+    monkeypatch.setattr(contract_propagation, "end_offsets", found.ends)
+    monkeypatch.setattr(contract_propagation, "read_to_end", found.rest)
+    monkeypatch.setattr(contract_propagation, "await_command", lambda site, place, wait: found.certified)
     return found
 
 
@@ -48,7 +48,7 @@ def applied(number, kind="StatefulJob", reported=None):
 
 
 def after_a_pass(newest, waiting=None):
-    waiting = waiting or arrivals.Arrivals()
+    waiting = waiting or contract_propagation.Arrivals()
     waiting.mark(SITE)
     waiting.existing((1, newest))
     return waiting

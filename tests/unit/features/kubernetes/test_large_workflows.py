@@ -11,8 +11,8 @@ from finality.core.errors import DependencyError
 from finality.core.event import Event
 from finality.features.kubernetes.changed_nodes import ChangedNodes
 from finality.features.kubernetes.client import Resource
+from finality.features.kubernetes.leader_term import Term
 from finality.features.kubernetes.streams import Item, ItemQueue, Stream
-from finality.features.kubernetes.term import Term
 from support.systems.argo_api import WORKFLOWS, collecting, workflow
 from support.waiting import until
 

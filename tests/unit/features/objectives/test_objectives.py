@@ -10,7 +10,7 @@ from html.parser import HTMLParser
 import pytest
 from jsonschema_rs import validate
 
-from finality.api.visitor import Visitor
+from finality.api.caller_identity import Visitor
 from finality.core.contracts.contract import compile_contract
 from finality.core.hashing import entry_hash
 from finality.features.alerts.rules.budgets import Budgets

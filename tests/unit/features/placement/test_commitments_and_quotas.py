@@ -8,7 +8,7 @@ from random import Random
 import msgspec
 import pytest
 
-from finality.features.placement.book import Claim
+from finality.features.placement.capacity_ledger import Claim
 from finality.features.placement.nodes import Use
 from finality.features.placement.quotas import Quotas
 from finality.features.scaling.governor import Governor, Limits

@@ -10,17 +10,17 @@ import pytest
 from typer.testing import CliRunner
 
 from finality.api.backend.notes import NoteStore
-from finality.api.visitor import Visitor
+from finality.api.caller_identity import Visitor
 from finality.cli import decisions
 from finality.cli.main import command_line
 from finality.core.errors import UsageError
 from finality.core.notes import Notes, note_key
-from finality.features.placement.book import Claim
+from finality.features.placement.capacity_ledger import Claim
 from finality.features.placer.journal import Entry, Replay
 from finality.features.placer.objects import size_of
 from finality.features.placer.server import PlacerServer
 from finality.features.scaling.decisions import DECISION, Decision
-from finality.runtime.telemetry.serve_pages import Address
+from finality.runtime.telemetry.http_endpoints import Address
 from finality.settings import load_context
 from finality.settings.placement_table import PlacementOptions, bytes_of, millicores_of
 from finality.site.audit.notes import noted_changes

@@ -10,8 +10,8 @@ import pytest
 
 from finality.core.log.commands import CommandRecord
 from finality.core.notes import Notes
-from finality.features.alerts.changes import ChangeSender, news_of_change
-from finality.features.alerts.receivers.chosen import kind_of
+from finality.features.alerts.audit_notifications import ChangeSender, news_of_change
+from finality.features.alerts.receivers.factory import kind_of
 from finality.features.alerts.sender import Senders
 from finality.features.topics.catalog import VERSIONS, Version
 from finality.settings import AlertOptions, ReceiverOptions

@@ -6,7 +6,7 @@ import pytest
 
 from finality.core.hashing import encode
 from finality.core.log.commands import CommandRecord
-from finality.core.log.given_again import to_give_again
+from finality.core.log.reissued_commands import to_give_again
 from support.histories.small_partition import BASE, JOB, Partition
 
 RERUN = [{"on": "VIOLATED", "action": "rerun"}]

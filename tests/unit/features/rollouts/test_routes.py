@@ -15,16 +15,16 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from litestar.testing import TestClient
 
 from finality.api.backend.notes import NoteStore
+from finality.api.caller_identity import Visitor
 from finality.api.http.app import build_app
-from finality.api.http.live import Changes
+from finality.api.http.change_stream import Changes
 from finality.api.rollouts.signed_bundles import SignedBundles
-from finality.api.visitor import Visitor
 from finality.core.errors import UsageError
 from finality.core.log.commands import CommandRecord
 from finality.core.notes import Notes, note_key
 from finality.features.rollouts import commands
 from finality.features.rollouts.documents import RolloutPlan
-from finality.features.rollouts.ledger import Ledger
+from finality.features.rollouts.rollout_state import Ledger
 from finality.site.audit.actor import actor
 from finality.site.audit.control_tail import GivenCommand
 from support.across_runs.dependent_runs import contract

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from finality.features.scaling.decisions import FLEET, Decision, FleetState, Rule, decisions_in
-from finality.features.scaling.memory import FleetMemory
+from finality.features.scaling.fleet_store import FleetMemory
 from support.api.kept_notes import KeptNotes
 
 

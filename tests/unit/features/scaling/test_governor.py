@@ -5,7 +5,7 @@ from __future__ import annotations
 import random
 from itertools import pairwise
 
-from finality.core.results.achievement import Achieved
+from finality.core.results.success_rate import Achieved
 from finality.features.scaling.decisions import Decision
 from finality.features.scaling.governor import Governor, Limits, Seen
 from finality.features.scaling.modes import Mode

@@ -13,7 +13,7 @@ from google.protobuf.message_factory import GetMessageClass
 
 from finality.core.errors import UsageError
 from finality.features.scaling.keda_server import KedaServer
-from finality.runtime.telemetry.serve_pages import Address
+from finality.runtime.telemetry.http_endpoints import Address
 from support.compiled_proto import compiled
 from support.tree import PACKAGE
 from support.waiting import until

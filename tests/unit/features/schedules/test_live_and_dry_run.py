@@ -19,7 +19,7 @@ from finality.core.log.genesis import Genesis, Parameters, Voters
 from finality.core.names import Names
 from finality.core.quorum.replica import Replica
 from finality.core.records import COMMAND, EVENT, GENESIS, KIND, TICK, Record
-from finality.features.contracts.rehearsal import Rehearsal
+from finality.features.contracts.dry_run import Rehearsal
 from finality.features.schedules import checker, input_runs
 from finality.features.schedules.expected_runs import decided_in, outlook
 from finality.features.schedules.timetable import Timetable

@@ -3,9 +3,9 @@
 import json
 import random
 
-from finality.features.schedules import begun_runs
-from finality.features.schedules.begun_runs import BegunRuns, selectors_of
+from finality.features.schedules import started_runs
 from finality.features.schedules.packed_runs import PackedRuns
+from finality.features.schedules.started_runs import BegunRuns, selectors_of
 from support.contract_documents import contract
 
 NOW = 1_800_000_000 * 10**9
@@ -37,7 +37,7 @@ def test_packing_changes_no_result(monkeypatch):
 
 
 def test_only_the_latest_ended_runs_are_kept(monkeypatch):
-    monkeypatch.setattr(begun_runs, "_KEPT", 2_000)
+    monkeypatch.setattr(started_runs, "_KEPT", 2_000)
     selectors = selectors_of([contract({"selector": {"series": "load"}, "expect": {"cron": "0 5 * * *"}})])
     runs = BegunRuns()
 

@@ -7,7 +7,7 @@ import json
 import pytest
 
 from finality.features.collectors.systems.base import iso_time
-from finality.features.contracts.rehearsal import Rehearsal
+from finality.features.contracts.dry_run import Rehearsal
 from finality.sources.files import FileRecords
 from support.contract_documents import contract
 

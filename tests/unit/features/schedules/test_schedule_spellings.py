@@ -11,8 +11,8 @@ import pytest
 from finality.core.contracts.contract import ContractError, compile_contract, contract_of_tree, version_faults
 from finality.core.contracts.json_schema import contract_schemas
 from finality.features.contracts.admission import faults_alone
-from finality.verify.refold.owed.contracts import compiled
-from finality.verify.refold.reading import document_of
+from finality.verify.refold.requirements.contracts import compiled
+from finality.verify.refold.strict_json import document_of
 from support.contract_documents import tree
 
 SCHEMA = jsonschema_rs.validator_for(contract_schemas()["contract.schema.json"].decode())

@@ -7,11 +7,11 @@ import time
 import pytest
 from litestar.testing import TestClient
 
-from finality.api.access.gate import COOKIE
+from finality.api.access.authenticator import COOKIE
 from finality.api.intake.open_runs import STARTS
 from finality.api.intake.script_runs import ScriptReport, record_of
 from finality.core.event import DELAYED, MAX_MESSAGE, decode_event
-from finality.features.contracts.rehearsal import Rehearsal
+from finality.features.contracts.dry_run import Rehearsal
 from support.api.intake_case import IntakeCase
 from support.records.folded import folded
 

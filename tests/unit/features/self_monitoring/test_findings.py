@@ -9,8 +9,8 @@ from finality.features.self_monitoring.findings import Finding, group_findings
 from finality.runtime.log_lines import secrets_of
 from finality.settings import load_context
 from finality.settings.fingerprints import sections_of
-from finality.settings.flat import flatten, masked
-from finality.site.changes.processes import ProcessReport
+from finality.settings.flattened import flatten, masked
+from finality.site.changes.process_reports import ProcessReport
 from finality.site.roles import _stopped_components
 
 URL = "https://monitor.example.com/ping/0123456789"

@@ -8,7 +8,7 @@ import pytest
 
 from finality.api.backend.backend import Backend
 from finality.api.backend.notes import NoteStore
-from finality.api.visitor import Visitor
+from finality.api.caller_identity import Visitor
 from finality.core.errors import UsageError
 from finality.core.event import Event
 from finality.core.notes import note_key

@@ -11,7 +11,7 @@ from finality.core.contracts.contract import compile_contract, contract_of_tree
 from finality.core.errors import UsageError
 from finality.core.notes import Notes
 from finality.features.alerts.audience import mismatch
-from finality.features.alerts.news import AlertNotification
+from finality.features.alerts.notification import AlertNotification
 from finality.features.alerts.receivers.mail import Mail
 from finality.features.alerts.receivers.plugin import PluginReceiver
 from finality.features.alerts.silences import SILENCES, Silence
@@ -22,8 +22,8 @@ from finality.features.series.profile import Profile, combined
 from finality.features.series.registry import Registry
 from finality.index.find_series import SeriesQuery
 from finality.options import ReceiverOptions
-from finality.verify.refold.owed.contracts import compiled
-from finality.verify.refold.reading import document_of
+from finality.verify.refold.requirements.contracts import compiled
+from finality.verify.refold.strict_json import document_of
 from support.across_runs.dependent_runs import MINUTE, contract, document, dry_run, run
 from support.across_runs.watched_site import HOUR, MIDNIGHT
 from support.api.alert_case import AlertCase, problem

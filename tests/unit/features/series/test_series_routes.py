@@ -6,7 +6,7 @@ from contextlib import closing
 import pytest
 
 from finality.api.backend.notes import NoteStore
-from finality.api.visitor import Visitor
+from finality.api.caller_identity import Visitor
 from finality.core.event import Event
 from finality.core.notes import note_key
 from finality.features.series.records import BREAKS, EXCUSES

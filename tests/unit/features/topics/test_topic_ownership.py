@@ -9,13 +9,13 @@ from msgspec.structs import replace
 
 from finality.api.backend.freshness import Freshness
 from finality.api.backend.status import DeadLetterTopics
+from finality.api.caller_identity import Visitor
 from finality.api.operations import dead_letters
 from finality.api.operations.caller import Caller
-from finality.api.visitor import Visitor
 from finality.core.errors import UsageError
 from finality.core.interfaces import LineLog
 from finality.core.notes import Notes
-from finality.features.topics import apply, follow
+from finality.features.topics import apply, catalog_follower
 from finality.features.topics.catalog import VERSIONS, Applied, Catalog
 from finality.features.topics.mapper import Mapper
 from finality.features.topics.reader import MappingReader
@@ -43,8 +43,8 @@ def test_the_permitted_tenant_gets_every_record(monkeypatch, count):
     notes = Notes()
     for row in HISTORY[:count]:
         VERSIONS.put(notes, f"{row.tenant}/{row.name}/{row.order}", row, 1)
-    monkeypatch.setattr(follow, "NotesTail", lambda *_: SimpleNamespace(notes=notes, catch_up=lambda: None))
-    assert tenants_read(Topic(), follow.FollowedCatalog(CONTEXT, ())) == ["acme"] * 4
+    monkeypatch.setattr(catalog_follower, "NotesTail", lambda *_: SimpleNamespace(notes=notes, catch_up=lambda: None))
+    assert tenants_read(Topic(), catalog_follower.FollowedCatalog(CONTEXT, ())) == ["acme"] * 4
 
 
 def test_the_reader_checks_each_record_whatever_the_catalog_says():

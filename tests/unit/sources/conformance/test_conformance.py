@@ -10,12 +10,12 @@ import pytest
 
 from finality.core.event import Event, check_event
 from finality.features.collectors.worker import system_of
-from finality.features.contracts.rehearsal import Rehearsal
+from finality.features.contracts.dry_run import Rehearsal
 from finality.options import CollectorOptions
 from finality.sources.base import Reading, Source
 from finality.sources.declared.presets import preset_names, preset_text
+from finality.sources.older_fold_versions import as_folded
 from finality.sources.registry import SOURCES, source_by_name
-from finality.sources.unrevised import as_folded
 from support.conformance.causes import CAUSES, WITHOUT_CAUSES
 from support.conformance.ci_models import GITHUB, GITLAB, JENKINS, show_github, show_gitlab, show_jenkins
 from support.conformance.lifecycle import JOBS, Model, Moment, runs_of

@@ -13,16 +13,16 @@ from finality.core.interfaces import RawRecord, SourcePartition
 from finality.core.log.control_topic import ControlLog
 from finality.core.names import Names
 from finality.core.records import COMMAND, FORCED, KIND, Record
-from finality.features.collectors.outlet import Routing
+from finality.features.collectors.kafka_output import Routing
 from finality.features.collectors.systems.base import json_record
-from finality.features.contracts.rehearsal import Rehearsal
+from finality.features.contracts.dry_run import Rehearsal
 from finality.options import CollectorOptions
 from finality.runtime.build_ingest import chooser, sources_of
 from finality.settings import Context
 from finality.sources.applied_contracts import AppliedContracts
 from finality.sources.files import FileRecords
-from finality.sources.former_descriptions import Dependants
 from finality.sources.gitlab import SOURCE_BRANCH
+from finality.sources.legacy_series_names import Dependants
 from finality.sources.registry import source_by_name
 from finality.workers.ingest.map_batch import BatchMapper, Session
 from support.contract_documents import contract, tree

@@ -6,7 +6,7 @@ from datetime import UTC, datetime
 import pytest
 
 from finality.sources.declared.conversions import metric
-from finality.sources.declared.shape import Take
+from finality.sources.declared.schema import Take
 from finality.sources.suggesting.suggest import suggest_for_file, suggest_source
 from support.records.declared_sources import checked, event_of, jobs_of, source_in
 

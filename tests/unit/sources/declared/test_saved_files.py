@@ -7,7 +7,7 @@ import json
 import pytest
 
 from finality.core.errors import Rejected
-from finality.sources.declared.shape import Take
+from finality.sources.declared.schema import Take
 from finality.sources.declared.times import time_reader
 from finality.sources.suggesting.suggest import suggest_for_file
 from support.command import finality

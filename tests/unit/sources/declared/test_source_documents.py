@@ -17,7 +17,7 @@ from finality.sources.declared.document import (
     source_schema,
 )
 from finality.sources.declared.presets import preset_names, preset_text
-from finality.sources.declared.shape import Csv, RecordType, Spec, Take
+from finality.sources.declared.schema import Csv, RecordType, Spec, Take
 from support.records.declared_sources import document_text, source_of
 from support.tree import ROOT
 

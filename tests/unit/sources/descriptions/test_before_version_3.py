@@ -10,8 +10,8 @@ import pytest
 
 from finality.core.errors import Rejected
 from finality.core.event import encode_event
+from finality.sources.older_fold_versions import as_folded
 from finality.sources.registry import source_by_name
-from finality.sources.unrevised import as_folded
 from support.records.mapped_files import DATA
 from support.records.scheduled_records import RETRIED_PIPELINE, airflow_run, cron_job
 from support.records.truth_tables import SETS

@@ -8,7 +8,7 @@ from functools import cache
 
 import pytest
 
-from finality.core.jobs.describing.in_entries import names_of
+from finality.core.jobs.describing.entry_fields import names_of
 from finality.sources.reading.times import iso
 from finality.sources.registry import source_by_name
 from support.records.folded import folded

@@ -7,8 +7,8 @@ import json
 import pytest
 
 from finality.sources.base import SourceSettings
+from finality.sources.older_fold_versions import as_folded
 from finality.sources.registry import source_by_name
-from finality.sources.unrevised import as_folded
 
 AT = "2026-03-02T00:00:{:02d}Z"
 META = {"uid": "u", "name": "a"}

@@ -6,7 +6,7 @@ import pytest
 
 from finality.core.errors import UsageError
 from finality.sources.files import FileRecords
-from finality.sources.reading.other_forms import OtherForm, remedy
+from finality.sources.reading.unsupported_formats import OtherForm, remedy
 from finality.sources.registry import SOURCES
 
 FORMS = [

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterable
 
-from finality.core.figures import Figure
+from finality.core.metrics import Figure
 
 __all__ = ["TenantLimits", "share_of"]
 

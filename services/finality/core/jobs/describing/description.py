@@ -66,7 +66,7 @@ class Description(msgspec.Struct, gc=False):
 
     `whole` has all values, under the greatest order key. `layers` are in ascending order, or () if `whole` is the only
     layer. `message` is (order key, text, attempt, time). Whether it is superseded depends on the job; see
-    `in_entries.py`.
+    `entry_fields.py`.
     """
 
     whole: Layer

@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 from finality.core.contracts.contract import Contract
-from finality.core.jobs.across_runs.waiting import add_findings
-from finality.core.jobs.describing.in_entries import add_description
+from finality.core.jobs.across_runs.await_evidence import add_findings
+from finality.core.jobs.describing.entry_fields import add_description
 from finality.core.jobs.entries import OutcomeEntry
 from finality.core.jobs.job import EXPIRED, NO_TIME, Job
-from finality.core.jobs.job_item import text
+from finality.core.jobs.job_state_item import text
 from finality.core.jobs.marks import CUT_SHORT
 from finality.core.jobs.outcome import is_cut_short, judge, marks_of, outcome_of, reached_stages
 from finality.core.jobs.state import State

@@ -9,8 +9,8 @@ from __future__ import annotations
 from finality.core.event import ENDED, MAX_ATTEMPT, Event
 from finality.core.jobs.compensation import command_id, request
 from finality.core.jobs.job import NO_TIME, RERUN, OrderKey, order_key
-from finality.core.jobs.job_item import text
 from finality.core.jobs.job_rules import JobRules
+from finality.core.jobs.job_state_item import text
 from finality.core.jobs.timers import DEADLINE
 from finality.core.log.commands import CommandRecord, is_rerun
 

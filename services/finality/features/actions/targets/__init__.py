@@ -13,6 +13,6 @@
 | http, command, plugin | It is never sent twice, unless the action sets `idempotent`. |
 """
 
-from finality.features.actions.targets.carry_out import ExecutionContext, Result, carry_out, may_repeat
+from finality.features.actions.targets.dispatch import ExecutionContext, Result, carry_out, may_repeat
 
-__all__ = ["Means", "Result", "carry_out", "may_repeat"]
+__all__ = ["ExecutionContext", "Result", "carry_out", "may_repeat"]

@@ -21,7 +21,7 @@ from uuid import UUID
 
 from finality.features.actions.action import Airflow, AirflowClear, AirflowTrigger
 from finality.features.actions.http_client import Answer, Away, InDoubt, Refused
-from finality.features.actions.targets.means import ExecutionContext, secret_text
+from finality.features.actions.targets.execution_context import ExecutionContext, secret_text
 
 __all__ = ["airflow"]
 

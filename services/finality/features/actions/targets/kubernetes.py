@@ -17,7 +17,7 @@ from typing import Any
 from finality.core.event import ORDER_LABEL
 from finality.features.actions.action import Kubernetes, Secret
 from finality.features.actions.http_client import Answer, Away, Http, Refused
-from finality.features.actions.targets.means import ExecutionContext
+from finality.features.actions.targets.execution_context import ExecutionContext
 
 __all__ = ["kubernetes"]
 

@@ -14,7 +14,7 @@ import msgspec
 
 from finality.features.actions.action import Dbt, LocalCommand
 from finality.features.actions.http_client import Away, Refused
-from finality.features.actions.targets.means import ExecutionContext, secret_text
+from finality.features.actions.targets.execution_context import ExecutionContext, secret_text
 from finality.features.actions.targets.slurm import slurm
 
 __all__ = ["dbt", "local_command", "slurm"]

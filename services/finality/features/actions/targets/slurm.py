@@ -13,7 +13,7 @@ import time
 
 from finality.features.actions.action import Slurm
 from finality.features.actions.http_client import Away, InDoubt, Refused
-from finality.features.actions.targets.means import ExecutionContext, Ran, TimedOut, secret_text
+from finality.features.actions.targets.execution_context import ExecutionContext, Ran, TimedOut, secret_text
 
 __all__ = ["slurm"]
 

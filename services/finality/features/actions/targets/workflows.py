@@ -10,7 +10,7 @@ from __future__ import annotations
 
 from finality.features.actions.action import Argo, GitHub
 from finality.features.actions.http_client import Away, Refused
-from finality.features.actions.targets.means import ExecutionContext
+from finality.features.actions.targets.execution_context import ExecutionContext
 
 __all__ = ["argo", "github"]
 

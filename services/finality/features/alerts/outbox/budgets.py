@@ -6,10 +6,10 @@ from collections.abc import Callable, Mapping
 
 from msgspec.structs import replace
 
+from finality.features.alerts.alert_state import StoredAlert
 from finality.features.alerts.outbox.grouping import absent_link
 from finality.features.alerts.outbox.miss_table import MissTable
 from finality.features.alerts.outbox.records import Miss
-from finality.features.alerts.standing import StoredAlert
 
 __all__ = ["merge_budget", "stands_for_others"]
 

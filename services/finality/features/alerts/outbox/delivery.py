@@ -14,8 +14,8 @@ from typing import NamedTuple
 
 from msgspec.structs import replace
 
-from finality.features.alerts.receivers.kind import Rhythm
-from finality.features.alerts.standing import DeliveryState, StoredAlert
+from finality.features.alerts.alert_state import DeliveryState, StoredAlert
+from finality.features.alerts.receivers.interface import Rhythm
 
 __all__ = ["GATHER_MS", "GIVEN_UP_MS", "Backlog", "condition_backlog", "is_repeat", "next_message", "update_at"]
 

@@ -7,9 +7,7 @@ from typing import NamedTuple
 
 from msgspec.structs import replace
 
-from finality.features.alerts.news import AlertNotification
-from finality.features.alerts.outbox.records import Miss
-from finality.features.alerts.standing import (
+from finality.features.alerts.alert_state import (
     KNOWN,
     NAMED_SERIES,
     WORST,
@@ -18,6 +16,8 @@ from finality.features.alerts.standing import (
     StoredAlert,
     short_name,
 )
+from finality.features.alerts.notification import AlertNotification
+from finality.features.alerts.outbox.records import Miss
 from finality.features.series.profile import Profile, combined, with_texts_of
 
 __all__ = ["describe_alert", "describe_news", "describe_present"]

@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Mapping
 from functools import partial
 
+from finality.features.alerts.alert_state import StoredAlert, ident_of
 from finality.features.alerts.outbox.miss_table import MissTable
 from finality.features.alerts.outbox.records import Miss, Receipt
 from finality.features.alerts.problem import ENDINGS
-from finality.features.alerts.standing import StoredAlert, ident_of
 from finality.index.members import Member
 
 __all__ = [

@@ -13,7 +13,9 @@ from typing import Literal
 
 from msgspec.structs import replace
 
+from finality.features.alerts.alert_state import StoredAlert, alert_id, ident_of, short_name
 from finality.features.alerts.audience import mismatch
+from finality.features.alerts.checkpoints import Mark
 from finality.features.alerts.outbox import grouping
 from finality.features.alerts.outbox.budgets import merge_budget, stands_for_others
 from finality.features.alerts.outbox.delivery import GATHER_MS, GIVEN_UP_MS, Backlog
@@ -25,9 +27,7 @@ from finality.features.alerts.outbox.summaries import Bursts, drop_ended_members
 from finality.features.alerts.outbox.team_choices import NO_CHOICES, TeamChoices
 from finality.features.alerts.outbox.tenant_limits import OpenAlerts, limit_series, redundant_record
 from finality.features.alerts.problem import ENDINGS, Problem
-from finality.features.alerts.progress import Mark
 from finality.features.alerts.silences import Silence, silence_of_alert, silence_over
-from finality.features.alerts.standing import StoredAlert, alert_id, ident_of, short_name
 from finality.features.series.destinations import is_destination
 from finality.features.series.profile import Profile
 

@@ -6,10 +6,10 @@ from collections.abc import Callable, Container, Mapping, Sequence
 from math import inf
 from typing import NamedTuple
 
+from finality.features.alerts.alert_state import UNFINISHED, BrokenJob, DeliveryState, StoredAlert
 from finality.features.alerts.audience import mismatch
 from finality.features.alerts.outbox.delivery import GATHER_MS, GIVEN_UP_MS, Backlog, update_at
 from finality.features.alerts.outbox.records import Miss, Receipt
-from finality.features.alerts.standing import UNFINISHED, BrokenJob, DeliveryState, StoredAlert
 from finality.options import ReceiverOptions
 
 __all__ = ["Receiver", "backlog_of", "receipts_of", "why_unmatched"]

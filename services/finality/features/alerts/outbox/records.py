@@ -8,8 +8,8 @@ from typing import Literal
 import msgspec
 
 from finality.core.note_collections import Collection, Expiry, after_days
+from finality.features.alerts.alert_state import BrokenJob, described, fingerprint
 from finality.features.alerts.problem import ENDINGS, Problem
-from finality.features.alerts.standing import BrokenJob, described, fingerprint
 from finality.features.series.profile import NO_PROFILE, Profile
 from finality.site.audit.notes import audited_as
 

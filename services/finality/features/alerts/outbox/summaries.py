@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Callable, Mapping
 
-from finality.features.alerts.standing import ANY_CONTRACT, WORST, StoredAlert, ident_of
+from finality.features.alerts.alert_state import ANY_CONTRACT, WORST, StoredAlert, ident_of
 from finality.features.series.profile import combined
 
 __all__ = ["Bursts", "drop_ended_members"]

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import NamedTuple
 
+from finality.features.alerts.alert_state import StoredAlert
 from finality.features.alerts.outbox.receipts import Receiver
 from finality.features.alerts.outbox.records import Miss
-from finality.features.alerts.standing import StoredAlert
 from finality.features.series.destinations import Choice, Subject, is_destination, receiver_for
 
 __all__ = ["NO_CHOICES", "TeamChoices"]

@@ -7,10 +7,10 @@ from collections.abc import Mapping
 
 from msgspec.structs import replace
 
+from finality.features.alerts.alert_state import StoredAlert
 from finality.features.alerts.outbox.miss_table import MissTable
 from finality.features.alerts.outbox.records import Miss
 from finality.features.alerts.problem import ENDINGS
-from finality.features.alerts.standing import StoredAlert
 
 __all__ = ["MAX_FAILING_SERIES", "MAX_OPEN_ALERTS", "OpenAlerts", "limit_series", "redundant_record"]
 

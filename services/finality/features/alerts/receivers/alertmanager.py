@@ -15,8 +15,8 @@ from collections.abc import Sequence
 
 from finality.core.hashing import encode
 from finality.features.alerts.http_post import Answer, Post
-from finality.features.alerts.news import AlertNotification, iso, text_of
-from finality.features.alerts.receivers.kind import Rhythm, Verdict
+from finality.features.alerts.notification import AlertNotification, iso, text_of
+from finality.features.alerts.receivers.interface import Rhythm, Verdict
 
 __all__ = ["Alertmanager"]
 

@@ -13,8 +13,8 @@ from email.utils import format_datetime
 
 from finality.features.alerts.http_post import Answer, Post
 from finality.features.alerts.mail_text import mail_text
-from finality.features.alerts.news import AlertNotification
-from finality.features.alerts.receivers.kind import Rhythm, Verdict
+from finality.features.alerts.notification import AlertNotification
+from finality.features.alerts.receivers.interface import Rhythm, Verdict
 
 __all__ = ["Mail"]
 

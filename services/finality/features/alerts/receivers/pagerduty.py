@@ -8,8 +8,8 @@ from __future__ import annotations
 
 from finality.core.hashing import encode
 from finality.features.alerts.http_post import Answer, Post
-from finality.features.alerts.news import AlertNotification, iso, text_of
-from finality.features.alerts.receivers.kind import Rhythm, Verdict, verdict_of
+from finality.features.alerts.notification import AlertNotification, iso, text_of
+from finality.features.alerts.receivers.interface import Rhythm, Verdict, verdict_of
 from finality.options import PAGERDUTY_URL
 
 __all__ = ["PagerDuty"]

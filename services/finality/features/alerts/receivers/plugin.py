@@ -5,8 +5,8 @@ from __future__ import annotations
 import json
 
 from finality.features.alerts.http_post import Answer, Post
-from finality.features.alerts.news import AlertNotification
-from finality.features.alerts.receivers.kind import Rhythm, Verdict, verdict_of
+from finality.features.alerts.notification import AlertNotification
+from finality.features.alerts.receivers.interface import Rhythm, Verdict, verdict_of
 from finality.features.alerts.receivers.standard_webhook import webhook_body, webhook_id
 
 __all__ = ["PluginReceiver"]

@@ -14,8 +14,8 @@ import re
 
 from finality.core.hashing import encode
 from finality.features.alerts.http_post import Answer, Post
-from finality.features.alerts.news import AlertNotification, brief_of
-from finality.features.alerts.receivers.kind import Rhythm, Verdict, verdict_of
+from finality.features.alerts.notification import AlertNotification, brief_of
+from finality.features.alerts.receivers.interface import Rhythm, Verdict, verdict_of
 
 __all__ = ["Slack", "title_markup"]
 

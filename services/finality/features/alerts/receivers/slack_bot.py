@@ -1,4 +1,4 @@
-"""Slack's Web API with a bot token. `live_messages.py` decides which message a request answers or edits.
+"""Slack's Web API with a bot token. `slack_threads.py` decides which message a request answers or edits.
 
 Source: Slack's references "chat.postMessage" and "chat.update" (errors come with HTTP 200 and `"ok": false`), and "Rate
 limits" (one message a second in each channel, several hundred a minute in a workspace, and 50 edits a minute).
@@ -12,8 +12,8 @@ import msgspec
 
 from finality.core.hashing import encode
 from finality.features.alerts.http_post import Answer, Post
-from finality.features.alerts.news import AlertNotification
-from finality.features.alerts.receivers.kind import Rhythm, Verdict, verdict_of
+from finality.features.alerts.notification import AlertNotification
+from finality.features.alerts.receivers.interface import Rhythm, Verdict, verdict_of
 from finality.features.alerts.receivers.slack_card import Card, card_of, content_of
 from finality.options import SLACK_URL
 

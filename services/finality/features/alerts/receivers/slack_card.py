@@ -14,10 +14,10 @@ from urllib.parse import urlencode
 
 import msgspec
 
-from finality.features.alerts.news import AlertNotification, brief_of
+from finality.features.alerts.alert_state import BrokenJob
+from finality.features.alerts.notification import AlertNotification, brief_of
 from finality.features.alerts.problem import ENDINGS
 from finality.features.alerts.receivers.slack import title_markup
-from finality.features.alerts.standing import BrokenJob
 
 __all__ = ["Card", "card_of", "content_of"]
 

@@ -15,10 +15,10 @@ import msgspec
 
 from finality.core.errors import UsageError
 from finality.core.hashing import encode
+from finality.features.alerts.alert_state import BrokenJob
 from finality.features.alerts.http_post import Answer, Post
-from finality.features.alerts.news import AlertNotification, iso
-from finality.features.alerts.receivers.kind import Rhythm, Verdict
-from finality.features.alerts.standing import BrokenJob
+from finality.features.alerts.notification import AlertNotification, iso
+from finality.features.alerts.receivers.interface import Rhythm, Verdict
 from finality.site.audit.changes import Change
 
 __all__ = ["StandardWebhook", "webhook_body", "webhook_id"]

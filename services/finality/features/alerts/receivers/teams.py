@@ -17,8 +17,8 @@ from typing import Any
 
 from finality.core.hashing import encode
 from finality.features.alerts.http_post import Answer, Post
-from finality.features.alerts.news import AlertNotification, brief_of
-from finality.features.alerts.receivers.kind import Budget, Rhythm, Verdict, verdict_of
+from finality.features.alerts.notification import AlertNotification, brief_of
+from finality.features.alerts.receivers.interface import Budget, Rhythm, Verdict, verdict_of
 
 __all__ = ["Teams"]
 

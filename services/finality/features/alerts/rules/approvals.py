@@ -7,8 +7,8 @@ from collections.abc import Callable
 from finality.core.interfaces import Clock
 from finality.core.note_collections import Index
 from finality.core.notes import Notes
-from finality.features.actions.orders import ORDERS, Done, with_decisions
-from finality.features.alerts.news import moment
+from finality.features.actions.request_history import ORDERS, Done, with_decisions
+from finality.features.alerts.notification import moment
 from finality.features.alerts.problem import Problem
 from finality.features.alerts.rules.problems import problem_of
 from finality.features.alerts.service import Alerting

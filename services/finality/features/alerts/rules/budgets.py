@@ -9,8 +9,8 @@ from itertools import chain
 from finality.core.contracts.contract import Contract
 from finality.core.contracts.quantity import parse_duration
 from finality.core.errors import Retry
-from finality.core.figures import Figure
 from finality.core.interfaces import Clock
+from finality.core.metrics import Figure
 from finality.core.plurals import counted
 from finality.features.alerts.problem import Problem
 from finality.features.alerts.service import Alerting
@@ -18,8 +18,8 @@ from finality.features.objectives.budget import status_of
 from finality.features.objectives.documents import ObjectiveStatus
 from finality.index.read_index import IndexReader, Row
 from finality.index.runs import Run
+from finality.runtime.failed_items import SetAside
 from finality.runtime.service_log import SERVICE_LOG
-from finality.runtime.set_aside import SetAside
 from finality.runtime.tenant_queue import in_turns
 
 __all__ = ["Budgets"]

@@ -11,7 +11,7 @@ from collections.abc import Collection
 
 from msgspec.structs import replace
 
-from finality.features.alerts.progress import Mark, position_of
+from finality.features.alerts.checkpoints import Mark, position_of
 from finality.features.alerts.rules.look_ahead import LookAhead
 from finality.features.alerts.service import Alerting
 from finality.index.read_index import IndexReader, Row

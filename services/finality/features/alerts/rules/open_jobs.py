@@ -6,9 +6,9 @@ from collections.abc import Callable, Iterable, Iterator
 from itertools import chain, islice
 
 from finality.core.contracts.contract import Contract
-from finality.core.figures import Figure
 from finality.core.interfaces import Clock
 from finality.core.jobs.marks import HISTORY
+from finality.core.metrics import Figure
 from finality.features.alerts.problem import PROBE_SAYS, Problem
 from finality.features.alerts.rules.drift import Drift
 from finality.features.alerts.rules.probes import Probes
@@ -18,7 +18,7 @@ from finality.features.forecast.at_risk import Forecast
 from finality.index.job_query import OPEN, JobQuery
 from finality.index.read_index import IndexReader, Row
 from finality.index.runs import Run
-from finality.runtime.set_aside import SetAside
+from finality.runtime.failed_items import SetAside
 from finality.runtime.tenant_queue import in_turns
 
 __all__ = ["OpenJobAlerts"]

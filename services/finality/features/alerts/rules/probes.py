@@ -17,7 +17,7 @@ from finality.outbound.allow_list import is_allowed
 from finality.outbound.messages import Request, RequestFailed
 from finality.outbound.request import send
 from finality.outbound.route import DIRECT, Route
-from finality.runtime.set_aside import SetAside
+from finality.runtime.failed_items import SetAside
 
 __all__ = ["Probed", "Probes"]
 

@@ -14,33 +14,33 @@ from finality.core.interfaces import Clock
 from finality.core.job_key import parse_job_key
 from finality.core.jobs.marks import GAP_IN_REPORTS, HISTORY, is_history
 from finality.features.actions.known_actions import actions_in
+from finality.features.alerts.alert_state import UNFINISHED, BrokenJob, described, short_name
+from finality.features.alerts.checkpoints import position_of
 from finality.features.alerts.outbox.grouping import absent_link, overlaps
 from finality.features.alerts.outbox.machine import Outbox
 from finality.features.alerts.outbox.records import Miss, miss_of
 from finality.features.alerts.problem import ENDINGS, Problem
-from finality.features.alerts.progress import position_of
 from finality.features.alerts.rules.awaited_actions import certain_misses
+from finality.features.alerts.rules.dismissals import ManagedMisses
 from finality.features.alerts.rules.log_cursor import LogCursor
-from finality.features.alerts.rules.managed import ManagedMisses
 from finality.features.alerts.rules.series_facts import SeriesFacts, arrival_bound, can_recover, recovery_time
 from finality.features.alerts.rules.upstream import Upstream, upstream_of
 from finality.features.alerts.service import Alerting
-from finality.features.alerts.standing import UNFINISHED, BrokenJob, described, short_name
 from finality.features.alerts.wording import excerpt, host_of, instance_of, state_of, what_happened, what_missed
 from finality.features.schedules.placeholders import missed_job
 from finality.features.series.labels import labels_of_run
 from finality.features.series.profile import Profile
 from finality.features.series.slot_ids import contract_of_slot
-from finality.index.advice import what_to_send
 from finality.index.attempt_timers import overdue_attempts
 from finality.index.job_query import JobQuery
-from finality.index.launched import is_left_to_launcher
+from finality.index.launched_spark_runs import is_left_to_launcher
 from finality.index.members import is_placeholder_key
 from finality.index.read_index import IndexReader, Row
 from finality.index.runs import Run
 from finality.index.tables import changed_ms
 from finality.index.time_limits import missed_limit
-from finality.runtime.set_aside import SetAside
+from finality.index.unproven_advice import what_to_send
+from finality.runtime.failed_items import SetAside
 
 __all__ = ["Problems", "problem_of", "said_of"]
 

@@ -10,7 +10,7 @@ from finality.features.alerts.service import Alerting
 from finality.features.forecast.at_risk import Forecast
 from finality.features.forecast.documents import AtRisk
 from finality.index.read_index import Row
-from finality.runtime.set_aside import SetAside
+from finality.runtime.failed_items import SetAside
 from finality.runtime.tenant_queue import in_turns
 
 __all__ = ["warn_of_risks"]

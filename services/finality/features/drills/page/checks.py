@@ -6,8 +6,8 @@ from collections.abc import Mapping
 from typing import Any
 from xml.etree.ElementTree import Element
 
+from finality.features.drills.page.formatting import count, duration, plural
 from finality.features.drills.page.recovery import takeover_name
-from finality.features.drills.page.words import count, duration, plural
 from finality.formats.markup import Part, element, items, section, table, users
 
 __all__ = ["clean_up", "jobs", "not_copied", "settings"]

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from xml.etree.ElementTree import Element
 
-from finality.features.drills.page.words import duration
+from finality.features.drills.page.formatting import duration
 from finality.formats.markup import Part, element
 
 __all__ = ["drawing", "figure_of", "label", "share", "time_line"]

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from typing import Any
 from xml.etree.ElementTree import Element
 
-from finality.features.drills.page.words import UNKNOWN, count
+from finality.features.drills.page.formatting import UNKNOWN, count
 from finality.features.drills.saved_state import STATE_FILE
 from finality.formats.markup import Part, element, section, table, users
 

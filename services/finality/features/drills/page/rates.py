@@ -11,7 +11,7 @@ from typing import Any
 from xml.etree.ElementTree import Element
 
 from finality.features.drills.page.drawing import drawing, figure_of, label, share, time_line
-from finality.features.drills.page.words import count, plural
+from finality.features.drills.page.formatting import count, plural
 from finality.formats.markup import Part, element, section, table, users
 
 __all__ = ["rates"]

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from typing import Any
 from xml.etree.ElementTree import Element
 
-from finality.features.drills.page.words import UNKNOWN, clock_of, duration, time_of
+from finality.features.drills.page.formatting import UNKNOWN, clock_of, duration, time_of
 from finality.formats.markup import Part, element, section, users
 
 __all__ = ["recovery", "takeover_name"]

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from typing import Any
 from xml.etree.ElementTree import Element
 
-from finality.features.drills.page.words import bound, count, figure, name_of, plural
+from finality.features.drills.page.formatting import bound, count, figure, name_of, plural
 from finality.formats.markup import Part, element, section, table, users
 
 __all__ = ["goals", "sentence", "verdict"]

@@ -10,13 +10,13 @@ from typing import Any
 from xml.etree.ElementTree import Element
 
 from finality.features.drills.page.checks import clean_up, jobs, not_copied, settings
+from finality.features.drills.page.formatting import duration, plural, time_of
 from finality.features.drills.page.proof import annex, proof
 from finality.features.drills.page.rates import rates
 from finality.features.drills.page.recovery import recovery
 from finality.features.drills.page.regulation import regulation
 from finality.features.drills.page.timeline import timeline
 from finality.features.drills.page.verdict import goals, verdict
-from finality.features.drills.page.words import duration, plural, time_of
 from finality.formats.markup import Part, element, users, written
 
 __all__ = ["page_of"]

@@ -10,9 +10,9 @@ import msgspec
 
 from finality.core.contracts.contract import Contract
 from finality.features.topics.interfaces.impact import Finding
+from finality.features.topics.interfaces.mapping_reads import layers_of
 from finality.features.topics.interfaces.rules import BREAK, UNCHECKED
-from finality.features.topics.interfaces.uses import layers_of
-from finality.sources.declared.shape import SourceDocument
+from finality.sources.declared.schema import SourceDocument
 
 __all__ = ["Affected", "affected_contracts"]
 

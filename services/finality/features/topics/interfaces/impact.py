@@ -6,11 +6,11 @@ from collections.abc import Collection, Iterator
 from typing import NamedTuple
 
 from finality.features.topics.interfaces.document import Interface
+from finality.features.topics.interfaces.mapping_reads import Layer, Use, layers_of
 from finality.features.topics.interfaces.rules import BREAK, UNCHECKED, WARNING, Problem, judge, listed, unmapped
 from finality.features.topics.interfaces.shapes import TooComplex
-from finality.features.topics.interfaces.uses import Layer, Use, layers_of
 from finality.features.topics.interfaces.variants import Sorted, Variant
-from finality.sources.declared.shape import Spec
+from finality.sources.declared.schema import Spec
 
 __all__ = ["Finding", "Impact", "impact_of"]
 

@@ -11,10 +11,10 @@ from finality.core.errors import Rejected
 from finality.core.event import PHASES
 from finality.features.topics.interfaces.avro import LOCAL_TIME
 from finality.features.topics.interfaces.lookup import Found
-from finality.features.topics.interfaces.uses import Use
+from finality.features.topics.interfaces.mapping_reads import Use
 from finality.features.topics.interfaces.variants import Sorted, Variant
 from finality.sources.declared.fields import IGNORE
-from finality.sources.declared.shape import Take
+from finality.sources.declared.schema import Take
 from finality.sources.declared.times import time_reader
 from finality.sources.declared.values import lookup
 

@@ -9,10 +9,10 @@ from typing import Any, NamedTuple
 
 from finality.features.topics.interfaces.document import Interface, Message
 from finality.features.topics.interfaces.lookup import Found, Start, find, union
+from finality.features.topics.interfaces.mapping_reads import Layer, Use
 from finality.features.topics.interfaces.shapes import Expander, Shape
-from finality.features.topics.interfaces.uses import Layer, Use
 from finality.sources.declared.paths import scalar_text
-from finality.sources.declared.shape import Condition, Spec
+from finality.sources.declared.schema import Condition, Spec
 from finality.sources.declared.values import lookup
 
 __all__ = ["Sorted", "Variant", "names_topic"]

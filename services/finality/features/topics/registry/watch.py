@@ -23,7 +23,7 @@ from finality.features.topics.interfaces.text import parse
 from finality.features.topics.registry.client import RegistryClient
 from finality.options import RegistryOptions
 from finality.runtime.service_log import SERVICE_LOG
-from finality.sources.declared.shape import Spec
+from finality.sources.declared.schema import Spec
 
 __all__ = ["SchemaWatch"]
 

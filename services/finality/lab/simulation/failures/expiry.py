@@ -8,13 +8,13 @@ that retention overtakes anyway stops with a named error.
 
 from __future__ import annotations
 
-from finality.core.log.copying import InputTail
+from finality.core.log.partition_copy import InputTail
 from finality.core.log.read_entries import LogView
 from finality.core.quorum.state_topic import Contents, decode_commit
 from finality.core.records import COPY, decode_copy
-from finality.core.results.plain_record import index_of
+from finality.core.results.output_record import index_of
+from finality.lab.simulation.scheduler import MS
 from finality.lab.simulation.simulated_site import Projection, SimulatedSite, owed_sources
-from finality.lab.simulation.world import MS
 
 __all__ = ["compact", "overtake", "recreate", "retire"]
 

@@ -14,7 +14,7 @@ from finality.core.interfaces import RawRecord, SourcePartition
 from finality.core.log.control_topic import ControlLog
 from finality.lab.simulation.models.kafka import ModelCluster, Partition
 from finality.lab.simulation.models.network import NetworkLink
-from finality.lab.simulation.world import MS, SECOND
+from finality.lab.simulation.scheduler import MS, SECOND
 
 __all__ = ["ModelGroup", "ModelGroupReader", "ModelLag"]
 

@@ -10,7 +10,7 @@ from collections.abc import Iterable, Sequence
 
 from finality.core.results.read_model import MANY, Extension
 from finality.lab.simulation.models.network import NetworkLink
-from finality.lab.simulation.world import MS, World
+from finality.lab.simulation.scheduler import MS, World
 
 __all__ = ["ModelRowStore", "ModelRows"]
 

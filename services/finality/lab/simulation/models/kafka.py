@@ -21,7 +21,7 @@ from finality.core.errors import IntegrityFault
 from finality.core.interfaces import Delivery, End
 from finality.core.records import Headers, Record
 from finality.lab.simulation.models.network import NetworkLink
-from finality.lab.simulation.world import MS, SECOND, World
+from finality.lab.simulation.scheduler import MS, SECOND, World
 
 __all__ = ["ModelAppender", "ModelCluster", "ModelReader", "Partition"]
 

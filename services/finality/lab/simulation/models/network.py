@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from random import Random
 
-from finality.lab.simulation.world import MS, World
+from finality.lab.simulation.scheduler import MS, World
 
 __all__ = ["NetworkLink"]
 

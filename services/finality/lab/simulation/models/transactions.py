@@ -13,7 +13,7 @@ from finality.core.interfaces import SinkReport
 from finality.core.records import Out, Record
 from finality.lab.simulation.models.kafka import ModelCluster
 from finality.lab.simulation.models.network import NetworkLink
-from finality.lab.simulation.world import SECOND
+from finality.lab.simulation.scheduler import SECOND
 
 __all__ = ["Coordinator", "ModelSink"]
 

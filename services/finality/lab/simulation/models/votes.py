@@ -24,7 +24,7 @@ from finality.core.quorum.votes import (
     Write,
 )
 from finality.lab.simulation.models.network import NetworkLink
-from finality.lab.simulation.world import MS, SECOND, World
+from finality.lab.simulation.scheduler import MS, SECOND, World
 
 __all__ = ["ModelStore", "ModelVoteStore"]
 

@@ -4,7 +4,7 @@ from contextlib import closing
 
 import pytest
 
-from finality.features.actions.orders import APPROVALS, ORDERS, Approval, Done
+from finality.features.actions.request_history import APPROVALS, ORDERS, Approval, Done
 from finality.features.alerts.rules.approvals import Approvals
 from finality.index.job_query import JobQuery
 from finality.settings import AlertOptions

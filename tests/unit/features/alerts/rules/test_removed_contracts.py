@@ -4,7 +4,7 @@ from contextlib import closing
 
 import pytest
 
-from finality.features.alerts.rules.removals import close_removed, last_version
+from finality.features.alerts.rules.removed_contracts import close_removed, last_version
 from finality.site.contract_changes import ContractChange, ContractHistory
 from support.across_runs.dependent_runs import contract
 from support.api.alert_case import AlertCase, problem

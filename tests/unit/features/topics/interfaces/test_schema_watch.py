@@ -13,7 +13,7 @@ from finality.core.records import Record
 from finality.features.topics.catalog import Applied, Version
 from finality.features.topics.registry import watch
 from finality.features.topics.registry.client import Schema
-from finality.sources.declared.shape import Spec
+from finality.sources.declared.schema import Spec
 
 SOURCE = Applied(Version("acme", "pay", 1, 1, 0), frozenset())
 SPEC = Spec(id="id", metrics={"rows": "rows"}, format="avro")

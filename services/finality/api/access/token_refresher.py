@@ -1,0 +1,133 @@
+"""Refreshes tokens, sessions and the issuer's keys in background threads.
+
+Requests read the latest state and never block, so a revocation takes effect within a second, even if a broker or the
+issuer is slow. A record that must be stored before the response, such as a session, is written by the request's own
+thread under a lock.
+"""
+
+from __future__ import annotations
+
+import threading
+from collections.abc import Callable
+from typing import Any
+
+from finality.api.access.lockdown import is_locked, lock
+from finality.api.access.tokens import USES, Use
+from finality.api.access.valid_tokens import Register
+from finality.api.backend.notes import NoteStore
+from finality.core.interfaces import Clock
+from finality.core.notes import Followed, note_key
+from finality.runtime.service_log import SERVICE_LOG
+
+__all__ = ["Followed", "TokenRefresher", "repeat"]
+
+_TIMEOUT_S = 5.0
+_HOUR_NS = 3_600 * 10**9
+_CALM_S = 30.0
+
+
+def repeat(work: Callable[[], None], every_s: float, name: str) -> threading.Event:
+    """Call `work` periodically on a new thread until the returned event is set. Errors are logged and ignored."""
+    end = threading.Event()
+
+    def run() -> None:
+        while not end.wait(every_s):
+            try:
+                work()
+            except Exception as error:
+                SERVICE_LOG.begins("access_not_renewed", f"{name}: {type(error).__name__}: {error}", name, _CALM_S)
+
+    threading.Thread(target=run, name=name, daemon=True).start()
+    return end
+
+
+class TokenRefresher:
+    """Follows the notes topic and keeps the access data up to date.
+
+    `register` has the valid tokens and sessions, and `notes` has all notes, for the routes. `is_locked` is true if a
+    token or an issuer exists or once existed. `unread_sites` lists the other sites whose notes have not been read yet
+    and may contain tokens.
+    """
+
+    def __init__(self, followed: Followed, clock: Clock) -> None:
+        self._followed = followed
+        self._clock = clock
+        self._lock = threading.Lock()
+        self._used: set[str] = set()
+        self.register = Register({}, {}, {})
+        self.notes = NoteStore(self.say)
+        self.is_locked = False
+        self.unread_sites: frozenset[str] = frozenset()
+        self._take()
+        self._ends: list[threading.Event] = []
+        self._is_closed = False
+
+    def step(self) -> None:
+        """Record which tokens were used, and read new notes."""
+        with self._lock:
+            if self._is_closed:
+                return
+            while self._used:
+                self._tell_use(self._used.pop())
+            self._followed.follow()
+            self._take()
+            trouble = self._followed.trouble
+        if trouble:
+            SERVICE_LOG.begins("notes_not_written", f"cannot write to the notes topic: {trouble}", calm_s=_CALM_S)
+        SERVICE_LOG.look()
+
+    @property
+    def noted(self) -> NoteStore:
+        """The released name of `notes`."""
+        return self.notes
+
+    def has_read(self, offset: int) -> bool:
+        """Follow the notes once, and return whether they now include the own site's records before this offset."""
+        has_arrived = self._followed.position >= offset
+        self.step()
+        return has_arrived
+
+    def require_authentication(self) -> None:
+        """End anonymous access permanently. The next step writes that to the notes."""
+        with self._lock:
+            lock(self._followed.notes, self._clock.wall_ns())
+            self._take()
+
+    def used(self, ident: str) -> None:
+        """Record that a token was used. This is written at most once an hour."""
+        if self._clock.wall_ns() - self.register.uses.get(ident, 0) >= _HOUR_NS:
+            self._used.add(ident)
+
+    def say(self, kind: str, ident: str, says: dict[str, Any] | None, ends: int = 0) -> None:
+        """Store a note for a collection's `via`, and return when the site has it. Raises `DependencyError`."""
+        with self._lock:
+            self._followed.notes.say(note_key(kind, ident), says, self._clock.wall_ns(), ends)
+            try:
+                self._followed.settle(_TIMEOUT_S)
+            finally:
+                self._take()
+
+    def ends_with(self, end: threading.Event) -> None:
+        """Register a thread's stop event, which `close` sets. One thread must call `step` several times a second."""
+        self._ends.append(end)
+
+    def close(self) -> None:
+        """Stop the threads and close the connections."""
+        for end in self._ends:
+            end.set()
+        with self._lock:
+            self._is_closed = True
+            self._followed.close()
+
+    def _tell_use(self, ident: str) -> None:
+        now = self._clock.wall_ns()
+        if now - self.register.uses.get(ident, 0) >= _HOUR_NS:
+            USES.put(self._followed.notes, ident, Use(str(now)), now)
+
+    def _take(self) -> None:
+        notes = self._followed.notes
+        if is_locked(notes):
+            self.is_locked = True
+            lock(notes, self._clock.wall_ns())
+        self.register = Register.following(notes, self._clock.wall_ns())
+        self.notes.take(notes, self._clock.wall_ns())

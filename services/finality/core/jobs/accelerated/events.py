@@ -1,0 +1,93 @@
+"""Passes events and ticks to the accelerator's store, and falls back to Python for those that it cannot handle."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from typing import Any, NamedTuple
+
+from finality.core.jobs.accelerated.contract_shapes import Shapes
+from finality.core.jobs.accelerated.state import FastState
+from finality.core.jobs.compensation import imported_before
+from finality.core.jobs.entries import EmittedEntry
+from finality.core.jobs.fast_path.events import UsualEvents
+from finality.core.jobs.job_rules import JobRules
+
+__all__ = ["FastEvents", "Settled"]
+
+
+class Settled(NamedTuple):
+    """A placeholder among a step's entries for the outcomes of `jobs` jobs in the accelerator's store."""
+
+    jobs: int
+
+
+class FastEvents:
+    """Folds events with the accelerator. `accelerated` and `fallbacks` count the events folded by it and by Python."""
+
+    def __init__(self, state: FastState, rules: JobRules, usual: UsualEvents) -> None:
+        self._state, self._rules, self._usual = state, rules, usual
+        self._shapes = Shapes(rules)
+        self._limited = set(state.tenants.limits)
+        self.accelerated = self.fallbacks = 0
+
+    def fold(self, values: Sequence[bytes], number: int, made: list[EmittedEntry]) -> int:
+        """Fold events from `number` on, as `UsualEvents.fold` does."""
+        state, first = self._state, number
+        if state.fold_version < 3:
+            number = self._usual.fold(values, number, made)
+            self.fallbacks += number - first + (number < len(values))
+            return number
+        scene = self._scene()
+        while number < len(values):
+            finished: dict[str, bytes] = {}
+            first, known = number, len(made)
+            number = state.store.fold(scene, values, number, state.index, made, finished)
+            state.index += len(made) - known
+            self.accelerated += number - first
+            if finished:
+                state.tombstones.put_all(finished)
+            if number < len(values):
+                self.fallbacks += 1
+                if not self._usual.fold(values[number : number + 1], 0, made):
+                    break
+                number += 1
+        return number
+
+    def command_folded(self) -> None:
+        """Invalidate cached contract choices, because a command may have changed the contracts, rollouts or limits."""
+        state = self._state
+        state.store.forget_choices()
+        if not self._limited.issuperset(state.tenants.limits):
+            state.take_limited_jobs()
+        self._limited = set(state.tenants.limits)
+
+    def fire_timers(self, previous: int, settled: Callable[[Settled], None]) -> None:
+        """Start the timers that waited for this tick, and fire the accelerator's and Python's timers in one order."""
+        state, timers = self._state, self._state.timers
+        state.store.arm(previous, state.log_time)
+        if timers.waiting:
+            self._rules.arm(previous)
+        scene = self._scene()
+        while True:
+            count, key = state.store.fire(scene, timers.first, state.fold_version >= 3)
+            if count:
+                settled(Settled(count))
+            if key is not None:
+                state.jobs.get(key)  # Its timers move to Python with it.
+            elif (row := timers.pop_due(state.log_time)) is not None:
+                self._rules.fire(*row)
+            else:
+                return
+
+    def _scene(self) -> tuple[Any, ...]:
+        state = self._state
+        return (
+            state.log_time,
+            imported_before(state),
+            state.horizons,
+            state.children,
+            self._shapes,
+            state.fold_version,
+            bool(state.behind),
+            self._rules.children.by_parent,
+        )

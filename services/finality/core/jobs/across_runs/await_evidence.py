@@ -1,0 +1,88 @@
+"""Makes a job wait for the validator's evidence about its terms across runs, and adds that evidence to its entries.
+
+An ended job publishes a *basis*, which is a hash of the facts that the validator reads. Evidence repeats the basis, so
+an open job never becomes final on evidence about an earlier attempt. docs/internals/FOLD-EVIDENCE.md has the rules.
+"""
+
+from __future__ import annotations
+
+from hashlib import sha256
+
+from finality.core.event import ENDED
+from finality.core.hashing import encode
+from finality.core.jobs.describing.entry_fields import add_description, described_fields
+from finality.core.jobs.entries import DeltaEntry, OutcomeEntry
+from finality.core.jobs.job import AWAITING, Job
+from finality.core.jobs.job_state_item import text
+from finality.core.jobs.state import State
+from finality.core.jobs.timers import SETTLE
+from finality.core.log.evidence import Findings
+
+__all__ = ["add_findings", "awaits_evidence", "basis_of", "drop_stale", "findings_of", "is_only_waiting", "stamp_of"]
+
+_NONE = Findings()
+
+
+def findings_of(job: Job) -> Findings:
+    """The evidence that counts for a job."""
+    return (job.extra.findings if job.extra is not None else None) or _NONE
+
+
+def basis_of(job: Job) -> str:
+    """The hash of an ended job's facts, or "" if it has not ended or has no terms across runs."""
+    if job.contract.terms is None or job.phase not in ENDED:
+        return ""
+    times = [text(time) for time in (job.created, job.start, job.end)]
+    facts = [job.contract.version, job.phase, job.reason, job.word, job.attempts, *times, described_fields(job)]
+    return sha256(encode(facts)).hexdigest()[:16]
+
+
+def stamp_of(job: Job) -> str:
+    """The part of a delta's signature that makes a new basis or new evidence visible to the validator."""
+    return f" @{basis_of(job)}:{findings_of(job).number}"
+
+
+def drop_stale(job: Job, moved: bool) -> None:
+    """Forget the findings of an open job whose facts have changed. Its wait ends if its settle window starts again."""
+    findings = findings_of(job)
+    if findings.basis and findings.basis != basis_of(job):
+        job.more().findings = Findings(number=findings.number)
+    if job.flags & AWAITING and (moved or job.settle == 0 or not basis_of(job)):
+        job.flags &= ~AWAITING
+        job.settle = 0
+
+
+def awaits_evidence(state: State, job: Job, is_unproven: bool) -> bool:
+    """Whether a job that would become final must wait for evidence. `is_unproven` means that it would be UNPROVEN.
+
+    The wait uses the settle timer. When that expires, the job continues as if evidence without findings had arrived.
+    """
+    terms, findings, basis = job.contract.terms, findings_of(job), basis_of(job)
+    if terms is not None and is_unproven and findings.basis != basis:
+        if not job.flags & AWAITING:
+            job.flags |= AWAITING
+            job.settle = state.timers.start(state.log_time, job.key, SETTLE, terms.wait)
+        if job.settle:
+            return True
+        job.more().findings = Findings(basis, {}, findings.number)
+    if job.flags & AWAITING:
+        job.flags &= ~AWAITING
+        job.settle = 0
+    return False
+
+
+def is_only_waiting(job: Job, delta: dict[str, str]) -> bool:
+    """Whether an ended job lacks nothing but evidence. Its delta is then pending, not due."""
+    terms = job.contract.terms
+    if terms is None or job.phase not in ENDED or not delta:
+        return False
+    return not findings_of(job).basis and delta.keys() <= terms.expected.keys()
+
+
+def add_findings(entry: DeltaEntry | OutcomeEntry, job: Job) -> None:
+    """Set the fields that the validator reads."""
+    findings = findings_of(job)
+    entry.basis, entry.evidence = basis_of(job), findings if findings.number else None
+    if type(entry) is DeltaEntry:
+        add_description(entry, job)
+        entry.end, entry.reason, entry.word = text(job.end), job.reason, job.word

@@ -1,0 +1,33 @@
+"""Evaluates `after` on a series of another tenant.
+
+A finding enters the certified log of the dependent job, so it has a fixed text and never the key of the other run.
+"""
+
+from __future__ import annotations
+
+from msgspec.structs import replace
+
+from finality.core.contracts.document import After
+from finality.core.log.evidence import MAY_BE_LOST, Finding
+from finality.features.across_runs.upstream_and_follow_up import HasGap, after_finding
+from finality.index.runs import History, Run
+
+__all__ = ["NOT_EVALUATED", "NOT_SHARED", "shared_finding"]
+
+NOT_SHARED = Finding("the series does not exist or is not shared with this tenant", "", "UNKNOWN")
+NOT_EVALUATED = Finding("not evaluated in a dry run", "", "MET")
+_TEXTS = {"MET": "SATISFIED before this run", "UNMET": "not SATISFIED before this run"}
+
+
+def shared_finding(
+    run: Run, term: After, zone: str, history: History, known: int, has_gap: HasGap, before: Finding | None
+) -> Finding | int:
+    """Like `after_finding`, with only the verdict. `before` is the run's earlier finding."""
+    visitor = replace(run, job=f"{term.tenant}/{run.job.partition('/')[2]} ")  # No real key ends with a space.
+    found = after_finding(visitor, term, zone, history, known, has_gap)
+    if isinstance(found, int):
+        return found
+    if before is not None and before.verdict == "MET" and not found.job:  # The other run has left the history.
+        return before
+    text = MAY_BE_LOST if found.actual == MAY_BE_LOST else "not known to be SATISFIED before this run"
+    return Finding(_TEXTS.get(found.verdict, text), "", found.verdict)

@@ -1,0 +1,143 @@
+"""Checks, just before an action runs, whether its job still needs it.
+
+The check uses the job index. A standalone executor has neither an index nor the permission to build one, so it queries
+the validator through the notes.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+import msgspec
+from msgspec.structs import replace
+
+from finality.core.alerts import ITEM_SET_ASIDE
+from finality.core.interfaces import Clock
+from finality.core.note_collections import Collection, Expiry
+from finality.core.notes import Notes
+from finality.features.actions.action_request import Order
+from finality.runtime.failures import FAILURES
+
+__all__ = ["BEHIND", "UNMARKED", "WAITING", "Answerer", "NeedCheck", "Question", "ask_validator"]
+
+UNMARKED = "the reruns of its series come back without the mark of their request, so each would get a new budget"
+BEHIND = "the job index is behind the certified log"  # Not a verdict: the rerun waits, and is checked again.
+WAITING = "the latest run of its series has not ended"  # A make-up run waits for that, until its request expires.
+_PATIENCE_MS = 10_000
+_BLOCKED_S = 86_400
+_RENEW_MS = 120_000
+_EXPIRY = Expiry("5 minutes after the last write", lambda _, now: now + 300 * 10**9)
+
+
+class Question(msgspec.Struct, frozen=True):
+    """A query whether an action request is still needed.
+
+    `asked` is in ms UTC. `answer` is the reason why the request must not run, "" if it may, `WAITING`, or None until it
+    is known.
+    """
+
+    order: Order
+    is_rerun: bool
+    asked: int
+    answer: str | None = None
+
+
+class _Presence(msgspec.Struct, frozen=True):
+    """The validator's heartbeat. `is_behind` means that it cannot check reruns until its index has advanced."""
+
+    at: int
+    is_behind: bool = False
+
+
+_Answer = Callable[[Question], str | None]
+_QUESTIONS = Collection(
+    "request-check", Question, key="REQUEST", about="Whether a job still needs an action", expiry=_EXPIRY
+)
+_PRESENCE = Collection(
+    "request-checker", _Presence, key="validator", about="That a validator answers request checks", expiry=_EXPIRY
+)
+
+
+class NeedCheck:
+    """The executor's side of the check.
+
+    A series whose reruns are unmarked stays blocked for a day, or until this object is closed.
+    """
+
+    def __init__(self, answer: _Answer, clock: Clock) -> None:
+        self._answer, self._clock = answer, clock
+        self._blocked: dict[str, int] = {}
+
+    def reason(self, question: Question) -> str | None:
+        """Return the answer; see `Question.answer`.
+
+        If no answer arrives in time, the request may run. An operator's request may always run. No time limit applies
+        while the index is known to be behind.
+        """
+        order, now = question.order, self._clock.wall_ns() // 10**6
+        if order.requested_by:
+            return ""
+        subject = f"the action {order.action} for the series {order.tenant}/{(order.series or order.name)[:128]}"
+        if now < self._blocked.get(subject, 0):
+            return UNMARKED
+        reason = self._answer(question)
+        if reason == BEHIND:
+            return None
+        if reason == UNMARKED:
+            self._blocked = {key: until for key, until in self._blocked.items() if until > now}
+            self._blocked[subject] = now + _BLOCKED_S * 1_000
+            advice = "pass ${order} on to the rerun or set 'rerun: false', and then restart the executor"
+            text = f"{subject} is stopped for a day, because {UNMARKED}; {advice}"
+            FAILURES.report(ITEM_SET_ASIDE, subject, text, _BLOCKED_S)
+        return "" if reason is None and now - question.asked > _PATIENCE_MS else reason
+
+    def close(self) -> None:
+        """End the alerts about blocked series."""
+        for subject in self._blocked:
+            FAILURES.resolve(ITEM_SET_ASIDE, subject)
+
+
+def ask_validator(notes: Notes, question: Question, now: int) -> str | None:
+    """Put a question into the notes, or read its answer. It is "" at once if no validator is running."""
+    if (validator := _PRESENCE.get(notes, "validator", now)) is None:
+        return ""
+    known = _QUESTIONS.get(notes, question.order.id, now)
+    if known is None or known.asked != question.asked:
+        _QUESTIONS.put(notes, question.order.id, question, now)
+    elif known.answer is not None:
+        return known.answer
+    return BEHIND if validator.is_behind and question.is_rerun else None
+
+
+class Answerer:
+    """The validator's side of the check, which answers the executors' queries."""
+
+    def __init__(self, answer: _Answer, notes: Notes, clock: Clock) -> None:
+        self._answer, self._notes, self._clock = answer, notes, clock
+        self._answered = -1
+
+    def step(self, is_catching_up: bool = False) -> None:
+        """Answer the open questions.
+
+        An index that is catching up is announced before any query arrives, because its failures can delay the next
+        step.
+        """
+        now = self._clock.wall_ns()
+        presence = _Presence(now // 10**6, self._answer_all(now) or is_catching_up)
+        known = _PRESENCE.get(self._notes, "validator", now)
+        if known is None or abs(presence.at - known.at) > _RENEW_MS or presence.is_behind != known.is_behind:
+            _PRESENCE.put(self._notes, "validator", presence, now)
+
+    def _answer_all(self, now: int) -> bool:
+        """Returns whether a question has to wait for the index."""
+        if (changes := _QUESTIONS.changes(self._notes)) == self._answered:
+            return False
+        is_behind = False
+        waiting = {ident: row for ident, row in _QUESTIONS.all(self._notes, now).items() if row.answer is None}
+        for ident, question in waiting.items():
+            if (answer := self._answer(question)) == BEHIND:
+                is_behind = True
+            elif answer is not None:
+                _QUESTIONS.put(self._notes, ident, replace(question, answer=answer), now)
+        self._answered = -1 if waiting else changes
+        return is_behind

@@ -1,0 +1,174 @@
+"""The execution context of a target: HTTP, local programs, secrets and the request's placeholder values."""
+
+from __future__ import annotations
+
+import os
+import signal
+import subprocess
+from collections.abc import Mapping, Sequence
+from datetime import datetime
+from pathlib import Path
+from typing import Any, NamedTuple
+
+from finality.features.actions.action import Secret, Spec
+from finality.features.actions.action_request import Order
+from finality.features.actions.http_client import Http, Refused
+from finality.features.actions.placeholders import fill, fill_address, fill_tree, values_of
+from finality.outbound.route import Route
+from finality.settings import ActionOptions
+from finality.settings.scrubbing import remember_secret, scrub
+
+__all__ = ["ExecutionContext", "Ran", "TimedOut", "secret_text"]
+
+_SHOWN = 300
+# The environment variables that programs inherit. The others may hold the executor's secrets.
+_KEPT = ("HOME", "LANG", "LC_ALL", "PATH", "TZ", "USER")
+
+
+class Ran(NamedTuple):
+    """A program's exit code and output. `code` is None in a rehearsal."""
+
+    code: int | None
+    text: str
+
+    @property
+    def tail(self) -> str:
+        """The end of the output, with secrets removed, for display."""
+        return scrub(self.text)[-_SHOWN:]
+
+
+class TimedOut(Refused):
+    """A program was killed because it exceeded the action's timeout."""
+
+
+def secret_text(secret: Secret | None) -> str:
+    """Return the value of a secret, or "" for None. Raises `Refused`, which gives its source but never its value."""
+    if secret is None:
+        return ""
+    if secret.env is not None:
+        found = os.environ.get(secret.env, "")
+        if not found:
+            raise Refused(f"the variable {secret.env} is not set for the executor")
+        return remember_secret(found)
+    try:
+        return remember_secret(Path(secret.file or "").read_text("utf-8").strip())
+    except (OSError, UnicodeDecodeError) as error:
+        raise Refused(f"the secret {secret.file} cannot be read: {getattr(error, 'strerror', None) or error}") from None
+
+
+class ExecutionContext:
+    """The context in which a target executes one request.
+
+    `told` records what was done, in readable form. `is_rehearsal` means that nothing is changed. `is_again` means that
+    an earlier attempt, such as one by a crashed executor, may have executed the request. `is_rerun` means that a job
+    that the target starts must carry the mark that docs/monitor/RERUNS.md specifies, and `mark` is its usual form.
+    """
+
+    def __init__(
+        self, options: ActionOptions, spec: Spec, order: Order, is_rehearsal: bool = False, is_again: bool = False
+    ) -> None:
+        self.order = order
+        self.values = values_of(order)
+        self.is_rehearsal = is_rehearsal
+        self.is_again = is_again
+        self.is_rerun = spec.rerun
+        self.mark = f"finality-{order.id}"
+        self.timeout_s = spec.timeout_s
+        self._options = options
+        self.told: list[str] = []
+
+    def http(self, ca_file: str = "") -> Http:
+        """A client for the target's requests."""
+        route = Route(self._options.proxy, self._options.ca_file)
+        http = Http(self._options.targets, self.timeout_s, self.is_rehearsal, ca_file, route)
+        http.told = self.told
+        return http
+
+    def text(self, text: str) -> str:
+        """Return the text with its placeholders replaced."""
+        return fill(text, self.values)
+
+    def part(self, text: str) -> str:
+        """Return a part of a URL with its placeholders replaced by percent-encoded values."""
+        return fill_address(text, self.values)
+
+    def tree(self, tree: Any) -> Any:
+        """Return a document with the placeholders in its strings replaced."""
+        return fill_tree(tree, self.values)
+
+    def bearer(self, secret: Secret | None) -> dict[str, str]:
+        """Return the Authorization header for a token, or no headers if there is no token."""
+        text = secret_text(secret).removeprefix("Bearer ")  # Argo's guide puts the scheme into ARGO_TOKEN.
+        return {"Authorization": f"Bearer {text}"} if text else {}
+
+    def is_since_request(self, moment: object) -> bool:
+        """Whether a target's RFC 3339 time lies in or after the second in which the request was made."""
+        try:
+            return datetime.fromisoformat(str(moment)).timestamp() >= int(self.order.time) // 10**9
+        except ValueError:
+            return False
+
+    def may_run(self, program: str) -> bool:
+        """Whether the configuration allows a program."""
+        return program in self._options.commands
+
+    def look(self, words: Sequence[str], env: Mapping[str, str] | None = None) -> Ran:
+        """Run a program that changes nothing, and return its whole output."""
+        return self._run(words, "", env or {})
+
+    def attempt(self, words: Sequence[str], folder: str, env: Mapping[str, str], keeps_open: Sequence[int] = ()) -> Ran:
+        """Run a program that changes something, whatever its exit code. keeps_open: descriptors that it inherits."""
+        self.told.append(" ".join([repr(word) if " " in word or not word else word for word in words]))
+        if self.is_rehearsal:
+            self._require(words[0])
+            return Ran(None, "not run")
+        return self._run(words, folder, env, keeps_open)
+
+    def run(
+        self,
+        words: Sequence[str],
+        folder: str = "",
+        env: Mapping[str, Secret] | None = None,
+        marks: Sequence[str] = (),
+        keeps_open: Sequence[int] = (),
+    ) -> Ran:
+        """Run a program, and return the end of its output. marks: the variables that carry the mark of a rerun.
+
+        Raises `Refused` for one that may not run, or ends with an error.
+        """
+        secrets = {} if self.is_rehearsal else {name: secret_text(secret) for name, secret in (env or {}).items()}
+        ran = self.attempt(
+            words, folder, secrets | dict.fromkeys(marks if self.is_rerun else (), self.mark), keeps_open
+        )
+        if ran.code:
+            raise Refused(f"exit code {ran.code}: {ran.tail}")
+        return Ran(ran.code, ran.tail)
+
+    def _require(self, program: str) -> None:
+        if not self.may_run(program):
+            raise Refused(f"{program} may not run here: add it to actions.commands in the configuration")
+
+    def _run(self, words: Sequence[str], folder: str, env: Mapping[str, str], keeps_open: Sequence[int] = ()) -> Ran:
+        self._require(words[0])
+        usual = {name: os.environ[name] for name in _KEPT if name in os.environ}
+        usual |= {"FINALITY_RERUN_OF": self.order.series or self.order.name} if self.is_rerun else {}
+        try:
+            process = subprocess.Popen(
+                list(words),
+                cwd=folder or None,
+                env={**usual, "FINALITY_ORDER": self.order.id, "FINALITY_JOB": self.order.job, **env},
+                stdin=subprocess.DEVNULL,
+                stdout=subprocess.PIPE,
+                stderr=subprocess.STDOUT,
+                pass_fds=keeps_open,
+                start_new_session=True,
+            )
+        except (OSError, ValueError) as error:
+            raise Refused(f"{words[0]} cannot be run: {getattr(error, 'strerror', None) or error}") from None
+        try:
+            output, _ = process.communicate(timeout=self.timeout_s)
+        except subprocess.TimeoutExpired:
+            os.killpg(process.pid, signal.SIGKILL)
+            process.communicate()
+            raise TimedOut(f"it took more than {self.timeout_s:g} s and was ended") from None
+        return Ran(process.returncode, output.decode("utf-8", "replace").strip())

@@ -1,0 +1,99 @@
+"""Manages a delivery queue (`Line`) for each destination that has alerts, as long as its tenant may use it.
+
+This is the only path from the outbox to a destination, so the check here applies to every message. The destinations of
+one receiver share its sender, and with it the rate limit and the backoff.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Callable, Mapping
+
+from finality.features.alerts.alert_state import DeliveryState, StoredAlert
+from finality.features.alerts.outbox.machine import Outbox
+from finality.features.alerts.receiver_delivery import Line, ReceiverHealth
+from finality.features.alerts.receivers.interface import Verdict
+from finality.features.series.destinations import is_destination, receiver_for
+from finality.options import ReceiverOptions
+
+__all__ = ["DestinationLines"]
+
+_Key = tuple[str, str]  # a tenant and a destination
+_MAILBOX_FAULTS = ("450", "451", "452")  # A mail server can defer one address while it accepts all others.
+
+
+class DestinationLines:
+    """The `Line` of each destination. `connect` creates one from the names of a receiver, tenant and destination."""
+
+    def __init__(self, receivers: Mapping[str, ReceiverOptions], connect: Callable[[str, str, str], Line]) -> None:
+        self.problems: list[ReceiverHealth] = []  # Each tenant has at most one, so that it cannot flood the operators.
+        self._receivers = receivers
+        self._connect = connect
+        self._lines: dict[_Key, Line] = {}
+        self._health: dict[str, ReceiverHealth] = {}
+
+    @property
+    def lines(self) -> list[Line]:
+        """The lines that are in use."""
+        return list(self._lines.values())
+
+    def assign(self, outbox: Outbox, alerts: Mapping[str, StoredAlert]) -> list[tuple[Line, dict[str, StoredAlert]]]:
+        """Return each allowed destination's line with its alerts, and close the lines that are no longer needed."""
+        grouped: dict[_Key, dict[str, StoredAlert]] = defaultdict(dict)
+        for ident, alert in alerts.items() if outbox.choices.choices or self._has_lists() else ():
+            wanted = outbox.backlogs.get(ident, ()) if alert.has_misses else outbox.choices.of_condition(alert)
+            for name in filter(is_destination, (*wanted, *alert.told)):
+                grouped[alert.tenant, name][ident] = alert
+        for key in [key for key, line in self._lines.items() if key not in grouped and not line.is_sending]:
+            self._lines.pop(key).close()
+        for key in sorted(grouped.keys() - self._lines.keys()):
+            if receiver := receiver_for(self._receivers, *key):
+                self._lines[key] = self._connect(receiver, *key)
+        self.problems = self._problems(outbox, grouped)
+        return [(line, grouped.get(key, {})) for key, line in self._lines.items()]
+
+    def count_results(self, own_lines: Mapping[str, Line]) -> None:
+        """Add the latest responses to their receivers' counts.
+
+        A fault counts against a receiver only if it would affect all tenants. The results get a prefix, because a
+        reload is rolled back if a receiver's own requests fail.
+        """
+        for key, line in self._lines.items():
+            if line.sent:
+                receiver = receiver_for(self._receivers, *key)
+                is_shared_fault = Verdict.LATER.value in line.sent and not line.health.fault.startswith(_MAILBOX_FAULTS)
+                if is_shared_fault:
+                    self._health[receiver] = line.health._replace(name=receiver)
+                else:
+                    self._health[receiver] = ReceiverHealth(receiver, line.health.last_success)
+                own_lines[receiver].sent.update({f"destination_{result}": n for result, n in line.sent.items()})
+                line.sent.clear()
+
+    def health_with(self, own: ReceiverHealth) -> ReceiverHealth:
+        """Combine a receiver's health for its own recipients with that for destinations."""
+        other = self._health.get(own.name, own)
+        worse = other if other.fault and not own.fault else own
+        return worse._replace(last_success=max(own.last_success, other.last_success))
+
+    def _has_lists(self) -> bool:
+        return any(receiver.allow for receiver in self._receivers.values())
+
+    def _problems(self, outbox: Outbox, grouped: Mapping[_Key, Mapping[str, StoredAlert]]) -> list[ReceiverHealth]:
+        found: dict[str, ReceiverHealth] = {}
+        for (tenant, name), alerts in grouped.items():
+            line = self._lines.get((tenant, name))
+            for ident, alert in alerts.items():
+                fault = alert.faults.get(name, "") if line else "no receiver allows it for this tenant"
+                has_recovered = line is not None and line.health.last_success and not line.health.fault
+                is_affected = fault and alert.is_open and not has_recovered and tenant not in found
+                if is_affected and name in outbox.destinations_of(ident):
+                    since = _failing_since(line, alert.told.get(name))
+                    found[tenant] = ReceiverHealth(f"{name} of tenant {tenant}", 0, since, fault, tenant=tenant)
+        return list(found.values())
+
+
+def _failing_since(line: Line | None, told: DeliveryState | None) -> int:
+    """The time of the first failed request, or 0 if it is unknown. The alert may be far older than its destination."""
+    if line is None:
+        return 0
+    return line.health.failing_since or (told.at if told is not None and told.how == "refused" else 0)

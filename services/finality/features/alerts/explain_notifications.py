@@ -1,0 +1,108 @@
+"""Explains who was notified of a job and when, or why not. The command and the API give the same answer."""
+
+from __future__ import annotations
+
+from typing import Literal
+
+import msgspec
+
+from finality.core.contracts.duration_spellings import parse_written_duration
+from finality.core.jobs.marks import is_history
+from finality.core.note_collections import Index
+from finality.core.notes import Notes
+from finality.features.alerts.alert_state import ALERTS
+from finality.features.alerts.checkpoints import MARKS
+from finality.features.alerts.notification import iso, moment
+from finality.features.alerts.outbox.records import MAX_MISSES, MISSES, Miss, Receipt
+from finality.features.alerts.silences import SILENCES
+from finality.features.series.registry import Registry
+from finality.index.launched_spark_runs import is_left_to_launcher
+from finality.index.runs import Run
+
+__all__ = ["MISSES_OF_JOB", "JobNotifications", "Notification", "notifications_of"]
+
+MISSES_OF_JOB = Index(MISSES, lambda miss: miss.subject)
+_State = Literal[
+    "pending", "sent", "merged", "silenced", "below_threshold", "history", "failed", "no_receiver", "unknown"
+]
+
+
+class Notification(msgspec.Struct, kw_only=True):
+    """The state of a miss for one receiver, or for all if `receiver` is empty. `alert` and `silence` are IDs."""
+
+    receiver: str = ""
+    state: _State
+    at: str = ""
+    alert: str = ""
+    silence: str = ""
+    text: str
+
+
+class JobNotifications(msgspec.Struct):
+    """The notifications of a job. `miss` is the cause under which it alerts, or empty if it has never been a miss."""
+
+    job: str
+    miss: str
+    text: str
+    notifications: list[Notification]
+
+
+def notifications_of(run: Run, partition: int, position: int, notes: Notes, max_age: str, now: int) -> JobNotifications:
+    """Explain a job's notifications.
+
+    `run` is the job's latest entry, at `position` as in `Mark.number`. `now` is in ns UTC.
+    """
+    miss = max(MISSES_OF_JOB.get(notes, run.job, now).values(), key=lambda miss: miss.sequence, default=None)
+    if miss is not None:
+        rows = [_receipt(name, one, miss, notes, now) for name, one in sorted(miss.receipts.items())]
+        ending = f" Its failure was over at {moment(miss.ended)}." if miss.why in ("recovered", "repaired") else ""
+        ending += f" It was closed, because {miss.dismissal}." if miss.dismissal else ""
+        text = f"This run {miss.run.what or 'missed its contract'}.{ending}"
+        none = Notification(state="no_receiver", text=f"No receiver was configured for it.{miss.unmatched}")
+        return JobNotifications(run.job, miss.cause, text, rows or [none])
+    if run.is_rerun:
+        return JobNotifications(run.job, "", "This run is an attempt of another job, which alerts in its place.", [])
+    if not run.miss:
+        state = "did not miss its contract" if run.outcome else "has no outcome yet"
+        return JobNotifications(run.job, "", f"No notification is due, because this run {state}.", [])
+    if is_left_to_launcher(run):
+        text = f"This run is a part of {run.parent}, which alerts in its place if spark-submit fails."
+        return JobNotifications(run.job, run.miss, text, [])
+    cursor = MARKS.get(notes, str(partition), now)
+    row = _unrecorded(run, cursor is not None and position <= cursor.number, max_age)
+    if row.state == "unknown" and (dismissal := Registry(notes, lambda: now).dismissal(run)):
+        row = Notification(state="silenced", text=f"No notification is due, because {dismissal}.")
+    return JobNotifications(run.job, run.miss, "This run missed its contract.", [row])
+
+
+def _unrecorded(run: Run, is_processed: bool, max_age: str) -> Notification:
+    """Explain a miss that has no record. Imported misses get none, because their entries identify them as history."""
+    age = parse_written_duration(max_age)
+    arrived = (run.stored or run.time) if is_processed else ""
+    if is_history(arrived, run.end, run.reason, run.labels, run.marks, age):
+        reason = f"it was imported as history, or had ended more than {max_age} before it arrived"
+        return Notification(state="history", text=f"No one was notified, because {reason}.")
+    if not is_processed:
+        text = "The validator has not processed it yet. If that lasts, run 'finality site status'."
+        return Notification(state="pending", text=text)
+    reasons = f"predates the validator, has been over for 7 days, or exceeded the tenant's {MAX_MISSES:,} receipts"
+    return Notification(state="unknown", text=f"No receipt is stored. The miss {reasons}.")
+
+
+def _receipt(name: str, receipt: Receipt, miss: Miss, notes: Notes, now: int) -> Notification:
+    alert, (state, at, detail) = ALERTS.get(notes, miss.carrier, now), msgspec.structs.astuple(receipt)
+    silence = SILENCES.get(notes, detail, now) if state == "silenced" else None
+    texts = {
+        "pending": "The notification has not been delivered yet.",
+        "sent": f"It was notified at {moment(at)}.",
+        "merged": f"The miss is part of alert {detail}, which it " + (f"knew by {moment(at)}." if at else "knows."),
+        "silenced": f"Silence {detail} held it back" + (f" ({silence.owner}: {silence.reason})." if silence else "."),
+        "below_threshold": f"The contract alerts only after {miss.below} misses in a row.",
+        "failed": f"It was not notified: {detail}.",
+    }
+    text = texts[state] + " The next update will name it." * (state == "merged" and not at)
+    if alert is not None and receipt.reaches and name in alert.faults:
+        text += f" The alert's last request gave: {alert.faults[name]}"
+    ident = detail if state in ("sent", "merged") else alert.id if alert else ""
+    ids = {"alert": ident, "silence": detail if state == "silenced" else ""}
+    return Notification(receiver=name, state=state, at=iso(at) if at else "", text=text, **ids)

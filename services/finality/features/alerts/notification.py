@@ -1,0 +1,316 @@
+"""The content of an alert notification. Text from users has already been sanitized and cut by `alert_state.py`."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import NamedTuple
+from urllib.parse import quote, urlencode
+
+from finality.clock import rfc3339
+from finality.features.alerts.alert_state import ANY_CONTRACT, BrokenJob, StoredAlert
+from finality.features.alerts.problem import ENDINGS, NOTICES
+from finality.features.alerts.times import moment
+from finality.features.alerts.title import title_of
+from finality.features.alerts.wording import one_line
+from finality.features.series.profile import NO_PROFILE, Profile, with_texts_of
+from finality.site.audit.changes import Change
+
+__all__ = ["AlertNotification", "brief_of", "iso", "moment", "news_of", "text_of", "words_of"]
+
+_SHOWN = {
+    "DRIFT": {"owing": "true"},
+    "AT_RISK": {"outcome": "OPEN"},
+    "BUDGET": {"unmet": "true"},
+}  # the filters of the dashboard's job list for each cause
+_LONGEST = 700
+_LISTED = 5
+_KEY = "/%-._~:@!$'()*+,;="  # characters of a job key that need no escaping in a URL
+
+
+class AlertNotification(NamedTuple):
+    """A notification that an alert is open or has ended.
+
+    - `id`: the same for the opening and the ending, and if the alert soon reopens.
+    - `turn`: differs for each opening and ending.
+    - `number`: the number of jobs; in an ending, the peak number. `jobs` has the worst ones.
+    - `opened`, `ended`: ms UTC.
+    - `base`: the dashboard's URL.
+    - `mark`: a prefix for the title.
+    - `series`: set if the alert is grouped by series.
+    - `reminder`: the number of the reminder, or 0.
+    - `part`: distinguishes summaries, and alerts that differ only in their route.
+    - `top_cause`: see `top_causes.py`.
+    - `change`: set if this is an entry of the audit trail instead of an alert.
+    """
+
+    id: str
+    turn: int
+    is_open: bool
+    tenant: str
+    contract: str
+    cause: str
+    number: int
+    jobs: tuple[BrokenJob, ...]
+    opened: int
+    ended: int
+    base: str
+    mark: str = ""
+    series: str = ""
+    reminder: int = 0
+    part: str = ""
+    top_cause: str = ""
+    change: Change | None = None
+    root: BrokenJob | None = None  # The run that the title is about.
+    affected: tuple[str, ...] = ()  # The first of the receiver's own series.
+    affected_count: int = 0
+    budgets: tuple[str, ...] = ()  # The contracts whose error budgets it burns.
+    why: str = "recovered"
+    is_update: bool = False
+    is_late: bool = False  # The alert ended before the receiver was notified of it.
+    is_incident: bool = False
+    profile: Profile = NO_PROFILE
+    dismissal: str = ""  # The excuse, pause, retirement or removal that has closed it.
+    budget_figures: tuple[str, ...] = ()  # How much is left of each of `budgets`.
+    recovered: tuple[str, ...] = ()  # The series that have recovered.
+    is_held: bool = False  # Its jobs have recovered, and it stays open only so that it cannot flap.
+    profiles: tuple[Profile, ...] = ()  # Those of `jobs`, if they are known.
+    is_root_ok: bool = False  # The root has recovered, but a run that followed from it has not.
+    former_root: str = ""  # The series of that root, once `for_people` has replaced it.
+
+    def for_people(self) -> AlertNotification:
+        """Return the notification as people should see it.
+
+        Once the root has recovered, people need the run that still fails, and its owner. Programs still get the root.
+        """
+        root = self.root
+        if root is None or not self.is_root_ok or self.is_summary:
+            return self
+        others = tuple(job for job in self.jobs if job.series != root.series)
+        if not others:
+            return self
+        return self._replace(
+            root=others[0],
+            jobs=others,
+            profiles=tuple(self.profile_of(job) for job in others),
+            profile=with_texts_of(self.profile_of(others[0]), self.profile),
+            is_root_ok=False,
+            former_root=root.series,
+        )
+
+    def profile_of(self, job: BrokenJob) -> Profile:
+        """The profile of one of its jobs, or else its own."""
+        return next((own for one, own in zip(self.jobs, self.profiles, strict=False) if one is job), self.profile)
+
+    @property
+    def subject(self) -> BrokenJob | None:
+        """The run that the title is about."""
+        return self.root or next(iter(self.jobs), None)
+
+    @property
+    def is_good(self) -> bool:
+        """Whether it says that the problem is over."""
+        return self.is_held if self.is_open else self.why == "recovered"
+
+    @property
+    def describes_failure(self) -> bool:
+        """Whether the receiver needs the details, because the alert is open or this is the first notice of a miss."""
+        return self.is_open or self.is_late or bool(self.jobs and self.root)
+
+    def severity(self, default: str) -> str:
+        """The severity of its series, if that is set. A forecast or a notice never becomes more urgent through it."""
+        is_advisory = self.cause in (*NOTICES, "AT_RISK") and self.profile.severity != "info"
+        return default if is_advisory else self.profile.severity or default
+
+    @property
+    def runbook(self) -> str:
+        """The link to its series' runbook while there is something to do, or ""."""
+        return self.profile.runbook if self.describes_failure else ""
+
+    @property
+    def details(self) -> list[str]:
+        """Further lines below the title."""
+        rows = [*self.facts, ("Runbook", self.runbook)]
+        return [f"{label}: {text}" for label, text in rows if text] if self.change is None else self.change.lines
+
+    @property
+    def facts(self) -> list[tuple[str, str]]:
+        """What it affects, and who is responsible. Each row is a label and users' text."""
+        named = self.root if not self.is_summary and self.cause != "NOT_JUDGED" else None
+        others = [name for name in self.affected if named is None or not named.is_of(name)]
+        count = self.affected_count - (len(self.affected) - len(others))
+        budgets = [f"{name}: {text}" for name, text in zip(self.budgets, self.budget_figures, strict=False)]
+        is_one_run = self.subject is not None and not self.is_summary and self.cause not in (*NOTICES, "BUDGET")
+        rows = dict(self.subject.place) if self.subject and is_one_run else {}
+        rows["Affects" if self.is_open else "Affected"] = _listed(others, count)
+        if self.describes_failure:
+            rows["Error budget"] = _listed(budgets, len(budgets))
+            rows |= {"Owner": self.profile.owner, "Severity": self.severity(""), "About": self.profile.description}
+        rows["Reason"] = self.dismissal
+        return [(label, text) for label, text in rows.items() if text]
+
+    @property
+    def is_summary(self) -> bool:
+        """Whether it is about several unrelated series."""
+        return self.contract == ANY_CONTRACT and (self.number != 1 or self.root is None)
+
+    @property
+    def name(self) -> str:
+        """The alert name, which receivers can use for routing."""
+        return "ContractDriftAlert" if self.cause == "DRIFT" else "FinalityJobs"
+
+    @property
+    def title(self) -> str:
+        """The title as one line without markup."""
+        return "".join(self.title_parts)
+
+    @property
+    def current_title(self) -> str:
+        """The title for a receiver whose other fields keep the root. It says so if the root has recovered."""
+        return self.for_people().title
+
+    @property
+    def title_parts(self) -> list[str]:
+        """The title. The parts at odd positions are users' text, which must not be read as markup."""
+        first, *rest = title_of(self)
+        return [one_line(part, _LONGEST) for part in (self.mark + first, *rest)]
+
+    @property
+    def link(self) -> str:
+        """The dashboard's page for it, or "" if no address is configured."""
+        if self.mark:
+            return self.base
+        if not self.base or self.cause == "SYSTEM":
+            return self.base and f"{self.base}/sites"
+        if self.cause == "APPROVAL" and self.root is not None:
+            return self.link_of(self.root.job)
+        if self.is_open and (self.is_incident or self.cause == "NOT_JUDGED"):
+            return f"{self.base}/alerts?{urlencode({'id': self.id})}"
+        if series := self.series or (self.affected[0] if self.affected_count == 1 else ""):
+            return f"{self.base}/series?{urlencode({'tenant': self.tenant, 'name': series})}"
+        if self.contract == ANY_CONTRACT:
+            return f"{self.base}/"
+        misses = {"unmet": "true"} if self.affected else {"outcome": self.cause}
+        chosen = misses if self.cause in ENDINGS else _SHOWN.get(self.cause, {})
+        return f"{self.base}/jobs?{urlencode({'tenant': self.tenant, 'contract': self.contract, **chosen})}"
+
+    @property
+    def only_link(self) -> str:
+        """The one link of a chat message. Without a dashboard, it leads to the run in its own system."""
+        return self.link or next((job.url for job in self.jobs), "")
+
+    def link_of(self, job: str) -> str:
+        """Return the URL of a job's page in the dashboard, or "" if no dashboard URL is configured."""
+        if not self.base or self.cause == "SYSTEM":
+            return self.link
+        return f"{self.base}/jobs/{quote(job.replace('%', '%25'), safe=_KEY)}"
+
+
+def news_of(alert: StoredAlert, turn: int, is_open: bool, link: str) -> AlertNotification:
+    """Build the notification that an alert is open or has ended, even if it has since reopened.
+
+    `link` is the dashboard's URL.
+    """
+    return AlertNotification(
+        alert.id,
+        turn,
+        is_open,
+        alert.tenant,
+        alert.contract,
+        alert.cause,
+        alert.count if is_open else alert.most,
+        alert.worst if is_open else (),
+        alert.opened,
+        alert.ended,
+        link.rstrip("/"),
+        series=alert.series,
+        part=alert.id if alert.is_summary or alert.cause == "NOT_JUDGED" else ",".join(alert.receivers),
+        root=alert.root,
+        is_root_ok=is_open and alert.is_root_ok,
+        why=alert.why or "recovered",
+        profile=alert.shown_profile,
+        is_held=is_open and not alert.count and not alert.has_misses and alert.cause != "NOT_JUDGED",
+        dismissal="" if is_open else alert.dismissal,
+    )
+
+
+def _listed(names: Sequence[str], count: int) -> str:
+    shown = ", ".join(one_line(name, 120) for name in names[:_LISTED])
+    return f"{shown} and {count - _LISTED:,} more" if count > _LISTED else shown
+
+
+def brief_of(news: AlertNotification) -> list[tuple[str, str]]:
+    """The lines below a title on a phone. Each is a label and users' text."""
+    subject = news.subject
+    if news.mark:
+        return [("Note", "Someone has checked that alerts arrive here. You do not need to do anything.")]
+    if subject is not None and news.cause == "NOT_JUDGED" and news.is_open:
+        return [*news.facts, ("Next step", subject.error)]
+    if subject is not None and news.cause == "APPROVAL" and news.is_open:
+        return [row for row in (("Error", subject.error), *subject.place, *news.facts) if row[1]]
+    if not news.is_open and news.why == "aged":
+        return [*news.facts, ("Note", "Finality no longer expects the failed job to run again.")]
+    if not news.is_open and news.why == "recovered" and news.cause in ("AT_RISK", "DRIFT"):
+        return [*news.facts, ("Note", "If a job has missed its contract since then, it has its own alert.")]
+    if subject is None or not news.jobs or news.cause in NOTICES:
+        return news.facts
+    if news.is_summary:
+        return [("For example", _sentence(subject)), *news.facts]
+    if news.cause == "BUDGET":
+        return [("Latest miss", _sentence(subject)), *news.facts]
+    title = news.title
+    rows = [("Run", "" if subject.title in title else subject.title)]
+    if news.cause == "PROBE":  # The job is still open, so its requirements are not the problem.
+        return [row for row in (*rows, *news.facts) if row[1]]
+    rows += [("Error", subject.error)] if subject.error not in title else []
+    rows += [("Unmet", clause) for clause in subject.unmet if clause not in title]
+    note, _, downstream = subject.text.partition("affects downstream: ")
+    rows += [("Note", note.removesuffix("; "))]
+    rows += [("Also", _sentence(job) + _responsible(news, job)) for job in _other_jobs(news, subject)]
+    facts = news.facts
+    rows += [] if "Affects" in dict(facts) else [("Needed by", downstream)]
+    return [row for row in (*rows, *facts) if row[1]]
+
+
+def _other_jobs(news: AlertNotification, subject: BrokenJob) -> list[BrokenJob]:
+    """One run of each other series or host. A dependant without an error of its own is only named as affected."""
+    jobs = news.jobs
+    if news.is_incident and any(job.job == subject.job for job in jobs):
+        jobs = tuple(job for job in jobs if job.error)
+    found = {(subject.series or subject.title, subject.host, subject.instance): subject}
+    for job in jobs:
+        found.setdefault((job.series or job.title, job.host, job.instance), job)
+    return list(found.values())[1:]
+
+
+def _responsible(news: AlertNotification, job: BrokenJob) -> str:
+    """The owner and the runbook of another job, where they are not those of the message."""
+    own = news.profile_of(job)
+    rows = (("owner", own.owner, news.profile.owner), ("runbook", own.runbook, news.runbook))
+    text = ", ".join(f"{label}: {value}" for label, value, shown in rows if value and value != shown)
+    return text and f" ({text})"
+
+
+def _sentence(job: BrokenJob) -> str:
+    place = ", ".join(text for _, text in job.place)
+    subject = " ".join(filter(None, (job.series or job.title, place and f"on {place}", job.what)))
+    return ": ".join(filter(None, (subject, job.reason)))
+
+
+def words_of(job: BrokenJob) -> tuple[str, str]:
+    """Return two texts: a job's unmet requirements, and its details such as time, attempt and log position."""
+    lacks = job.unmet
+    if job.lacks > len(job.owed) and "phase" not in job.owed:
+        lacks.append(f"and {job.lacks - len(job.owed)} more")
+    tries = "" if job.attempts is None else f"attempt {job.attempts}"
+    rest = (job.host, job.instance, job.text, f"since {moment(job.since)}", tries, job.proof)
+    return "; ".join(lacks), "; ".join(filter(None, rest))
+
+
+def text_of(job: BrokenJob) -> str:
+    """Describe a job in one line: its name, its error, its unmet requirements and the link to its source system."""
+    return "; ".join(filter(None, (job.name or job.series, job.what, job.error, *words_of(job), job.url)))
+
+
+def iso(at: int) -> str:
+    """Format a time in ms UTC as RFC 3339."""
+    return rfc3339(at * 10**6, "milliseconds")

@@ -1,0 +1,371 @@
+"""Chooses the next alert message or batch for one receiver, and records its response. It never waits."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Callable, Collection, Mapping
+from contextlib import suppress
+from heapq import nsmallest
+from typing import NamedTuple, cast
+
+from msgspec.structs import replace
+
+from finality.clock import NS_PER_MS
+from finality.core.interfaces import Clock, Log
+from finality.features.alerts.alert_state import DeliveryState, StoredAlert
+from finality.features.alerts.audience import mismatch
+from finality.features.alerts.http_post import Answer, Post
+from finality.features.alerts.notification import AlertNotification, news_of
+from finality.features.alerts.outbox.delivery import GIVEN_UP_MS, Backlog, condition_backlog, is_repeat, next_message
+from finality.features.alerts.receivers.interface import BatchKind, Kind, Verdict
+from finality.features.alerts.sender import Channel, Senders, retry_pause_ms
+from finality.features.alerts.slack_threads import Threads
+from finality.outbound.route import Route
+from finality.runtime.failed_items import SetAside
+from finality.settings import ReceiverOptions
+
+__all__ = ["GIVEN_UP_MS", "Line", "ReceiverHealth"]
+
+_ANALYSED = 5  # Finding a top cause can take a second, so only the first alerts of a batch get one.
+_TOO_LARGE = 413
+_CALM_S = 300.0  # A fault counts as over after this time, which is longer than any pause.
+
+
+class ReceiverHealth(NamedTuple):
+    """The delivery status of a receiver.
+
+    Times are ms UTC, or 0. `fault` says why requests have failed since `failing_since`, or is empty.
+    """
+
+    name: str
+    last_success: int = 0
+    failing_since: int = 0
+    fault: str = ""
+    is_disabled: bool = False
+    tenant: str = ""  # It is set if this is only one tenant's destination.
+
+
+class _Request(NamedTuple):
+    ident: str
+    before: DeliveryState | None
+    message: DeliveryState
+    attempt: int
+
+
+class _Pause(NamedTuple):
+    attempts: int = 0
+    until: int = 0
+    identity: tuple[bool, int, int] | None = None
+    was_answered: bool = False
+    batch: int = 0  # After a batch was rejected, its messages are sent in batches of this size.
+
+
+class Line:
+    """Delivers alerts to one receiver.
+
+    `sent` counts the requests by result, and `senders` are those of the process. `renewed` is when the receiver's
+    settings were last reloaded, in ms UTC; messages that it rejected before then are sent once more. A destination
+    supplies its own `channel`, and a Slack bot its `threads`.
+    """
+
+    def __init__(
+        self,
+        name: str,
+        options: ReceiverOptions,
+        kind: Kind,
+        link: str,
+        log: Log,
+        clock: Clock,
+        route: Route | None = None,
+        top_cause: Callable[[StoredAlert], str] = lambda alert: "",
+        senders: Senders | None = None,
+        *,
+        channel: Channel | None = None,
+        threads: Threads | None = None,
+    ) -> None:
+        self.name = name
+        self.health = ReceiverHealth(name)
+        self.sent: Counter[str] = Counter()
+        self.renewed = 0
+        self.channel = channel or (senders or Senders()).channel(name, options, kind, route, clock)
+        self._options = options
+        self._kind = kind
+        self._link = link
+        self._top_cause = top_cause
+        self._log = log
+        self._clock = clock
+        self._failed = SetAside(f"the notification to {name} about", clock)
+        self._threads = threads
+        self._must_recall = kind.rhythm.budget is not None
+        self._requests: list[_Request] = []
+        self._prepared: Post | None = None
+        self._pauses: dict[str, _Pause] = {}  # They use the monotonic clock, in ms.
+
+    @property
+    def is_gone(self) -> bool:
+        """Whether the receiver is disabled. Once set, it stays so until the receiver's settings change."""
+        return self.channel.is_disabled
+
+    @is_gone.setter
+    def is_gone(self, is_gone: bool) -> None:
+        """Disable the receiver if the value is true."""
+        if is_gone:
+            self.channel.disable()
+
+    def step(
+        self, alerts: Mapping[str, StoredAlert], now: int, silenced: Collection[str], acknowledged: Collection[str] = ()
+    ) -> set[str]:
+        """Deliver alerts without an outbox. Return the keys of those that have changed."""
+        changed = self.take(alerts, now)
+        changed |= self.prepare(alerts, now, lambda ident: self.backlog(alerts[ident], ident in silenced), acknowledged)
+        self.dispatch()
+        return changed
+
+    @property
+    def is_sending(self) -> bool:
+        """Whether a response is outstanding."""
+        return self.channel.is_sending
+
+    @property
+    def leaving(self) -> set[str]:
+        """The keys of the alerts that the outstanding request is about."""
+        return {request.ident for request in self._requests}
+
+    def wants(self, alert: StoredAlert) -> bool:
+        """Whether this receiver gets such alerts."""
+        if alert.is_summary:
+            return self.name in alert.receivers
+        return not mismatch(self.name, self._options, alert.tenant, alert.contract, alert.cause, alert.receivers)
+
+    def backlog(self, alert: StoredAlert, is_silenced: bool) -> Backlog:
+        """See `condition_backlog`."""
+        return condition_backlog(alert, self.name, self.wants(alert), is_silenced, self.renewed)
+
+    def prepare(
+        self,
+        alerts: Mapping[str, StoredAlert],
+        now: int,
+        backlog: Callable[[str], Backlog],
+        acknowledged: Collection[str],
+        complete: Callable[[str, AlertNotification, DeliveryState], AlertNotification] = lambda ident, news, message: (
+            news
+        ),
+    ) -> set[str]:
+        """Prepare the most urgent request. Return the keys of the alerts that must be stored before `dispatch`."""
+        if self._must_recall:
+            self._recall(alerts, now)
+        if self._requests or not self.channel.is_ready():
+            return set()
+        batch: list[tuple[_Request, AlertNotification]] = []
+        for request in self._most_urgent(alerts, now, backlog, acknowledged):
+            alert = alerts[request.ident]
+            with self._failed.guard(alert.title):
+                news = self._news(alert, request.message, has_top_cause=len(batch) < _ANALYSED)
+                news = complete(request.ident, news, request.message)
+                news = news.for_people() if self._kind.rhythm.is_human else news
+                batch.append((self._with_stray_request(request), news))
+        self._requests = self._render(alerts, batch, now)
+        return {one.ident for one in self._requests if self._mark_as_leaving(alerts[one.ident], one)}
+
+    def follow(
+        self,
+        alerts: Mapping[str, StoredAlert],
+        now: int,
+        complete: Callable[[str, AlertNotification], AlertNotification],
+    ) -> None:
+        """Make the live messages of these alerts show what is failing now."""
+        if self._threads is None:
+            return
+        leaving = self.leaving
+        for ident, alert in alerts.items():
+            told = alert.told.get(self.name)
+            if alert.is_open and told is not None and told.open and ident not in leaving:
+                with self._failed.guard(alert.title):
+                    news = complete(ident, self._news(alert, told, has_top_cause=False))
+                    self._threads.follow(news.for_people(), now)
+
+    def dispatch(self) -> None:
+        """Send the prepared request, if there is one."""
+        if self._prepared is not None and self._requests:
+            self.channel.give(self._prepared, self._requests[0].attempt)
+        self._prepared = None
+
+    def take(self, alerts: Mapping[str, StoredAlert], now: int, wait_s: float = 0) -> set[str]:
+        """Record the response, if it has arrived or arrives in time. Return the keys of the alerts that changed."""
+        answer = self.channel.answer(wait_s)
+        requests = self._requests
+        if answer is None or not requests:
+            return set()
+        self._requests = []
+        verdict = self._kind.verdict(answer)
+        is_complete = verdict is Verdict.TAKEN and not (answer.deferred or answer.rejected)
+        fault = "" if is_complete else answer.fault
+        self._count(answer, verdict, fault, now)
+        if len(requests) > 1 and (verdict is Verdict.REFUSED or answer.status == _TOO_LARGE):
+            self._split(requests)
+            return set()
+        for request in requests:
+            self._schedule(request, answer, verdict)
+        known = [request for request in requests if request.ident in alerts]
+        if known and self._threads is not None:
+            self._threads.record(answer, now)
+        return {one.ident for one in known if self._apply(alerts[one.ident], one, answer, verdict, fault)}
+
+    def forget(self, ident: str) -> None:
+        """Drop the retry state of an alert."""
+        self._pauses.pop(ident, None)
+
+    def close(self) -> None:
+        """Close the channel without waiting."""
+        self.channel.close()
+
+    def _tick(self) -> int:
+        return self._clock.monotonic_ns() // NS_PER_MS
+
+    def _recall(self, alerts: Mapping[str, StoredAlert], now: int) -> None:
+        """Restore the channel's rate budget from the stored alerts.
+
+        A record has only the time of its last message, so the earlier ones count as equally recent.
+        """
+        self._must_recall = False
+        sent = [told for alert in alerts.values() if (told := alert.told.get(self.name)) is not None]
+        counts = {told.at: 1 + min(told.reminders, len(told.updates)) + (not told.open) for told in sent}
+        self.channel.recall([max(0, now - at) for at, count in counts.items() for _ in range(count)])
+
+    def _news(self, alert: StoredAlert, message: DeliveryState, *, has_top_cause: bool) -> AlertNotification:
+        news = news_of(alert, message.turn, message.open, self._link)
+        top_cause = self._top_cause(alert) if message.open and has_top_cause else ""
+        return news._replace(reminder=message.reminders, top_cause=top_cause, is_late=message.is_late)
+
+    def _render(
+        self, alerts: Mapping[str, StoredAlert], batch: list[tuple[_Request, AlertNotification]], now: int
+    ) -> list[_Request]:
+        """Prepare the request, and return what it covers. A message that cannot be rendered is set aside."""
+        if len(batch) > 1:
+            with suppress(Exception):  # The loop below reports the message that has caused it.
+                self._prepared = cast("BatchKind", self._kind).post_all([news for _, news in batch], now)
+                return [request for request, _ in batch]
+        rendered = []
+        for request, news in batch:
+            with self._failed.guard(alerts[request.ident].title):
+                self._prepared = (self._threads or self._kind).post(news, now)._replace(only=request.message.deferred)
+                rendered.append((request, news))
+        if 1 < len(rendered) < len(batch):
+            return self._render(alerts, rendered, now)
+        return [request for request, _ in rendered[-1:]]
+
+    def _mark_as_leaving(self, alert: StoredAlert, request: _Request) -> bool:
+        """Record that the receiver may get the message, and return whether that has changed the alert."""
+        _, before, message, _ = request
+        if not is_repeat(before, message):
+            alert.told[self.name] = replace(message, how="doubtful")
+            return True
+        if before is not None and message.open and self._kind.rhythm.is_reopened:
+            alert.told[self.name] = replace(before, has_stray_request=True)  # The response can take this back.
+            return True
+        return False
+
+    def _apply(self, alert: StoredAlert, request: _Request, answer: Answer, verdict: Verdict, fault: str) -> bool:
+        """Record a response in an alert, and return whether that is worth a write."""
+        known = _stored(alert, self.name)
+        alert.faults = {name: text for name, text in {**alert.faults, self.name: fault}.items() if text}
+        if verdict is Verdict.TAKEN:
+            alert.told[self.name] = replace(request.message, deferred=answer.deferred)
+        elif verdict is Verdict.REFUSED:
+            self._refused(alert, request, fault)
+        # The message was certainly not delivered.
+        elif verdict is Verdict.GONE or not answer.arrived or answer.status == 429:
+            alert.told.pop(self.name, None)
+            alert.told |= {self.name: request.before} if request.before else {}
+        return known != _stored(alert, self.name)
+
+    def _most_urgent(
+        self,
+        alerts: Mapping[str, StoredAlert],
+        now: int,
+        backlog: Callable[[str], Backlog],
+        acknowledged: Collection[str],
+    ) -> list[_Request]:
+        """Choose the next message or batch. One that keeps failing or only repeats another must not delay the rest."""
+        due = []
+        rhythm = self._kind.rhythm
+        tick = self._tick()
+        self._pauses = {ident: pause for ident, pause in self._pauses.items() if ident in alerts}
+        for ident, alert in alerts.items():
+            told = alert.told.get(self.name)
+            message = next_message(alert, told, backlog(ident), rhythm, now, self.renewed, ident in acknowledged)
+            if message is None or self._failed.is_waiting(alert.title):
+                continue
+            pause = self._pauses.get(ident, _Pause())
+            pause = pause if pause.identity == message.identity else _Pause()
+            if pause.until <= tick:
+                last = told.at if told is not None and told.how == "taken" and is_repeat(told, message) else 0
+                urgency = (pause.until, last, alert.opened, ident)
+                due.append((urgency, pause.batch or rhythm.batch, _Request(ident, told, message, pause.attempts + 1)))
+        if not due:
+            return []
+        _, size, first = min(due)
+        if size == 1 or self.channel.is_within_budget(len(due)):
+            return [first]
+        return [request for _, _, request in nsmallest(size, (row for row in due if row[1] == size))]
+
+    def _split(self, requests: list[_Request]) -> None:
+        """Halving the batch finds a message that the receiver rejects, and a size that it accepts."""
+        for request in requests:
+            identity = request.message.identity
+            self._pauses[request.ident] = _Pause(0, self._tick(), identity, True, (len(requests) + 1) // 2)
+
+    def _with_stray_request(self, request: _Request) -> _Request:
+        """Remember from message to message that an earlier request may still arrive."""
+        before = request.before
+        if before is None or not self._kind.rhythm.is_reopened:
+            return request
+        pause = self._pauses.get(request.ident, _Pause())
+        is_unanswered = before.open and before.how == "doubtful" and not pause.was_answered
+        if not (is_unanswered or before.has_stray_request):
+            return request
+        return request._replace(
+            before=replace(before, has_stray_request=True), message=replace(request.message, has_stray_request=True)
+        )
+
+    def _count(self, answer: Answer, verdict: Verdict, fault: str, now: int) -> None:
+        self.sent[verdict.value] += 1
+        failing = self.health._replace(failing_since=self.health.failing_since or now, fault=fault)
+        self.health = ReceiverHealth(self.name, now) if verdict is Verdict.TAKEN else failing
+        if _is_retried(answer, verdict):
+            reason = f"it responded with {answer.status} {answer.text}".rstrip() if answer.status else answer.text
+            text = f"receiver {self.name} is not accepting job alerts: {reason}"
+            self._log.begins("alerts_not_sent", text, self.name, _CALM_S, receiver=self.name)
+        else:
+            self._log.ends("alerts_not_sent", about=self.name)
+
+    def _schedule(self, request: _Request, answer: Answer, verdict: Verdict) -> None:
+        if not _is_retried(answer, verdict):
+            self.forget(request.ident)
+            return
+        until = self._tick() + retry_pause_ms(request.attempt, answer)
+        was_answered = bool(answer.status) or not answer.arrived
+        self._pauses[request.ident] = _Pause(request.attempt, until, request.message.identity, was_answered)
+
+    def _refused(self, alert: StoredAlert, request: _Request, fault: str) -> None:
+        """Record a rejection. A receiver that rejects an update must still be notified when the alert ends."""
+        before = request.before
+        message = request.message
+        has_opening = message.reminders > 0 or (before is not None and before.open and before.how != "doubtful")
+        alert.told[self.name] = replace(message, open=message.open and has_opening, how="refused", deferred=())
+        name = f'"{self.name}" --tenant {alert.tenant}' if self.channel.tenant else self.name
+        text = (
+            f"receiver {self.name} rejected the job alert {alert.cause} for {alert.contract}: {fault}; it will not be "
+            f"retried. Check the receiver with 'finality alerts test {name}'"
+        )
+        self._log.event("alert_refused", text, "error", receiver=self.name)
+
+
+def _is_retried(answer: Answer, verdict: Verdict) -> bool:
+    return verdict is Verdict.LATER or (verdict is Verdict.TAKEN and bool(answer.deferred))
+
+
+def _stored(alert: StoredAlert, name: str) -> tuple[DeliveryState | None, str | None]:
+    """Return a receiver's state in an alert for comparison. The time is left out, because it is not worth a write."""
+    told = alert.told.get(name)
+    return told and replace(told, at=0), alert.faults.get(name)

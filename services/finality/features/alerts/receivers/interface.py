@@ -1,0 +1,83 @@
+"""The interface of a receiver type: its request format, the meaning of its responses, and its send intervals."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from enum import Enum
+from typing import NamedTuple, Protocol
+
+from finality.features.alerts.http_post import Answer, Post
+from finality.features.alerts.notification import AlertNotification
+
+__all__ = ["BatchKind", "Budget", "Kind", "Rhythm", "Verdict", "verdict_of"]
+
+
+class Verdict(Enum):
+    """The meaning of a response.
+
+    TAKEN: accepted. LATER: retry. REFUSED: do not retry this message. GONE: send nothing more to this receiver.
+    """
+
+    TAKEN = "taken"
+    LATER = "later"
+    REFUSED = "refused"
+    GONE = "gone"
+
+
+class Budget(NamedTuple):
+    """After `free` requests within `window` ms, further ones are `gap` ms apart and combine all that is due."""
+
+    free: int
+    window: int
+    gap: int
+
+
+class Rhythm(NamedTuple):
+    """A receiver's send intervals, in ms.
+
+    - `gap`: the minimum time between two requests.
+    - `calm`: the minimum pause after a 429 that specifies none.
+    - `resend`: how often an open alert must be sent again, or 0 to send it once.
+    - `keep`: for how long its ending is sent again in the same way.
+    - `renew`: how often a changed number of jobs may be sent, or 0 for never.
+    """
+
+    gap: int = 0
+    calm: int = 10_000
+    resend: int = 0
+    keep: int = 0
+    renew: int = 0
+    is_human: bool = False  # People read its messages, so a failure that is already over needs only one.
+    shows_repeats: bool = False  # It shows every message, even one that it already has.
+    is_reopened: bool = False  # A late copy of an opening opens the alert again, and it then stays open.
+    batch: int = 1  # A `BatchKind` takes this many messages in one request.
+    budget: Budget | None = None
+
+
+class Kind(Protocol):
+    """A receiver as configured."""
+
+    @property
+    def rhythm(self) -> Rhythm:
+        """The receiver's send intervals."""
+
+    def post(self, news: AlertNotification, now: int) -> Post:
+        """Build the request for a notification. `now` is in ms UTC."""
+
+    def verdict(self, answer: Answer) -> Verdict:
+        """Classify the receiver's response."""
+
+
+class BatchKind(Kind, Protocol):
+    """A receiver whose `rhythm.batch` is more than 1."""
+
+    def post_all(self, batch: Sequence[AlertNotification], now: int) -> Post:
+        """Return one request for several messages."""
+
+
+def verdict_of(answer: Answer) -> Verdict:
+    """Classify an HTTP response: accept 2xx; retry 408, 429, 5xx and no response; treat the rest as rejected."""
+    if 200 <= answer.status < 300:
+        return Verdict.TAKEN
+    is_passing = answer.status in (0, 408, 429) or answer.status >= 500
+    return Verdict.LATER if is_passing else Verdict.REFUSED

@@ -1,0 +1,171 @@
+"""Keeps one Slack message for each incident and channel, and posts later notifications in its thread.
+
+A note says where the message is and what it should show, so another validator or site can continue.
+`message_editor.py` brings Slack up to date with these notes.
+"""
+
+from __future__ import annotations
+
+from hashlib import sha256
+from typing import NamedTuple
+
+import msgspec
+from msgspec.structs import replace
+
+from finality.core.note_collections import Collection, Expiry
+from finality.core.notes import Notes
+from finality.features.alerts.http_post import Answer, Post
+from finality.features.alerts.notification import AlertNotification
+from finality.features.alerts.receivers.slack_bot import THREAD_ERRORS, SlackBot
+from finality.features.alerts.receivers.slack_card import Card, card_of
+from finality.features.alerts.redacted import redacted_news
+from finality.features.redaction.records import REDACTIONS, Redaction
+
+__all__ = ["MESSAGES", "LiveMessage", "Threads"]
+
+_DAY_NS = 86_400 * 10**9
+
+
+class LiveMessage(msgspec.Struct, frozen=True, omit_defaults=True):
+    """A message in Slack. `redacted` is what it shows once its `jobs` are redacted, if that differs.
+
+    If it has the text of several jobs, `without` has the card for the redaction of only one.
+    """
+
+    tenant: str
+    receiver: str
+    channel: str
+    card: Card
+    redacted: Card | None = None
+    jobs: tuple[str, ...] = ()
+    without: dict[str, Card] = {}
+    channel_id: str = ""
+    ts: str = ""
+    alert: str = ""  # The ID, the turn and the opening time of its alert.
+    turn: int = 0
+    opened: int = 0
+    is_open: bool = False  # It heads the thread of an open incident.
+    gist: str = ""  # A hash that changes when the open incident needs another card.
+    acknowledged_by: str = ""
+    is_stale: bool = False  # The message in Slack is out of date.
+
+
+MESSAGES = Collection(
+    "alert-message",
+    LiveMessage,
+    key="ALERT/RECEIVER[/TS]",
+    about="A message of the Slack bot that may have to be edited",
+    expiry=Expiry(
+        "7 days after the last write, or 90 days if its incident is open",
+        lambda message, now: now + (90 if message.is_open else 7) * _DAY_NS,
+    ),
+)
+
+
+class _Outstanding(NamedTuple):
+    key: str
+    head: LiveMessage  # The first message of the thread, as it should be afterwards.
+    reply: LiveMessage | None
+
+
+class Threads:
+    """The threads in one channel. `name` is that of its receipts, and `receiver` the one that has the token."""
+
+    def __init__(self, name: str, receiver: str, bot: SlackBot, notes: Notes) -> None:
+        self._name = name
+        self._receiver = receiver
+        self._bot = bot
+        self._notes = notes
+        self._outstanding: _Outstanding | None = None
+
+    def post(self, news: AlertNotification, now: int) -> Post:
+        """Return the request for a notification. `now` is ms UTC."""
+        key = f"{news.id}/{self._name}"
+        known = MESSAGES.get(self._notes, key, now * 10**6)
+        head = self._head(news, now)
+        if known is None or not self._continues(known, news):
+            self._outstanding = _Outstanding(key, head, None)
+            return self._bot.message(head.card)
+        reply = self._message(news, now, shows_error=not news.is_good)
+        is_shown = head.is_open and head.card == known.card and not known.is_stale
+        head = replace(head, channel_id=known.channel_id, ts=known.ts, is_stale=not is_shown)
+        head = replace(head, acknowledged_by=known.acknowledged_by) if is_shown else head
+        self._outstanding = _Outstanding(key, head, reply)
+        return self._bot.message(reply.card, known.ts)
+
+    def record(self, answer: Answer, now: int) -> None:
+        """Store what the response to the last request has changed."""
+        if self._outstanding is None:
+            return
+        key, head, reply = self._outstanding
+        self._outstanding = None
+        if answer.posted is None:
+            if reply is not None and answer.text in THREAD_ERRORS:  # The retry starts a new message.
+                MESSAGES.put(self._notes, key, head, now * 10**6)
+                self._retire(key, now)
+            return
+        channel_id, ts = answer.posted
+        if reply is None:
+            self._retire(key, now)
+            head = replace(head, channel_id=channel_id, ts=ts)
+        elif reply.redacted is not None:
+            MESSAGES.put(self._notes, f"{key}/{ts}", replace(reply, channel_id=channel_id, ts=ts), now * 10**6)
+        MESSAGES.put(self._notes, key, head, now * 10**6)
+
+    def follow(self, news: AlertNotification, now: int) -> None:
+        """Request an edit of an open alert's message if it no longer shows what is failing.
+
+        Edits do not notify users.
+        """
+        key = f"{news.id}/{self._name}"
+        known = MESSAGES.get(self._notes, key, now * 10**6)
+        if known is not None and known.is_open and known.gist != _gist(news):
+            head = self._head(news, now)
+            head = replace(
+                head, receiver=known.receiver, channel=known.channel, channel_id=known.channel_id, ts=known.ts
+            )
+            MESSAGES.put(self._notes, key, replace(head, is_stale=True), now * 10**6)
+
+    def _head(self, news: AlertNotification, now: int) -> LiveMessage:
+        message = self._message(news._replace(reminder=0, is_update=False), now)
+        return replace(message, is_open=news.is_open, gist=_gist(news) if news.is_open else "")
+
+    def _continues(self, known: LiveMessage, news: AlertNotification) -> bool:
+        """An ending whose response was lost is repeated in the same thread."""
+        is_here = (known.receiver, known.channel) == (self._receiver, self._bot.channel)
+        return is_here and (known.is_open or (known.turn == news.turn and not news.is_open))
+
+    def _retire(self, key: str, now: int) -> None:
+        """The message gets no more replies, but it may still need an edit."""
+        if (known := MESSAGES.get(self._notes, key, now * 10**6)) is not None:
+            MESSAGES.put(self._notes, f"{key}/{known.ts}", replace(known, is_open=False), now * 10**6)
+            MESSAGES.delete(self._notes, key, now * 10**6)
+
+    def _message(self, news: AlertNotification, now: int, *, shows_error: bool = True) -> LiveMessage:
+        named = {job.job for job in (news.root, *news.jobs) if job is not None}
+        jobs = tuple(sorted(job for job in named if REDACTIONS.get(self._notes, job, now * 10**6) is None))
+        card = card_of(news, shows_error=shows_error)
+        redacted = card_of(_as_if_redacted(news, jobs, now), shows_error=shows_error)
+        message = LiveMessage(
+            news.tenant, self._receiver, self._bot.channel, card, alert=news.id, turn=news.turn, opened=news.opened
+        )
+        if redacted == card:
+            return message
+        cards = {job: card_of(_as_if_redacted(news, (job,), now), shows_error=shows_error) for job in jobs}
+        without = {job: other for job, other in cards.items() if other != redacted}
+        return replace(message, redacted=redacted, jobs=jobs, without=without)
+
+
+def _gist(news: AlertNotification) -> str:
+    """A hash of the card. It leaves out what is not worth an edit, such as how often one series has failed."""
+    number = 1 if news.series else news.number
+    card = card_of(news._replace(reminder=0, is_update=False, top_cause="", budget_figures=(), number=number))
+    return sha256(msgspec.json.encode(card)).hexdigest()[:8]
+
+
+def _as_if_redacted(news: AlertNotification, jobs: tuple[str, ...], now: int) -> AlertNotification:
+    """The outbox forgets what a message said, so its redacted form is prepared when it is sent."""
+    notes = Notes()  # These are never stored.
+    for job in jobs:
+        REDACTIONS.put(notes, job, Redaction(news.tenant), now * 10**6, by="finality validator")
+    return redacted_news(news, notes, now)

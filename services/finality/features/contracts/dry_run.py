@@ -1,0 +1,177 @@
+"""A dry run: evaluates contracts on recorded data with the real fold, without a broker.
+
+Time comes from the events. At the end of the recording, all settle times expire, so that every ended run has an
+outcome. Open jobs stay open, because the recording may have ended before they did. A contract with `expect` also gets a
+job for each run that the recording shows to be missed.
+"""
+
+from __future__ import annotations
+
+import time
+from collections import Counter
+from collections.abc import Callable, Iterable, Sequence
+from typing import Any
+
+import msgspec
+
+from finality.core.contracts.contract import Contract
+from finality.core.event import MAX_TIME, Event, encode_event
+from finality.core.hashing import encode
+from finality.core.job_key import parse_job_key
+from finality.core.jobs.describing.entry_fields import NAMING, names_of
+from finality.core.jobs.fold import EmittedEntry, Fold
+from finality.core.log.genesis import FOLD_VERSION, Genesis, Parameters, Voters
+from finality.core.plurals import counted
+from finality.core.records import COMMAND, EVENT, EVIDENCE
+from finality.features.across_runs.recorded import RecordedTerms
+from finality.features.contracts.near_misses import near_misses
+from finality.features.schedules.recorded_schedules import RecordedSchedules
+from finality.sources.files import FileRecords
+from finality.sources.unordered_endings import UnorderedEndings
+
+__all__ = ["OPEN", "Rehearsal", "rehearse"]
+
+OPEN = "OPEN"
+_SAYS = ("delta", "outcome", "amendment")
+_NAMES = 100
+_SHOW_EVERY = 1_000
+
+
+class Rehearsal:
+    """A dry run of some contracts.
+
+    `said` has the latest entry of every job. `rejected` counts the events that the fold rejected.
+    """
+
+    def __init__(self, contracts: Sequence[Contract]) -> None:
+        parameters = Parameters(log_time="events", memory=str(2**62))
+        voters = (Voters(1, "here", ("r1",)),)
+        self._fold = Fold(Genesis(1, "0", "rehearsal", parameters, 1, "here", voters, FOLD_VERSION))
+        self._position, self._last_date = 1, 0
+        self._now, self._recorded_until = time.time_ns(), 0
+        self._contracts = contracts
+        self.schedules = RecordedSchedules(contracts)
+        self.terms = RecordedTerms(contracts)
+        self._endings = UnorderedEndings()
+        self.said: dict[str, dict[str, Any]] = {}
+        self.rejected = 0
+        for number, contract in enumerate(contracts, 1):
+            command = {"document": msgspec.Raw(contract.document), "epoch": 1, "number": number, "op": "contract"}
+            self._step(COMMAND, msgspec.json.encode(command))
+
+    def read(self, records: FileRecords, shown: Callable[[int, str], None]) -> None:
+        """Process all records, then give the ended runs their outcomes.
+
+        `shown` is called periodically with the progress.
+        """
+        records.map_for(self._contracts)
+        for _, mapped in records:
+            for event in mapped.events:
+                self.fold(event)
+                self._endings.take(event)
+            if records.total % _SHOW_EVERY == 0:
+                shown(records.total, f"{counted(records.total, 'record')}, {counted(len(self.said), 'job')}")
+        for event in self._endings.ties():
+            self._step(EVENT, encode_event(event))
+        self.finish()
+
+    def warnings(self) -> list[str]:
+        """What may make the results differ from what the author of the contracts expects. Call it after `read`."""
+        tenants = sorted({job.partition("/")[0] for job in self.said})
+        elsewhere = [
+            f"{contract.name} is for tenant {contract.tenant}, but these jobs belong to {', '.join(tenants)}"
+            for contract in self._contracts
+            if tenants and contract.tenant not in tenants
+        ]
+        unselected = (said for said in self.said.values() if not said["contract"][1])
+        return [*elsewhere, *near_misses(self._contracts, unselected), *self._endings.warnings()]
+
+    def fold(self, event: Event) -> None:
+        """Fold one event, with what the validator would add to it."""
+        if date := event.at or event.end or event.start:
+            self._last_date = int(date)
+            if self._recorded_until < self._last_date <= self._now:  # A date in the future comes from a wrong clock.
+                self._recorded_until = self._last_date
+        if not (event.at or event.end) and (event.metrics or event.labels):  # Ingest orders such values by arrival.
+            arrival = max(self._last_date, self._fold.state.log_time) + self._position
+            event = msgspec.structs.replace(event, stored=str(min(arrival, MAX_TIME)))
+        for value in self.schedules.take(event, encode_event(event)):
+            self._step(EVENT, value)
+
+    def finish(self, working: Callable[[], None] = lambda: None) -> None:
+        """Decide what is left after the last event. working: called often, and may raise to stop the work."""
+        for missed in self.schedules.missed():
+            working()
+            self._step(EVENT, msgspec.json.encode(missed))
+        self._take(self._fold.let_end(self._recorded_until))
+        for record in self.terms.evidence():
+            working()
+            self._step(EVIDENCE, encode(record))
+
+    def _step(self, kind: bytes, value: bytes) -> None:
+        self._position += 1
+        self._take(self._fold.step(self._position, kind, None, value, ()))
+
+    def _take(self, entries: Iterable[EmittedEntry]) -> None:
+        for entry in entries:
+            if entry.kind in _SAYS:
+                document = msgspec.json.decode(entry.entry)
+                self.said[document["job"]] = document
+                self.terms.take(document)
+            elif entry.kind == "rejected":
+                self.rejected += 1
+
+    def results(self) -> list[dict[str, Any]]:
+        """Return every job that a contract selects, sorted by key, with its expected and actual values and
+        its outcome.
+        """
+        # The built-in contract has no version.
+        return [self.result_of(job) for job, said in sorted(self.said.items()) if said["contract"][1]]
+
+    def result_of(self, job: str) -> dict[str, Any]:
+        """One row of `results`, for any job in `said`."""
+        said = self.said[job]
+        return {
+            "job": job,
+            "contract": said["contract"][0],
+            "tenant": job.partition("/")[0],
+            "outcome": self._outcome_of(said),
+            "phase": said.get("phase", ""),
+            "reason": said.get("reason", ""),
+            "expected": said["expected"],
+            "actual": said["actual"],
+            "delta": said["delta"],
+            "marks": said.get("marks", []),
+            **self._names_of(job),
+        }
+
+    def names(self) -> list[dict[str, Any]]:
+        """The source, kind, series and name of the recorded jobs, with their numbers, the most frequent first."""
+        found: Counter[tuple[str, ...]] = Counter()
+        for job, said in self.said.items():
+            key = parse_job_key(job)
+            found[key.source, key.kind, said.get("series", ""), said.get("name", "")] += 1
+        fields = ("source", "kind", "series", "name")
+        return [{**dict(zip(fields, row, strict=True)), "jobs": count} for row, count in found.most_common(_NAMES)]
+
+    def _outcome_of(self, said: dict[str, Any]) -> str:
+        """Return a job's outcome. As on a live site, it is open if its follow-up run could still come."""
+        outcome = str(said.get("outcome") or OPEN)
+        return OPEN if outcome == "UNPROVEN" and said["job"] in self.terms.pending else outcome
+
+    def _names_of(self, key: str) -> dict[str, str]:
+        state = self._fold.state
+        job = state.jobs.get(key) or state.revive(key)
+        return names_of(job) if job is not None else {name: self.said[key].get(name, "") for name in NAMING}
+
+    @staticmethod
+    def count(results: Sequence[dict[str, Any]]) -> dict[str, int]:
+        """Count the jobs by outcome."""
+        return dict(sorted(Counter(str(row["outcome"]) for row in results).items()))
+
+
+def rehearse(contract: Contract, records: FileRecords) -> tuple[dict[str, dict[str, Any]], int]:
+    """Dry-run one contract on records. Return the latest entry of every job, and the number of rejected records."""
+    rehearsal = Rehearsal([contract])
+    rehearsal.read(records, lambda *_: None)
+    return rehearsal.said, rehearsal.rejected + records.refused.total()

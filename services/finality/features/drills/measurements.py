@@ -1,0 +1,324 @@
+"""Computes the metrics of a drill from its raw records.
+
+`schemas/drill-report.json` defines each, and `verify/drill_report/` recomputes them independently.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from functools import partial
+from itertools import groupby
+from operator import attrgetter
+from typing import Any, NamedTuple
+
+from finality.core.log.accept_input import Home
+from finality.core.log.commands import decode_command
+from finality.core.log.genesis import decode_genesis
+from finality.core.quorum.replica import Replica
+from finality.core.records import COMMAND, FORCED, GENESIS, KIND, Record
+from finality.features.drills.histories import InputHistory, LogHistory
+from finality.features.drills.raw_records import Raw
+from finality.features.drills.saved_state import STATE_FILE, replicas_from
+from finality.features.drills.start_position import Since, since_of
+
+__all__ = ["OF_TAKEOVERS", "Ordered", "figures_of", "orders_of"]
+
+OF_TAKEOVERS = ("fault_ms", "led_ms", "certified_ms", "missed", "missed_ms", "unread")
+_MOST_WRONG = 20
+
+Outcome = tuple[str, str]
+
+
+class Ordered(NamedTuple):
+    """A takeover command from the control topics. `at` is its earliest timestamp, in ms."""
+
+    epoch: int
+    old: Home
+    new: Home
+    at: int
+    is_forced: bool
+
+
+class _Sites:
+    """Lazily loads the histories of all sites and generations.
+
+    `since` gives, by partition, where a site's records start. Sites that it omits have their complete history.
+    """
+
+    def __init__(
+        self, raw: Raw, genesis: bytes, partitions: int, began: int, since: Mapping[str, Sequence[Since]]
+    ) -> None:
+        self._raw = raw
+        self._began = began
+        self._genesis = genesis
+        self.partitions = partitions
+        self._since = since
+        self._inputs: dict[Home, list[InputHistory]] = {}
+        self._logs: dict[Home, list[LogHistory]] = {}
+
+    def generations(self, site: str) -> list[Home]:
+        """Return the generations of a site, oldest first."""
+        names = self._raw.topics(site, "input")
+        return sorted(Home(site, int(name.partition(".g")[2] or 1)) for name in names)
+
+    def inputs(self, home: Home) -> list[InputHistory]:
+        """Return the input history of each partition, or nothing if no records were saved."""
+        if home not in self._inputs:
+            rows = _by_partition(self._raw.records(home.site, _topic("input", home)), self.partitions)
+            self._inputs[home] = [
+                InputHistory(home, records, self._began, self._place(home, partition))
+                for partition, records in enumerate(rows)
+            ]
+        return self._inputs[home]
+
+    def logs(self, home: Home) -> list[LogHistory]:
+        """Return the log history of each partition, or nothing if no records were saved."""
+        if home not in self._logs:
+            rows = _by_partition(self._raw.records(home.site, _topic("log", home)), self.partitions)
+            self._logs[home] = [
+                LogHistory(self._genesis, partition, home, records, self._began, self._place(home, partition))
+                for partition, records in enumerate(rows)
+            ]
+        return self._logs[home]
+
+    def _place(self, home: Home, partition: int) -> Since | None:
+        return self._since[home.site][partition] if home.site in self._since else None
+
+
+def _topic(kind: str, home: Home) -> str:
+    return kind if home.generation == 1 else f"{kind}.g{home.generation}"
+
+
+def _by_partition(records: Iterator[Record], partitions: int) -> Iterator[list[Record]]:
+    """Yield the records of each partition, or nothing if there are no records at all."""
+    done = 0
+    for partition, rows in groupby(records, attrgetter("partition")):
+        while done < partition:
+            yield []
+            done += 1
+        yield list(rows)
+        done += 1
+    while 0 < done < partitions:
+        yield []
+        done += 1
+
+
+def orders_of(raw: Raw) -> tuple[bytes, list[Ordered]]:
+    """Return the genesis (b"" if none was saved) and all takeovers, merged from all control topics."""
+    genesis = b""
+    found: dict[int, tuple[Home, int]] = {}
+    forced = set()
+    for site in raw.sites():
+        for record in raw.records(site, "control"):
+            headers = dict(record.headers)
+            if headers.get(KIND) == GENESIS and not genesis:
+                genesis = record.value or b""
+            command = decode_command(record.value or b"") if headers.get(KIND) == COMMAND else None
+            if command is None or command.op != "epoch":
+                continue
+            first = found.get(command.epoch, (None, record.timestamp))[1]
+            found[command.epoch] = Home(command.site, command.generation), min(first, record.timestamp)
+            if FORCED in headers:
+                forced.add(command.epoch)
+    rows: list[Ordered] = []
+    if genesis:
+        begun = decode_genesis(genesis)
+        old = Home(begun.site, begun.generation)
+        for epoch, (new, at) in sorted(found.items()):
+            rows.append(Ordered(epoch, old, new, at, epoch in forced))
+            old = new
+    return genesis, rows
+
+
+def figures_of(
+    raw: Raw, journal: Sequence[Mapping[str, Any]], truth: Mapping[str, Outcome] | None, span: tuple[int, int]
+) -> dict[str, Any]:
+    """Compute the part of the report that comes from records.
+
+    `truth` has the expected outcomes, or is None if they are unknown. `span` is the drill's start and end, in ms.
+    """
+    genesis, orders = orders_of(raw)
+    if not genesis:
+        return _nothing(truth)
+    first = decode_genesis(genesis)
+    since = {row["site"]: since_of(row["partitions"], genesis) for row in journal if row["do"] == "since"}
+    sites = _Sites(raw, genesis, first.partitions, span[0], since)
+    ids = {row["site"]: row["ids"] for row in journal if row["do"] == "topics"}
+    sources = {site: _sources(raw, site, ids.get(site, {})) for site in raw.sites()}
+    faults = [int(row["at"]) for row in journal if row.get("fault")]
+    lead = orders[-1].new if orders else Home(first.site, first.generation)
+    leader, inputs = sites.logs(lead), sites.inputs(lead)
+    held = {source for history in inputs for row in history.rows for source in row.sources}
+    places = [place for rows in sources.values() for place in rows]
+    before = [0, *(order.at for order in orders)]
+    is_whole = {row.site for row in first.sites} <= sources.keys()
+    wrong = _wrong(truth, leader) if truth is not None and leader else None
+    replicas = _replicas(raw, journal, genesis, lead)
+    is_sound = partial(_is_what_it_says, raw, replicas, lead) if replicas else partial(_is_of, inputs, leader)
+    partitions, alike = _partitions(sites, lead, [site for site in raw.sites() if site != lead.site], orders)
+    return {
+        "takeovers": [
+            _takeover(order, sites, sources.get(order.old.site), [at for at in faults if last < at <= order.at])
+            for order, last in zip(orders, before, strict=False)
+            if order.epoch > journal[0].get("epoch", 1)
+        ],
+        "leads": lead._asdict(),
+        "load": {"records": len(places), "jobs": len(truth or ())},
+        "lost": sum(place not in held for place in places) if inputs and is_whole else None,
+        "doubled": sum(count > 1 for log in leader for count in log.outcomes.values()) if leader else None,
+        "wrong": len(wrong) if wrong is not None else None,
+        "wrong_jobs": wrong[:_MOST_WRONG] if wrong is not None else [],
+        "equal": is_sound() and all(alike) if leader and is_whole else None,
+        "partitions": partitions,
+        "seconds": _seconds(sites, raw.sites(), span),
+    }
+
+
+def _nothing(truth: Mapping[str, Outcome] | None) -> dict[str, Any]:
+    return {
+        "takeovers": [],
+        "leads": {"site": "", "generation": 0},
+        "load": {"records": 0, "jobs": len(truth or ())},
+        **dict.fromkeys(("lost", "doubled", "wrong", "equal")),
+        "wrong_jobs": [],
+        "partitions": [],
+        "seconds": {},
+    }
+
+
+def _sources(raw: Raw, site: str, ids: Mapping[str, str]) -> dict[tuple[str, int, int], int]:
+    """Return the timestamp of each source record of a site, keyed by the position that input records refer to."""
+    return {
+        (ids.get(topic, topic), record.partition, record.offset): record.timestamp
+        for topic in raw.topics(site, "raw")
+        for record in raw.records(site, topic)
+    }
+
+
+def _takeover(
+    order: Ordered, sites: _Sites, sources: Mapping[tuple[str, int, int], int] | None, faults: Sequence[int]
+) -> dict[str, Any]:
+    led = [log.led.get(order.epoch) for log in sites.logs(order.new)]
+    rows = [
+        {
+            "partition": partition,
+            "led_ms": row.led - order.at if row is not None else None,
+            "certified_ms": row.certified - order.at if row is not None and row.certified else None,
+        }
+        for partition, row in enumerate(led)
+    ]
+    certified = [row["certified_ms"] for row in rows if row["certified_ms"] is not None]
+    is_led = rows and all(row["led_ms"] is not None for row in rows)
+    missed, missed_ms = _missed(order, sites)
+    unread = None
+    if sources is not None and sites.inputs(order.old):
+        held = {source for history in sites.inputs(order.old) for row in history.rows for source in row.sources}
+        unread = sum(at <= order.at and place not in held for place, at in sources.items())
+    return {
+        "epoch": order.epoch,
+        "kind": "forced" if order.is_forced else "planned",
+        "from": order.old.site,
+        "to": order.new.site,
+        "generation": order.new.generation,
+        "command_at": order.at,
+        "fault_ms": order.at - faults[-1] if faults else None,
+        "led_ms": max(row["led_ms"] or 0 for row in rows) if is_led else None,
+        "certified_ms": max(certified) if certified else None,
+        "missed": missed,
+        "missed_ms": missed_ms,
+        "unread": unread,
+        "partitions": rows,
+    }
+
+
+def _missed(order: Ordered, sites: _Sites) -> tuple[int | None, int | None]:
+    """Return how much was never replicated from the old site to the new one, in records and in time."""
+    old, new = sites.inputs(order.old), sites.inputs(order.new)
+    if not old or not new:
+        return None, None
+    count = longest = 0
+    for left, right in zip(old, new, strict=True):
+        shared = max(left.chain.shared(right.chain) - left.chain.first, 0)
+        behind = [row for row in left.rows[shared:] if row.epoch < order.epoch and row.sources]
+        count += sum([len(row.sources) for row in behind])
+        if behind:
+            longest = max(longest, behind[-1].at - left.rows[max(shared - 1, 0)].at)
+    return count, longest
+
+
+def _wrong(truth: Mapping[str, Outcome], logs: Sequence[LogHistory]) -> list[dict[str, str]]:
+    said = {job: words for log in logs for job, words in log.said.items()}
+    return [
+        {"job": job, "wanted": _told(truth.get(job)), "found": _told(said.get(job))}
+        for job in sorted(truth.keys() | said.keys())
+        if truth.get(job) != said.get(job)
+    ]
+
+
+def _told(outcome: Outcome | None) -> str:
+    if outcome is None:
+        return ""
+    return " ".join(outcome) if outcome[1] else "open"
+
+
+def _partitions(
+    sites: _Sites, lead: Home, others: Sequence[str], orders: Sequence[Ordered]
+) -> tuple[list[dict[str, Any]], list[bool]]:
+    """Return each partition's last entry, and whether the other site's log matches as far as it goes.
+
+    A site that lost a failover is only an archive, and may differ.
+    """
+    newest = sites.generations(others[0])[-1:] if others else []
+    other = sites.logs(newest[0]) if newest else []
+    is_archive = any(order.is_forced and order.old in newest for order in orders)
+    rows, alike = [], []
+    for partition, log in enumerate(sites.logs(lead)):
+        there = other[partition].chain if other else None
+        shared = log.chain.shared(there) if there is not None else None
+        last = log.chain.values[-1].hex()
+        rows.append({"partition": partition, "index": log.chain.last, "chain": last, "shared": shared})
+        alike.append(is_archive or there is None or shared == min(log.chain.last, there.last))
+    return rows, alike
+
+
+def _is_of(inputs: Sequence[InputHistory], logs: Sequence[LogHistory]) -> bool:
+    """Whether each block has the input's chain value at its position, which proves that this input was certified.
+
+    This is the check for records whose start is missing, and which therefore cannot be replayed.
+    """
+    return bool(inputs) and all(
+        own.chain.at(position) == chain
+        for own, log in zip(inputs, logs, strict=True)
+        for position, chain in log.attested
+    )
+
+
+def _replicas(raw: Raw, journal: Sequence[Mapping[str, Any]], genesis: bytes, lead: Home) -> list[Replica]:
+    """Return replicas at the start of the active site's records, or none if the report lacks the state there."""
+    for row in journal:
+        if row["do"] == "since" and row["site"] == lead.site:
+            return replicas_from(raw.rows(lead.site, STATE_FILE), genesis, lead, row["partitions"])
+    return [Replica(genesis, partition, lead) for partition in range(decode_genesis(genesis).partitions)]
+
+
+def _is_what_it_says(raw: Raw, replicas: Sequence[Replica], lead: Home) -> bool:
+    """Whether replaying the active site's input reproduces its log."""
+    for record in raw.records(lead.site, _topic("log", lead)):
+        replicas[record.partition].read_log(record)
+    for record in raw.records(lead.site, _topic("input", lead)):
+        replicas[record.partition].feed(record)
+    return all(one.quarantine is None and one.number >= one.tip.index for one in replicas)
+
+
+def _seconds(sites: _Sites, names: Sequence[str], span: tuple[int, int]) -> dict[str, dict[str, list[int]]]:
+    count = (span[1] - span[0]) // 1000 + 1
+    found = {}
+    for site in names:
+        homes = sites.generations(site)
+        events = [history.seconds for home in homes for history in sites.inputs(home)]
+        certified = [history.seconds for home in homes for history in sites.logs(home)]
+        found[site] = {
+            name: [sum(row.get(second, 0) for row in rows) for second in range(count)]
+            for name, rows in (("events", events), ("certified", certified))
+        }
+    return found

@@ -1,0 +1,151 @@
+"""Runs a production drill and writes its signed report.
+
+If the drill fails midway, the report is still written and says so. A message gives the active site and how to continue.
+"""
+
+from __future__ import annotations
+
+import shutil
+import time
+from collections.abc import Callable, Mapping
+from pathlib import Path
+from typing import Any
+
+from finality.core.errors import Failed, FinalityError
+from finality.features.drills.journal import Journal
+from finality.features.drills.production.plan import Plan
+from finality.features.drills.production.readiness import readiness_problems
+from finality.features.drills.production.saved_records import Extent, extent_of, keep_logs
+from finality.features.drills.production.sources import Places, keep_sources, read_upto
+from finality.features.drills.production.steps import Steps
+from finality.features.drills.raw_records import Written, write_rows
+from finality.features.drills.report import KEY, new_folder, report_of, signing_key, write_report
+from finality.features.drills.saved_state import STATE_FILE, state_rows
+from finality.kafka.client.connection import KafkaSettings
+from finality.kafka.client.read_to_end import describe
+from finality.kafka.setup.whole_namespace import settings_of, topic_names
+from finality.site.active_site import leading_site
+from finality.site.changes.process_reports import processes_of
+from finality.site.open_site import open_site
+from finality.verify.drill_report.folder import MOST_BYTES, MOST_LINES
+
+__all__ = ["conduct_real"]
+
+
+def conduct_real(plan: Plan, out: Path, key: Path | None, tell: Callable[[str], None]) -> tuple[dict[str, Any], Path]:
+    """Execute the plan, and return the report and its folder."""
+    private, public = signing_key(key or KEY)
+    extent = extent_of(plan.context, plan.last)  # Recompute it, because the user may have taken long to confirm.
+    with new_folder(out, plan.told.name) as folder:
+        document = _report(plan, extent, folder, tell, public)
+        write_report(folder, document, private)
+    return document, folder
+
+
+def _report(plan: Plan, extent: Extent, folder: Path, tell: Callable[[str], None], key: str) -> dict[str, Any]:
+    """Run the drill, and return the unsigned report. `key` is the public signing key."""
+    (folder / "raw").mkdir(parents=True)
+    journal = Journal(folder / "raw" / "journal.ndjson", tell)
+    journal.note("begin", real=True, epoch=plan.epoch)
+    ground: dict[str, Any] = {
+        "servers": "clusters",
+        "namespace": plan.context.namespace,
+        "real": True,
+        "killed": "services",
+    }
+    for site in extent.places:
+        rows = extent.rows(site)
+        journal.note("since", site=site, partitions=rows)
+        ground.setdefault("since", {})[site] = [row["input"]["position"] for row in rows]
+    try:
+        trouble = _Drill(plan, extent, folder, journal).run()
+    except KeyboardInterrupt:
+        tell(f"the drill was interrupted; 'finality site status' shows the active site; {_go_on(plan)}")
+        raise
+    journal.end(trouble)
+    tell("computing the results from the raw records")
+    return report_of(folder, plan.told, ground, journal.rows, None, key)
+
+
+def _go_on(plan: Plan) -> str:
+    return f"run 'finality site switchover --to {plan.last}' to reach the drill's planned end state"
+
+
+class _Drill:
+    """One production drill. `extent` is the part of both histories to save in the report's `folder`."""
+
+    def __init__(self, plan: Plan, extent: Extent, folder: Path, journal: Journal) -> None:
+        self._plan = plan
+        self._context = plan.context
+        self._extent = extent
+        self._folder = folder
+        self._journal = journal
+        self._starts: dict[str, Places] = {}
+
+    def run(self) -> str:
+        """Run the drill, without writing the report. Return why it could not finish, or ""."""
+        steps, trouble = Steps(self._plan, self._journal), ""
+        self._look("before")
+        try:
+            self._begin()
+            self._check_readiness()
+            steps.run()
+            steps.settle()
+            self._check_readiness()
+            leads = leading_site(self._context).name
+            if leads != self._plan.last:
+                raise Failed(f"somebody else has moved the lead: {leads} leads")
+        except (FinalityError, OSError) as error:
+            trouble = str(error)
+            self._journal.tell(
+                f"the drill cannot continue: {trouble}; {steps.leads} was last active; {_go_on(self._plan)}"
+            )
+        self._journal.tell("saving the records of both sites")
+        written: list[Written] = []
+        for site in self._context.sites:
+            trouble = self._keep(site, steps.ends, written) or trouble
+        self._look("after")
+        if sum([row.lines for row in written]) > MOST_LINES or sum([row.size for row in written]) > MOST_BYTES:
+            trouble = trouble or "more records came than a report may hold: 'finality drills verify' will refuse them"
+        return trouble
+
+    def _begin(self) -> None:
+        for name in self._context.sites:
+            site = open_site(self._context, name)
+            self._journal.note("settings", site=name, values=settings_of(site.kafka, site.names))
+            self._starts[name] = read_upto(site)
+
+    def _check_readiness(self) -> None:
+        now = time.time_ns() // 10**6
+        reports = {name: processes_of(open_site(self._context, name), now) for name in self._context.sites}
+        problems = readiness_problems(reports, self._context.alerts.receivers)
+        self._journal.note("readiness", problems=problems)
+        for problem in problems:
+            self._journal.tell(f"the drill will miss a goal: {problem}")
+
+    def _keep(self, name: str, ends: Mapping[str, Places], written: list[Written]) -> str:
+        """Save all of a site's records or none. Return the error, or ""."""
+        folder = self._folder / "raw" / name
+        try:
+            site = open_site(self._context, name)
+            starts = self._starts[name] if name in self._starts else read_upto(site)
+            ids, sources = keep_sources(site, starts, ends[name] if name in ends else read_upto(site), folder)
+            written += [*sources, *keep_logs(site, self._extent.places.get(name, {}), folder)]
+            if name in self._extent.states:
+                written.append(write_rows(folder / STATE_FILE, state_rows(self._extent.states[name])))
+        except (FinalityError, OSError) as error:
+            shutil.rmtree(folder, ignore_errors=True)
+            return f"the records of {name} could not be kept: {error}"
+        self._journal.note("topics", site=name, ids=ids)
+        return ""
+
+    def _look(self, when: str) -> None:
+        """Record the existing topics with their IDs, to prove that the drill created and deleted none."""
+        for name, row in self._context.sites.items():
+            settings = KafkaSettings.of(row.kafka)
+            try:
+                topics = topic_names(settings, f"{self._context.namespace}.")
+                seen: dict[str, Any] = {"topics": {topic: describe(settings, topic)[0] for topic in topics}}
+            except FinalityError as error:
+                seen = {"not seen": f"{when}: {error}"}
+            self._journal.note("around", when=when, site=name, seen=seen)

@@ -1,0 +1,261 @@
+"""Checks the invariants that must hold once the faults have stopped, whichever faults there were.
+
+| finding | invariant |
+| --- | --- |
+| those of `finality.verify` | the log equals an independent recomputation from the input |
+| the same | no sent event is lost or counted twice, and every job has its expected outcome |
+| the same, for the copy | the second site has the same hash chain (I10) |
+| PLAIN_… | the output topics are exactly the projection of the certified log |
+| SECOND_AUTHOR | only the process that opened a term writes blocks in it (I5, I6) |
+| REFUSED | no process appends a record that could never have been accepted |
+| STOPPED | no service stops permanently, since no simulated fault requires that |
+| MODEL_DIFFERS | the job table holds each job's latest log entry |
+| STATE_UNUSABLE | a replica can always recover from a saved checkpoint |
+| QUARANTINED | a replica diverges from the log only if it read damaged records (I8) |
+| RERUNS | a job has as many reruns as it needs, and never more than its budget |
+| STUCK | once the faults stop, every stage catches up (I11) |
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterator
+from hashlib import sha256
+
+from msgspec.structs import replace
+
+from finality.core.event import ORDER_LABEL, decode_event, encode_event
+from finality.core.log.read_entries import CertifiedEntry, LogView
+from finality.core.records import COPY, Coordinate, Record
+from finality.core.results.output_record import INDEX
+from finality.core.results.read_model import read_row
+from finality.lab.simulation.models.job_rows import ModelRows
+from finality.lab.simulation.models.kafka import ModelCluster, Partition
+from finality.lab.simulation.simulated_site import PARTITIONS, PROCESSES, Place, Projection, SimulatedSite
+from finality.lab.simulation.takeover import accepted_input, check_passed_on
+from finality.lab.simulation.workload import Work
+from finality.sources.canonical_parsing.strip_new_fields import older_record
+from finality.verify import Finding, LogReport, check_log, check_outcomes, check_sent, compare_sequences, said_of_jobs
+from finality.verify.check_input import taken
+from finality.workers.reconciler import Reconciler
+
+__all__ = ["Said", "have_met", "judge", "judge_cut"]
+
+_WHERE = {"delta": "deltas", "command": "commands", "outcome": "outcomes", "amendment": "outcomes"}
+_PLAIN = ("deltas", "commands", "dead-letters", "outcomes")
+# Rejections that a correct process can cause by losing a race. Any other rejection is a bug.
+_RACES = {"FIRST", "PREVIOUS", "TERM"}
+
+
+def have_met(site: SimulatedSite) -> bool:
+    """Return whether every stage has caught up with the one before it. This check is cheap and runs often."""
+    for place in site.group.places:
+        if site.group.resume(place) < len(site.cluster.topics[place.topic][place.partition].records):
+            return False
+    for process, loop in site.living():
+        if process.name in PROCESSES and site.takeover:
+            continue  # After a failover, the old site's processes produce nothing more.
+        if isinstance(loop, Reconciler):
+            for seat in loop.seats.values():
+                if seat.replica.window or not seat.replica.agrees:
+                    return False
+        elif isinstance(loop, Projection) and not loop.plain.drained():
+            return False
+    return True
+
+
+class Said:
+    """Tracks the outcomes in the log incrementally, reading each record once.
+
+    Deadlines may still be pending after every stage has caught up. The full check recomputes everything, so it should
+    run only after this class reports that the outcomes are complete.
+    """
+
+    def __init__(self, site: SimulatedSite) -> None:
+        self._site = site
+        self._leading = site.leading
+        self._views = [LogView(site.genesis, partition, self._leading.home) for partition in range(PARTITIONS)]
+        self._read = [0] * PARTITIONS
+        self._attested: list[list[CertifiedEntry]] = [[] for _ in range(PARTITIONS)]
+        self._jobs: dict[str, tuple[str, str]] = {}
+
+    def is_all(self, work: Work) -> bool:
+        """Return whether every job has its expected outcome, both in the log and in the job table."""
+        for partition, view in enumerate(self._views):
+            records = self._leading.cluster.topics["log"][partition].records[self._read[partition] :]
+            self._read[partition] += len(records)
+            news = [row for record in records for row in view.read(record)]
+            self._attested[partition] += news
+            self._jobs |= said_of_jobs(row.entry for row in news)
+        if _check_jobs(self._site, work, self._jobs):
+            return False
+        return not any(
+            _check_rows(place.rows, partition, attested)
+            for place in ([self._leading] if self._site.takeover else self._site.places)
+            for partition, attested in enumerate(self._attested)
+        )
+
+
+def judge(site: SimulatedSite, work: Work) -> list[Finding]:
+    """Run all checks, and return their findings."""
+    leading = site.leading
+    topics = leading.cluster.topics
+    findings: list[Finding] = []
+    said: dict[str, tuple[str, str]] = {}
+    for partition in range(PARTITIONS):
+        inputs, log = topics["input"][partition].records, topics["log"][partition].records
+        report = check_log(site.genesis, partition, leading.home, inputs, log)
+        findings += report.findings
+        _count(site, report)
+        findings += _check_authors(site, partition) + _check_derived(leading, partition, report.attested)
+        # Copied records may arrive after the site became active.
+        late = _RACES | ({"NOT_ACTIVE"} if site.takeover else set())
+        findings += [Finding("REFUSED", f"partition {partition}", reason) for reason in report.ignored.keys() - late]
+        said |= said_of_jobs(row.entry for row in report.attested)
+        check_other = check_passed_on if site.takeover else _check_copy
+        findings += check_other(site, partition, report)
+    sources = site.cluster.topics
+    partitions = site.group.former | {place: sources[place.topic][place.partition] for place in site.group.places}
+    sent = {(place.topic_id, place.partition): list(_events(site, held)) for place, held in partitions.items()}
+    accepted = {number: list(accepted_input(leading, number)) for number in range(PARTITIONS)}
+    if site.fold < 3:  # Until the switch, ingest leaves out the fields of version 3.
+        landed = {row for records in accepted.values() for row in taken(records, Counter())}
+        for source, events in sent.items():
+            older = [(at, older_record("canonical", value) or value) for at, value in events]
+            sent[source] = [old if (source, *old) in landed else new for old, new in zip(older, events, strict=True)]
+    missing, dropped = check_sent(sent, accepted)
+    findings += missing
+    for reason, number in dropped.items():
+        site.world.steps[f"source.{reason}"] = number
+    findings += _check_jobs(site, work, said) + [finding for check in work.checks for finding in check()]
+    findings += [Finding("STOPPED", reason) for reason in site.stops]
+    begun = {step.removeprefix("begin.") for step in site.world.steps if step.startswith("begin.")}
+    findings += [Finding("STATE_UNUSABLE", reason) for reason in sorted(begun - {"STATE", "NO_FLUSH"})]
+    return findings + _check_quarantine(site)
+
+
+def _count(site: SimulatedSite, report: LogReport) -> None:
+    """Count the rejections that the faults caused. A simulation that causes none proves little."""
+    for log, refused in (("log", report.ignored), ("input", report.input_ignored)):
+        for reason, number in refused.items():
+            site.world.steps[f"{log}.{reason}"] = number
+
+
+def judge_cut(site: SimulatedSite) -> list[Finding]:
+    """Check that every reader stopped with LOG_SHRUNK after the log lost records that it had read (L7)."""
+    stopped = {reason.partition(":")[0] for reason in site.stops if "LOG_SHRUNK" in reason}
+    readers = [name for name in site.names if name[0] in "rpc"]
+    return [Finding("GOES_ON", name, "though the log lost what it had read") for name in readers if name not in stopped]
+
+
+def _events(site: SimulatedSite, place: Partition) -> Iterator[tuple[Coordinate, bytes]]:
+    lost = {record.offset for partition, record in _lost(site) if partition is place}
+    for record in place.records:
+        if record.offset not in lost:
+            yield Coordinate(record.offset, 0), record.value or b""
+            if ORDER_LABEL.encode() in (record.value or b""):  # Every partition gets a copy of a rerun's event.
+                event = decode_event(record.value or b"")
+                copy = encode_event(replace(event, repairs=event.labels[ORDER_LABEL]))
+                yield from [(Coordinate(record.offset, 1), copy)] * PARTITIONS
+
+
+def _lost(site: SimulatedSite) -> Iterator[tuple[Partition, Record]]:
+    """Yield the source records in closed gaps, except those that had already been ingested."""
+    if not site.gaps:
+        return
+    inputs = [taken(accepted_input(site.leading, number), Counter()) for number in range(PARTITIONS)]
+    landed = {(*row.source, row.at.offset) for rows in inputs for row in rows}
+    for place, since, upto in site.gaps:
+        partition = site.cluster.topics[place.topic][place.partition]
+        for record in partition.records[since:upto]:
+            if (place.topic_id, place.partition, record.offset) not in landed:
+                yield partition, record
+
+
+def _check_jobs(site: SimulatedSite, work: Work, said: dict[str, tuple[str, str]]) -> list[Finding]:
+    """Check that every job has its expected outcome, except jobs that lost events or were forgotten."""
+    if site.forgets:
+        return []
+    unsure = {job for _, record in _lost(site) for job in work.wanted if f'"{job}"'.encode() in (record.value or b"")}
+    unsure |= work.unsure
+    wanted, found = ({job: row for job, row in rows.items() if job not in unsure} for rows in (work.wanted, said))
+    return check_outcomes(wanted, found)
+
+
+def _check_authors(site: SimulatedSite, partition: int) -> list[Finding]:
+    """Check that every accepted block was sent by the process whose LEADER record opened its term."""
+    place = site.leading.cluster.topics["log"][partition]
+    view = LogView(site.genesis, partition, site.leading.home)
+    return [
+        Finding("SECOND_AUTHOR", f"partition {partition}, log offset {record.offset}", f"{author}, not {view.tip.boot}")
+        for record, author in zip(place.records, place.authors, strict=True)
+        if view.read(record) and author != view.tip.boot and COPY not in dict(record.headers)
+    ]
+
+
+def _check_derived(place: Place, partition: int, attested: list[CertifiedEntry]) -> list[Finding]:
+    """Check the job table and the output topics that a site's projector derived from the log."""
+    return _check_rows(place.rows, partition, attested) + _check_plain(place.cluster, partition, attested)
+
+
+def _check_rows(rows: ModelRows, partition: int, attested: list[CertifiedEntry]) -> list[Finding]:
+    """Check that the job table holds each job's latest log entry."""
+    wanted: dict[str, int] = {}
+    for row in attested:
+        document = row.decoded()
+        if document["kind"] in ("delta", "outcome", "amendment"):
+            wanted[str(document["job"])] = row.number
+    found = {}
+    for job, text in rows.held.get(partition, (b"", {}))[1].items():
+        known = read_row(text)
+        found[job.decode()] = known[1].index if known is not None else -1
+    differ = sorted(job for job in wanted.keys() | found.keys() if wanted.get(job) != found.get(job))
+    return [Finding("MODEL_DIFFERS", job, f"{found.get(job)} instead of {wanted.get(job)}") for job in differ[:3]]
+
+
+def _check_copy(site: SimulatedSite, partition: int, original: LogReport) -> list[Finding]:
+    """Check that the second site has the same entries and hash chain, and that its input reproduces them (I10)."""
+    if site.second is None:
+        return []
+    home, cluster = site.second.home, site.second.cluster
+    inputs, log = (cluster.topics[topic][partition].records for topic in ("input", "log"))
+    report = check_log(site.genesis, partition, home, inputs, log)
+    site.world.steps["copy.repeat"] = report.input_ignored["COPY_REPEAT"]
+    wanted, found = ([(row.number, row.chain) for row in rows.attested] for rows in (original, report))
+    findings = report.findings + compare_sequences(wanted, found, f"copy of partition {partition}, entry")
+    derived = _check_derived(site.second, partition, report.attested)
+    return findings + [row._replace(place=f"second site, {row.place}") for row in derived]
+
+
+def _check_quarantine(site: SimulatedSite) -> list[Finding]:
+    return [
+        Finding("QUARANTINED", f"{process.name}, partition {partition}", str(seat.replica.quarantine))
+        for process in site.processes.values()
+        if isinstance(process.loop, Reconciler) and not process.has_lied
+        for partition, seat in process.loop.seats.items()
+        if seat.replica.quarantine is not None
+    ]
+
+
+def _check_plain(cluster: ModelCluster, partition: int, attested: list[CertifiedEntry]) -> list[Finding]:
+    """Check that each output topic holds each of its entries exactly once, in order and byte for byte."""
+    wanted: dict[str, list[tuple[int, str]]] = {topic: [] for topic in _PLAIN}
+    for row in attested:
+        document = row.decoded()
+        kind = str(document["kind"])
+        if kind == "digest":
+            for rows in wanted.values():
+                rows.append((row.number, sha256(row.entry).hexdigest()))
+        elif "sha256" in document:
+            wanted["dead-letters"].append((row.number, str(document["sha256"])))
+        elif kind in _WHERE:
+            wanted[_WHERE[kind]].append((row.number, sha256(row.entry).hexdigest()))
+    findings = []
+    for topic, rows in wanted.items():
+        found = [
+            (int(dict(record.headers)[INDEX] or b"0"), sha256(record.value or b"").hexdigest())
+            for record in cluster.topics[topic][partition].records
+        ]
+        for finding in compare_sequences(rows, found, f"{topic}, partition {partition}, record"):
+            findings.append(finding._replace(name=f"PLAIN_{finding.name}"))
+    return findings

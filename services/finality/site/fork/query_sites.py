@@ -1,0 +1,148 @@
+"""Queries both sites of a takeover for its fork report. If the old site is unreachable, only the new one is used."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from contextlib import closing
+from functools import partial
+from typing import Any
+
+from finality.core.errors import DependencyError, IntegrityFault, UsageError
+from finality.core.hashing import stream_id
+from finality.core.log.control_topic import ControlLog, Numbered
+from finality.core.log.read_entries import CertifiedEntry
+from finality.kafka.client.concurrent_calls import map_concurrently
+from finality.kafka.client.read_to_end import read_to_end
+from finality.kafka.replay_dead_letters import source_topics
+from finality.kafka.send_command import read_control
+from finality.kafka.unread_sources import UnreadSource, unread_sources
+from finality.settings import Context
+from finality.site.fork.partition import KafkaPartition
+from finality.site.fork.report import Histories, Keep, Progress, Takeover, opening_of, report_of, takeover_of
+from finality.site.jobs import history_of
+from finality.site.open_site import KnownSites, OpenSite
+
+__all__ = ["fork_of", "newest_control", "was_planned"]
+
+
+def fork_of(
+    context: Context,
+    epoch: int = 0,
+    keep: Keep | None = None,
+    progress: Progress = lambda done, total: None,
+    sites: KnownSites | None = None,
+) -> tuple[dict[str, Any], str]:
+    """Return the fork report of an epoch (0 for the latest), and why the old site was unreachable, or "".
+
+    Partitions are compared concurrently, unless `keep` must see their records in order. Raises as `report_of` and
+    `takeover_of` do, and `DependencyError` if the new site is unreachable.
+    """
+    sites = sites or KnownSites(context)
+    site, control = newest_control(context, sites)
+    takeover = takeover_of(site.genesis_value, control.commands, epoch)
+    new = sites.open(*takeover.sides.new)
+    old: OpenSite | None = None
+    commands: Sequence[Numbered] = ()
+    trouble = ""
+    try:
+        old = sites.open(*takeover.sides.old)
+        commands = read_control(old.kafka, old.names).commands
+    except DependencyError as error:
+        old = None
+        trouble = str(error)
+
+    def now_of(partition: int, job: str) -> str:
+        _, entries, _ = history_of(new, job, [partition])
+        return _outcome_of(entries)
+
+    def unread() -> list[UnreadSource]:
+        assert old is not None
+        return unread_sources(old.kafka, old.names.group("ingest"), old.names.raw(""))
+
+    order = takeover.given[0].offset
+    histories = Histories(
+        site.genesis_value,
+        partial(_partition_of, new),
+        partial(_partition_of, old) if old is not None else None,
+        now_of,
+        unread,
+        next(read_to_end(site.kafka, site.names.control, 0, order, upto=order + 1)),
+        commands,
+    )
+    if keep is None:
+        report = report_of(takeover, histories, progress=progress, each=map_concurrently)
+    else:
+        report = report_of(takeover, histories, keep, progress)
+    sources = [row["source"] for row in report["orphans"] if row["source"] is not None]
+    if old is not None and sources:
+        names = source_topics(old.kafka, old.names.raw(""))
+        for source in sources:
+            source["topic"] = names.get(source["topic"], source["topic"])
+    return report, trouble
+
+
+def _partition_of(site: OpenSite, kind: str, number: int) -> KafkaPartition:
+    return KafkaPartition(site.kafka, site.names.topic(kind), number)
+
+
+def was_planned(context: Context, takeover: Takeover, sites: KnownSites | None = None) -> bool:
+    """Whether the old site handed its log over, in which case both sites share one history.
+
+    This is read from the certified log, which is retained for a year or more, whereas the input lasts only days. After
+    that, or if the new site was removed or replaced, the control topic shows how the takeover was requested. Raises
+    `Failed` while the new site is not active in every partition.
+    """
+    sites = sites or KnownSites(context)
+    if takeover.sides.new.site in context.sites:
+        try:
+            return _is_planned_everywhere(sites.open(*takeover.sides.new), takeover)
+        except IntegrityFault as error:
+            if error.name != "RETENTION_OVERTOOK":
+                raise
+    return takeover.epoch not in newest_control(context, sites)[1].forced
+
+
+class _Forced(Exception):
+    """Ends the check early, because one partition that was not handed over makes the takeover a failover."""
+
+
+def _is_planned_everywhere(new: OpenSite, takeover: Takeover) -> bool:
+    def require_planned(number: int) -> None:
+        with closing(_partition_of(new, "log", number)) as log:
+            if not opening_of(log, stream_id(new.genesis_value, number), takeover, number).is_planned:
+                raise _Forced
+
+    try:
+        map_concurrently(require_planned, range(new.genesis.partitions))
+    except _Forced:
+        return False
+    return True
+
+
+def newest_control(context: Context, sites: KnownSites | None = None) -> tuple[OpenSite, ControlLog]:
+    """Return the reachable site whose control topic has the latest epoch, and its commands.
+
+    Raises `DependencyError` if no site is reachable, and `UsageError` if only one is configured.
+    """
+    if len(context.sites) < 2:
+        raise UsageError(f"{context.path} defines only one site; add the other one, such as a table [sites.dr]")
+    known = sites or KnownSites(context)
+
+    def ask(name: str) -> tuple[OpenSite, ControlLog] | str:
+        try:
+            site = known.open(name)
+            return site, read_control(site.kafka, site.names)
+        except DependencyError as error:
+            return str(error)
+
+    answers = map_concurrently(ask, context.sites)
+    found = [answer for answer in answers if not isinstance(answer, str)]
+    if not found:
+        raise DependencyError(str(answers[0]))
+    return max(found, key=lambda answer: answer[1].last)
+
+
+def _outcome_of(entries: list[CertifiedEntry]) -> str:
+    """The last outcome in the entries about a job."""
+    words = [str(document["outcome"]) for document in (row.decoded() for row in entries) if "outcome" in document]
+    return words[-1] if words else ""

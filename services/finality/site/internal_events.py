@@ -1,0 +1,45 @@
+"""Sends Finality's own events to a site through the `canonical` source topic, like any other producer."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+import msgspec
+
+from finality.core.records import ADMITTED
+from finality.kafka.event_writer import EventWriter
+from finality.site.changes.fold_switch import FoldSwitch
+from finality.site.open_site import OpenSite
+from finality.sources.canonical_parsing.strip_new_fields import older_record
+
+__all__ = ["OwnEvents"]
+
+_SOURCE = "canonical"
+_PATIENCE_S = 10.0
+
+
+class OwnEvents:
+    """Connects when there is something to send. Leaves out the fields of fold version 3 until the site has switched."""
+
+    def __init__(self, site: OpenSite, writer: EventWriter | None = None) -> None:
+        self._writer = writer or EventWriter.to_kafka(site.kafka, site.names.raw(_SOURCE), _PATIENCE_S)
+        self._switch = FoldSwitch(site)
+        self._headers = ((ADMITTED, b"own"),) if site.context.tenants else ()
+
+    def send(self, events: Sequence[Mapping[str, Any]]) -> None:
+        """Send the events, and return when the brokers have acknowledged all of them.
+
+        After a `DependencyError`, some may have arrived. Send all of them again, because duplicates change nothing.
+        """
+        for event in events:
+            value = msgspec.json.encode(event)
+            older = older_record(_SOURCE, value)
+            sent = value if older == value or self._switch.is_done() else older
+            if sent is not None:
+                self._writer.write(event["job"].encode(), sent, self._headers)
+        self._writer.flush()
+
+    def close(self) -> None:
+        """Close the connection."""
+        self._writer.close()

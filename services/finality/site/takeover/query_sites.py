@@ -1,0 +1,114 @@
+"""Queries the state of each site before a takeover. An unreachable site is reported, and is not an error."""
+
+from __future__ import annotations
+
+from math import inf
+from time import time
+
+from finality.core.errors import DependencyError, FinalityError
+from finality.core.interfaces import ActiveSite
+from finality.core.log.control_topic import ControlLog
+from finality.kafka.client.concurrent_calls import map_concurrently
+from finality.kafka.client.read_to_end import read_to_end
+from finality.settings import Context
+from finality.site.lag import lag_of
+from finality.site.open_site import OpenSite, open_site
+from finality.site.status import known_fold, rows_of, tips_of
+from finality.site.takeover.preconditions import ObservedSite
+
+__all__ = ["Sites", "ask"]
+
+
+class Sites:
+    """Opens all configured sites, and keeps the errors of the unreachable ones in `troubles`.
+
+    `patience_s` is the timeout for each site. If a site is lost, a failover is delayed by that long, with no active
+    site.
+    """
+
+    def __init__(self, context: Context, patience_s: float = 8.0) -> None:
+        self._patience_s = patience_s
+        self.opened: dict[str, OpenSite] = {}
+        self.troubles: dict[str, str] = {}
+        for name in context.sites:
+            self.open(context, name)
+
+    def open(self, context: Context, name: str) -> OpenSite | None:
+        """Return a site, and try to open it again if that failed before. Returns None while it is unreachable."""
+        if name not in self.opened:
+            try:
+                self.opened[name] = open_site(context, name, patience_s=self._patience_s)
+                self.troubles.pop(name, None)
+            except DependencyError as error:
+                self.troubles[name] = str(error)
+        return self.opened.get(name)
+
+
+def ask(context: Context, sites: Sites) -> dict[str, ObservedSite]:
+    """Return the state of each site, as `judge` needs it."""
+    found = {name: ObservedSite(trouble=text) for name, text in sites.troubles.items()}
+    found |= zip(sites.opened, map_concurrently(_seen_or_trouble, sites.opened.values()), strict=True)
+    leads = max((row.leads for row in found.values() if row.leads is not None), default=None)
+    first = sites.opened.get(leads.site) if leads is not None else None
+    if first is not None:
+        for name, site in sites.opened.items():
+            if site is not first and not found[name].trouble:
+                found[name] = found[name]._replace(lag=_lag(first, site))
+    return {name: found[name] for name in context.sites}
+
+
+def _seen_or_trouble(site: OpenSite) -> ObservedSite:
+    try:
+        return _seen(site)
+    except DependencyError as error:
+        return ObservedSite(trouble=str(error))
+
+
+def _seen(site: OpenSite) -> ObservedSite:
+    control, written = ControlLog(), {}
+    for record in read_to_end(site.kafka, site.names.control, 0):
+        control.read(record)
+        written[record.offset] = record.timestamp
+    age_s = time() - written[control.order.offset] / 1000 if control.order is not None else 0.0
+    tips = tips_of(site).values()
+    last = min(tips, key=lambda tip: tip.epoch)
+    rule, leads = last.voters_of(site.name), control.leads
+    has_missed_takeover = last.epoch > control.last[0] and last.active.site != site.name
+    if has_missed_takeover:
+        leads, age_s = ActiveSite(last.epoch, *last.active), inf
+    earlier = sorted(control.homes)[-2:-1]
+    seen = ObservedSite(
+        leads=leads,
+        before=control.homes[earlier[0]].site if earlier else "",
+        is_member=rule is not None,
+        age_s=max(age_s, 0.0),
+        is_forced=control.is_forced,
+        epoch=min(tip.epoch for tip in tips),
+        fold=min(tip.fold for tip in tips),
+        generation=site.names.generation,
+        is_mirrored=site.is_mirrored,
+        has_missed_takeover=has_missed_takeover,
+    )
+    if rule is None:
+        return seen
+    troubles: list[str] = []
+    views, lives = rows_of(site, rule.voters, troubles)
+    if not views:
+        return seen._replace(
+            trouble=troubles[0] if troubles else f"the vote store (Redis) of {site.name} does not respond"
+        )
+    boots = {name: [view.rows[name].boot for view in views.values() if name in view.rows] for name in lives}
+    return seen._replace(
+        quorum=rule.quorum, voters={name: min(map(known_fold, rows), default=0) for name, rows in boots.items()}
+    )
+
+
+def _lag(first: OpenSite, site: OpenSite) -> tuple[int, float] | None:
+    """Return the largest replication lag of any partition, in records and seconds, or None if it is unknown."""
+    try:
+        rows = lag_of(first, site)
+    except FinalityError:
+        return None
+    if any(row["records"] is None or (not row["place"] and row["records"]) for row in rows):
+        return None
+    return max(row["records"] for row in rows), max(row["age_ms"] for row in rows) / 1000

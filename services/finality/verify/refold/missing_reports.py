@@ -1,0 +1,91 @@
+"""Sources that are behind and gaps in the reports, following docs/internals/FOLD-ABSENCE.md."""
+
+from __future__ import annotations
+
+import re
+from typing import Any
+
+from finality.verify.refold.events import is_long
+from finality.verify.refold.jobs import AWAITING, OPEN_IN_GAP, Job
+from finality.verify.refold.strict_json import BadJson, document_of, is_text, list_of, shaped
+
+__all__ = ["POSTPONEMENT", "Silence", "settling_time"]
+
+POSTPONEMENT = 5 * 10**9
+
+
+def settling_time(job: Job) -> int:
+    """The length of an ended job's settle timer, or 0 if it has none."""
+    return max(job.contract.settle, 10 * 10**9 if job.lacks_schedule else 0)
+
+
+class Silence:
+    """The state item `g`."""
+
+    def __init__(self, row: list[Any] | None = None) -> None:
+        scopes, since, until = row or ([], 0, 0)
+        self._scopes: list[str] = scopes
+        self._since, self._until = int(since), int(until)
+
+    def row(self) -> list[Any]:
+        """The contents of the item, which are empty if there is none."""
+        return [self._scopes, str(self._since), str(self._until)] if self._scopes or self._until else []
+
+    def tick(self, value: bytes, version: int, log_time: int) -> int | None:
+        """Apply a tick and return its time, or None if it is ignored."""
+        optional = {"behind": list_of(is_text), "gaps": list_of(_pair)} if version >= 4 else None
+        try:
+            tick = shaped(document_of(value), {"at": is_text}, optional)
+        except BadJson:
+            return None
+        scopes, texts = tick.get("behind", []), tick.get("gaps", [])
+        if not all(is_long(time) for times in ([tick["at"]], *texts) for time in times):
+            return None
+        at, gaps = int(tick["at"]), [(int(first), int(last)) for first, last in texts]
+        if at <= log_time or any(first < 1 or last < first or last > at for first, last in gaps):
+            return None
+        if scopes[100:] or not all(re.fullmatch("[ -~]{0,512}", scope) for scope in scopes):
+            return None
+        self._scopes = scopes
+        for first, last in gaps:
+            if last > self._until:
+                self._since, self._until = first, last
+        return at
+
+    def holds(self, job: Job, timer: str = "") -> bool:
+        """Whether a timer of the job, or else a request for it, has to wait."""
+        tenant, source = job.key.split("/")[:2]
+        scopes = {re.sub("^collector:", "", scope) for scope in self._scopes}
+        sources = {scope[len(tenant) + 1 :] for scope in scopes if scope.startswith(tenant + "/")}
+        is_general = "*" in scopes or "*/" + source in scopes
+        if AWAITING in job.flags:
+            return bool(sources) or is_general or "validator" in self._scopes
+        is_settling = timer == "settle" and job.due == 0
+        if (is_settling or timer == "deadline") and {"*", "validator"} & {*self._scopes} and job.lacks_schedule:
+            return True
+        return (is_general or bool(sources & {"", source})) and not is_settling
+
+    def mark(self, job: Job, log_time: int) -> None:
+        """Set or clear the flag of a job that lacks a report."""
+        job.flags.discard(OPEN_IN_GAP)
+        if self._overlaps(job, log_time):
+            job.flags.add(OPEN_IN_GAP)
+
+    def _overlaps(self, job: Job, log_time: int) -> bool:
+        """Whether the job had begun, or may have, by the end of the last gap."""
+        seen, contract = job.evidence, job.contract
+        limit = max(filter(None, (contract.deadline, contract.latency, contract.run_time)), default=0)
+        known = [time for time in (seen.created, seen.start) if time is not None]
+        return self._until > 0 and self._until >= max(known, default=log_time - limit - contract.settle - 60 * 10**9)
+
+    def forbids_request(self, job: Job) -> bool:
+        """Whether a report of the job or of its last rerun may have been lost."""
+        is_unanswered = any(int(row[2]) <= self._until and not row[3] for row in job.requests[-1:])
+        return self._until > 0 and (is_unanswered or (OPEN_IN_GAP in job.flags and not job.evidence.ended))
+
+
+def _pair(value: Any) -> list[str]:
+    texts: list[str] = list_of(is_text)(value)
+    if len(texts) != 2:
+        raise BadJson("is no pair")
+    return texts
