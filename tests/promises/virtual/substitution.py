@@ -63,7 +63,7 @@ def substitute(installation):
     """Rebind every global name in the product that refers to one of the replaced objects."""
     clock = _clock(installation)
     table = _kafka(installation) | _threads(installation) | _network(installation)
-    table["runtime.gathering:gathering"] = lambda reader, _: reader  # A virtual poll never waits.
+    table["runtime.read_batching:gathering"] = lambda reader, _: reader  # A virtual poll never waits.
     replaced = {id(pkgutil.resolve_name(f"finality.{name}")): new for name, new in table.items()}
     replaced |= {id(time): clock, id(time.monotonic): clock.monotonic, id(time.sleep): clock.sleep}
     replaced[id(ThreadPoolExecutor)] = lambda *_, **__: _Pool(installation)
