@@ -28,7 +28,7 @@ _LOADED_LATE_BY_API = (
     "litestar._kwargs",
     "litestar.plugins.opentelemetry",
     "litestar.plugins.pydantic",
-    "uvicorn.protocols.http.auto",
+    "uvicorn.protocols.http.h11_impl",
     "anyio._backends._asyncio",
 )
 _COMMAND_SERVER = ForkServer()

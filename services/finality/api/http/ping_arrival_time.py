@@ -13,7 +13,7 @@ from collections.abc import Mapping
 from contextlib import suppress
 from typing import Any
 
-from uvicorn.protocols.http.auto import AutoHTTPProtocol
+from uvicorn.protocols.http.h11_impl import H11Protocol
 
 __all__ = ["TimedProtocol", "arrival_of"]
 
@@ -22,7 +22,8 @@ _LAST_DATA_MS = struct.Struct("52xI")  # `tcpi_last_data_recv` in Linux's `struc
 _LEAST_MS = 100  # The kernel counts in steps of up to 10 ms, which could reorder the pings of a very short run.
 
 
-class TimedProtocol(AutoHTTPProtocol):  # type: ignore[misc, valid-type]
+# uvicorn would prefer httptools if that is installed, which loses bodies and has no limit for headers (ADR 74).
+class TimedProtocol(H11Protocol):
     """Adds the arrival time to a ping's scope. It cannot wait for the handler, because the client may have left."""
 
     def data_received(self, data: bytes) -> None:
