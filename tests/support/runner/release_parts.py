@@ -59,7 +59,7 @@ def _chaos(name: str, *tests: str, holds: tuple[str, ...] = (), options: Sequenc
 def _chaos_with_servers() -> list[Group]:
     """A part holds the name of a suite that installs or changes the same things."""
     copier = ("copier_killed", "copier_network", "mirror_maker", "site_seeded", "executor_steps")
-    services = ("tests/clusters", "tests/monitoring", "tests/stack/api", "tests/containers/test_keda_client.py")
+    services = ("tests/clusters", "tests/dashboard", "tests/stack/features", "tests/containers/test_keda_client.py")
     models = (f"tests/simulation/test_{name}.py" for name in ("exhaustive", "scaled_day"))
     return [
         _chaos("chaos-drills", "tests/drills"),

@@ -31,7 +31,7 @@ class Suite(NamedTuple):
 _STACK = tuple(f"tests/stack/test_stack{part}.py" for part in ("", "_failures", "_jars", "_servers"))
 _AIRFLOW = tuple(f"tests/producers/test_{name}.py" for name in ("airflow_actions", "airflow_sensor", "real_clients"))
 _RELAYS = ("client/relaying.py", "client/dagster_relay.py", "client/prefect_relay.py")
-_LOGINS = ("errors", "greet", "logins", "msk_login", "oidc_login", "shared_token", "token_client")
+_LOGINS = ("connection_check", "errors", "logins", "msk_login", "oidc_login", "shared_token", "token_client")
 SUITES = {
     "agent": Suite(
         ("tests/systems/agent",),
@@ -44,7 +44,7 @@ SUITES = {
         ("tests/systems/alertmanager",), ("features/alerts/receivers", "features/alerts/try_receivers.py", "outbound")
     ),
     "browser": Suite(
-        ("tests/monitoring/test_dashboard.py", "tests/monitoring/test_drill_page.py"),
+        ("tests/dashboard/test_dashboard.py", "tests/dashboard/test_drill_page.py"),
         ("api/pages", "api/routes", "index", "features/drills/page"),
     ),
     "celery": Suite(("tests/systems/celery",), ("data/presets", "client/celery_relay.py", "client/relaying.py")),

@@ -1,4 +1,4 @@
-"""Starts a visit of `monitoring/visit_dashboard.py`, in the environment that has the browser."""
+"""Starts a visit of `dashboard/visit_dashboard.py`, in the environment that has the browser."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from support.web.chromium import chromium
 
 __all__ = ["visited"]
 
-_VISIT = ROOT / "tests" / "monitoring" / "visit_dashboard.py"
+_VISIT = ROOT / "tests" / "dashboard" / "visit_dashboard.py"
 
 
 def visited(name: str, address: str, pictures: Path | None = None) -> list[str]:

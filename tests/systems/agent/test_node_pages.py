@@ -52,7 +52,7 @@ def test_a_node_leads_to_its_interventions_and_a_cell_to_its_run(tmp_path):
     with closing(ReportedSite(tmp_path, is_local=True)) as site:
         fill(site)
         command = [programs_of("browser") / "python", Path(__file__).with_name("visit_nodes.py"), chromium(), site.url]
-        variables = clean_variables() | {"PYTHONPATH": str(ROOT / "tests" / "monitoring")}
+        variables = clean_variables() | {"PYTHONPATH": str(ROOT / "tests" / "dashboard")}
         done = subprocess.run(
             command, cwd=tmp_path, env=variables, check=False, capture_output=True, text=True, timeout=540
         )

@@ -1,6 +1,6 @@
 """What the README and the demo page show is what happens.
 
-The blocks that need servers run in `tests/stack/test_readme_steps.py` and `tests/manual/test_quickstart.py`.
+The blocks that need servers run in `tests/manual/test_readme_steps.py` and `tests/manual/test_quickstart.py`.
 """
 
 from __future__ import annotations

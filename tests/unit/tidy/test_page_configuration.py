@@ -1,6 +1,6 @@
 """`docs/reference/CONFIGURATION.md` lists every setting, with its default and an example that the loader takes.
 
-Its complete example is started in `tests/stack/test_configuration_page.py`.
+Its complete example is started in `tests/manual/test_configuration_page.py`.
 """
 
 from __future__ import annotations
