@@ -142,7 +142,7 @@ def close(
     ident: _Id,
     comment: Annotated[str, typer.Option(help="Reason, for the audit trail.")] = "",
 ) -> None:
-    """End a job alert although its jobs have not recovered. Their next miss opens it again.
+    """End a job alert although its jobs have not recovered. Their next miss opens an alert again.
 
     Example: finality alerts close 5b0c7c2f9d0e4a1b8c3d2e1f --comment "the job was switched off"
     """

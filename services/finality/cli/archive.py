@@ -92,7 +92,7 @@ def restore(
 ) -> None:
     """Restore the last active site from an archive into the empty Kafka cluster that is configured for it.
 
-    The old site must be gone for good. If the command is interrupted, run it again.
+    The old site must be permanently gone. If the command is interrupted, run it again.
 
     Example: finality archive restore --location s3://audit/finality
     """

@@ -215,7 +215,7 @@ def _merged_warnings(merged: dict[str, str]) -> list[str]:
         return []
     key, sign = next(iter(merged.items()))
     return [
-        f"{counted(len(merged), 'job')} may stand for several runs each: {key} {sign}; make the id unique for each "
+        f"{counted(len(merged), 'job')} may each combine several runs: {key} {sign}; make the id unique for each "
         "run, for example with id: {join: [...]} in a mapping"
     ]
 

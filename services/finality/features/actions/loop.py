@@ -232,7 +232,7 @@ class Executor:
         if known is None or known.state == "begun":
             action = self._actions.get((order.tenant, order.action))
             if known is not None and action is not None and not may_repeat(action):
-                self._end(task, "in doubt", "whoever began it died; it is not sent twice")
+                self._end(task, "in doubt", "the executor that started it died; it is not sent twice")
                 return False
             task.is_again = known is not None
             task.tries = known.tries if known is not None else 0
@@ -257,7 +257,7 @@ class Executor:
             return not refusal
         task.approval = Approval(expires, second_person=needs_other)
         if self._clock.wall_ns() // 10**6 >= expires:
-            self._end(task, "failed", "nobody approved it in time")
+            self._end(task, "failed", "it was not approved in time")
         elif known is None:
             asking[order.id] = self._note(task, "awaiting approval")
         return False
@@ -313,7 +313,11 @@ class Executor:
         if known is not None and known.state != "begun":
             return None
         if task.since + int(order.expires_after) <= self._clock.wall_ns():
-            self._end(task, "expired", f"not started: {WAITING}" if task.has_waited else "nobody waits for it any more")
+            self._end(
+                task,
+                "expired",
+                f"not started: {WAITING}" if task.has_waited else "not started: the request has expired",
+            )
             del self._tasks[order.id]
             return None
         action = self._actions.get((order.tenant, order.action))

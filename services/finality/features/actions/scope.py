@@ -20,7 +20,7 @@ def scope_warning(action: Action) -> str:
         return ""
     example = ", ".join(f"{name}: [PATTERN]" for name in names)
     return (
-        f"action {action.metadata.tenant}/{action.metadata.name} has no scope, so whoever reports a job chooses "
+        f"action {action.metadata.tenant}/{action.metadata.name} has no scope, so the sender of an event chooses "
         f"what it acts on; add 'scope: {{{example}}}' to its spec"
     )
 

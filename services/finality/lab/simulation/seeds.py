@@ -120,7 +120,7 @@ def read_corpus(path: Path) -> list[Case]:
     try:
         return [msgspec.json.decode(line, type=Case) for line in lines if line.strip()]
     except msgspec.DecodeError as error:
-        raise UsageError(f"{path} is no corpus of seeds: {error}") from None
+        raise UsageError(f"{path} is not a valid seed corpus: {error}") from None
 
 
 def add_to_corpus(path: Path, reports: Iterable[Report]) -> None:

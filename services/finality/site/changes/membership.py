@@ -170,7 +170,7 @@ def _require_drained(context: Context, name: str, active: OpenSite) -> None:
         unread = unread_sources(site.kafka, site.names.group("ingest"), site.names.raw(""))
         _share_notes(context, [active.name, name], active.name)
     except (DependencyError, UsageError) as error:
-        raise Failed(f"{name} may still hold unread events ({error}); if it is lost for good, add --force") from None
+        raise Failed(f"{name} may still hold unread events ({error}); if it is permanently lost, add --force") from None
     if unread:
         count = counted(sum(row.last - row.first + 1 for row in unread), "record")
         raise Failed(

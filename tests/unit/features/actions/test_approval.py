@@ -89,7 +89,7 @@ def test_an_approval_that_comes_too_late_runs_nothing(desk: Desk) -> None:
         decide(desk.done, True, "ann", "", now)
     desk.say(Approval(now + 1, "approved", "ann", now))
     desk.case.run(desk.executor, 1)
-    assert (desk.done.answer, desk.target.seen) == ("nobody approved it in time", [])
+    assert (desk.done.answer, desk.target.seen) == ("it was not approved in time", [])
 
 
 def test_the_command_line_lists_and_approves(desk: Desk, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -135,7 +135,7 @@ def test_what_cannot_be_done_is_told_at_once(target: OrderTarget) -> None:
     assert answers == {
         "tenant acme has no action 'nobody'",
         '422 {"error": "no such run"}',
-        "nobody waits for it any more",
+        "not started: the request has expired",
     }
     case.close()
 

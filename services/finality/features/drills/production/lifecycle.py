@@ -94,7 +94,7 @@ class _Drill:
             self._check_readiness()
             leads = leading_site(self._context).name
             if leads != self._plan.last:
-                raise Failed(f"somebody else has moved the lead: {leads} leads")
+                raise Failed(f"a failover outside this drill has made {leads} the active site")
         except (FinalityError, OSError) as error:
             trouble = str(error)
             self._journal.tell(
@@ -106,7 +106,7 @@ class _Drill:
             trouble = self._keep(site, steps.ends, written) or trouble
         self._look("after")
         if sum([row.lines for row in written]) > MOST_LINES or sum([row.size for row in written]) > MOST_BYTES:
-            trouble = trouble or "more records came than a report may hold: 'finality drills verify' will refuse them"
+            trouble = trouble or "more records came than a report may hold: 'finality drills verify' will reject them"
         return trouble
 
     def _begin(self) -> None:

@@ -82,7 +82,7 @@ class _Comparison:
                 yield Finding("each", path, problem)
         for path, values in new.unmatched.items():
             if added := values - (old.unmatched.get(path, set()) if old else set()):
-                text = f"can be {listed(added)}, which no record type matches; add a type, with skip if it is no job"
+                text = f"can be {listed(added)}, which no record type matches; add a type, with skip if it is not a job"
                 yield Finding("types", path, Problem(BREAK, "status", text, tuple(sorted(added))))
         if not any(new.by_layer) and not (old and any(old.by_layer)):
             yield Finding("where", "the document", Problem(BREAK, "missing", "has no record that the mapping accepts"))

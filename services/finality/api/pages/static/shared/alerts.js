@@ -181,7 +181,7 @@ export const alertActions = (done) => ({
       ask('/silences', { method: 'POST', body: { tenant, series_owner: owner.trim(), labels: parseLabels(splitList(label)), reason, minutes: Number(minutes) } }), done)
   },
   close: (pressed) => dialog('Close this incident?', [
-    element('p', {}, 'Its receivers will be told that it was closed. The outcomes of its runs stay as they are, and the next miss opens a new alert.'),
+    element('p', {}, 'Its receivers will be told that it was closed. The outcomes of its runs stay as they are, and the next miss opens an alert again.'),
     field('comment', 'Comment (optional)', 'input', { maxlength: 200, autocomplete: 'off' }),
   ], 'Close incident', (body) => ask(`/job-alerts/${encodeURIComponent(dataOf(pressed))}/close`, { method: 'POST', body }), done),
   unsilence: (pressed) => dialog('End this silence?', element('p', {}, 'Finality will send the alerts that are still open.'),
