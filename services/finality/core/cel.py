@@ -329,8 +329,11 @@ def compile_value(source: str, names_in: Callable[[list[str]], list[str]]) -> Ca
 
 
 def searches_of(source: str) -> list[tuple[str, int]]:
-    """The patterns of an expression, without compiling them. Each has an upper bound on the number of texts that are
-    joined into the one that it searches. The list is empty for an expression that cannot be read."""
+    """Return the regular expressions that a CEL expression matches against, without compiling them.
+
+    Each is paired with an upper bound on the number of strings that are concatenated into the text that it searches.
+    The list is empty if the expression cannot be parsed.
+    """
     try:
         scan = _Scan(source[: MAX_SOURCE + 1])
         sums = sum(token.text == "+" for token in scan.tokens)

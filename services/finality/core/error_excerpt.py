@@ -15,7 +15,10 @@ _TOO_LONG = "(The last line is too long to be shown.)"
 
 
 def end_with_error(text: str, limit: int) -> str:
-    """The last lines that fit into `limit` characters. If the error is above them, it takes the place of some."""
+    """Shorten error output to its last lines within `limit` characters.
+
+    If the error line is above those lines, it replaces some of them.
+    """
     if len(text) <= limit:
         return text
     end = tail_of(text, limit)
@@ -23,7 +26,7 @@ def end_with_error(text: str, limit: int) -> str:
 
 
 def start_with_error(text: str, limit: int) -> str:
-    """The first `limit` characters, or else the end of the text if the error is not among them."""
+    """Shorten error output to its first `limit` characters, or to its end if that start would omit the error line."""
     start = text[:limit]
     if len(text) <= limit or "\n" not in text or error_line(start) == error_line(text):
         return start
@@ -31,9 +34,10 @@ def start_with_error(text: str, limit: int) -> str:
 
 
 def tail_of(text: str, limit: int) -> str:
-    """The last whole lines that fit. Of a longer last line, it keeps the words after the first whole one.
+    """Return the last whole lines of `text` that fit into `limit` characters.
 
-    A cut within a word could leave the rest of a secret that the API would no longer recognize.
+    If the last line alone is too long, its end is kept, without the first whole word that fits. Cutting inside a word
+    could leave a part of a secret that the API would no longer recognize.
     """
     if len(text) <= limit:
         return text
@@ -45,7 +49,10 @@ def tail_of(text: str, limit: int) -> str:
 
 
 def _from_error(text: str, limit: int) -> str:
-    """The error with the lines that follow it, and the last lines too if they do not hide it."""
+    """Return an excerpt of at most `limit` characters that starts at the error line.
+
+    It includes the last lines of the text too, unless one of them would then be picked as the error.
+    """
     lines = text.split("\n")
     found = find_error(lines)
     rest = "\n".join(lines[found.first :])
@@ -61,7 +68,9 @@ def _from_error(text: str, limit: int) -> str:
 
 
 def _head_of(text: str, limit: int) -> str:
-    """The first whole lines that fit, or else the first whole words."""
+    """Return the first whole lines of `text` that fit into `limit` characters, or the first whole words if no line
+    fits.
+    """
     if len(text) <= limit:
         return text
     head = text[: limit + 1]

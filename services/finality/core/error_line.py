@@ -29,10 +29,10 @@ class _Rank(IntEnum):
     ROUTINE = 1  # a warning, or a log line below the level of errors
     EXIT = 2  # A tool such as make says that its command has failed.
     ORDINARY = 3
-    SUMMARY = 4  # It says that something failed, but not why.
-    TROUBLE = 5  # It has a word such as "cannot".
+    SUMMARY = 4  # The line reports that something failed, but not why.
+    TROUBLE = 5  # The line contains a word such as "cannot".
     ERROR = 6  # an exception, a panic, or a line that is labelled as an error
-    VERDICT = 7  # Finality says why the command was stopped.
+    VERDICT = 7  # Finality's own explanation of why the command was stopped.
 
 
 class FoundError(NamedTuple):
@@ -100,7 +100,7 @@ def error_line(message: str) -> str:
 
 
 def in_original_order(message: str) -> str:
-    """Earlier releases stored a script's last line above its other output. This moves it back."""
+    """Restore the line order of an error message from an earlier release, which stored a script's last line first."""
     last, separator, earlier = message.partition(_EARLIER)
     return f"{earlier}\n{last}" if separator and "\n" not in last else message
 
@@ -111,7 +111,7 @@ def without_colours(text: str) -> str:
 
 
 def find_error(output: list[str]) -> FoundError:
-    """The error in these lines, of which there is at least one."""
+    """Find the error in a program's output lines. `output` must not be empty."""
     skipped = max(0, len(output) - _MOST_LINES)
     found = _best([_without_margins(line) for line in output[skipped:]])
     return FoundError(found.text, skipped + found.first, skipped + found.last)
@@ -222,7 +222,7 @@ def _is_heading(line: str) -> bool:
 
 
 def _next_text(lines: list[str], number: int) -> int:
-    """The number of the line that continues this one, or 0."""
+    """Return the index of the line that continues line `number`, or 0 if there is none."""
     below = number + 1
     is_text = below < len(lines) and lines[below].strip() not in ("", OMITTED)
     return below if is_text and not _FRAME.match(lines[below]) and not _PYTHON_FRAME.match(lines[below]) else 0

@@ -70,7 +70,7 @@ class NotFound(UsageError):
 
 
 class RateLimited(UsageError):
-    """The caller has done this too often, and may do it again after `wait_s` seconds (HTTP 429)."""
+    """The caller has exceeded a rate limit, and may retry after `wait_s` seconds (HTTP 429)."""
 
     def __init__(self, limit: str, wait_s: int = 1) -> None:
         super().__init__(limit, wait_s)

@@ -8,10 +8,11 @@ __all__ = ["has_room"]
 
 
 def has_room(limit: int, total: int, used: Mapping[str, int], tenants: Collection[str], ceiling: int = 0) -> bool:
-    """Whether these tenants may add one item, given the `total` of all items and how many each tenant has `used`.
+    """Return whether `tenants` may add one more item under a shared site-wide limit.
 
-    Nothing is taken from a tenant that came first, so the others get their shares from a reserve above the limit. It
-    ends at `ceiling`, by default twice the limit. A tenant leaves about as much of it as it holds, for later tenants.
+    `total` counts all items, and `used` counts them by tenant. Existing items are never evicted, so once `limit` is
+    reached, tenants below their fair share draw on a reserve that ends at `ceiling` (by default twice the limit). Each
+    tenant must leave about as much of the reserve free as it already uses, for tenants that come later.
     """
     if total < limit:
         return True

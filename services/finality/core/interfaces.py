@@ -136,7 +136,7 @@ class GroupReader(Protocol):
 
 
 class SourceWatch(Protocol):
-    """Tells ingest when a source topic was deleted and created again, which a consumer does not notice by itself."""
+    """Detects for ingest that a source topic was deleted and recreated, which a Kafka consumer does not notice."""
 
     def topic_ids(self) -> Mapping[str, str]:
         """Return the latest known ID of each topic that is being read, by topic name. Never blocks."""
@@ -331,14 +331,20 @@ class LagWatch(Protocol):
 
 
 class ScopedLagWatch(LagWatch, Protocol):
-    """A watch of sources that belong to single tenants. Only fold versions before 4 hold log time for them."""
+    """A `LagWatch` for sources that belong to single tenants.
+
+    Only fold versions before 4 pause log time for such sources.
+    """
 
     def behind(self) -> Sequence[str]:
-        """The scopes of the sources that are behind; see `core/log/ticks.py`. It never waits."""
+        """Return the scopes of the sources that are lagging (see `core/log/ticks.py`). Never blocks."""
 
 
 class IntakeGaps(NamedTuple):
-    """The periods in which no report could arrive, in ns UTC. down_since: the start of one that still lasts, or 0."""
+    """The outages during which Finality could not receive events, in ns UTC.
+
+    `past` holds the (start, end) of finished outages. `down_since` is the start of an ongoing one, or 0.
+    """
 
     past: Sequence[tuple[int, int]] = ()
     down_since: int = 0

@@ -42,7 +42,10 @@ class JobKey(NamedTuple):
 
 
 def tenant_fault(name: str) -> str:
-    """Why new input may not use this tenant name, or "". The fold accepts such names, because stored jobs have them."""
+    """Return why a tenant name is invalid for new input, or "" if it is valid.
+
+    The fold still accepts such names, because stored jobs have them.
+    """
     found = _CONTROL.search(name)
     return f"the tenant {name[:40]!r} contains the control character {found[0]!r}; remove it" if found else ""
 
@@ -79,13 +82,13 @@ def parse_job_key(key: str) -> JobKey:
 
 @lru_cache(maxsize=4096)
 def source_and_kind(prefix: str) -> tuple[str, str]:
-    """Source and kind in `tenant/source/instance/kind`, the part of a job key that many jobs share."""
+    """Return the decoded source and kind from a job key's prefix, `tenant/source/instance/kind`."""
     _, source, _, kind = prefix.split("/")
     return unquote(source), unquote(kind)
 
 
 def is_job_key(key: str) -> bool:
-    """True for five non-empty parts of printable ASCII within the size limit."""
+    """Return whether `key` is a valid job key: five non-empty parts of printable ASCII within the size limit."""
     return (
         key.count("/") == 4
         and len(key) <= MAX_KEY_BYTES

@@ -1,8 +1,8 @@
-"""Typed access to the notes. A feature declares each kind of note once, as a `Collection`.
+"""Provides typed access to notes, the key-value records of shared state in the compacted notes topic.
 
-Any thread may read. Only the thread that owns the notes may write to them; others pass `via`, a function that hands the
-write to the owner. A document is decoded once and shared by all readers, so a reader must copy it before changing it.
-All times are ns UTC.
+A feature declares each kind of note once, as a `Collection`. Any thread may read. Only the thread that owns the `Notes`
+object may write to it; other threads pass `via`, a function that hands the write to the owner. A document is decoded
+once and shared by all readers, so a reader must copy it before changing it. All times are ns UTC.
 """
 
 from __future__ import annotations
@@ -43,19 +43,26 @@ class CollectionFull(UsageError):
 
 
 class Expiry(NamedTuple):
-    """How long a note is kept: in words, and as a function of the document and the time of the write (0 for ever)."""
+    """The retention rule of a collection's documents.
+
+    `text` describes it for the reference, and `ends` computes the expiry time from the document and the write time (0
+    means never).
+    """
 
     text: str
     ends: Callable[[Any, int], int] = lambda document, now: 0
 
 
 def after_days(days: int) -> Expiry:
-    """A note expires this long after it was last written."""
+    """Return an `Expiry` under which a document expires `days` days after its last write."""
     return Expiry(f"{counted(days, 'day')} after the last write", lambda _, now: now + days * 86_400 * 10**9)
 
 
 class Limit(NamedTuple):
-    """The maximum count of a collection. `noun` and `advice` form the error, and `remark` is for the reference."""
+    """The maximum number of documents in a collection.
+
+    `noun` and `advice` are used in the error message, and `remark` in the reference documentation.
+    """
 
     maximum: int
     noun: str
@@ -69,7 +76,10 @@ _UNTIL_DELETED = Expiry("Until it is replaced or deleted")
 
 @dataclass(frozen=True, eq=False)
 class Collection(Generic[_T]):
-    """One kind of note. `key` is the pattern of its IDs, and `about` says what one note holds."""
+    """A typed set of documents of one kind in the notes topic, the compacted topic of shared state.
+
+    `form` is the documents' type, `key` is the pattern of their IDs, and `about` describes what one document holds.
+    """
 
     kind: str
     form: type[_T]
@@ -83,11 +93,11 @@ class Collection(Generic[_T]):
 
     @property
     def prefix(self) -> bytes:
-        """The start of the key of each of its records."""
+        """The prefix of the Kafka record keys of this collection."""
         return note_key(self.kind, "")
 
     def get(self, notes: Notes, ident: str, now: int) -> _T | None:
-        """A document, or None if it is absent, deleted, expired or unreadable."""
+        """Return the document with the ID `ident`, or None if it is absent, deleted, expired or unreadable."""
         entry = notes.table(self.kind).entries.get(note_key(self.kind, ident))
         return None if entry is None or entry.has_ended(now) else entry.document(self.form)
 
@@ -100,11 +110,14 @@ class Collection(Generic[_T]):
         return note_key(self.kind, ident) in notes.table(self.kind).entries
 
     def view(self, notes: Notes, now: int) -> Mapping[str, _T]:
-        """Like `all`, but it copies nothing and shows later writes. Use its `get` or `items` from other threads."""
+        """Return a live mapping of the current documents by ID, which copies nothing and reflects later writes.
+
+        Other threads should use its `get` or `items`.
+        """
         return _View(self, notes, now)
 
     def changes(self, notes: Notes) -> int:
-        """A number that grows with each write or deletion."""
+        """Return a counter that increases with each write or deletion in this collection."""
         return notes.changes_of(self.kind)
 
     def put(
@@ -122,9 +135,9 @@ class Collection(Generic[_T]):
     ) -> None:
         """Add or replace a document. Raises `CollectionFull` for a new ID at the limit, and whatever `via` raises.
 
-        `by` is the actor for the audit trail, by default the current user. `replaces` is the document that the trail
-        compares this one with, if that has another ID. `ends` is for an expiry that only the writer knows. `share` is
-        the part of the limit that this writer may fill, or None for a write that must not be rejected.
+        `by` is the actor for the audit trail, by default the current user. `replaces` is the previous document for the
+        audit entry, if it has another ID. `ends` overrides the collection's expiry time. `share` is the fraction of the
+        limit that this writer may fill, or None for a write that must not be rejected.
         """
         fields = msgspec.to_builtins(document)
         if (limit := self.limit) is not None and share is not None and self.get(notes, ident, now) is None:
@@ -156,17 +169,23 @@ class Collection(Generic[_T]):
 
 
 class Index(Generic[_T]):
-    """Finds documents by something other than their ID. `group_of` returns None for those to leave out."""
+    """A secondary index that finds a collection's documents by a value other than their ID.
+
+    `group_of` returns that value, or None to leave a document out of the index.
+    """
 
     def __init__(self, collection: Collection[_T], group_of: Callable[[_T], Hashable]) -> None:
         self._collection, self._group_of = collection, group_of
 
     def attach(self, notes: Notes) -> None:
-        """Have these notes maintain the index. Their owner must call this before the first `get`."""
+        """Register the index with `notes`, which then keeps it up to date.
+
+        The thread that owns `notes` must call this before the first `get`.
+        """
         notes.table(self._collection.kind).add_index(self._grouping)
 
     def get(self, notes: Notes, group: Hashable, now: int) -> dict[str, _T]:
-        """The current documents of a group by ID."""
+        """Return the current documents whose index value is `group`, by ID."""
         return _documents(notes.table(self._collection.kind).group(self._grouping, group), self._collection.form, now)
 
     def _grouping(self, entry: Entry) -> Hashable:
@@ -175,14 +194,17 @@ class Index(Generic[_T]):
 
 
 class Derived(Generic[_T]):
-    """A value that is computed from some collections on request, and kept until one of their notes changes or ends."""
+    """A lazily computed value that depends on some collections.
+
+    It is cached until one of their documents changes or expires.
+    """
 
     def __init__(self, build: Callable[[Notes, int], _T], *collections: Collection[Any]) -> None:
         self._build, self._collections = build, collections
         self._known: tuple[object, _T] | None = None
 
     def get(self, notes: Notes, now: int) -> _T:
-        """The current value."""
+        """Return the cached value, rebuilding it first if a collection has changed."""
         tables = [notes.table(collection.kind) for collection in self._collections]
         state, known = [(table, table.revision, table.count_expired(now)) for table in tables], self._known
         if known is None or known[0] != state:

@@ -1,4 +1,4 @@
-"""The notes of one kind in memory, with the indexes that spare reads and writes from scanning them.
+"""Holds the notes (shared key-value records) of one kind in memory, with indexes so that reads and writes need no scan.
 
 One thread changes a table, and any thread may read it without a lock. A change replaces an entry in a single step,
 readers copy a dictionary before they iterate over it, and `revision` grows only after the change is complete.
@@ -26,10 +26,10 @@ _decoder = msgspec.json.Decoder(_Body)
 
 
 class Entry(msgspec.Struct):
-    """The winning record of a key. Times are ns UTC, and `ends` is 0 for a note that never expires.
+    """The latest record of one key in the notes topic. Times are ns UTC, and `ends` is the expiry (0 means never).
 
-    `ident` is None if the key has no readable ID, and `tenant` is None if the note was deleted.
-    Only the record's bytes are kept, because parsed fields need several times as much memory.
+    `ident` is None if the key has no readable ID, and `tenant` is None if the note was deleted. Only the record's bytes
+    are kept, because parsed fields need several times as much memory.
     """
 
     ident: str | None
@@ -54,7 +54,7 @@ class Entry(msgspec.Struct):
             return None
 
     def document(self, form: type[_T]) -> _T | None:
-        """Like `decode`, but all callers share one copy."""
+        """Return the decoded document like `decode`, but from a cache, so that all callers share one copy."""
         known = self.decoded
         if known is None or known[0] is not form:
             known = self.decoded = (form, self.decode(form))
@@ -66,13 +66,19 @@ Grouping = Callable[[Entry], Hashable]
 
 
 def tenant_of(ident: str, fields: dict[str, Any]) -> str:
-    """The tenant whose limit a note counts towards: from an ID with a slash, or else its `tenant` or `job` field."""
+    """Return the tenant whose limit a stored document counts towards.
+
+    It is the part of the ID before a slash, or else comes from the document's `tenant` or `job` field.
+    """
     first, slash, _ = ident.partition("/")
     return first if slash else str(fields.get("tenant", str(fields.get("job", "")).partition("/")[0]))
 
 
 class NoteTable:
-    """`changes` counts the records that won. `revision` also counts the entries that were removed from memory."""
+    """The in-memory table of all notes (shared key-value records) of one kind, indexed by expiry and tenant.
+
+    `changes` counts the stored writes. `revision` counts those and also the removals from memory.
+    """
 
     def __init__(self) -> None:
         self.entries: dict[bytes, Entry] = {}
@@ -108,7 +114,7 @@ class NoteTable:
         return len(expiries) - bisect_right(expiries, now)
 
     def counts_by_tenant(self, now: int) -> dict[str, int]:
-        """The same count for each tenant."""
+        """Count the notes of each tenant that are neither deleted nor expired."""
         return {tenant: self.count(now, tenant) for tenant in self._counted.copy() if tenant is not None}
 
     def count_expired(self, now: int) -> int:
@@ -116,11 +122,14 @@ class NoteTable:
         return bisect_left(self._expiries, (now + 1, b""))
 
     def expiring(self, after: int, until: int) -> list[bytes]:
-        """The keys that expire after one time, and no later than another."""
+        """Return the keys whose expiry time is later than `after` and no later than `until`."""
         return [key for _, key in self._expiries[self.count_expired(after) : self.count_expired(until)]]
 
     def add_index(self, grouping: Grouping) -> None:
-        """Keep the entries grouped by a function from now on. Only the thread that changes the table may call this."""
+        """Create and maintain an index that groups the entries by `grouping`.
+
+        Only the thread that changes the table may call this.
+        """
         if grouping not in self._indexes:
             groups: dict[Hashable, dict[bytes, Entry]] = {}
             for key, entry in self.entries.items():

@@ -58,7 +58,10 @@ def note_key(kind: str, ident: str) -> bytes:
 
 
 class Notes:
-    """All notes, merged from several sites' topics. Each topic is called a `place`. `changes` grows with each write."""
+    """The in-memory copy of the shared key-value state, merged from the notes topics of several sites.
+
+    A `place` argument identifies one site's topic. `changes` increases with each write.
+    """
 
     def __init__(self) -> None:
         self.changes = 0
@@ -69,7 +72,7 @@ class Notes:
         self._checked_at: dict[str, int] = {}
 
     def table(self, kind: str) -> NoteTable:
-        """The notes of one kind. Any thread may call this."""
+        """Return the table of the notes of one kind, creating it if needed. Any thread may call this."""
         return self._table(kind.encode())
 
     def read(self, place: str, key: bytes | None, value: bytes | None) -> None:
@@ -196,7 +199,10 @@ def _ident_of(key: bytes) -> str | None:
 
 
 class Followed(Protocol):
-    """Notes that are kept in sync with Kafka. See `FollowedNotes`."""
+    """An in-memory copy of the shared key-value state that is kept in sync with the notes topic.
+
+    See `FollowedNotes`.
+    """
 
     notes: Notes
 

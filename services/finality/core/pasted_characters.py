@@ -1,4 +1,4 @@
-"""Names the spaces that get into files by copy and paste, and that look like normal ones."""
+"""Lists the Unicode spaces that get into files by copy and paste and look like normal spaces."""
 
 from __future__ import annotations
 

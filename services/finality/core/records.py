@@ -203,5 +203,9 @@ class Out(msgspec.Struct, frozen=True, gc=False):
 
 
 def committed_under(topic_id: str, offset: int, stored_id: str | None) -> int:
-    """A committed offset, or -1 if it was stored for an earlier topic of the same name. Older releases stored no id."""
+    """Return a committed offset if it belongs to the topic `topic_id`, or -1 if it was stored for a deleted topic of
+    the same name.
+
+    Older releases stored no topic ID, and their offsets count as valid.
+    """
     return offset if stored_id in (None, "", topic_id) else -1

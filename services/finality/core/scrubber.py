@@ -46,7 +46,10 @@ _Span = tuple[int, int]
 
 
 class Scrubber:
-    """Call it with a text. `patterns` are compiled RE2 patterns, and `known` has all spellings of the `secrets`."""
+    """A callable that masks secrets in a text.
+
+    `patterns` are additional compiled RE2 patterns. `known` holds the literal `secrets` in all their escaped forms.
+    """
 
     def __init__(self, secrets: Iterable[str] = (), common_forms: bool = True, patterns: Sequence[Any] = ()) -> None:
         self._secrets = frozenset(filter(None, secrets))
@@ -54,11 +57,14 @@ class Scrubber:
         self.common_forms, self._patterns = common_forms, patterns
 
     def knowing(self, secrets: Iterable[str]) -> Scrubber:
-        """A scrubber that also masks these values."""
+        """Return a copy of this scrubber that also masks the literal values in `secrets`."""
         return Scrubber((*self._secrets, *secrets), self.common_forms, self._patterns)
 
     def __call__(self, text: str) -> str:
-        """All rules see the original text, so that masking one match cannot hide another."""
+        """Return `text` with its secrets masked.
+
+        Every rule is matched against the original text, so that masking one match cannot hide another.
+        """
         has_hint = self.common_forms and _HINT.search(text.lower()) is not None
         known = [secret for secret in self.known if secret in text] if self.known else ()
         if not (has_hint or known or self._patterns):
@@ -73,7 +79,7 @@ class Scrubber:
 
 
 def _spellings(secret: str) -> tuple[str, ...]:
-    """A secret as it is, in a URL, in JSON, and in a shell's trace."""
+    """Return the forms in which a secret can appear: unchanged, URL-encoded, JSON-escaped and shell-quoted."""
     return secret, quote(secret, "", errors="replace"), json.dumps(secret)[1:-1], secret.replace("'", "'\\''")
 
 

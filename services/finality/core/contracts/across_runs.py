@@ -1,6 +1,7 @@
-"""The terms of a contract that depend on other runs: `relative`, `after` and `followedBy`.
+"""Compiles and validates the contract requirements ("terms") that depend on other runs: `relative`, `after` and
+`followedBy`.
 
-The fold knows only their item names and how long a job waits for evidence. `features/across_runs/` evaluates them.
+The fold knows only their item names and how long a job waits for their results. `features/across_runs/` evaluates them.
 """
 
 from __future__ import annotations
@@ -24,9 +25,11 @@ _KEPT = frozenset(b"abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ01234567
 
 
 class Terms(NamedTuple):
-    """The terms by item name. conditions: the compiled `when` by source text. wait: for evidence, in ns of log time.
+    """A contract's compiled cross-run requirements, each keyed by its item name.
 
-    `after` has only the tenant's own series, and `shared` has those of other tenants. `upstream` lists both as written.
+    `after` has only the tenant's own upstream series, `shared` has those of other tenants, and `upstream` lists both as
+    written. `conditions` maps each `when` expression to its compiled form. `wait` is how long a job waits for the
+    validator's results, in ns of log time.
     """
 
     relative: dict[str, Relative]
@@ -40,7 +43,7 @@ class Terms(NamedTuple):
 
 
 def terms_of(spec: Spec, predicates: Mapping[str, Predicate], tenant: str = "") -> Terms | None:
-    """The terms across runs, or None if the contract has none."""
+    """Compile a contract's cross-run requirements, or return None if it has none."""
     relative = {f"relative.{name}": row for name, row in (spec.relative or {}).items()}
     after = {f"after.{_name(row)}": row for row in spec.after or ()}
     followed = {f"followedBy.{_escaped(row.series)}": row for row in spec.followed_by or ()}
@@ -66,7 +69,10 @@ def baseline_runs(term: Relative) -> tuple[int, int]:
 
 
 def term_faults(spec: Spec, size: int) -> list[Fault]:
-    """Return the validation errors of the terms across runs. `size` is the canonical contract's size in bytes."""
+    """Return the validation errors of a contract's cross-run requirements and objective.
+
+    `size` is the canonical contract's size in bytes.
+    """
     found = []
     for name, row in (spec.relative or {}).items():
         place = ("spec", "relative", name)
@@ -108,5 +114,5 @@ def _name(term: After | FollowedBy) -> str:
 
 
 def _escaped(series: str) -> str:
-    """Item names are ASCII without spaces."""
+    """Percent-encode a series name for use in an item name, which must be ASCII without spaces."""
     return "".join([chr(byte) if byte in _KEPT else f"%{byte:02X}" for byte in series.encode()])

@@ -12,7 +12,10 @@ __all__ = ["AlertRules", "alert_rules"]
 
 
 class AlertRules(NamedTuple):
-    """A contract's rules for job alerts. remind_every: ns, 0 = never. routes: pairs of labels and receiver names."""
+    """A contract's compiled rules for job alerts.
+
+    `remind_every` is in ns, and 0 means never. `routes` holds pairs of required labels and receiver names.
+    """
 
     group_by: Literal["contract", "series"] = "contract"
     failure_threshold: int = 1
@@ -26,7 +29,7 @@ class AlertRules(NamedTuple):
 
 
 def alert_rules(alerts: Alerts) -> AlertRules:
-    """Compile the rules."""
+    """Compile a contract's `alerts` section."""
     routes = tuple((route.labels, route.receivers) for route in alerts.routes)
     remind_every = parse_duration(alerts.remind_every) if alerts.remind_every else 0
     return AlertRules(alerts.group_by, alerts.failure_threshold, remind_every, routes, bool(alerts.at_risk))

@@ -269,7 +269,10 @@ def compile_contract(document: bytes, version: int = 4) -> Contract:
 
 @lru_cache(16_384)
 def _compiled(document: bytes) -> Contract:
-    """A contract is immutable and depends only on its bytes, so all partitions and services of a process share it."""
+    """Compile a contract from JSON, with a cache.
+
+    A contract is immutable and depends only on its bytes, so all partitions and services of a process can share it.
+    """
     try:
         tree = msgspec.json.decode(document)
     except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):
@@ -351,10 +354,11 @@ def select(
     series: str = "",
     instance: str = "",
 ) -> Contract | None:
-    """The most specific of the contracts that select a job, None when none does.
+    """Return the most specific contract that selects a job, or None if none does.
 
-    More specific is, in this order: a whole job name; a whole series; more literal characters in the two patterns;
-    more labels; an instance; a kind; a source; more patterns. Among equals the contract whose name comes first.
+    Specificity is compared in this order: an exact job name; an exact series; more literal characters in the two
+    patterns; more labels; an instance; a kind; a source; more patterns. A tie goes to the contract whose name sorts
+    first.
     """
     best: Contract | None = None
     for contract in contracts:

@@ -40,9 +40,10 @@ _decode = msgspec.json.Decoder(_Document).decode
 
 
 class Outline(NamedTuple):
-    """`job` and `series` are those of the selector if they have no wildcard, and else "".
+    """The few fields of a contract that can be read without compiling it.
 
-    `named` is the one series that the contract selects, or "" if it can select several.
+    `job` and `series` are the selector's values if they have no wildcard, and otherwise "". `named` is the single
+    series that the contract selects, or "" if it can select several.
     """
 
     job: str = ""
@@ -54,7 +55,10 @@ class Outline(NamedTuple):
 
 
 def outline_of(document: bytes) -> Outline:
-    """The outline of a contract's JSON document. That of an invalid document is empty."""
+    """Read the `Outline` of a contract's JSON document without compiling it.
+
+    An invalid document gives an empty outline.
+    """
     try:
         spec = _decode(document).spec
     except msgspec.DecodeError:
@@ -68,7 +72,10 @@ def outline_of(document: bytes) -> Outline:
 
 
 class ContractSet(Mapping[Place, Contract]):
-    """Contracts by tenant and name. The documents must not change afterwards."""
+    """A mapping from (tenant, name) to contracts, each compiled on first access.
+
+    `documents` must not change afterwards.
+    """
 
     def __init__(self, documents: Mapping[Place, bytes]) -> None:
         self.documents = documents
@@ -76,7 +83,7 @@ class ContractSet(Mapping[Place, Contract]):
 
     @classmethod
     def of(cls, contracts: Iterable[Contract]) -> ContractSet:
-        """The set of contracts that are already compiled."""
+        """Build a `ContractSet` from contracts that are already compiled."""
         compiled = {(one.tenant, one.name): one for one in contracts}
         found = cls({place: one.document for place, one in compiled.items()})
         found._compiled = compiled
@@ -95,17 +102,20 @@ class ContractSet(Mapping[Place, Contract]):
 
     @cached_property
     def named(self) -> dict[tuple[str, str], Place]:
-        """The contract that selects exactly one series, by tenant and series. Of several, it is the last."""
+        """Maps (tenant, series) to the key of the contract that selects only that series.
+
+        If several do, the last one wins.
+        """
         return {(place[0], row.named): place for place, row in self._outlines.items() if row.named}
 
     @cached_property
     def scheduled(self) -> dict[tuple[str, str], Place]:
-        """Those of `named` that have a schedule."""
+        """The subset of `named` whose contracts have a schedule."""
         return {series: place for series, place in self.named.items() if self._outlines[place].has_schedule}
 
     @cached_property
     def owners(self) -> frozenset[tuple[str, str]]:
-        """Each tenant with each owner that its contracts name."""
+        """The (tenant, owner) pairs that occur in the contracts."""
         return frozenset((place[0], row.owner) for place, row in self._outlines.items() if row.owner)
 
     @cached_property

@@ -20,7 +20,10 @@ SPELLINGS = f"^{_ISO}$|^{_FRACTIONAL}$"  # for the JSON Schema and the CRD
 
 
 def parse_written_duration(text: str) -> int:
-    """The nanoseconds of `1h30m`, `1.5h` or `PT1H30M`. Raises ValueError, as `parse_duration` does."""
+    """Parse a duration such as `1h30m`, `1.5h` or `PT1H30M` into nanoseconds.
+
+    Raises ValueError, as `parse_duration` does.
+    """
     if "P" not in text and "." not in text:  # The usual form needs none of the patterns to be compiled.
         return parse_duration(text)
     if re.match(r"P[0-9.,YM]*[YM]", text):

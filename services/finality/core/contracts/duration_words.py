@@ -1,4 +1,4 @@
-"""Writes durations as messages and pages show them."""
+"""Formats durations for messages and web pages."""
 
 from __future__ import annotations
 
@@ -16,13 +16,13 @@ _PART = re.compile(r"(\d+)([a-z]+)")
 
 
 def exact_duration(nanoseconds: int) -> str:
-    """A limit from a contract, such as `1 h 30 min`."""
+    """Format a duration without rounding, such as `1 h 30 min`. It is used for the limits of a contract."""
     parts = _PART.findall(format_duration(nanoseconds))
     return " ".join(f"{number} {'min' if unit == 'm' else unit}" for number, unit in parts)
 
 
 def rounded_duration(nanoseconds: int) -> str:
-    """A measured duration, with no more precision than a person needs."""
+    """Format a measured duration, rounded to a precision that suits its length."""
     step = next((step for below, step in _STEPS if nanoseconds < below), _HOUR)
     rounded = (nanoseconds + step // 2) // step * step
     if rounded < _SECOND:

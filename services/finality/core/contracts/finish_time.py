@@ -12,12 +12,18 @@ _SECONDS = re.compile(r"0|[1-8]?[0-9]{1,9}")
 
 
 def finish_time(metric: str | None) -> int | None:
-    """The time in ns UTC, 0 if none applies to the run, or None if the metric is missing or invalid."""
+    """Parse the validator's `finishBy` metric into a deadline in ns UTC.
+
+    Return 0 if no deadline applies to the run, and None if the metric is missing or invalid.
+    """
     return int(metric) * 10**9 if metric is not None and _SECONDS.fullmatch(metric) else None
 
 
 def finish_verdict(metric: str | None, end: int | None) -> tuple[str, str]:
-    """The actual text and the verdict, which is empty if the requirement is met."""
+    """Compare a run's `end` with its `finishBy` deadline.
+
+    Return the actual text and the verdict, which is "" if the requirement is met.
+    """
     due = finish_time(metric)
     if due == 0:
         return "NONE", ""

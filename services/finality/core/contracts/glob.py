@@ -53,9 +53,9 @@ class Glob:
         return begin >= end and self._last.at(name, begin) >= 0
 
     def literals(self) -> list[str]:
-        """The runs of literal characters that every matching name contains, in order.
+        """Return the literal substrings that every matching name contains, in order.
 
-        A name starts with the first run and ends with the last one. Runs may be empty.
+        A name starts with the first substring and ends with the last one. Substrings may be empty.
         """
         runs = [""]
         for piece in _pieces(self.pattern):

@@ -1,4 +1,4 @@
-"""Limits on what the patterns of a contract may cost. All tenants of a partition share one loop.
+"""Limits the matching cost of a contract's regular expressions, because all tenants of a partition share one loop.
 
 These limits apply when a contract is checked or applied, and never in the fold: a contract that a site has already
 accepted must keep producing the same entries.
@@ -28,7 +28,10 @@ _PART = re.compile(
 
 
 class PatternCost:
-    """The running total for one contract. Once `is_exceeded` is true, no further pattern is compiled."""
+    """Accumulates the cost of one contract's regular expressions.
+
+    Once `is_exceeded` is true, no further pattern is compiled.
+    """
 
     def __init__(self) -> None:
         self.is_exceeded = False
@@ -36,7 +39,10 @@ class PatternCost:
         self._width = 0
 
     def add(self, source: str) -> None:
-        """Count a predicate. Raises ValueError (`reason; suggestion`) for the first one that exceeds a limit."""
+        """Add the cost of a predicate's regular expressions.
+
+        Raises ValueError (`reason; suggestion`) for the first predicate that exceeds a limit.
+        """
         for pattern, texts in () if self.is_exceeded else searches_of(source):
             self._sizes[pattern] = size_of(pattern)
             self._width += width_of(pattern) * texts if self._sizes[pattern] else 0
@@ -55,7 +61,10 @@ class PatternCost:
 
 
 def tenant_size(sources: Iterable[str]) -> int:
-    """The instructions of all patterns in these predicates. Equal patterns are compiled once, and count once."""
+    """Return the total number of RE2 instructions of the patterns in the CEL `sources`.
+
+    Equal patterns are compiled once, and count once.
+    """
     return sum(map(size_of, {pattern for source in set(sources) for pattern, _ in searches_of(source)}))
 
 

@@ -1,4 +1,4 @@
-"""The phases that a contract accepts."""
+"""Orders the terminal phases that a contract accepts, and precomputes the result of evaluating each phase."""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""The fields that describe a series to people. The fold checks only their shape."""
+"""Defines the descriptive contract fields: owner, description, runbook and severity.
+
+The fold checks only their shape.
+"""
 
 from __future__ import annotations
 

@@ -65,7 +65,9 @@ class _Refused(Exception):
 
 
 class _Part(NamedTuple):
-    """A document, or one item of a Kubernetes list. faults: those found while reading it."""
+    """A YAML document, or one item of a Kubernetes list, with its path and the errors that were found while
+    parsing it.
+    """
 
     tree: Any
     place: Place
@@ -154,7 +156,10 @@ def _compiled(part: _Part, reader: _Reader, where: str) -> ReadContract:
 
 
 def _placed(faults: list[Fault], where: str, odd_space: Cause | None = None) -> list[Fault]:
-    """The faults by line. If the document is rejected, an unusual space comes first, as the likely cause of them."""
+    """Sort errors by line and set their file name.
+
+    If the document is rejected, an unusual space character is listed first, because it is the likely cause.
+    """
     faults = sorted(faults, key=lambda fault: fault.line)
     if odd_space and any(not fault.warning for fault in faults):
         cause = Fault((), odd_space.reason, odd_space.suggestion, odd_space.line)
@@ -185,7 +190,7 @@ class _Reader:
         return self._lines.get(place, 1)
 
     def located(self, faults: list[Fault], within: Place) -> list[Fault]:
-        """The faults of a part, each with its line."""
+        """Add line numbers to errors whose paths are relative to `within`."""
         return [replace(fault, line=self.line_of((*within, *fault.place))) for fault in faults]
 
     def parts(self, tree: Any, tenant_of: TenantOf) -> list[_Part]:

@@ -1,4 +1,4 @@
-"""Turns what Kubernetes users write, and what `kubectl get` prints, into Finality's own documents.
+"""Converts Kubernetes resources, as users write them or `kubectl get` prints them, into Finality's own documents.
 
 This happens before a document is stored, so the fold never sees these spellings and they never change a version.
 """
@@ -41,7 +41,7 @@ def is_list(tree: Any) -> bool:
 
 
 def is_ignored(place: Place) -> bool:
-    """Whether this part of a document matters only to Kubernetes."""
+    """Return whether the path `place` is a field that only Kubernetes uses, such as `status`."""
     return place[:1] == ("status",) or (len(place) > 1 and place[0] == "metadata" and place[1] in _IGNORED)
 
 
@@ -79,7 +79,10 @@ def with_on(tree: Any) -> tuple[Any, dict[Place, Place], list[Fault]]:
 
 
 def add_resource_fields(definitions: dict[str, Any], document: str) -> None:
-    """Let the definitions of a JSON Schema accept what `own_document` does. document: the name of the top level."""
+    """Extend a JSON Schema's definitions with the Kubernetes fields that `own_document` accepts.
+
+    `document` is the name of the top-level definition.
+    """
     ignored = {"description": "Finality ignores this field of Kubernetes."}
     namespace = {"description": "Gives the tenant if that is absent.", "type": "string", "pattern": _NAMESPACE}
     definitions["Metadata"]["properties"] |= {"namespace": namespace}

@@ -1,4 +1,4 @@
-"""Rewrites the spellings of a schedule before the contract is stored, and checks its fields together.
+"""Normalises a contract's schedule before it is stored, and validates the combination of its fields.
 
 A line such as `CRON_TZ=Europe/Rome @daily` becomes five fields and a zone, so it also works on fold version 2.
 """
@@ -29,12 +29,15 @@ _ZONE_SUFFIX = re.compile(r"(.+) (UTC|[A-Z][A-Za-z_]+(?:/[A-Za-z0-9_+-]+)+)")
 
 
 def is_five_fields(cron: str) -> bool:
-    """Whether fold version 2 accepts this text."""
+    """Return whether `cron` is a single five-field cron line, the only form that fold version 2 accepts."""
     return len(cron) <= 200 and _FIVE_FIELDS.fullmatch(cron) is not None
 
 
 def plain_schedule(tree: Any) -> tuple[Any, list[Fault]]:
-    """The contract with its schedule in the stored spelling. Values of a wrong type are left for `Check` to report."""
+    """Return the contract tree with its schedule normalised, and any errors.
+
+    Values of a wrong type are left for `Check` to report.
+    """
     spec = tree.get("spec") if isinstance(tree, dict) else None
     if not isinstance(spec, dict) or not isinstance(spec.get("expect"), dict):
         return tree, []
@@ -87,7 +90,7 @@ def _vixie(line: str) -> str:
 
 
 def schedule_faults(spec: Spec) -> list[Fault]:
-    """The combinations of fields that the fold rejects."""
+    """Return the errors for combinations of schedule fields that the fold rejects."""
     expect = spec.expect
     if expect is None:
         return []
@@ -101,7 +104,7 @@ def schedule_faults(spec: Spec) -> list[Fault]:
 
 
 def newer_fields(expect: Expect | None) -> list[tuple[Place, object, int]]:
-    """The place, value and fold version of each field of a schedule that fold version 2 does not accept."""
+    """Return (path, value, required fold version) for each schedule field that fold version 2 does not accept."""
     if expect is None:
         return []
     found: list[tuple[Place, object, int]] = [

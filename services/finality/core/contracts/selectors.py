@@ -55,7 +55,10 @@ class SelectorIndex:
     def select(
         self, source: str, kind: str, name: str, labels: Mapping[str, str], series: str = "", instance: str = ""
     ) -> Contract | None:
-        """The same result as `select` over all contracts."""
+        """Return the most specific contract that selects a job, or None.
+
+        The result equals that of scanning all contracts.
+        """
         return select(
             self.candidates(source, kind, name, labels, series, instance), source, kind, name, labels, series, instance
         )
@@ -90,7 +93,10 @@ class TenantContracts(dict[str, Contract]):
 
 @lru_cache(4_096)
 def _conditions(contract: Contract) -> tuple[_Key, ...]:
-    """The conditions that the contract can be filed under, the cheapest to look up first."""
+    """Return the index keys under which a contract could be stored, the cheapest to look up first.
+
+    Each is a condition that every selected job meets.
+    """
     keys: list[_Key] = []
     runs = contract.names.literals() if contract.names is not None and not contract.names.exact else []
     if contract.names is not None and contract.names.exact:

@@ -20,7 +20,10 @@ class _Dumper(yaml.SafeDumper):
 
 
 def _text(dumper: _Dumper, text: str) -> yaml.Node:
-    """PyYAML quotes only what it would misread itself, which leaves out values such as `06:00`."""
+    """Represent a string, with quotes if any YAML parser could misread it.
+
+    PyYAML alone would not quote values such as `06:00`.
+    """
     needs_quotes = ambiguity_of(text) or _NUMBER.fullmatch(text) or not text.isprintable()
     return dumper.represent_scalar("tag:yaml.org,2002:str", text, '"' if needs_quotes else None)
 
@@ -29,5 +32,5 @@ _Dumper.add_representer(str, _text)
 
 
 def write_yaml(tree: Any) -> str:
-    """One document, with its keys in their order."""
+    """Serialise a tree as one YAML document, keeping the order of its keys."""
     return yaml.dump(tree, Dumper=_Dumper, sort_keys=False, allow_unicode=True)

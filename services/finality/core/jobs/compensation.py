@@ -67,7 +67,10 @@ def order(state: State, job: Job, contract: Contract, outcome: str, emit: Callab
 
 
 def request(state: State, job: Job, ident: str, action: str, attempt: int, budget: int, expires: int) -> CommandEntry:
-    """The entry of an action request. Fold version 3 describes the job in it, and remembers the request."""
+    """Build the log entry of an action request.
+
+    From fold version 3 on, the entry also describes the job, and the request is recorded in the state.
+    """
     contract, time = (job.contract.name, job.contract.version), state.real_time
     entry = CommandEntry(action, attempt, budget, contract, state.epoch, str(expires), ident, job.key, str(time))
     if state.fold_version >= 3:
@@ -79,8 +82,11 @@ def request(state: State, job: Job, ident: str, action: str, attempt: int, budge
 
 
 def awaited_ending(state: State, job: Job) -> tuple[str, int] | None:
-    """The phase and attempts of an ended job with a pending request. An event that changes neither only repeats the
-    ending, so from fold version 3 on it does not end the wait."""
+    """Return (phase, attempts) if the job has ended and has a pending action request, and otherwise None.
+
+    An event that changes neither value is a duplicate of the terminal event, so from fold version 3 on it does not
+    cancel the wait for the action.
+    """
     is_pending = job.extra is not None and len(job.extra.command) > 1
     return (job.phase, job.attempts) if is_pending and job.phase in ENDED and state.fold_version >= 3 else None
 
@@ -122,7 +128,10 @@ def superseded(state: State, job: Job) -> None:
 
 
 def _is_imported(state: State, job: Job, contract: Contract) -> bool:
-    """Whether the job ended long before its events arrived. A gap in the ticks does not count towards that time."""
+    """Return whether the job counts as imported history, because it ended long before its events arrived.
+
+    A period without clock ticks does not count towards that delay.
+    """
     if job.is_v4 and not (job.extra is not None and job.extra.budgets):
         labels = job.description.whole.labels if job.description else {}
         return is_history(str(job.stored), text(job.end), job.reason, labels, marks_of(job), _HOUR)
@@ -136,7 +145,7 @@ def _is_imported(state: State, job: Job, contract: Contract) -> bool:
 
 
 def imported_before(state: State) -> int:
-    """A run that settled before this time counts as imported."""
+    """Return the cutoff time in ns: a run that settled before it counts as imported history."""
     return min([state.log_time - _HOUR, *(time for _, time in state.timeline.milestones[-2:-1])])
 
 

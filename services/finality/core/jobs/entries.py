@@ -182,12 +182,12 @@ class OutcomeEntry(msgspec.Struct, omit_defaults=True, gc=False):
 
     @property
     def verdict(self) -> tuple[object, ...]:
-        """The outcome and its reasons."""
+        """The fields that make up the outcome and its reasons, as a tuple for comparison."""
         return (self.outcome, self.phase, self.reason, self.delta, CUT_SHORT in self.marks)
 
     @property
     def statement(self) -> tuple[object, ...]:
-        """Everything that late evidence can change."""
+        """All fields that a late event can change, as a tuple for deciding whether an amendment is needed."""
         times = (self.attempts, self.created, self.end, self.start, self.parts, self.stages)
         return (*self.verdict, self.actual, self.marks, self.word, times, self.basis)
 

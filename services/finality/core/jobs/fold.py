@@ -166,10 +166,10 @@ class Fold:
         return self._collect()
 
     def _fold_pack(self, position: int, value: bytes | None, headers: Headers) -> list[EmittedEntry]:
-        """Fold the events of a pack in order.
+        """Fold the events of a pack (one input record that holds many events) in order.
 
-        A digest follows if the position is a multiple of `digest_every`, as for any record, and also if the entry index
-        passed such a multiple. Otherwise, hundreds of times as many events could fall between two digests.
+        A state digest follows if the position is a multiple of `digest_every`, as for any record, and also if the entry
+        index passed such a multiple. Otherwise, hundreds of times as many events could fall between two digests.
         """
         first, every = self.state.index, self._digest_every
         made: list[EmittedEntry] = []
@@ -215,8 +215,9 @@ class Fold:
         return found
 
     def _is_new(self, headers: Headers) -> bool:
-        """Return False if the record is a duplicate, has invalid coordinates, or follows a gap in its writer's
-        sequence.
+        """Return whether an input record is the next one from its source, and if so advance the source position.
+
+        Return False for a duplicate, an invalid source header, or a gap in the writer's sequence.
         """
         for name, content in headers:
             if name == SOURCE:
@@ -229,9 +230,9 @@ class Fold:
         return True
 
     def _follows(self, place: tuple[str, int], at: Coordinate, before: tuple[int, int] | None) -> bool:
-        """Whether a coordinate is the next one of its source partition.
+        """Return whether `at` is the next position of the source partition `place`, and if so record it as the latest.
 
-        If so, advance the partition's position to it.
+        `before` is the position of the writer's previous record.
         """
         known = self.state.marks.get(place)
         if known is not None and at <= known:
@@ -276,7 +277,10 @@ class Fold:
             self._reject(position, value, code, event.job)
 
     def _follow(self, key: str, at: int) -> bool:
-        """Move the clocks that follow events. Return True if `at` counts as the time for the event's own job only."""
+        """Advance the clocks that are driven by event timestamps: the source's watermark and, in events mode, log time.
+
+        Return True if `at` is so far ahead of log time that it counts as the current time only for the event's own job.
+        """
         state = self.state
         if state.fold_version >= 3:
             return self._events_mode and follow_event(state, key, at, self._advance)

@@ -1,4 +1,4 @@
-"""Merges a job's events into its evidence.
+"""Defines `Job`, the fold's state of one job, and merges the job's events into it.
 
 Merging is commutative, associative and idempotent, so the same events give the same evidence in any order and with any
 duplicates. This makes late records harmless. The event with the highest *order key* determines the phase. Earlier
@@ -6,15 +6,15 @@ events are still merged, but never change the phase.
 
 If the source numbers its states, an event's order key is (1, revision epoch, revision). Otherwise it is (0, attempt,
 event time and phase rank). An unrecognized status gets (-1, …), so that it never outranks a known phase. From fold
-version 2 on, an ending outranks every open state of the same attempt regardless of timestamps, because clocks differ
-and some endings have no time. The deletion of the source object ranks between the two.
+version 2 on, a terminal event outranks every open state of the same attempt regardless of timestamps, because clocks
+differ and some terminal events have no time. The deletion of the source object ranks between the two.
 
 Events with the same order key are duplicates if their content is equal, and otherwise a conflict, regardless of arrival
 order. The job keeps up to `MAX_RIVALS` conflicting contents, preferring the greatest of each phase, and the greatest of
 all determines the phase.
 
 A job holds at most 256 attempts, 64 metrics, 64 stage conditions, 4,096 parts and 8 conflicting contents. Reaching a
-limit leaves a mark on the job.
+limit sets the flag `MANY`.
 
 Contracts and timers are handled by `fold.py`.
 """
@@ -158,7 +158,7 @@ class Job(msgspec.Struct, eq=False, gc=False):
     silent_since: int = 0  # the log time of the first milestone after its last event; 0 until then
     description: Description | None = None
     is_v4: bool = False  # It was first seen under fold version 4 or later, and only then has the fields below.
-    stored: int = 0  # when its first event was stored; 0 if that event was prompt
+    stored: int = 0  # when its first event was stored; 0 if that event arrived without delay
     due: int = 0  # when it will exceed runTime or latency
     running: int = 0  # since when it has been RUNNING without a reported start
 
@@ -200,7 +200,10 @@ class Job(msgspec.Struct, eq=False, gc=False):
         return moved
 
     def counts_from_slot(self, event: Event, version: int) -> bool:
-        """Whether the deadline counts from the event's slot. Version 3 requires a scheduled run under `expect`."""
+        """Return whether the job's deadline counts from the event's scheduled start time (`slot`).
+
+        From fold version 3 on, this requires a scheduled run under a contract with `expect`.
+        """
         is_scheduled = self.contract.expect is not None and event.labels.get(TRIGGER) not in UNSCHEDULED
         return version < 3 or (is_scheduled and not self.flags & RERUN)
 
@@ -293,7 +296,9 @@ class Job(msgspec.Struct, eq=False, gc=False):
 
     @property
     def attempts(self) -> int:
-        """Attempts seen: the greatest number, or how many distinct starts."""
+        """The number of attempts so far: the highest attempt number or the number of distinct start times, whichever is
+        greater.
+        """
         return len(self.starts) if not self.numbered else max(len(self.starts), *self.numbered)
 
     @property
@@ -315,7 +320,10 @@ class Job(msgspec.Struct, eq=False, gc=False):
 
     @property
     def earliest(self) -> int:
-        """The earliest of the creation and the starts. Without a creation, it is only a bound."""
+        """The earliest of the job's creation time and its attempts' start times.
+
+        If the creation time is unknown, this is only an upper bound for it.
+        """
         found = self.created
         if self.starts and (found == NO_TIME or self.starts[0] < found):
             found = self.starts[0]
@@ -326,14 +334,17 @@ class Job(msgspec.Struct, eq=False, gc=False):
 
     @property
     def conflict(self) -> bool:
-        """Whether two different endings share the highest order key."""
+        """Whether the job's latest events contradict each other: two different terminal phases share the highest order
+        key.
+        """
         return len({content[1] for content in self.rivals if content[1] in ENDED}) > 1
 
 
 def _loudest(contents: set[Content]) -> list[Content]:
-    """Keep at most `MAX_RIVALS` contents, sorted.
+    """Reduce a job's conflicting status reports to at most `MAX_RIVALS`, sorted.
 
-    The greatest content of each phase is preferred, so that many variants of one ending cannot displace another ending.
+    The greatest report of each phase is preferred, so that many variants of one terminal phase cannot displace another
+    terminal phase.
     """
     kept = sorted(contents)
     if len(kept) > MAX_RIVALS:
@@ -343,7 +354,11 @@ def _loudest(contents: set[Content]) -> list[Content]:
 
 
 def order_key(event: Event, at: int, version: int = 1) -> OrderKey:
-    """Return the order key of an event, as the module docstring defines it."""
+    """Return the key that orders an event among those of its job: by source revision if it has one, and otherwise by
+    attempt, time and phase.
+
+    The module docstring has the details.
+    """
     if event.phase == "UNKNOWN":
         return (-1, event.attempt, at)
     if event.revision:

@@ -158,7 +158,7 @@ class JobRules:
         return code
 
     def contract_of(self, key: str, name: str, labels: Mapping[str, str], series: str = "") -> Contract:
-        """The contract that a new job gets."""
+        """Return the contract that selects a new job with this key, name, labels and series."""
         return contract_of(self.state, key, name, labels, series)
 
     def _follow(self, job: Job, contract: Contract) -> Contract:
@@ -171,7 +171,10 @@ class JobRules:
     # -- decisions ----------------------------------------------------------------------------
 
     def settle(self, job: Job, contract: Contract, moved: bool) -> None:
-        """Re-evaluate a whole job. `moved` means that its highest order key changed, which restarts the settle time."""
+        """Re-evaluate an open job after any change: publish its delta, start its settle timer, or finalize it.
+
+        `moved` means that a newer event now determines the phase, which restarts the settle time.
+        """
         self.children.note(job)
         if contract.terms is not None or job.flags & AWAITING:
             await_evidence.drop_stale(job, moved)
@@ -302,9 +305,10 @@ class JobRules:
         self.emit(entry, job)
 
     def lack_of_phase(self, job: Job, contract: Contract) -> UnmetTerms:
-        """Return the cached delta of an open job without special state, under a contract on phase and times.
+        """Return the cached delta for the common case: an open job without flags or rare fields, whose contract
+        requires only a phase and time limits.
 
-        It depends only on the contract and the phase.
+        Such a delta depends only on the contract and the phase.
         """
         known = self._waiting.setdefault(contract, {})
         lack = known.get(job.phase)

@@ -65,9 +65,9 @@ _NO_EXTRA = Extra()
 
 
 def export_extra(extra: Extra, numbered: Mapping[int, int] | None = None) -> list[Any]:
-    """Export the rarely used part of a job, starting with its numbered attempts.
+    """Serialise a job's rarely used fields (`Extra`) for its state item, preceded by its numbered attempts.
 
-    Without a slot, the layout is that of fold version 1.
+    If the job has no scheduled start time, the layout is that of fold version 1.
     """
     return [
         [[attempt, text(start)] for attempt, start in sorted((numbered or {}).items())],

@@ -1,8 +1,9 @@
 """Finds the last value of the last attempt for each metric and label (fold version 4).
 
-Revisions order two values only if both have one, and a value without an attempt number can be placed only once all
-starts are known. A job therefore keeps the latest value of each kind, and chooses among them when it is evaluated.
-The result does not depend on the order of the events. docs/internals/FOLD-VALUES.md has the rules.
+Two values are ordered by revision only if both have one, and a value without an attempt number can be assigned to an
+attempt only once all start times are known. A job therefore keeps the latest value of each kind (see `Value.kind`), and
+chooses among them when it is evaluated. The result does not depend on the order of the events.
+docs/internals/FOLD-VALUES.md has the rules.
 """
 
 from __future__ import annotations
@@ -28,7 +29,12 @@ _NO_PHASE_RANK = 8  # At equal times, an event without a phase follows the open 
 
 
 class Value(msgspec.Struct, gc=False):
-    """attempt: its number; otherwise -1 if the event reported a failure, and 0 if not. time: as reported."""
+    """One reported value of a metric or label, with the data that orders it among other reports.
+
+    `attempt` is the attempt number. For an unnumbered attempt, it is -1 if the event reported a failure, and otherwise
+    0. `time` is the reported time. `is_contested` means that another event with the same order key reported a different
+    value.
+    """
 
     order: OrderKey
     text: str
@@ -38,7 +44,10 @@ class Value(msgspec.Struct, gc=False):
 
     @property
     def kind(self) -> tuple[int, bool]:
-        """Values of one kind can be compared without knowing anything else about the job."""
+        """The value's class: the type of its order key, and whether its attempt is numbered.
+
+        Values of one class can be ordered without any other data about the job.
+        """
         return self.order[0], self.attempt > 0
 
 
@@ -46,7 +55,10 @@ Values = dict[str, dict[tuple[int, bool], Value]]  # by name and kind
 
 
 def merge_values(job: Job, event: Event, order: OrderKey) -> bool:
-    """Merge the metrics, and the labels that the contract's predicates name. Return True if there were too many."""
+    """Merge an event's metrics, and the labels that the contract's predicates use, into the job.
+
+    Return True if some were dropped because the job has too many names.
+    """
     metrics, labels = event.metrics, {}
     if job.contract.needs_labels:
         sources = [predicate.source for predicate in job.contract.predicates.values() if predicate.needs_labels]
@@ -72,7 +84,10 @@ def merge_values(job: Job, event: Event, order: OrderKey) -> bool:
 
 
 def current_metrics(job: Job) -> dict[str, Metric]:
-    """The metrics that count. Only Finality's own carry over from earlier attempts."""
+    """Return the latest value of each metric in the job's last attempt.
+
+    Only `finality.*` metrics carry over from earlier attempts.
+    """
     found = {}
     for name, kinds in job.more().values.items():
         value, *others = kinds.values()
@@ -84,7 +99,7 @@ def current_metrics(job: Job) -> dict[str, Metric]:
 
 
 def judged_labels(job: Job) -> dict[str, str]:
-    """The labels that predicates see. One with contradictory values is unknown."""
+    """Return the job's labels for evaluating predicates. A label with contradictory values is left out."""
     labels = dict(job.description.whole.labels) if job.description else {}
     for name, kinds in job.extra.label_values.items() if job.extra else ():
         _, labels[name], is_contested = _last(_of_last_attempt(job, list(kinds.values()), carries_over=True))

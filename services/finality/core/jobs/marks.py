@@ -1,4 +1,6 @@
-"""Defines the marks that fold version 4 adds to entries, and the rule that recognizes an imported historical run."""
+"""Defines the flags that fold version 4 adds to an entry's `marks`, and the rule that recognizes an imported historical
+run.
+"""
 
 from __future__ import annotations
 
@@ -9,7 +11,7 @@ from finality.core.event import DELAYED
 __all__ = ["CUT_SHORT", "GAP_IN_REPORTS", "HISTORY", "OVERDUE", "is_history"]
 
 OVERDUE = "OVERDUE"  # The run is open beyond `latency`, or RUNNING beyond `runTime`.
-CUT_SHORT = "CUT_SHORT"  # The run was cancelled after it had filled a slot or exceeded a time limit.
+CUT_SHORT = "CUT_SHORT"  # The run was cancelled although it was a scheduled run or had exceeded a time limit.
 HISTORY = "HISTORY"  # The sender marked the run as imported.
 GAP_IN_REPORTS = "GAP_IN_REPORTS"  # The run was open during an outage, so its ending may have been lost.
 

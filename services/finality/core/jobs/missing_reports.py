@@ -30,7 +30,9 @@ _FIELDS = {DEADLINE: "deadline", SETTLE: "settle", HOLD: "hold", LEASE: "lease",
 
 
 def take_tick(state: State, tick: Tick) -> None:
-    """Keep the scopes that are behind, and the gap that ends last."""
+    """Store a clock tick's outage information in the state: which sources are lagging, and the latest period in which
+    events could not arrive.
+    """
     if tick.gaps or tick.behind != state.behind:
         state.touch_item("g")
         state.behind = tick.behind
@@ -38,9 +40,9 @@ def take_tick(state: State, tick: Tick) -> None:
 
 
 def is_behind(state: State, job: Job) -> bool:
-    """Whether a report that the job waits for may be unread.
+    """Return whether the job's next event may still be unread, because its source or the validator is lagging.
 
-    Evidence across runs can depend on any source of its tenant.
+    A job that waits for cross-run results can depend on any source of its tenant.
     """
     if job.flags & AWAITING and VALIDATOR in state.behind:
         return True
@@ -70,13 +72,18 @@ def postpone(state: State, job: Job, kind: int, due: int) -> bool:
 
 
 def note_gap(state: State, job: Job) -> None:
-    """Record whether a job that has timed out, or has no start time, was open during a gap."""
+    """Set or clear the flag `OPEN_IN_GAP`, which records that a job was open during the last ingest outage.
+
+    This applies only to a job that has timed out or has no start time.
+    """
     if state.gap[1] and (job.phase not in ENDED or lacks_start(job)):
         job.flags = job.flags | OPEN_IN_GAP if _began_before_gap_ended(state, job) else job.flags & ~OPEN_IN_GAP
 
 
 def may_have_lost_report(state: State, job: Job) -> bool:
-    """Whether the job or its last rerun may have succeeded during a gap, so that an action could run it twice."""
+    """Return whether the job or its last rerun may have succeeded unnoticed during an ingest outage, so that an action
+    could run it twice.
+    """
     last = state.requests.last(job.key)
     is_unanswered = last is not None and not last.rerun and max(last.time, 1) <= state.gap[1]
     return is_unanswered or bool(job.flags & OPEN_IN_GAP and job.phase not in ENDED)
@@ -88,7 +95,9 @@ def _is_validator_unheard(state: State) -> bool:
 
 
 def _lacks_schedule(job: Job) -> bool:
-    """Whether a run that may be healthy cannot be judged without the finish time or slot that the validator sends."""
+    """Return whether a possibly healthy scheduled run cannot be evaluated yet, because the validator has not sent its
+    `finishBy` time or its scheduled start time.
+    """
     contract, extra, has_ended = job.contract, job.extra, job.phase in ENDED
     if contract.expect is None or not job.is_v4 or (has_ended and job.phase not in contract.target_phases):
         return False

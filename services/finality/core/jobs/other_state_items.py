@@ -20,7 +20,9 @@ __all__ = ["export_header", "export_item", "import_header", "import_item"]
 
 
 def export_header(state: State) -> bytes:
-    """The item `h`: a list in a fixed order, as it is hashed and stored."""
+    """Serialise the fold's header (input position, log time, epoch, voters and so on) as the state item `h`, in the
+    form that is hashed and stored.
+    """
     row = [
         state.position,
         str(state.log_time),
@@ -52,7 +54,9 @@ def import_header(state: State, row: list[Any]) -> None:
 
 
 def export_item(state: State, key: str) -> list[Any] | None:
-    """The contents of an item, or None if it does not exist."""
+    """Return the stored row of the state item `key`, which is neither a job nor the header, or None if the item does
+    not exist.
+    """
     kind, _, rest = key.partition("/")
     value: list[Any] | None = None
     if kind == "t":

@@ -102,7 +102,9 @@ def reached_stages(job: Job, contract: Contract) -> tuple[str, ...]:
 
 
 def marks_of(job: Job) -> tuple[str, ...]:
-    """Return the job's marks: codes in a fixed order that qualify its outcome."""
+    """Return the flags that are published with the job's outcome or delta, such as `CONFLICT`, `GAP` or `RERUN`, in a
+    fixed order.
+    """
     flags = job.flags
     if not flags and not job.rivals and job.extra is None:
         return ()
@@ -145,7 +147,7 @@ def marks_of(job: Job) -> tuple[str, ...]:
 
 
 def lacks_start(job: Job) -> bool:
-    """Whether a run has succeeded, but its contract needs a beginning that was not reported."""
+    """Return whether a run has succeeded without reporting a start or creation time that its contract needs."""
     contract = job.contract
     needs_start = contract.run_time or contract.latency or contract.terms is not None
     return job.is_v4 and job.phase == "SUCCEEDED" and job.earliest == NO_TIME and bool(needs_start)
@@ -165,19 +167,24 @@ def _is_beyond_deadline(job: Job, contract: Contract, time: int) -> bool:
 
 
 def ended_late(job: Job, contract: Contract) -> bool:
-    """Whether the job's own times prove that it missed `deadline` or `finishBy`. A missed slot has no ending."""
+    """Return whether the job's reported times prove that it missed `deadline` or `finishBy`.
+
+    This is False for a scheduled run that never started.
+    """
     return job.reason != "NEVER_BEGAN" and _is_beyond_deadline(job, contract, job.end)
 
 
 def is_cut_short(job: Job, delta: dict[str, str]) -> bool:
-    """Whether a cancelled run had filled a slot or exceeded a time limit."""
+    """Return whether a cancelled run still counts as a miss, because it was a scheduled run or had exceeded a time
+    limit.
+    """
     verdicts = (delta.get("runTime"), delta.get("latency"))
     has_slot = job.extra is not None and job.extra.slot != NO_TIME
     return has_slot or "UNMET" in verdicts or bool(job.flags & BEYOND_LIMIT and "UNKNOWN" in verdicts)
 
 
 def outcome_of(job: Job, contract: Contract, delta: dict[str, str], flags: int) -> str:
-    """The outcome that the evidence gives if it is final now."""
+    """Return the outcome, such as SATISFIED or EXPIRED, that the job would get if it became final now."""
     contradictory = contract.strict and job.rivals
     if job.phase not in ENDED:
         if flags & CASCADED:
@@ -201,7 +208,7 @@ def outcome_of(job: Job, contract: Contract, delta: dict[str, str], flags: int) 
 
 
 def finish_of(job: Job) -> int | None:
-    """When the job must have ended under `finishBy`; see `finish_time`."""
+    """Return the job's `finishBy` deadline in ns UTC, 0 if none applies, or None if it is unknown."""
     row = job.extra.metrics.get(FINISH_METRIC) if job.extra else None
     return finish_time(None if row is None or row[2] else row[1])
 

@@ -19,9 +19,10 @@ __all__ = ["applied", "hold", "merge_held", "pass_gap"]
 
 
 def hold(state: State, job: Job, contract: Contract, event: Event) -> bool | None:
-    """Hold an event if it follows a gap.
+    """Buffer an event if an earlier revision of its job is still missing.
 
-    Return None if it is not held, True if it is, and False if the hold is now full.
+    Return None if the event can be merged now, True if it was buffered, and False if it was buffered and the buffer is
+    now over its limit.
     """
     extra = job.more()
     epoch, revision = int(event.revision_epoch or 0), int(event.revision)
@@ -61,7 +62,10 @@ def applied(job: Job, event: Event, version: int = 1) -> bool:
 
 
 def pass_gap(job: Job, version: int = 1) -> bool:
-    """Give up on a gap: merge all held events in order, and mark the job. Return True if the phase changed."""
+    """Stop waiting for a missing revision: merge all buffered events in order, and flag the job with GAP.
+
+    Return True if the phase changed.
+    """
     job.flags |= PASSED_GAP
     moved = merge_held(job, version)
     job.more().hold = 0
@@ -69,7 +73,7 @@ def pass_gap(job: Job, version: int = 1) -> bool:
 
 
 def merge_held(job: Job, version: int = 1) -> bool:
-    """Merge all held events in order. True when the phase moved."""
+    """Merge all of a job's buffered out-of-order events in revision order. Return True if the phase changed."""
     extra = job.more()
     moved = False
     while extra.held:

@@ -1,4 +1,4 @@
-"""Gives a job its contract: at its first event, and from fold version 4 on again when its name or series arrives."""
+"""Selects a job's contract at its first event and, from fold version 4 on, again when its name or series arrives."""
 
 from __future__ import annotations
 
@@ -34,7 +34,10 @@ def contract_of(state: State, key: str, name: str, labels: Mapping[str, str], se
 
 
 def open_job(state: State, event: Event) -> Job:
-    """Add the job of a first event, which is not merged yet."""
+    """Create a job for its first event, select its contract and add it to the state.
+
+    The caller merges the event afterwards.
+    """
     version, mark = state.fold_version, event.labels.get(ORDER_LABEL)
     is_rerun = mark is not None and (version == 3 or (version > 3 and _REQUEST_ID.fullmatch(mark)))
     if is_rerun and (version == 3 or event.parent):
@@ -50,7 +53,9 @@ def open_job(state: State, event: Event) -> Job:
 
 
 def better_contract(state: State, job: Job, name: str, labels: Mapping[str, str], series: str) -> Contract | None:
-    """The contract that selects a job only because of what an event adds to its description."""
+    """Return the contract that selects a job once an event has supplied a missing name, series or label, or None if the
+    choice does not change.
+    """
     whole = job.description.whole if job.description else None
     old_name, old_labels, old_series = (whole.name, whole.labels, whole.series) if whole else ("", {}, "")
     gains_label = not job.contract.version and not labels.keys() <= old_labels.keys()
@@ -63,7 +68,10 @@ def better_contract(state: State, job: Job, name: str, labels: Mapping[str, str]
 
 
 def select_again(state: State, job: Job, event: Event) -> None:
-    """Move a job to the contract that an event reveals, before the event is merged."""
+    """Switch a job to another contract if an event's name, series or labels change the selection.
+
+    Call this before merging the event.
+    """
     known = job.description
     if known and known.whole.name and known.whole.series and job.contract.version:
         return

@@ -45,7 +45,7 @@ _Finished = tuple[int, str, bytes]  # index of its outcome, key, item
 
 
 class _First(msgspec.Struct, array_like=True):
-    """The first field of a job's item."""
+    """Decodes only the first field of a job's state item: the index of its outcome entry, or 0 if it is open."""
 
     final: int
 
@@ -83,7 +83,7 @@ class State:
         self.timers = Timers(parameters.log_time == "ticks")
         self.children: dict[str, set[str]] = {}  # root -> open jobs that end with it
         self.cascades: dict[str, int] = {}  # root -> timer of a cascade that did not fit into one step
-        self.behind: tuple[str, ...] = ()  # the scopes of the last tick
+        self.behind: tuple[str, ...] = ()  # the lagging sources that the last tick reported
         self.gap = (0, 0)  # the last period in which reports could not arrive
         self.settle = int(parameters.settle)
         self.memory = int(parameters.memory)
@@ -125,11 +125,15 @@ class State:
         return OpenChildren(self.jobs)
 
     def jobs_at_milestone(self, old_before: int) -> Iterable[Job]:
-        """The open jobs that are not marked as silent yet or were silent before a time, and perhaps others."""
+        """Return the open jobs to examine in the periodic check for silent jobs.
+
+        The result includes at least those without a `silent_since` time and those that have been silent since before
+        `old_before`.
+        """
         return self.jobs.values()
 
     def is_quarantined(self, key: str) -> bool:
-        """True for an open job whose evidence is in dispute."""
+        """Return whether `key` is an open job that an operator has quarantined."""
         job = self.jobs.get(key)
         return job is not None and bool(job.flags & QUARANTINED)
 
@@ -154,7 +158,10 @@ class State:
         return self._finals.get(key)
 
     def has_ended(self, root: str) -> bool:
-        """Whether a job is final in a way that ends its children. Closing it does not."""
+        """Return whether the job `root` is final, so that its children must end too.
+
+        A job that was closed as stale or by an operator does not count.
+        """
         job = self._finals.get(root) or self.revive(root)
         return job is not None and not job.flags & (CLOSED | STALE)
 
@@ -192,7 +199,7 @@ class State:
     # -- everything else ----------------------------------------------------------------------
 
     def set_mark(self, place: tuple[str, int], at: Coordinate) -> None:
-        """Record the last folded coordinate of a source partition."""
+        """Record the last source position (offset and ordinal) that was folded from the source partition `place`."""
         if place not in self._moved:
             self._moved.add(place)
             self.touch_item(f"m/{place[0]}/{place[1]}")
@@ -289,7 +296,9 @@ class State:
         return sha256(total.to_bytes(DIGEST_BITS // 8, "big")).hexdigest(), self._count + 1
 
     def _difference(self, added: list[bytes], removed: list[bytes]) -> tuple[int, int]:
-        """By how much the sum and the number of items change."""
+        """Return the change in the digest's hash sum and in its item count when these state items are added and
+        removed.
+        """
         return sum(map(item_sum, added)) - sum(map(item_sum, removed)), len(added) - len(removed)
 
     def at_digest(self, key: str) -> bytes | None:

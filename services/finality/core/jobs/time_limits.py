@@ -29,7 +29,8 @@ __all__ = [
     "watch_limits",
 ]
 
-ENDING_WAIT = 60 * 10**9  # for the ending of a run that is already overdue when it is reported
+# how long to wait for the terminal event of a run that is already overdue when it is first reported
+ENDING_WAIT = 60 * 10**9
 _PAUSE = 10 * 10**9
 _LEAST_WAIT = 30 * 10**9  # after a pause; the first tick and the alert must also fit into a minute
 
@@ -55,7 +56,11 @@ def first_wait(job: Job, deadline: int, event: _Timed) -> int:
 
 
 def wait_after_pause(job: Job, wait: int, previous: int, now: int) -> int:
-    """How long a timer for an ending runs from this tick on. The run has kept going while its report was unread."""
+    """Return the duration of a time-limit timer that starts at this tick, in ns.
+
+    If the job's event was delayed, for example by a pause of ingest, `wait` is shortened, because the run continued in
+    the meantime. `previous` and `now` are the log times before and after the tick.
+    """
     seen = max(job.latest, job.stored)
     # A single report that was over a minute old when it was stored would have a stored time.
     was_unread = job.earliest == job.latest and seen < now - ENDING_WAIT - _PAUSE
@@ -75,7 +80,10 @@ def scheduled_end(job: Job) -> int | None:
 
 
 def follow_schedule(state: State, job: Job, event: Event, before: int | None) -> None:
-    """Move the deadline timer after an event was merged. before: the `scheduled_end` without that event."""
+    """Update the job's deadline timer from its schedule after an event was merged.
+
+    `before` is the result of `scheduled_end` before the merge.
+    """
     contract, due = job.contract, scheduled_end(job)
     if due is None:
         return
@@ -86,7 +94,8 @@ def follow_schedule(state: State, job: Job, event: Event, before: int | None) ->
     elif due != before:
         if due > max(state.log_time, job.stored):
             job.deadline = state.timers.until(job.key, DEADLINE, due)
-        elif not 0 < job.deadline <= state.log_time + RECHECK:  # A postponed timer has had its wait.
+        # A timer that was already postponed gets no further wait.
+        elif not 0 < job.deadline <= state.log_time + RECHECK:
             job.deadline = state.timers.start(state.log_time, job.key, DEADLINE, ENDING_WAIT)
 
 
@@ -124,7 +133,11 @@ def before_merge(state: State, job: Job, event: Event, is_rerun: bool) -> None:
 
 
 def _counts_from_own_start(job: Job, deadline: int, start: int, is_open: bool) -> bool:
-    """Reported times decide whether an attempt began after the outcome, so that the delivery makes no difference."""
+    """Return whether a new attempt's deadline restarts at its own start, because the attempt began after the job's
+    outcome was due or was requested for an expired job.
+
+    The decision uses reported times, so that the order and delay of delivery do not affect it.
+    """
     contract = job.contract
     if is_open and job.extra is not None and job.extra.budgets:
         return any(row.on == "EXPIRED" and row.action in job.extra.budgets for row in contract.compensations)
@@ -135,7 +148,9 @@ def _counts_from_own_start(job: Job, deadline: int, start: int, is_open: bool) -
 
 
 def open_limits(job: Job) -> list[tuple[int, str, int]]:
-    """For each time limit that a job can still exceed: when it does, the item, and the time that it counts from."""
+    """Return (expiry time, item name, start time) for each `runTime` or `latency` limit that the job can
+    still exceed.
+    """
     contract, found = job.contract, []
     if contract.run_time and job.phase == "RUNNING":
         since = job.running or job.start
@@ -148,7 +163,10 @@ def open_limits(job: Job) -> list[tuple[int, str, int]]:
 
 
 def watch_limits(state: State, job: Job) -> None:
-    """Keep the timer for `runTime` and `latency` up to date. It is the settle timer, which is free until the ending."""
+    """Update the job's timer for the `runTime` and `latency` limits.
+
+    It reuses the settle timer's field, which is unused until the job ends.
+    """
     if job.phase in ENDED:
         if job.due:
             job.due = job.running = job.settle = 0

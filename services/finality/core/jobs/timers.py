@@ -65,7 +65,7 @@ class Timers:
 
     @property
     def first(self) -> tuple[int, str, int] | None:
-        """The row that is due next."""
+        """The (due time, job key, kind) of the timer that is due next, or None."""
         return self._heap[0] if self._heap else None
 
     def pop_due(self, log_time: int) -> tuple[int, str, int] | None:

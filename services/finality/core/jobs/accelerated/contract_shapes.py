@@ -1,4 +1,7 @@
-"""Translates contracts into the form that the accelerator needs. None means that Python must handle their jobs."""
+"""Translates contracts into the form (`Shape`) that the Rust accelerator needs.
+
+The jobs of a contract that has no such form are handled in Python.
+"""
 
 from __future__ import annotations
 
@@ -48,20 +51,28 @@ class Shapes:
         self._rules, self._state = rules, rules.state
 
     def selectors(self, tenant: str) -> tuple[bool, bool, list[str]]:
-        """Whether any selector of a tenant looks at the name and at the series, and the labels that they look at."""
+        """Return which job fields a tenant's selectors use: whether any uses the name, whether any uses the series, and
+        the label names.
+        """
         contracts = self._state.latest.get(tenant, {}).values()
         labels = {name for one in contracts for name, _ in one.labels}
         return any(one.names for one in contracts), any(one.series for one in contracts), sorted(labels)
 
     def chosen(self, value: bytes) -> Shape | None:
-        """The contract of the job that an event opens. Only Python counts a tenant's jobs and chooses canaries."""
+        """Return the accelerator's form of the contract for the new job in the encoded event `value`, or None if Python
+        must handle the job.
+
+        Only Python enforces tenant limits and chooses rollout canaries.
+        """
         event, state = decode_event(value), self._state
         contract = self._rules.contract_of(event.job, event.name, event.labels, event.series)
         is_special = contract.tenant in state.tenants.limits or f"{contract.tenant}/{contract.name}" in state.rollouts
         return None if is_special else _shape_of(contract)
 
     def pinned(self, tenant: str, name: str, version: str) -> Shape | None:
-        """The contract of an open job."""
+        """Return the accelerator's form of the contract version that an open job is pinned to, or None if Python must
+        handle the job.
+        """
         return _shape_of(self._state.contracts.get((tenant, name, version)) or self._state.default(tenant))
 
 

@@ -31,7 +31,10 @@ class FastEvents:
         self.accelerated = self.fallbacks = 0
 
     def fold(self, values: Sequence[bytes], number: int, made: list[EmittedEntry]) -> int:
-        """Fold events from `number` on, as `UsualEvents.fold` does."""
+        """Fold the events in `values` from index `number` on, and append their entries to `made`.
+
+        Return the index of the first event that needs the general rules.
+        """
         state, first = self._state, number
         if state.fold_version < 3:
             number = self._usual.fold(values, number, made)

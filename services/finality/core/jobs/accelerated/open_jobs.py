@@ -13,9 +13,10 @@ __all__ = ["SharedChildren", "SharedJobs"]
 
 
 class SharedJobs(dict[str, Job]):
-    """All open jobs. The dictionary holds Python's jobs, and looking up an accelerator job moves it there for good.
+    """A mapping of all open jobs, whether Python or the accelerator holds them.
 
-    `take` performs that move. `copy_of` returns a copy of a job that stays in the accelerator.
+    Looking up an accelerator job moves it permanently into the Python dictionary, by calling `take`. `copy_of` returns
+    a copy of a job that stays in the accelerator.
     """
 
     def __init__(self, store: Any, take: Callable[[str], Job], copy_of: Callable[[str], Job]) -> None:
@@ -29,7 +30,7 @@ class SharedJobs(dict[str, Job]):
         return self._take(key)
 
     def get(self, key: str, default: Any = None) -> Any:
-        """As `dict.get`."""
+        """Return an open job or `default`. A job in the accelerator's store is moved to Python first."""
         return dict.get(self, key) or (self._take(key) if key in self._store else default)
 
     def __contains__(self, key: object) -> bool:
@@ -59,14 +60,19 @@ class SharedJobs(dict[str, Job]):
 
 
 class SharedChildren(OpenChildren):
-    """It indexes Python's jobs. The accelerator hands its own over when their parent ends them."""
+    """The index of open jobs by parent when the accelerator is in use.
+
+    It covers only Python's jobs, and the accelerator's jobs are moved to Python when their parent ends them.
+    """
 
     def __init__(self, jobs: SharedJobs, store: Any) -> None:
         super().__init__(dict(dict.items(jobs)))
         self._jobs, self._store = jobs, store
 
     def endings(self, event: Event) -> Iterator[tuple[Job, Event]]:
-        """See `OpenChildren`."""
+        """Move the parent's open children from the accelerator to Python, and then yield each child with the event that
+        ends it.
+        """
         for key in self._store.unended_children(event.job):
             self._jobs.get(key)
         return super().endings(event)

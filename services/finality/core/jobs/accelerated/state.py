@@ -29,7 +29,10 @@ _AT_ONCE = 2_048  # items
 
 
 def state_class(genesis: Genesis) -> type[State]:
-    """The fastest state for a site. The accelerator does not implement log time that follows the events."""
+    """Return the `State` class for a site: `FastState` if the accelerator is installed and ticks drive log time.
+
+    The accelerator does not implement events mode.
+    """
     return FastState if ACCELERATOR.module is not None and genesis.parameters.log_time == "ticks" else State
 
 
@@ -47,7 +50,9 @@ class FastState(State):
         self._settled: list[tuple[int, dict[str, bytes]]] = []  # bodies by key, after the index of the first outcome
 
     def index_children(self) -> OpenChildren:
-        """See `State`."""
+        """Create an index of the open jobs by parent, which is updated when a job moves from the accelerator
+        to Python.
+        """
         self._indices.append(SharedChildren(self.jobs, self.store))
         return self._indices[-1]
 
@@ -64,12 +69,16 @@ class FastState(State):
         return job
 
     def _release(self, key: str) -> None:
-        """From now on, Python accounts for what has changed in a job since the last digest."""
+        """Move a job's bytes at the last digest from the accelerator to Python, which tracks the job's changes from now
+        on.
+        """
         if (found := self.store.old_item(key, True)) is not None:
             self._old["j/" + key] = found[0]
 
     def take_limited_jobs(self) -> None:
-        """Python counts the jobs of a tenant that has a limit, so it has to hold them."""
+        """Move the open jobs of tenants with a job limit from the accelerator to Python, because only Python counts
+        them.
+        """
         for key in self.store.keys() if self.tenants.limits else ():
             if key.partition("/")[0] in self.tenants.limits:
                 self._take(key)
@@ -77,19 +86,22 @@ class FastState(State):
     # -- jobs ---------------------------------------------------------------------------------
 
     def add(self, job: Job) -> None:
-        """See `State`."""
+        """Add a new open job in Python, and register its key with the accelerator so that it is not opened twice."""
         self.store.add_foreign(job.key)
         super().add(job)
 
     def revive(self, key: str) -> Job | None:
-        """See `State`."""
+        """Decode a copy of a finished job, or return None.
+
+        Python takes over tracking the job's changes for the digest.
+        """
         job = super().revive(key)
         if job is not None:
             self._release(key)
         return job
 
     def drop_tombstones(self, gone: Iterable[str]) -> None:
-        """See `State`."""
+        """Remove finished jobs from the state, and their keys from the accelerator's store."""
         keys = list(gone)
         for key in keys:
             self._release(key)
@@ -97,12 +109,17 @@ class FastState(State):
         super().drop_tombstones(keys)
 
     def publish_settled(self, count: int, index: int, ordinal: int, made: list[EmittedEntry]) -> None:
-        """Append the outcomes of jobs that the store has concluded. index, ordinal: those of the first one."""
+        """Append to `made` the outcome entries of `count` jobs that the accelerator has finalized.
+
+        `index` and `ordinal` are those of the first entry.
+        """
         self._settled.append((index, {}))
         self.store.publish_settled(count, (index, ordinal), made, self._settled[-1][1])
 
     def bury(self) -> None:
-        """See `State`. The store's jobs and Python's keep the order of their outcomes."""
+        """Turn the jobs that finished in this step into tombstones, merging the accelerator's and Python's jobs in the
+        order of their outcomes.
+        """
         if not self._settled:
             super().bury()
             return
@@ -113,7 +130,10 @@ class FastState(State):
         self._finals.clear()
 
     def jobs_at_milestone(self, old_before: int) -> Iterable[Job]:
-        """See `State`. The store marks its own jobs as silent, and hands over those that may be stale."""
+        """Return Python's open jobs for the periodic check for silent jobs.
+
+        The accelerator checks its own jobs, and first moves those that may be stale to Python.
+        """
         for key in self.store.pass_milestone(self.log_time, old_before):
             self._take(key)
         return dict.values(self.jobs)
@@ -130,12 +150,16 @@ class FastState(State):
         return int.from_bytes(total) + int.from_bytes(own), count + len(added) - len(removed)
 
     def at_digest(self, key: str) -> bytes | None:
-        """See `State`."""
+        """Return a state item's bytes at the last digest, from the accelerator or from Python, or None if it did not
+        exist.
+        """
         found: tuple[bytes | None] | None = self.store.old_item(key[2:], False) if key[:2] == "j/" else None
         return super().at_digest(key) if found is None else found[0]
 
     def touched(self) -> Iterable[tuple[str, bytes | None]]:
-        """See `State`."""
+        """Return the state items of Python and of the accelerator that may have changed since the last digest, with
+        their bytes at that digest.
+        """
         return [
             *super().touched(),
             *(("j/" + key, self.store.old_item(key, False)[0]) for key in self.store.touched_keys()),

@@ -1,1 +1,3 @@
-"""Takes the validator's evidence for terms across runs, and lets a job wait for it (fold version 3)."""
+"""Applies the validator's results for cross-run requirements to jobs, and makes a job wait for them (fold
+version 3).
+"""

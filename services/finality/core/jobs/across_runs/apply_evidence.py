@@ -1,4 +1,4 @@
-"""Folds an evidence record into its job."""
+"""Applies an evidence record, which holds the validator's results for cross-run requirements, to its job."""
 
 from __future__ import annotations
 
@@ -11,7 +11,10 @@ __all__ = ["take_evidence"]
 
 
 def take_evidence(rules: JobRules, record: EvidenceRecord) -> None:
-    """Replace the job's findings if the record has a greater number. A finished job gets an amendment."""
+    """Replace a job's cross-run results with those of an evidence record, if the record has a higher sequence number.
+
+    A finished job gets an amendment.
+    """
     state = rules.state
     is_open = record.job in state.jobs
     job = state.jobs[record.job] if is_open else state.revive(record.job)

@@ -1,7 +1,9 @@
-"""Makes a job wait for the validator's evidence about its terms across runs, and adds that evidence to its entries.
+"""Makes a job wait for the validator's results (`Findings`) for its cross-run requirements, and adds them to its
+entries.
 
-An ended job publishes a *basis*, which is a hash of the facts that the validator reads. Evidence repeats the basis, so
-an open job never becomes final on evidence about an earlier attempt. docs/internals/FOLD-EVIDENCE.md has the rules.
+An ended job publishes a *basis*, which is a hash of the job data that the validator reads. The validator's evidence
+record repeats the basis, so an open job never becomes final on results about an earlier attempt.
+docs/internals/FOLD-EVIDENCE.md has the rules.
 """
 
 from __future__ import annotations
@@ -24,12 +26,14 @@ _NONE = Findings()
 
 
 def findings_of(job: Job) -> Findings:
-    """The evidence that counts for a job."""
+    """Return the validator's current cross-run results for a job, which are empty if there are none."""
     return (job.extra.findings if job.extra is not None else None) or _NONE
 
 
 def basis_of(job: Job) -> str:
-    """The hash of an ended job's facts, or "" if it has not ended or has no terms across runs."""
+    """Return a hash of the job data from which the validator computes cross-run results, or "" if the job has not ended
+    or has no cross-run requirements.
+    """
     if job.contract.terms is None or job.phase not in ENDED:
         return ""
     times = [text(time) for time in (job.created, job.start, job.end)]
@@ -38,12 +42,18 @@ def basis_of(job: Job) -> str:
 
 
 def stamp_of(job: Job) -> str:
-    """The part of a delta's signature that makes a new basis or new evidence visible to the validator."""
+    """Return the suffix of a delta's signature for cross-run requirements.
+
+    It changes with the job's data and with each evidence record, so that a new delta is published for the validator.
+    """
     return f" @{basis_of(job)}:{findings_of(job).number}"
 
 
 def drop_stale(job: Job, moved: bool) -> None:
-    """Forget the findings of an open job whose facts have changed. Its wait ends if its settle window starts again."""
+    """Discard the validator's cross-run results for an open job if the data they were computed from has changed.
+
+    The job also stops waiting for results if its settle time restarts.
+    """
     findings = findings_of(job)
     if findings.basis and findings.basis != basis_of(job):
         job.more().findings = Findings(number=findings.number)
@@ -53,9 +63,11 @@ def drop_stale(job: Job, moved: bool) -> None:
 
 
 def awaits_evidence(state: State, job: Job, is_unproven: bool) -> bool:
-    """Whether a job that would become final must wait for evidence. `is_unproven` means that it would be UNPROVEN.
+    """Return whether a job that would become final must first wait for the validator's cross-run results, and start or
+    end that wait.
 
-    The wait uses the settle timer. When that expires, the job continues as if evidence without findings had arrived.
+    `is_unproven` means that the outcome would be UNPROVEN. The wait uses the settle timer. When that expires, the job
+    continues as if empty results had arrived.
     """
     terms, findings, basis = job.contract.terms, findings_of(job), basis_of(job)
     if terms is not None and is_unproven and findings.basis != basis:
@@ -72,7 +84,10 @@ def awaits_evidence(state: State, job: Job, is_unproven: bool) -> bool:
 
 
 def is_only_waiting(job: Job, delta: dict[str, str]) -> bool:
-    """Whether an ended job lacks nothing but evidence. Its delta is then pending, not due."""
+    """Return whether an ended job's only unmet requirements are cross-run ones whose results have not arrived.
+
+    Its delta is then pending, not due.
+    """
     terms = job.contract.terms
     if terms is None or job.phase not in ENDED or not delta:
         return False
@@ -80,7 +95,7 @@ def is_only_waiting(job: Job, delta: dict[str, str]) -> bool:
 
 
 def add_findings(entry: DeltaEntry | OutcomeEntry, job: Job) -> None:
-    """Set the fields that the validator reads."""
+    """Add the cross-run results to a job's entry, together with the job data from which the validator computes them."""
     findings = findings_of(job)
     entry.basis, entry.evidence = basis_of(job), findings if findings.number else None
     if type(entry) is DeltaEntry:

@@ -14,12 +14,13 @@ from finality.core.jobs.job_rules import JobRules
 
 __all__ = ["close_jobs", "obstacle_of", "pass_milestone"]
 
-_LEAST_SILENCE = 30 * 86_400_000_000_000  # a short memory for finished jobs must not close jobs that are still running
+# a short retention of finished jobs (`memory`) must not close jobs that are still running
+_LEAST_SILENCE = 30 * 86_400_000_000_000
 
 
 def pass_milestone(rules: JobRules) -> None:
-    """Record a timeline milestone, note which jobs have had no events, and close those that have been silent for too
-    long.
+    """Run the periodic check for silent jobs: record a timeline milestone, start the silence period of jobs that have
+    none, and close the jobs that have had no events for too long.
     """
     state = rules.state
     now = state.log_time
@@ -40,9 +41,9 @@ def pass_milestone(rules: JobRules) -> None:
 
 
 def obstacle_of(job: Job) -> str:
-    """Why an operator cannot close an open job, or "" if nothing prevents it.
+    """Return the code that explains why an operator cannot close an open job, or "" if the job can be closed.
 
-    A job whose ending is known, or may be among its held events, is left to get its real outcome.
+    A job whose terminal event is known, or may be among its buffered events, is left to get its real outcome.
     """
     if job.flags & QUARANTINED:
         return "QUARANTINED"

@@ -1,7 +1,8 @@
-"""Log time in events mode from fold version 3 on, where one absurd timestamp must not move it.
+"""Advances log time from event timestamps (events mode, fold version 3 on), and protects it from a single wrong
+timestamp.
 
 Log time makes a long jump only when events of two different jobs agree on it. Until then, the event that is far ahead
-counts as the time for its own job alone, so that job is judged as if log time had moved.
+counts as the time for its own job alone, so that job is evaluated as if log time had moved.
 """
 
 from __future__ import annotations

@@ -25,7 +25,9 @@ _MOST_KEPT = 1_000  # the most tombstones of earlier versions that one digest sk
 
 
 def date_of_event(event: Event) -> int:
-    """The time that version 3 compares with a horizon, or NO_TIME."""
+    """Return the event's time for the check whether its job may already have been evicted (fold version 3),
+    or NO_TIME.
+    """
     date = event.at or event.end or event.start or event.created
     return int(date) if date else NO_TIME
 
@@ -37,7 +39,9 @@ def _date_of_job(job: Job) -> int:
 
 
 def forget_by_source_time(state: State) -> None:
-    """Versions 1 and 2: drop tombstones from the oldest on, while they are old by their source's time or too many."""
+    """Evict the oldest finished jobs while they exceed the retention period by their source's time, or the count limit
+    (fold versions 1 and 2).
+    """
     over = len(state.tombstones) - state.parameters.max_finished
     gone: list[str] = []
     for key in state.tombstones:
@@ -105,7 +109,9 @@ def _drop_source(state: State, source: str) -> None:
 
 
 def switch_to_log_time(state: State) -> None:
-    """Start version 3 on the state of an earlier version, and repair horizons that lie in the future."""
+    """Migrate the state to fold version 3, which ages finished jobs by log time, and repair eviction horizons that are
+    in the future.
+    """
     now = state.log_time
     state.touch_item("t")
     state.timeline.switch = (state.index, now)

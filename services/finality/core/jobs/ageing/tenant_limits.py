@@ -35,7 +35,10 @@ class TenantLimits:
         self.rejected: Counter[str] = Counter()
 
     def set(self, tenant: str, limit: int, open_jobs: Iterable[str]) -> None:
-        """Set a limit, or remove it with 0. open_jobs: the keys of all open jobs of the partition."""
+        """Set a tenant's limit on open jobs, or remove it with 0.
+
+        `open_jobs` holds the keys of all open jobs of the partition.
+        """
         if limit:
             self.limits[tenant] = limit
             prefix = tenant + "/"

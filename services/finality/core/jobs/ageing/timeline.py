@@ -36,7 +36,10 @@ class Timeline:
         self.due = _AT_ONCE
 
     def add(self, index: int, log_time: int) -> None:
-        """Set a milestone. Of those that are older than the memory, only the last one stays."""
+        """Record that all entries up to `index` existed at `log_time`.
+
+        Of the milestones older than the retention period, only the latest is kept.
+        """
         milestones = self.milestones
         milestones.append((index, log_time))
         while len(milestones) > 1 and milestones[1][1] + self._memory < log_time:
@@ -53,12 +56,12 @@ class Timeline:
         return self.switch is not None and 0 < index <= self.switch[0]
 
     def row(self) -> list[Any] | None:
-        """The item's contents, or None while there is no item."""
+        """Serialise the timeline for its state item, or return None if it is empty."""
         row = [[[index, str(time)] for index, time in self.milestones], _pair(self.switch), _pair(self.lead)]
         return row if any(row) else None
 
     def restore(self, row: list[Any]) -> None:
-        """Load the item's contents."""
+        """Load the timeline from the row of its state item."""
         milestones, switch, lead = row
         self.milestones = [(index, int(time)) for index, time in milestones]
         self.switch = (switch[0], int(switch[1])) if switch else None

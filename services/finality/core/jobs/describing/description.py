@@ -48,7 +48,10 @@ class _Describing(Protocol):
 
 
 class Layer(msgspec.Struct, gc=False):
-    """The values that share an order key. An empty text is unknown or in another layer. `labels` is never changed."""
+    """A job's descriptive values that came from events with one order key.
+
+    An empty string means that the value is unknown or in another layer. `labels` is never mutated.
+    """
 
     order: _Order
     name: str
@@ -76,7 +79,7 @@ class Description(msgspec.Struct, gc=False):
 
     @property
     def size(self) -> int:
-        """How many values there are. It never shrinks."""
+        """The number of known descriptive values, counting each label. It never decreases."""
         whole = self.whole
         return len(whole.labels) + sum(
             map(bool, (whole.name, whole.series, whole.parent, whole.url, self.slot, self.message))
@@ -96,7 +99,7 @@ class Description(msgspec.Struct, gc=False):
 
 
 def import_description(row: list[Any]) -> Description:
-    """The inverse of `Description.row`."""
+    """Rebuild a job's `Description` from the row that `Description.row` produced."""
     found = Description(_EMPTY, slot=row[1])
     layers = [Layer(_order(layer[0]), layer[1], layer[2], layer[3], layer[4], dict(layer[5])) for layer in row[0]]
     if layers:
@@ -161,7 +164,11 @@ def _kept(names: list[str]) -> list[str]:
 
 
 def _regroup(into: Description, offers: list[Layer]) -> None:
-    """Keep the greatest (order key, value) of each text and label, and group those by order key."""
+    """Merge layers of descriptive values into `into`.
+
+    For each field and label, the greatest (order key, value) wins, and the winners are grouped into layers by order
+    key.
+    """
     labels: dict[str, tuple[_Order, str]] = {}
     for offer in offers:
         for name, value in offer.labels.items():

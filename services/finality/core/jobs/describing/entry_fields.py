@@ -41,7 +41,7 @@ def message_of(job: Job) -> str:
 
 
 def names_of(job: Job) -> dict[str, str]:
-    """The fields of `NAMING`, each "" if it is unknown."""
+    """Return the job's name, series, message and URL by field name, each "" if it is unknown."""
     if job.description is None:
         return dict.fromkeys(NAMING, "")
     whole = job.description.whole
@@ -49,12 +49,18 @@ def names_of(job: Job) -> dict[str, str]:
 
 
 def size_of(job: Job) -> int:
-    """How many values describe the job. A late event that adds none of them is not worth an amendment."""
+    """Count the job's known descriptive values and metrics.
+
+    A late event that increases this count causes an amendment.
+    """
     return (job.description.size if job.description else 0) + (len(job.extra.metrics) if job.extra else 0)
 
 
 def gains_of(job: Job) -> str:
-    """The end of a delta's signature, which changes when the name, the series or the URL becomes known."""
+    """Return the suffix of a delta's signature that lists which of the job's name, series and URL are known.
+
+    A change in it causes a new delta.
+    """
     if job.description is None:
         return ""
     whole = job.description.whole
@@ -67,12 +73,15 @@ def _gains(no_name: bool, no_series: bool, no_url: bool) -> str:
 
 
 def is_introduced(signature: str, gains: str) -> bool:
-    """Whether the delta with this signature, or an earlier one, already carried the fields that `gains` lists."""
+    """Return whether an earlier delta has already published the job's description.
+
+    `signature` is that of the last delta, and `gains` is the current result of `gains_of`.
+    """
     return bool(signature) and signature.endswith(gains) and signature.count("+") == gains.count("+")
 
 
 def add_description(entry: DeltaEntry | OutcomeEntry, job: Job) -> None:
-    """Set the fields that describe the job."""
+    """Copy the job's name, series, labels, metrics and other descriptive fields into its entry."""
     if job.extra is not None and job.extra.metrics:
         metrics = [(name, row) for name, row in job.extra.metrics.items() if row[1] != UNREADABLE]
         entry.metrics = {name: row[1] for name, row in metrics if not row[2] and is_plain_name(name)} or None
@@ -86,14 +95,18 @@ def add_description(entry: DeltaEntry | OutcomeEntry, job: Job) -> None:
 
 
 def described_fields(job: Job) -> dict[str, object]:
-    """The fields that `add_description` gives a value."""
+    """Return the job's non-empty descriptive fields by name, as they would appear in its entry."""
     entry = DeltaEntry({}, "", ("", ""), {}, {}, job.key)
     add_description(entry, job)
     return {field: value for field in _EXPENDABLE if (value := getattr(entry, field))}
 
 
 def describe_delta(entry: DeltaEntry, job: Job, previous: str) -> None:
-    """Set the fields that every delta has, and the description if it is due. previous: the last delta's signature."""
+    """Add the job's attempts, times, name, series and message to a delta, and its full description unless an earlier
+    delta has published it.
+
+    `previous` is the last delta's signature.
+    """
     entry.attempts, entry.created, entry.start = job.attempts, text(job.created), text(job.start)
     if job.description is not None:
         entry.name, entry.series, entry.message = (

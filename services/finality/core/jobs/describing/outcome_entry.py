@@ -59,8 +59,11 @@ def outcome_entry(state: State, job: Job, contract: Contract, kind: str, flag: i
 
 
 def _ended_late(job: Job, contract: Contract) -> bool:
-    """Whether a scheduled run's only attempt ended after its deadline. The timer cannot see that if the ending is the
-    run's first event. Fold version 4 has a wider rule in `outcome_of`."""
+    """Return whether a scheduled run's only attempt ended after its deadline.
+
+    The deadline timer cannot detect that if the terminal event is the run's first. Fold version 4 has a wider rule in
+    `outcome_of`.
+    """
     if job.is_v4 or not contract.deadline or job.extra is None or job.attempts > 1:
         return False
     return NO_TIME not in (job.extra.slot, job.end) and job.end - job.extra.slot > contract.deadline

@@ -10,7 +10,9 @@ __all__ = ["leave_family", "remember_family"]
 
 
 def remember_family(state: State, job: Job, event: Event) -> None:
-    """Keep what the contract needs from a job's first event: its name and labels, and its root."""
+    """Store the name and labels from a job's first event, and register the job under its root if the contract has
+    `cascade`.
+    """
     extra = job.more()
     extra.labels = dict(event.labels)
     extra.name = event.name

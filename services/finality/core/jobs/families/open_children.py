@@ -11,7 +11,10 @@ __all__ = ["OpenChildren"]
 
 
 class OpenChildren:
-    """parents: the parent of each open job whose description has one. by_parent: the keys of those jobs."""
+    """An index of open jobs by their parent job.
+
+    `parents` maps each child's key to its parent's, and `by_parent` is the reverse mapping.
+    """
 
     def __init__(self, jobs: dict[str, Job]) -> None:
         self._jobs = jobs
@@ -37,9 +40,11 @@ class OpenChildren:
                 del self.by_parent[parent]
 
     def endings(self, event: Event) -> Iterator[tuple[Job, Event]]:
-        """Each child that an event with `ends_children` ends, in key order, with the event that ends it.
+        """Yield each open child that an `ends_children` event ends, in key order, with a generated terminal event for
+        it.
 
-        That event has no `at`, so it outranks the open phases of its attempt, but no ending that has a time.
+        The generated event has no `at`, so it outranks the open phases of its attempt, but not a terminal event that
+        has a time.
         """
         for key in sorted(self.by_parent.get(event.job, ())):
             job = self._jobs.get(key)

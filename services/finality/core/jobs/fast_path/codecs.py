@@ -90,9 +90,10 @@ class StoredEvent(DescribedEvent, kw_only=True, forbid_unknown_fields=True, gc=F
 
 
 class Pending(msgspec.Struct, gc=False):
-    """What the deltas of all open plain jobs of one contract and phase share, already encoded.
+    """The pre-encoded JSON fragments that the fast path reuses in the deltas of all open jobs with one contract and
+    phase.
 
-    Each job's `attempts` follows `actual`, its `created` follows `contract`, and its key follows `items`.
+    Each job's `attempts` is inserted after `actual`, its `created` after `contract`, and its key after `items`.
     """
 
     signature: str
@@ -119,7 +120,7 @@ class _Described(msgspec.Struct, omit_defaults=True, gc=False):
 
 
 class _Outcome(msgspec.Struct, omit_defaults=True, gc=False):
-    """The fields of `OutcomeEntry` that a plain job has, in alphabetical order so that encoding needs no sort."""
+    """The fields of `OutcomeEntry` that the fast path writes, in alphabetical order so that encoding needs no sort."""
 
     actual: _Items
     attempts: int
@@ -156,7 +157,10 @@ _encode = msgspec.json.Encoder(order="deterministic").encode
 
 @lru_cache(4_096)
 def _shared_of(contract: Contract) -> tuple[msgspec.Raw, msgspec.Raw, dict[str, tuple[_Items, _Items, str]]]:
-    """An outcome's `contract` and `expected`, encoded. If only the phase counts, also each phase's other results."""
+    """Pre-encode the parts of an outcome entry that depend only on the contract: `contract` and `expected`.
+
+    If the contract requires only a phase, also (actual, delta, outcome) for each terminal phase.
+    """
     by_phase: dict[str, tuple[_Items, _Items, str]] = {}
     for phase in ENDED if contract.verdicts is not None else ():
         job = Job("", contract, phase=phase)
@@ -210,7 +214,7 @@ def plain_outcome(job: Job, log_time: int) -> bytes:
 
 
 def pending_of(contract: Contract, phase: str, lack: UnmetTerms) -> Pending:
-    """The shared parts of a delta."""
+    """Pre-encode the JSON fragments that all pending deltas with this contract and phase have in common."""
     return Pending(
         lack.signature,
         b'{"actual":' + _encode(lack.actual),
@@ -221,7 +225,10 @@ def pending_of(contract: Contract, phase: str, lack: UnmetTerms) -> Pending:
 
 
 def plain_delta(job: Job, shared: Pending, log_time: int, version: int, is_whole: bool) -> bytes:
-    """The delta entry of an open plain job that is not due. is_whole: it carries the job's description."""
+    """Encode the pending delta entry of an open job on the fast path.
+
+    With `is_whole`, the entry includes the job's full description.
+    """
     attempts = created = b""
     start = NO_TIME
     if version >= 3:

@@ -114,7 +114,10 @@ class UsualEvents:
         return number
 
     def _end(self, job: Job, made: list[EmittedEntry]) -> bool:
-        """Make the job's outcome final at once. Return False to leave that to the rules."""
+        """Finalize an ended job on the fast path, and append its outcome to `made`.
+
+        Return False without a change if the job needs the general rules.
+        """
         state, contract = self._state, job.contract
         if job.is_v4 and (contract.deadline or job.phase == "CANCELLED") and _may_be_late(job, contract):
             return False
@@ -173,7 +176,11 @@ class UsualEvents:
     def _take(
         self, event: UsualEvent, described: DescribedEvent | None, at: int, order: OrderKey, stored: int
     ) -> tuple[Job, bool] | None:
-        """The rest of `_merge`, for a valid event. described: the same event, from fold version 3 on."""
+        """Apply a validated event to its job, opening the job if needed. Return the job and whether its order key
+        advanced, or None if the event needs the general rules.
+
+        `described` is the same event with its descriptive fields, from fold version 3 on.
+        """
         state, key, leap = self._state, event.job, self._leap
         prefix, _, ident = key.rpartition("/")
         group = self._groups.get(prefix) or self._group_of(prefix, key)
@@ -223,7 +230,9 @@ class UsualEvents:
         return _join(job, event, at, order)
 
     def _needs_rules(self, job: Job, event: DescribedEvent | None) -> bool:
-        """Whether an event may restart the job's deadline, follow its expiry, or change its contract."""
+        """Return whether an event needs the general rules, because it may restart the job's deadline, arrives after
+        that deadline, or may change the job's contract.
+        """
         assert event is not None
         if job.contract.deadline and (0 < job.deadline <= self._state.log_time or is_next_attempt(job, event)):
             return True
@@ -233,7 +242,10 @@ class UsualEvents:
         return better_contract(self._state, job, event.name, event.labels, event.series) is not None
 
     def _is_quiet_until(self, at: int) -> bool:
-        """In events mode: whether log time can follow an event without anything else happening."""
+        """Return whether log time can advance to `at` without firing a timer or reaching a milestone.
+
+        It is used only in events mode.
+        """
         state = self._state
         if state.timeline.lead is not None:
             return False
