@@ -8,7 +8,7 @@ from finality.components.stored_state import NOTES, OTHER, TOPICS
 from support.notes.declared import declared_collections
 from support.tree import ROOT
 
-PAGE = ROOT / "docs/reference/NOTES.md"
+PAGE = ROOT / "docs/internals/NOTES.md"
 COMMAND = "PYTHONPATH=tests .venv/bin/python -m manual.note_kinds"
 _TEXT = """\
 # Notes
@@ -31,8 +31,8 @@ Changes to an audited kind appear in the [audit trail](../operate/AUDIT.md).
 At a limit, Finality rejects new notes of that kind, and still changes and deletes existing ones. A command or request
 fails with an error. An agent's report is accepted, and the API logs what it could not store. Finality never evicts a
 note, and replication ignores the limits, so concurrent writers can exceed one. The state of job alerts and actions
-has no limit, because it must not be lost. Each tenant gets [a share](LIMITS.md#shares-of-site-wide-limits) of a
-site-wide limit.
+has no limit, because it must not be lost. Each tenant gets
+[a share](../reference/LIMITS.md#shares-of-site-wide-limits) of a site-wide limit.
 
 {remarks}
 

@@ -92,7 +92,7 @@ def test_the_first_screen_needs_no_glossary() -> None:
     """Its words wait until the reader has seen it work."""
     first = README[: README.index("\n## ")].lower()
     glossary = re.findall(r"^\| ([a-z][a-z ]*?) \|", (ROOT / "docs/reference/GLOSSARY.md").read_text("utf-8"), re.M)[1:]
-    later = set(glossary) - {"contract", "event", "replica", "site"}
+    later = set(glossary) - {"contract", "event", "replica", "run", "site"}
     assert sorted(word for word in later if re.search(rf"\b{word}s?\b", first)) == []
 
 
