@@ -1,4 +1,5 @@
-"""Checks the invariants that must hold after any fault. Each check is a pure function from records to findings.
+"""Checks the invariants that must hold after any fault. Each check is a pure function that returns the violations
+(`Finding`) in a set of records.
 
 | finding | an item is |
 | --- | --- |

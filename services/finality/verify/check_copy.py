@@ -63,9 +63,9 @@ class CopyReport(NamedTuple):
 def check_copy(
     what: str, source: Tail, target: Tail, source_records: Iterable[Record], target_records: Iterable[Record]
 ) -> CopyReport:
-    """Compare a whole partition with its copy. A copy that only lags gives the finding BEHIND.
+    """Compare a whole partition with its replica at another site. A replica that only lags is reported as BEHIND.
 
-    `source` and `target` are the initial acceptance states, and `what` names the partition in messages.
+    `source` and `target` validate the two sides' records from their start, and `what` names the partition in messages.
     """
     wanted: list[Hashable] = ["nothing"]  # a placeholder, because positions count from 1
     wanted += [_content(record) for record in source_records if not source.take(record)]

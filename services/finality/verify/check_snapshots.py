@@ -16,7 +16,10 @@ __all__ = ["Claims", "snapshot_fault"]
 
 
 def snapshot_fault(origin: str, reason: str, marker: CommitRecord | None = None) -> dict[str, Any]:
-    """A difference of the class SNAPSHOT. Its index is 0 if the snapshot does not say where it belongs."""
+    """Build the report item (class SNAPSHOT) for a damaged snapshot.
+
+    Its index is 0 if the snapshot's commit record is unreadable.
+    """
     index, position = (0, 0) if marker is None else (marker.index, marker.position)
     place = {"index": index, "position": position, "ordinal": 0, "class": "SNAPSHOT"}
     return {**place, "certified": "", "computed": "", "detail": f"{origin} is damaged: {reason}"}
@@ -44,7 +47,10 @@ class Claims:
         self.certified = self.last_index = 0
 
     def add(self, snapshot: Snapshot | Unreadable) -> bool:
-        """Note a snapshot. Returns False, and records a fault, if its items do not have the digest that it names."""
+        """Register a snapshot for comparison with the log.
+
+        Return False, and record a fault, if it is unreadable or its items do not match its digest.
+        """
         if isinstance(snapshot, Unreadable):
             self.faults.append(snapshot_fault(*snapshot))
             return False
@@ -65,7 +71,7 @@ class Claims:
         return True
 
     def compare(self, rows: Sequence[LogRow]) -> bool:
-        """Take the entries of an accepted block. Returns whether they certify a snapshot."""
+        """Compare the entries of an accepted block with the registered snapshots. Return whether they certify one."""
         before = self.certified
         for row in rows if self._open else ():
             if row.entry.startswith(b'{"digest":'):

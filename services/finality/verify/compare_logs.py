@@ -45,7 +45,7 @@ class FarLog:
         return self._known[offset]
 
     def first(self) -> int:
-        """The smallest index that is retained there. 1 if there is no block."""
+        """Return the lowest entry index that the remote log still retains, or 1 if it has no block."""
         for offset in range(self._start, self._end) if self._start else ():
             block = self._at(offset)
             if block is not None:
@@ -53,7 +53,7 @@ class FarLog:
         return 1
 
     def last(self) -> int:
-        """The greatest index that is published there."""
+        """Return the highest entry index in the remote log, or 0 if it has no block."""
         for offset in range(self._end - 1, self._start - 1, -1):
             block = self._at(offset)
             if block is not None:
@@ -100,10 +100,10 @@ class _Near(NamedTuple):
 
 
 def compare_logs(near: LogTail, records: Iterable[Record], far: FarLog) -> dict[str, Any]:
-    """Compare the local log with the remote one. `near` is the acceptance state before the first local record.
+    """Compare the local certified log with a remote one. `near` validates the local `records`, starting before the
+    first.
 
     The result has these fields:
-
     - `ok`, and `index`, up to which both logs are equal.
     - `compared`: the number of local entries that are proven equal.
     - `missing` and `behind`: the entries that only the remote log has, before and after the local ones.

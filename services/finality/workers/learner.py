@@ -36,7 +36,10 @@ class LearnerStart(NamedTuple):
 
 
 class _Place:
-    """One partition. skipped: how many entries precede the state that it started from."""
+    """The learner's state for one partition: its fold, its log reader and their comparison.
+
+    `skipped` is the number of entries before the state that it started from.
+    """
 
     def __init__(self, genesis_value: bytes, partition: int, home: Home, start: LearnerStart | None) -> None:
         genesis = decode_genesis(genesis_value)

@@ -61,8 +61,9 @@ class _Target:
     """The projector's state for one partition of an output topic.
 
     - `opened_at` is when its last index was read (monotonic ns), or -1 once the log is known to reach that index.
-    - `begins` is the index of the mark that it must start with: 0 for the first entry, or -1 until that mark is read.
-    - `read` has the entries for it that are not yet in `link`.
+    - `begins` is the index of the digest entry that the topic must start with. It is 0 to start with the log's first
+      entry, and -1 until that digest is read.
+    - `read` has the entries for the topic that are not yet in the write buffer, `link`.
     - `timed` is one unpublished entry and its block's append time, for the latency metric.
     """
 
@@ -78,11 +79,11 @@ class _Target:
 
 
 class Projector:
-    """The projector service, which writes the output topics in `topics`.
+    """The projector service, which publishes certified entries to the output topics in `topics`.
 
-    `raw` fetches the input record with a given partition, position and hash. `open_sink` opens the sink of a (topic,
-    partition). `late` lists the (topic, partition) pairs that are empty although the views start after the log's first
-    entry.
+    `views` has the log reader of each partition. `raw` fetches the input record with a given partition, position and
+    hash. `open_sink` opens the sink of a (topic, partition). `late` lists the (topic, partition) pairs that are empty
+    although reading starts after the log's first entry.
     """
 
     def __init__(
@@ -172,7 +173,10 @@ class Projector:
         ]
 
     def publish_rest(self) -> bool:
-        """Like `step`, but reads no more of the log. Returns True once everything that was read is published."""
+        """Publish the entries that were already read, without reading more of the log.
+
+        Return True once all are published.
+        """
         for partition, targets in self._targets.items():
             for topic, target in targets.items():
                 self._serve(partition, topic, target)
@@ -244,7 +248,7 @@ class Projector:
 
     def _count(self, said: EntrySummary) -> None:
         if said.kind == "outcome":
-            self.outcomes[said.outcome] += "RERUN" not in said.marks  # The original job counts for its chain.
+            self.outcomes[said.outcome] += "RERUN" not in said.marks  # A rerun is counted through its original job.
         elif said.kind == "amendment":
             self.counts["amendments"] += 1
         elif said.kind != "command":

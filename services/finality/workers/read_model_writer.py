@@ -56,12 +56,14 @@ class ReadModelOptions(NamedTuple):
 
 
 class _Partition:
-    """The writer's state for one partition.
+    """The job table writer's state for one partition.
 
     - `view` reads the log. `reached` is an offset that the log is known to contain, or -1.
     - `mark` is the stored checkpoint, or None if it must be fetched. `last` is the checkpoint after all queued writes.
-    - `waiting` is the checkpoint of another writer's seeding, and when it was first seen.
-    - `beginning` yields the seeding writes, which precede those from the log. It is None when there are no more.
+    - `waiting` is the checkpoint of another writer that is seeding the table from a saved state, and when it was first
+      seen.
+    - `beginning` yields this writer's seeding writes, which precede those from the log. It is None when there are no
+      more.
     """
 
     __slots__ = (
@@ -97,10 +99,10 @@ class _Partition:
 class ReadModelWriter:
     """The service that writes the job table.
 
-    `views` must not have read anything yet. `build` is a random ID of this process, which marks the tables that it
-    creates. `origin` returns a partition's starting point if its log no longer has the record at an offset, and
-    otherwise None. `counts` counts written `rows`, writes that lost the compare-and-set (`moved`) and recreated tables
-    (`begun`).
+    The log readers in `views` must not have read anything yet. `build` is a random ID of this process, which identifies
+    the tables that it creates. `origin` returns a partition's starting point if its log no longer has the record at an
+    offset, and otherwise None. `counts` counts written `rows`, writes that lost the compare-and-set (`moved`) and
+    recreated tables (`begun`).
     """
 
     def __init__(

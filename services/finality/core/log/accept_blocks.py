@@ -108,7 +108,10 @@ class EpochProof(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class Leader(msgspec.Struct, frozen=True, forbid_unknown_fields=True, tag="leader", tag_field="kind"):
-    """A replica's claim to lead a term. `build` and `settings` are fingerprints for diagnosis only."""
+    """The log record with which a replica becomes the partition's leader for the next election term.
+
+    `build` and `settings` are fingerprints for diagnosis only.
+    """
 
     boot: str
     build: str
@@ -134,7 +137,11 @@ class OwnEntry(msgspec.Struct, gc=False):
 
 
 class LogTip(msgspec.Struct, frozen=True):
-    """A reader's state after a prefix of the certified log. `leader` and `boot` identify the current term's author."""
+    """A reader's position in the certified log: the last index and chain hash, and the epoch, voters and leader that
+    apply there.
+
+    `term` numbers the leader elections, and `leader` and `boot` identify the current leader.
+    """
 
     stream: bytes
     sites: tuple[Voters, ...]
@@ -156,7 +163,9 @@ class LogTip(msgspec.Struct, frozen=True):
 
 
 class _ControlEntry(msgspec.Struct, frozen=True):
-    """The part of a control entry that acceptance reads. Other operations change nothing here."""
+    """The fields of a control entry that affect block validation: changes of the voters, the fold version and the
+    epoch.
+    """
 
     kind: str
     op: str
@@ -175,7 +184,9 @@ LogRecord = Block | Leader
 
 
 def first_tip(genesis: bytes, document: Genesis, partition: int) -> LogTip:
-    """Return the tip of an empty log, with index 0, the stream's initial chain hash and the genesis position."""
+    """Return the `LogTip` (hash-chain position) of an empty certified log: index 0, the initial chain hash and the
+    genesis position.
+    """
     stream = stream_id(genesis, partition)
     home = Home(document.site, document.generation)
     return LogTip(stream, document.sites, home, fold=document.fold_version, chain=chain_zero(stream))
@@ -199,10 +210,12 @@ def decode_log_record(value: bytes | None) -> LogRecord | None:
 def accept_log(
     value: bytes | None, tip: LogTip, home: Home, copied: bool = False, own: Iterable[OwnEntry] = ()
 ) -> LogTip | str:
-    """Return the new tip if the record is accepted, or else the reason for ignoring it.
+    """Validate the next record of the certified log against `tip`, the reader's hash-chain position. Return the new
+    position, or the reason for ignoring the record.
 
     `home` is the site and generation of the log being read. `copied` means that the record has a copy header with the
-    next position. `own` has the reader's own entries after the tip, whose hashes are reused if the block matches them.
+    next position. `own` has the entries after `tip` that the reader computed itself, whose hashes are reused if the
+    block matches them.
 
     Reasons: UNREADABLE, NOT_ACTIVE, TERM, EPOCH, NOT_A_VOTER, NO_PROOF, NOT_ORDERED, BEFORE_COMMAND, FIRST, PREVIOUS,
     EMPTY, QUORUM, FOLD, ORDER, CHAIN, POSITION, CUT, ENTRY_SIZE, SIGNATURE, CONTROL.
@@ -216,7 +229,11 @@ def accept_log(
 def accept_decoded(
     record: LogRecord, tip: LogTip, home: Home, copied: bool, links: list[bytes], own: Iterable[OwnEntry] = ()
 ) -> LogTip | str:
-    """Like `accept_log`, for a decoded record. The chain hash after each entry of a block is appended to `links`."""
+    """Validate an already decoded record of the certified log, and return the new hash-chain position or the reason for
+    ignoring the record.
+
+    The chain hash after each entry of a block is appended to `links`. See `accept_log` for the other arguments.
+    """
     if isinstance(record, Leader):
         return _accept_leader(record, tip, home, copied)
     if copied == (tip.active == home):
@@ -225,9 +242,11 @@ def accept_decoded(
 
 
 def accept_record(record: Record, tip: LogTip, home: Home, before: int, own: Iterable[OwnEntry] = ()) -> LogTip | str:
-    """Like `accept_log`, but it also checks the copy header, and can return the reason COPY_OUT_OF_TURN.
+    """Validate a Kafka record of the certified log, including its copy header. Return the new hash-chain position or
+    the reason for ignoring the record.
 
-    `before` is the number of log records accepted so far. A copied record must have the next position.
+    `before` is the number of log records accepted so far. A replicated record must have the next position, or else the
+    reason is COPY_OUT_OF_TURN. See `accept_log` for the rest.
     """
     copied = False
     for name, content in record.headers:
@@ -273,7 +292,9 @@ def _check_proof(record: Leader, tip: LogTip, voters: Voters) -> str:
 
 
 def _is_ordered(record: Leader, proof: EpochProof, stream: bytes) -> bool:
-    """Whether the attested chain hash belongs to the entry that makes this site and generation active in this epoch."""
+    """Return whether the proof's chain hash belongs to the epoch entry that makes the leader's site and generation
+    active.
+    """
     numbers = (proof.index, proof.position, proof.ordinal, proof.fold)
     if not (_is_hash(proof.chain) and _is_hash(proof.previous) and all(0 <= number < 2**32 for number in numbers[2:])):
         return False
@@ -362,7 +383,8 @@ def _is_hash(text: str) -> bool:
 
 
 def apply_control(entry: bytes, tip: LogTip) -> LogTip | str:
-    """Apply a control entry to the tip, with effect from the next index.
+    """Return the `LogTip` with a control entry's change of voters, fold version or epoch applied, effective from the
+    next index. Return CONTROL if the entry is invalid.
 
     An entry with an error code changes nothing. Before fold version 2, neither does an epoch entry.
     """

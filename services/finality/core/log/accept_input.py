@@ -34,7 +34,11 @@ class Home(NamedTuple):
 
 
 class InputTip(msgspec.Struct, frozen=True, gc=False):
-    """A reader's state after a prefix of an input partition. `position` is 0 until a record is accepted."""
+    """A reader's position in an input partition: the last accepted record's number and rolling hash, the epoch and the
+    active site.
+
+    `position` is 0 until a record is accepted.
+    """
 
     position: int = 0
     chain: bytes = ZERO_HASH
@@ -43,7 +47,9 @@ class InputTip(msgspec.Struct, frozen=True, gc=False):
 
 
 class Accepted(msgspec.Struct, gc=False):
-    """An accepted record: the tip after it, its kind, and its headers without the copy header."""
+    """An input record that passed validation: the reader's position after it, its kind, and its headers without the
+    copy header.
+    """
 
     tip: InputTip
     kind: bytes
@@ -53,8 +59,8 @@ class Accepted(msgspec.Struct, gc=False):
 class EpochCommand(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """A command that starts a new epoch. It has exactly these fields, and its number is 0.
 
-    Acceptance and the fold parse it with the same function, so that no site becomes active without the corresponding
-    entry.
+    `accept_input` and the fold parse it with the same function, so that no site becomes active without the
+    corresponding entry.
     """
 
     epoch: int
@@ -90,10 +96,12 @@ def read_epoch_command(value: bytes | None) -> EpochCommand | None:
 def accept_input(
     key: bytes | None, value: bytes | None, headers: Headers, tip: InputTip, home: Home, chained: bool = True
 ) -> Accepted | str:
-    """Return the accepted record, or the reason for ignoring it.
+    """Validate the next record of an input partition and assign its position. Return `Accepted`, or the reason for
+    ignoring the record.
 
-    `home` is the location of the topic being read. Pass `chained=False` if only positions and epochs are needed. No
-    decision depends on the input hash, which is then `ZERO_HASH` after the genesis record.
+    `tip` is the reader's current position, and `home` is the site and generation of the topic. Pass `chained=False` if
+    only positions and epochs are needed. No decision depends on the input hash, which is then `ZERO_HASH` after the
+    genesis record.
 
     Reasons: NO_KIND, NO_GENESIS, SECOND_GENESIS, COPY_MALFORMED, COPIED_INTO_ACTIVE, LOCAL_INTO_STANDBY, COPY_REPEAT,
     COPY_GAP.

@@ -1,7 +1,7 @@
-"""Who sent the events of an input record, and when they arrived (fold version 4).
+"""Encodes and decodes the input record header that holds each event's sender and arrival time (fold version 4).
 
-Ingest writes this into a header, outside the events, so that equal events stay equal. Each line of the header is
-`COUNT MILLISECONDS SENDER`, and describes the next COUNT events.
+Ingest stores these outside the events, so that equal events stay equal. Each line of the header is `COUNT MILLISECONDS
+SENDER`, and describes the next COUNT events.
 """
 
 from __future__ import annotations
@@ -21,13 +21,16 @@ _LINE = re.compile(rb"([0-9]{1,6}) ([0-9]{1,13}) (.{1,%d})" % MAX_SENDER)
 
 
 def arrivals_header(arrivals: Iterable[Arrival]) -> tuple[str, bytes]:
-    """The header for the events of one record."""
+    """Encode the arrival times and senders of one input record's events as a Kafka header."""
     runs = [b"%d %d %b" % (len(list(run)), max(at, 0), sender) for (at, sender), run in groupby(arrivals)]
     return ARRIVALS, b"\n".join(runs)
 
 
 def read_arrivals(headers: Headers, events: int) -> list[Arrival]:
-    """One arrival for each event, or none if the header is missing or invalid."""
+    """Decode the (arrival time, sender) of each of a record's events.
+
+    Return an empty list if the header is missing or invalid.
+    """
     content = next((content for name, content in headers if name == ARRIVALS), None) or b""
     found: list[Arrival] = []
     for line in content.split(b"\n"):

@@ -21,17 +21,27 @@ _CONTROL_MARK = b'"kind":"control"'
 
 
 def shares_block(control: bytes, fold: int) -> bool:
-    """Whether other entries may follow a control entry in its block. Contracts change nothing that acceptance reads."""
+    """Return whether other entries may follow this control entry in its block.
+
+    Only contract changes allow that, because they do not affect block validation.
+    """
     return fold >= SHARING_FOLD and (b'"op":"contract"' in control or b'"op":"contract-delete"' in control)
 
 
 def _has_no_other_kind(entry: bytes) -> bool:
-    """A job can have the label `kind: control`, but then its entry also states its own kind."""
+    """Return whether every `kind` field in an encoded entry is `control`.
+
+    This tells a control entry from that of a job with the label `kind: control`.
+    """
     return entry.count(b'"kind":"') == entry.count(_CONTROL_MARK)
 
 
 def _are_own(rows: list[BlockRow], tip: LogTip, own: list[OwnEntry]) -> bool:
-    """Whether the rows are in order, have no control entry, and equal entries whose chain continues the tip's."""
+    """Return whether a block's rows equal the entries that the reader computed itself, so that their hashes can be
+    reused.
+
+    The rows must also be in order, continue the chain at `tip`, and contain no control entry.
+    """
     if not own or len(own) != len(rows) or own[-1].position > MAX_INT:
         return False
     position, ordinal = tip.position, tip.ordinal
@@ -49,9 +59,10 @@ def _are_own(rows: list[BlockRow], tip: LogTip, own: list[OwnEntry]) -> bool:
 
 
 def follow_rows(rows: list[BlockRow], tip: LogTip, links: list[bytes], own: Iterable[OwnEntry]) -> bytes | str | None:
-    """Append the chain value after each row to `links`. own: the reader's entries after the tip, to save hashing.
+    """Validate the order and size of a block's entries, and append the chain hash after each to `links`.
 
-    Returns the control entry that ends the block, None if there is none, or the reason why the block does not count.
+    Return the control entry that ends the block, None if there is none, or the reason why the block is invalid. `own`
+    has the entries after `tip` that the reader computed itself, whose hashes are reused.
     """
     own = list(islice(own, len(rows)))
     if _are_own(rows, tip, own):

@@ -1,7 +1,7 @@
-"""Lets the readers of one process share the work of checking a block.
+"""Caches validation results for certified-log blocks, so that the projector, job table and job index in one process do
+not each hash the same block.
 
-The projector, the job table and the job index read the same log, and most of the check is hashing. Acceptance is a pure
-function, so a reader that meets the same bytes at the same tip takes the earlier result.
+Validation is a pure function. The cache key includes the block's digest and the hash-chain position before it.
 """
 
 from __future__ import annotations
@@ -19,9 +19,10 @@ _FEWEST = 16  # A block with fewer entries is checked about as quickly as it is 
 
 
 class CheckedBlocks:
-    """Keeps the chain values of the latest blocks, `limit` bytes in all. Any thread may call it.
+    """A cache of the chain hashes of recently validated blocks, limited to `limit` bytes. Any thread may use it.
 
-    Two threads can lose an update of the size. That only moves the limit, until the cache is next found empty.
+    A race between two threads can lose an update of the size counter. That only shifts the limit, until the cache is
+    next found empty.
     """
 
     def __init__(self, limit: int = 8_000_000) -> None:
@@ -31,7 +32,10 @@ class CheckedBlocks:
     def accept(
         self, value: bytes, record: LogRecord, tip: LogTip, home: Home, copied: bool, links: list[bytes]
     ) -> LogTip | str:
-        """As `accept_decoded`, for the record that `value` decodes to."""
+        """Validate a decoded log record as `accept_decoded` does, reusing a cached result if there is one.
+
+        `value` is the record's encoded form, whose hash is part of the cache key.
+        """
         if not isinstance(record, Block) or len(record.entries) < _FEWEST:
             return accept_decoded(record, tip, home, copied, links)
         key = (blake2b(value, digest_size=32).digest(), tip, home, copied)

@@ -21,7 +21,10 @@ RESTORED = b"restored"  # The kind of a record that marks a restore. It is not a
 
 
 class Numbered(NamedTuple):
-    """An accepted command. `place` is its (epoch, number), and `offset` is its offset in the control topic."""
+    """A command from the control topic, with its sequence number.
+
+    `place` is its (epoch, number), and `offset` is its Kafka offset.
+    """
 
     place: tuple[int, int]
     value: bytes
@@ -59,7 +62,7 @@ class ControlLog:
         self._by_place: dict[tuple[int, int], int] = {}
 
     def copy(self) -> ControlLog:
-        """An equal log that can read on without changing this one."""
+        """Return an independent copy, which can read further records without affecting this object."""
         other = ControlLog()
         for name, value in vars(self).items():
             setattr(other, name, value.copy() if isinstance(value, list | dict | set) else value)
@@ -109,7 +112,10 @@ class ControlLog:
                 self._losses.append(loss)
 
     def _may_rule(self, sites: tuple[Voters, ...]) -> bool:
-        """From fold version 3 on, a change of voters may add and remove sites."""
+        """Return whether a `voters` command lists a valid set of sites.
+
+        Before fold version 3, the sites must stay the same; from then on, it may add and remove sites.
+        """
         names = [row.site for row in sites]
         if self.rules and names == [row.site for row in self.rules[-1]]:
             return True
@@ -131,7 +137,9 @@ class ControlLog:
         return None if self.active is None else ActiveSite(self.last[0], *self.active)
 
     def over_gaps(self, topic: str, partition: int, offset: int) -> int:
-        """Return the offset at which to resume reading a source partition, skipping any closed gaps at `offset`."""
+        """Return the offset at which to resume reading a source partition, skipping any range at `offset` that an
+        operator has accepted as lost.
+        """
         for since, upto in self._gaps.get((topic, partition), ()):
             if since <= offset < upto:
                 offset = upto
@@ -143,7 +151,9 @@ class ControlLog:
         return self.commands[-1].place if self.commands else (1, 0)
 
     def contracts_from(self, first: Numbered, limit: int, max_bytes: int) -> list[Numbered]:
-        """The consecutive commands that apply or remove contracts, from `first` on and within both limits."""
+        """Return the consecutive commands from `first` on that apply or delete contracts, up to `limit` commands and
+        `max_bytes` bytes.
+        """
         found: list[Numbered] = []
         start = self._by_place[first.place]
         for row in self.commands[start : start + limit]:

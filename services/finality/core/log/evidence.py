@@ -1,4 +1,5 @@
-"""The input record in which the validator reports what other runs mean for a job's terms.
+"""Defines the evidence record, the input record in which the validator reports the results of a job's cross-run
+requirements.
 
 Only Finality's own components write to the input log, and ingest never writes this kind, so producers cannot forge it.
 """
@@ -16,13 +17,17 @@ from finality.core.hashing import MAX_INT
 __all__ = ["MAX_ACTUAL", "MAX_EVIDENCE", "MAY_BE_LOST", "EvidenceRecord", "Finding", "Findings", "decode_evidence"]
 
 MAX_EVIDENCE = 16_384  # bytes
-MAY_BE_LOST = "its report may have been lost"  # This text of a finding gives the mark GAP_IN_REPORTS.
+# A result with this text adds the flag GAP_IN_REPORTS to the job's entries.
+MAY_BE_LOST = "its report may have been lost"
 MAX_ACTUAL = 200  # characters
 _TEXT = re.compile(r"[ -~]*")
 
 
 class Finding(msgspec.Struct, frozen=True, forbid_unknown_fields=True, gc=False):
-    """The result for one term. job: the upstream or follow-up run, or the oldest run of a baseline; "" for none."""
+    """The validator's result for one cross-run requirement.
+
+    `job` is the key of the upstream or follow-up run, or of the oldest run of a baseline, or "" if there is none.
+    """
 
     actual: str
     job: str
@@ -30,7 +35,11 @@ class Finding(msgspec.Struct, frozen=True, forbid_unknown_fields=True, gc=False)
 
 
 class Findings(msgspec.Struct, frozen=True, forbid_unknown_fields=True, gc=False):
-    """The findings by item. `basis` hashes the job facts that they refer to. The highest `number` wins."""
+    """The validator's results for a job's cross-run requirements, by item name.
+
+    `basis` is the hash of the job data that they were computed from. Results with a higher `number` replace earlier
+    ones.
+    """
 
     basis: str = ""
     items: dict[str, Finding] = {}
@@ -38,7 +47,9 @@ class Findings(msgspec.Struct, frozen=True, forbid_unknown_fields=True, gc=False
 
 
 class EvidenceRecord(msgspec.Struct, frozen=True, forbid_unknown_fields=True, gc=False):
-    """`Findings` with the key of their job."""
+    """The value of an evidence record: a job's key and the validator's results for its cross-run requirements (see
+    `Findings`).
+    """
 
     basis: str
     items: dict[str, Finding]
@@ -50,7 +61,7 @@ _decode = msgspec.json.Decoder(EvidenceRecord).decode
 
 
 def decode_evidence(value: bytes) -> EvidenceRecord:
-    """The record in a value. Raises `Rejected`."""
+    """Decode and validate an evidence record's value. Raises `Rejected` (BAD_EVIDENCE)."""
     if len(value) > MAX_EVIDENCE or not value.isascii():
         raise Rejected("BAD_EVIDENCE")
     try:

@@ -20,10 +20,10 @@ _REACH = re.compile(r"index ([0-9]{1,16}) position ([0-9]{1,16}) end ([0-9]{1,16
 
 
 class InputLoss(NamedTuple):
-    """The offsets since <= x < upto of an input partition are lost.
+    """A range of an input partition that retention has deleted: the offsets `since` <= x < `upto`.
 
-    last_index, position: of the last certified entry. end: the input's end offset, or 0 in a command that only
-    announces the loss to ingest.
+    `last_index` and `position` are the log index and input position of the last certified entry. `end` is the input's
+    end offset, or 0 in a command that only announces the loss to ingest.
     """
 
     home: Home

@@ -1,10 +1,9 @@
-"""Estimates the tip of a certified log from its last records. It does no I/O.
+"""Estimates the current end of a certified log (its `LogTip`) from its last records. It does no I/O.
 
-Full acceptance needs the whole log, which may be long, but a status check needs only its end. This module trusts one
-block as a starting point, and applies the acceptance rules to everything after it. Records of deposed or faulty leaders
-are therefore ignored, unless the trusted block is one of them. To guard against that, each of the first few blocks is
-tried, and the one with the most accepted successors wins. The result is an estimate, and only `finality verify` proves
-it.
+Full validation needs the whole log, which may be long, but a status check needs only its end. This module trusts one
+block as a starting point, and validates everything after it. Records of deposed or faulty leaders are therefore
+ignored, unless the trusted block is one of them. To guard against that, each of the first few blocks is tried, and the
+one with the most valid successors wins. The result is an estimate, and only `finality verify` proves it.
 """
 
 from __future__ import annotations
@@ -30,10 +29,10 @@ def tip_of_tail(
     homes: Mapping[int, Home] | None = None,
     rules: Sequence[tuple[Voters, ...]] = (),
 ) -> LogTip:
-    """Return the most likely tip, given the log's last records in order.
+    """Estimate the hash-chain position at the end of a certified log from its last `records`, given in order.
 
-    `first` is the tip of the empty log, with the current voters. `homes` maps epochs to their active sites, as far as
-    they are known. `rules` lists the voter sets that may have been in effect at the first record.
+    `first` is the position of the empty log, with the current voters. `homes` maps epochs to their active sites, as far
+    as they are known. `rules` lists the voter sets that may have been in effect at the first record.
     """
     if records and records[0].offset == 0:
         return _follow(first, home, records)[0]
@@ -55,7 +54,10 @@ def tip_of_tail(
 def tip_of_unbroken_tail(
     first: LogTip, home: Home, records: Sequence[Record], homes: Mapping[int, Home]
 ) -> LogTip | None:
-    """Like `tip_of_tail`, but None unless the first record is a block from which all others follow."""
+    """Return the hash-chain position after a log's last `records`, trusting the first one.
+
+    Return None unless that is a block and all later records are valid successors.
+    """
     block = decode_log_record(records[0].value) if records else None
     if not isinstance(block, Block) or not block.entries:
         return None
@@ -64,7 +66,7 @@ def tip_of_unbroken_tail(
 
 
 def tip_after(tip: LogTip, home: Home, records: Sequence[Record]) -> LogTip | None:
-    """Return the tip after these records, or None if any of them is not accepted."""
+    """Return the hash-chain position after validating `records` from `tip` on, or None if any of them is invalid."""
     tip, count = _follow(tip, home, records)
     return tip if count == len(records) else None
 

@@ -20,7 +20,10 @@ __all__ = ["Mirrored"]
 
 
 class Mirrored:
-    """Adds copy headers to one mirrored partition. `source` is the acceptance state at the start of its source."""
+    """Adds copy headers to the records of one partition that a third-party mirror wrote.
+
+    `source` validates them as the source site did, starting at the partition's beginning.
+    """
 
     def __init__(self, source: Tail) -> None:
         self._source = source

@@ -53,9 +53,10 @@ Place = tuple[int, int]  # as `Coordinate`
 
 
 class Pack(NamedTuple):
-    """The content of a pack. `first` is the first event's source header, and `places` and `values` cover all events.
+    """The decoded content of a pack, an input record with many events.
 
-    `traces` has one item for each event (b"" for none), or is empty.
+    `first` is the first event's source header. `places` and `values` hold each event's source position and bytes.
+    `traces` has each event's `traceparent` (b"" for none), or is empty.
     """
 
     first: SourceMark

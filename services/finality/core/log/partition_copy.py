@@ -1,13 +1,13 @@
 """Decides which records of one `input` or `log` partition to replicate to another site, and verifies the copy. No I/O.
 
-The acceptance rules run at both ends. Only records that are accepted at the source are sent, and a record counts as
-replicated only after it has been read back and accepted at the target. Overlapping copiers can therefore only write
-duplicates, and never change the order.
+The validation rules (`accept_input.py`, `accept_blocks.py`) run at both ends. Only records that are accepted at the
+source are sent, and a record counts as replicated only after it has been read back and accepted at the target.
+Overlapping copiers can therefore only write duplicates, and never change the order.
 
-Each record read back is compared with the one read at the source. Identical bytes lead to the same tip, so they need no
-further check. Any other record goes through acceptance. If it is accepted but differs from the source, another client
-has written to the copy, and the copier stops and reports the position. Because it compares the records themselves, a
-copier needs no input hash chain and hashes nothing that comes back unchanged.
+Each record read back is compared with the one read at the source. Identical bytes lead to the same log position, so
+they need no further check. Any other record is validated in full. If it is accepted but differs from the source,
+another client has written to the copy, and the copier stops and reports the position. Because it compares the records
+themselves, a copier needs no input hash chain and hashes nothing that comes back unchanged.
 
 This module enforces invariant I10: the logs of two sites share a prefix.
 """
@@ -29,24 +29,32 @@ Tip = InputTip | LogTip
 
 
 class Tail(Protocol):
-    """Applies the acceptance rules to one partition as it is read. `place` counts the accepted records."""
+    """Validates the records of one input or certified-log partition in order, and tracks the position reached.
+
+    `place` counts the accepted records.
+    """
 
     home: Home
     place: int
 
     @property
     def tip(self) -> Tip:
-        """The acceptance state after the last accepted record."""
+        """The reader's log position after the last accepted record."""
 
     def take(self, record: Record) -> str:
         """Process the next record. Return "" if it is accepted, or else the reason for ignoring it."""
 
     def follow(self, tip: Tip) -> None:
-        """Advance by one record to a tip that has already been verified elsewhere."""
+        """Advance by one record to the position `tip`, without validation, because the record was already validated at
+        the source.
+        """
 
 
 class InputTail:
-    """The `Tail` of an input partition, whose `place` is the input position. For `chained`, see `accept_input`."""
+    """Validates the records of an input partition in order.
+
+    `place` is the input position. With `chained=False`, the rolling input hash is not computed.
+    """
 
     def __init__(self, home: Home, tip: InputTip | None = None, chained: bool = True) -> None:
         self.home = home
@@ -55,7 +63,7 @@ class InputTail:
         self.place = self.tip.position
 
     def take(self, record: Record) -> str:
-        """See `Tail`."""
+        """Validate the next input record. Return "" if it is accepted, or else the reason for ignoring it."""
         answer = accept_input(record.key, record.value, record.headers, self.tip, self.home, self.chained)
         if isinstance(answer, str):
             return answer
@@ -64,14 +72,14 @@ class InputTail:
         return ""
 
     def follow(self, tip: Tip) -> None:
-        """See `Tail`."""
+        """Advance by one input record to the already validated position `tip`."""
         assert isinstance(tip, InputTip)
         self.tip = tip
         self.place += 1
 
 
 class LogTail:
-    """The `Tail` of a partition of the certified log."""
+    """Validates the records of a certified-log partition in order, and tracks its hash-chain position."""
 
     def __init__(self, home: Home, tip: LogTip, place: int = 0) -> None:
         self.home = home
@@ -79,7 +87,7 @@ class LogTail:
         self.place = place
 
     def take(self, record: Record) -> str:
-        """See `Tail`."""
+        """Validate the next certified-log record. Return "" if it is accepted, or else the reason for ignoring it."""
         answer = accept_record(record, self.tip, self.home, self.place)
         if isinstance(answer, str):
             return answer
@@ -88,7 +96,7 @@ class LogTail:
         return ""
 
     def follow(self, tip: Tip) -> None:
-        """See `Tail`."""
+        """Advance by one certified-log record to the already validated position `tip`."""
         assert isinstance(tip, LogTip)
         self.tip = tip
         self.place += 1
@@ -179,14 +187,18 @@ class Copy:
 
 
 def _said(tip: Tip, record: Record | Out) -> tuple[Tip, bytes]:
-    """Return a value that identifies a record at both sites: the tip after it and, for input, a hash of its content."""
+    """Return a value for comparing a record between two sites: the log position after it and, for an input record, a
+    hash of its content.
+    """
     if isinstance(tip, LogTip):
         return tip, b""
     return tip, input_next(ZERO_HASH, tip.position, record.key, record.value, carried(record.headers))
 
 
 def rebuild_advice(site: str) -> str:
-    """The end of a message about a standby that replication cannot bring up to date any more."""
+    """Return the advice that ends an error message when replication can no longer bring the standby `site` up
+    to date.
+    """
     return f"to replicate this standby again from a saved state, run: finality site rebuild {site}"
 
 

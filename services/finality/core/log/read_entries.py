@@ -48,10 +48,10 @@ class CertifiedEntry(msgspec.Struct, frozen=True, gc=False):
 
 
 class LogStart(NamedTuple):
-    """A starting point in the middle of a log.
+    """A starting point for reading in the middle of a certified log.
 
-    `tip` is the acceptance state before the record at `offset`. `earlier` lists the offsets of earlier certified blocks
-    that the reader also needs.
+    `tip` is the hash-chain position before the record at `offset`. `earlier` lists the offsets of earlier certified
+    blocks that the reader also needs.
     """
 
     tip: LogTip
@@ -114,7 +114,10 @@ class LogView:
 
 
 def leads_to(record: Record, stream: bytes, index: int, chain: bytes) -> list[CertifiedEntry]:
-    """The entries of a block that ends at a certified index and chain value; none for any other record."""
+    """Return a block's entries if they hash to the trusted `chain` value at `index`.
+
+    Return an empty list for any other record.
+    """
     block = decode_log_record(record.value)
     if not isinstance(block, Block) or (block.last, block.chain, len(block.previous)) != (index, chain.hex(), 64):
         return []
@@ -131,7 +134,7 @@ def entries_of(block: Block, stream: bytes, offset: int) -> list[CertifiedEntry]
 
 
 def _links(block: Block, stream: bytes) -> Iterator[bytes]:
-    """The chain value after each entry."""
+    """Yield the chain hash after each entry of a block."""
     chain = bytes.fromhex(block.previous)
     for number, row in enumerate(block.entries, block.first):
         chain = chain_next(stream, number, chain, row.position, row.ordinal, block.fold, bytes(row.entry))

@@ -57,9 +57,11 @@ def to_give_again(
 def is_superseded(
     command: CommandRecord, wanted: Sequence[CommandRecord], newer: Mapping[object, CommandRecord]
 ) -> bool:
-    """Whether the new epoch already has this one of the `wanted` commands, or a change that it would undo.
+    """Return whether `command` must not be reissued after a failover, because the new epoch already has it or has a
+    later change that it would undo.
 
-    `newer` maps each subject (see `matter_of`) to the new epoch's last command about it, in `bare` form.
+    `wanted` lists all candidates for reissue. `newer` maps each subject (see `matter_of`) to the new epoch's last
+    command about it, in the form that `bare` returns.
     """
     if command.op == "rollout" and (place := contract_named(command)) is not None:
         contract = newer.get(("contract", *place))

@@ -22,7 +22,9 @@ Marks = dict[tuple[str, int], Coordinate]
 
 
 def marks_of(records: Iterable[Record]) -> Marks:
-    """Return the highest coordinate of each source partition, including records that the fold would drop."""
+    """Return the highest source position (offset, ordinal) of each source partition in these input records, including
+    records that the fold would drop.
+    """
     found: Marks = {}
     for place, at in places_of(records):
         found[place] = max(found.get(place, at), at)
@@ -30,9 +32,9 @@ def marks_of(records: Iterable[Record]) -> Marks:
 
 
 def move_mark(headers: Headers, marks: Marks) -> tuple[tuple[str, int], Coordinate] | None:
-    """If the fold would accept the record as new, advance `marks` and return its source coordinate.
+    """Advance the source positions in `marks` by one input record, and return its source partition and position.
 
-    Else return None.
+    Return None if the fold would drop the record as a duplicate or as following a gap.
     """
     for name, content in headers:
         if name == SOURCE:
@@ -57,7 +59,9 @@ def folded_marks(records: Iterable[Record], before: Marks) -> Marks:
 
 
 def predecessors(records: Iterable[Record]) -> Marks:
-    """For each source partition, the predecessor that the first of these records names, if it names one."""
+    """Return, for each source partition, the source position just before its first record in `records`, if that
+    record's header specifies one.
+    """
     found: dict[tuple[str, int], tuple[int, int] | None] = {}
     for record in records:
         try:

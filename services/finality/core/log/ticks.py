@@ -1,4 +1,7 @@
-"""The tick record, which moves log time. From fold version 4 on, it also says which reports may be missing."""
+"""Defines the tick record, which advances log time.
+
+From fold version 4 on, a tick also lists lagging sources and ingest outages.
+"""
 
 from __future__ import annotations
 
@@ -32,7 +35,8 @@ Gap = tuple[int, int]  # the first and the last moment at which reports could no
 
 
 class Tick(msgspec.Struct, frozen=True, omit_defaults=True, forbid_unknown_fields=True):
-    """A tick, with times in ns UTC. `behind` lists the sources that lag, and `gaps` the periods without intake.
+    """A clock tick in the input log, with times in ns UTC. `behind` lists the lagging sources, and `gaps` the periods
+    in which no events could arrive.
 
     Each scope in `behind` is `TENANT/SOURCE`, `TENANT/`, `*`, `validator`, `collector:TENANT/SOURCE`,
     `collector:*/SOURCE` or `collector:TENANT/*`.
@@ -68,19 +72,28 @@ def read_tick(value: bytes | None, version: int = 4) -> Tick | None:
 
 
 def covers(scope: str, tenant: str, source: str | None) -> bool:
-    """Whether a scope includes a tenant's source. None stands for any source of the tenant."""
+    """Return whether a scope from a tick's list of lagging sources includes a tenant's source.
+
+    A `source` of None means any source of the tenant.
+    """
     if source is None:
         return scope == EVERY_SOURCE or scope.startswith(f"{tenant}/")
     return scope in (EVERY_SOURCE, f"{tenant}/", f"{tenant}/{source}")
 
 
 def evidence_scope(tenant: str) -> str:
-    """A scope that holds only the tenant's jobs that wait for evidence, because no source has this name."""
+    """Return a scope for a tick's `behind` list that delays only the tenant's jobs that wait for cross-run results.
+
+    It matches no real source.
+    """
     return f"{COLLECTOR}{tenant}/*"
 
 
 class Completeness:
-    """Follows the ticks of all partitions. times: the latest of each. gaps: the latest ones, merged and in order."""
+    """Tracks from the ticks of all partitions how far each source's events have been read, and when ingest was down.
+
+    `times` has each partition's latest tick time. `gaps` has the recent outages, merged and in order.
+    """
 
     def __init__(self, partitions: int) -> None:
         self.times = dict.fromkeys(range(partitions), 0)
@@ -104,18 +117,20 @@ class Completeness:
         self.add_gaps((int(first), int(last)) for first, last in tick.gaps)
 
     def add_gaps(self, gaps: Iterable[Gap]) -> None:
-        """Merge gaps into the known ones."""
+        """Merge outage periods into `gaps`, joining those that overlap."""
         for since, until in gaps:
             touched = [(since, until), *(gap for gap in self.gaps if gap[0] <= until and since <= gap[1])]
             merged = min(gap[0] for gap in touched), max(gap[1] for gap in touched)
             self.gaps = sorted({*self.gaps} - {*touched} | {merged})[-_KEPT_GAPS:]
 
     def gap_within(self, since: int, until: int) -> Gap | None:
-        """The latest gap that overlaps a period."""
+        """Return the latest ingest outage that overlaps the period from `since` to `until`, or None."""
         return next((gap for gap in reversed(self.gaps) if gap[0] <= until and since <= gap[1]), None)
 
     def behind(self) -> dict[str, int]:
-        """For each scope that is behind, a time up to which it is complete. That is 0 if no tick has shown one."""
+        """Return, for each lagging source scope, the time up to which its events are known to have been read, or 0 if
+        that is unknown.
+        """
         found: dict[str, int] = {}
         for scopes in self._behind.values():
             for scope, since in scopes.items():
@@ -123,5 +138,8 @@ class Completeness:
         return found
 
     def complete_until(self, tenant: str, source: str | None) -> int:
-        """The time before which all stored reports of a source have been read. See `covers`."""
+        """Return the time before which all stored events of a tenant's source have been read.
+
+        A `source` of None means all of the tenant's sources.
+        """
         return min([self.log_time, *(since for scope, since in self.behind().items() if covers(scope, tenant, source))])

@@ -14,7 +14,10 @@ _AT_ONCE = 2_048
 
 
 class FastContents(Contents):
-    """The accelerator holds the records uncompressed. Beyond 512 MiB it hands them to `Contents`, which packs them."""
+    """Collects a saved state from the `state` topic in the Rust accelerator, uncompressed.
+
+    Beyond 512 MiB it falls back to `Contents`, which compresses the records.
+    """
 
     def __init__(self) -> None:
         super().__init__()
@@ -22,14 +25,14 @@ class FastContents(Contents):
         self.is_ordered = self._native is not None
 
     def read(self, key: bytes | None, value: bytes | None) -> None:
-        """See `Contents`."""
+        """Process the next record of the `state` partition."""
         if self._native is None:
             super().read(key, value)
         else:
             self.read_all([(key, value)])
 
     def read_all(self, records: Sequence[tuple[bytes | None, bytes | None]]) -> None:
-        """See `Contents`."""
+        """Process a batch of the `state` partition's records, given as (key, value) pairs."""
         if self._native is None:
             super().read_all(records)
             return
@@ -39,13 +42,13 @@ class FastContents(Contents):
             self._hand_over()
 
     def rows(self) -> Iterator[tuple[bytes, bytes]]:
-        """See `Contents`."""
+        """Yield the committed item records in key order. This moves them from the accelerator to Python first."""
         if self._native is not None:
             self._hand_over()
         return super().rows()
 
     def items(self) -> Iterator[bytes]:
-        """See `Contents`."""
+        """Yield the saved state's items except the header."""
         if self._native is None:
             yield from super().items()
             return

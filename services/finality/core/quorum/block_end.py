@@ -19,7 +19,7 @@ _entry, _kind, _position = attrgetter("entry"), attrgetter("kind"), attrgetter("
 
 
 class BlockEnd:
-    """Tracks the highest index at which a block that starts at the window's first entry may end.
+    """Tracks the highest entry index at which the next block of uncertified entries may end.
 
     A block ends before the input record that would take it over 900 kB, unless that record's entries alone are larger.
     It also ends at a control entry that cannot share its block.
@@ -37,7 +37,10 @@ class BlockEnd:
         self._is_final = False
 
     def of(self, window: deque[OwnEntry], fold: int = 1) -> int:
-        """Return that index for a non-empty window. `fold` is the block's fold version."""
+        """Return the highest index at which the next block may end.
+
+        `window` holds the uncertified entries and must not be empty, and `fold` is the block's fold version.
+        """
         if window[0].number != self._first:
             self._begin(window[0].number)
         if not self._is_final:

@@ -67,7 +67,10 @@ def commit_of(contents: Contents, genesis: bytes, partition: int) -> CommitRecor
 def find_block(
     records: Iterable[Record], tip: LogTip, log_records: int, home: Home, marker: CommitRecord
 ) -> AcceptedBlock | str:
-    """The block that certified the commit record's digest, among log records that follow a tip; else LOG_SHRUNK."""
+    """Find the block that certified a saved state's digest, by validating log `records` from the position `tip` on.
+
+    Return LOG_SHRUNK if the log has no such block.
+    """
     for record in records:
         answer = accept_record(record, tip, home, log_records)
         if isinstance(answer, str):
@@ -111,9 +114,9 @@ def restore_state(contents: Contents, genesis: bytes, marker: CommitRecord) -> S
 
 
 def covers_deleted(marker: CommitRecord, first: int) -> bool:
-    """Whether retention deleted the input exactly up to the saved state, so that nothing after it is missing.
+    """Return whether retention deleted the input exactly up to the saved state, so that nothing after it is missing.
 
-    first: the input's first retained offset. The record that `check_input` needs is gone then.
+    `first` is the input's first retained offset. In this case, the record that `check_input` needs no longer exists.
     """
     return marker.offset + 1 == first
 

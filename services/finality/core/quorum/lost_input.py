@@ -55,9 +55,11 @@ def start_after_loss(
     control: ControlLog,
     marks: Marks,
 ) -> Start:
-    """Where a replica continues. `entries` lead from `state`, which is used up, to the end of `block`.
+    """Rebuild the fold's state from certified entries after input records were lost, and return the point at which a
+    replica resumes.
 
-    marks: for each source, the lost record that its first retained record names as its predecessor.
+    `entries` lead from `state`, which this function modifies, to the end of `block`. `marks` has, for each source
+    partition, the position of the lost record just before its first retained one.
     """
     rebuild = _Rebuild(genesis, state, control)
     for entry in entries:
@@ -110,7 +112,7 @@ class _Rebuild:
         state, key = self._state, entry["job"]
         job = state.jobs.get(key)
         if job is None:
-            if key in state.tombstones:  # It was forgotten, and its key was used again.
+            if key in state.tombstones:  # The job was evicted, and its key was used again.
                 del state.tombstones[key]
             tenant = key.partition("/")[0]
             contract = state.contracts.get((tenant, *entry["contract"])) or state.default(tenant)
@@ -151,7 +153,10 @@ class _Rebuild:
 
 
 def _redescribe(job: Job, entry: dict[str, Any], order: OrderKey) -> None:
-    """Give a job the description in an entry. Its values replace the known ones, and so does the lack of a message."""
+    """Restore a job's description from one of its entries.
+
+    The entry's values replace the known ones, and a missing message clears the known message.
+    """
     said = {field: entry[field] for field in _DESCRIBING if field in entry}
     if job.description is not None:
         whole = job.description.whole
@@ -160,7 +165,7 @@ def _redescribe(job: Job, entry: dict[str, Any], order: OrderKey) -> None:
 
 
 def _restate(job: Job, entry: dict[str, Any]) -> None:
-    """Give a job the evidence that an outcome or an amendment reports."""
+    """Restore a finished job's phase, times, metrics and flags from its outcome or amendment entry."""
     metrics = {
         name.removeprefix("metrics."): value
         for name, value in entry["actual"].items()

@@ -70,10 +70,11 @@ class Quarantine(NamedTuple):
 
 
 class AcceptedBlock(NamedTuple):
-    """An accepted block's offset, and the tips before and after it. `log_records` counts the accepted records before
+    """Summarises a validated block of the certified log: its Kafka offset and the hash-chain positions before and after
     it.
 
-    `marks` has a 4-byte checksum for each entry from index `first` on. It is empty if no comparison will need it.
+    `log_records` counts the accepted records before it. `marks` has a 4-byte checksum for each entry from index `first`
+    on. It is empty if no comparison will need it.
     """
 
     offset: int
@@ -189,7 +190,10 @@ class Replica:
         self.number = made[-1].index
 
     def _extend_fast(self, made: list[EmittedEntry], read: InputTip) -> None:
-        """As `_extend`, for entries among which there is no control entry."""
+        """Extend the replica's hash chain with new entries, using the accelerator.
+
+        `made` must not contain a control entry.
+        """
         last = (self.tip.stream, self._version, made[0].index - 1, self.chain)
         rows = self._kernels.extend_chain(last, made, read.position, read.chain, OwnEntry)
         self.window += rows
@@ -226,7 +230,9 @@ class Replica:
         return True
 
     def _compare(self, record: Record, before: LogTip) -> None:
-        """Compare an accepted block with the window now, or queue it until the fold has read that far."""
+        """Compare a certified block with this replica's own entries now, or queue it until the fold has read
+        that far.
+        """
         tip = self.tip
         if self.quarantine is not None:
             return
@@ -242,9 +248,10 @@ class Replica:
                 self._part(block)
 
     def _settle(self, block: AcceptedBlock) -> bool:
-        """Remove a block's entries from the window if this replica computed the same ones from the same input.
+        """Check that this replica computed a certified block's entries from the same input, and drop them from its
+        uncertified entries.
 
-        The digests among them may then be saved. Returns False on a mismatch.
+        The state at any digest among them may then be saved. Returns False on a mismatch.
         """
         tip = block.tip
         own = self._row(tip.index)
@@ -284,7 +291,7 @@ class Replica:
         return bytes(self._inputs[at : at + _MARK]) if at >= 0 else b""
 
     def _row(self, number: int) -> OwnEntry | None:
-        """The window's row with that number."""
+        """Return this replica's uncertified entry with the index `number`, or None."""
         if not self.window:
             return None
         place = number - self.window[0].number
@@ -293,28 +300,35 @@ class Replica:
     # -- voting and publishing ----------------------------------------------------------------
 
     def chain_at(self, number: int) -> bytes | None:
-        """Return this replica's chain hash at an index at or after the certified tip, or None if it is not known."""
+        """Return this replica's chain hash at an index at or after the last certified one, or None if it is
+        not known.
+        """
         if number == self.tip.index and self.agrees:
             return self.tip.chain
         row = self._row(number)
         return row.chain if row is not None else None
 
     def fact_at(self, number: int) -> HashAtIndex | None:
-        """What this replica attests at an index after the accepted tip, None when it has not reached it."""
+        """Return the hashes and input position that this replica would vote for at an uncertified index, or None if it
+        has not reached that index.
+        """
         row = self._row(number)
         return None if row is None else HashAtIndex(row.chain, row.position, row.input_chain)
 
     def row_at(self, number: int) -> OwnEntry | None:
-        """Return this replica's entry at an index after the certified tip, or None."""
+        """Return this replica's uncertified entry at the index `number`, or None."""
         return self._row(number)
 
     @property
     def agrees(self) -> bool:
-        """Whether this replica has reached the certified tip with the same results."""
+        """Whether this replica has caught up with the certified log and computed the same results."""
         return self.quarantine is None and not self._ahead and self.number >= self.tip.index
 
     def block(self, last: int, voters: tuple[VoterRow, ...]) -> Block | None:
-        """The next block, up to the certified index `last`; None when there is nothing to publish on this tip."""
+        """Build the next block from this replica's uncertified entries, up to the index `last` on which `voters` agree.
+
+        Return None if there is nothing to publish.
+        """
         if not self.agrees or not self.window or self.window[0].number != self.tip.index + 1:
             return None
         upto = self.certifiable(last)
@@ -347,7 +361,9 @@ class Replica:
         return self._offered[0]
 
     def certifiable(self, last: int) -> int:
-        """The greatest index <= `last` at which a block may end now: see `BlockEnd`. 0 when none."""
+        """Return the highest index up to `last` at which the next block may end (see `BlockEnd`), or 0 if there is
+        none.
+        """
         if not self.window or last < self.window[0].number:
             return 0
         return min(last, self._block_end.of(self.window, self.tip.fold))

@@ -23,7 +23,10 @@ _MAX_LINE = 64 * 2**20
 
 
 class Snapshot(NamedTuple):
-    """marker: where the state belongs in both logs. data: the gzip file. origin: where it was read, for messages."""
+    """A partition's complete fold state as a gzip file (`data`).
+
+    `marker` is the commit record that locates it in both logs, and `origin` says where it was read, for messages.
+    """
 
     marker: CommitRecord
     data: bytes

@@ -157,7 +157,7 @@ class Contents:
             self._counting = len(self._runs)
 
     def _pack(self, values: _Values) -> None:
-        """Move values into a compressed run, whose rows sort before older rows with the same key."""
+        """Move `values` into a compressed sorted batch, whose rows sort before older rows with the same key."""
         age = -len(self._runs)
         self._runs.add([(key, age, value) for key, value in values.items()])
         values.clear()

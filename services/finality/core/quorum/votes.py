@@ -69,7 +69,10 @@ class Proposal(msgspec.Struct, frozen=True):
 
 
 class Vote(msgspec.Struct, frozen=True):
-    """One voter's attestation of a fact. `signature` is its Ed25519 signature, or b"" if the site does not sign."""
+    """One voter's statement of the chain hash and input hash that it computed at an index.
+
+    `signature` is its Ed25519 signature, or b"" if the site does not sign.
+    """
 
     replica: str
     boot: str
@@ -81,7 +84,7 @@ class Vote(msgspec.Struct, frozen=True):
 
     @property
     def fact(self) -> HashAtIndex:
-        """The part in which voters must agree."""
+        """The values on which voters must agree: the chain hash, the input position and the input hash."""
         return HashAtIndex(self.chain, self.position, self.input_chain)
 
 
@@ -119,9 +122,9 @@ class LeaderLease(msgspec.Struct, frozen=True):
 
 
 class PartitionView(msgspec.Struct, frozen=True):
-    """One partition's data, read after the writes of the same exchange.
+    """One partition's lease, proposal and votes, as read from the vote store after the writes of the same round trip.
 
-    `rows` has the voters that have written, by ID.
+    `rows` has the state of each voter that has written, by voter ID.
     """
 
     lease: LeaderLease | None
@@ -138,7 +141,9 @@ class LeaseWrite(msgspec.Struct, frozen=True):
 
 
 class ProposeWrite(msgspec.Struct, frozen=True):
-    """Replace the proposal, unless one of a higher term is there."""
+    """A write to the vote store that replaces a partition's proposal, unless the stored one is from a later leader
+    election.
+    """
 
     partition: int
     proposal: Proposal
@@ -179,11 +184,12 @@ def certify(
     voters: Collection[str],
     quorum: int,
 ) -> tuple[int, tuple[Vote, ...]] | None:
-    """Return the highest index at which `quorum` distinct voters agree with the leader, and their votes by voter ID.
+    """Return the highest index at which `quorum` distinct voters agree with the leader, and their votes in voter ID
+    order.
 
-    `own` returns the leader's fact at an index, or None if the leader has dropped it, has not reached it, or does not
-    want to certify it. A row's key is the voter ID, and the store lets only that voter write it. Votes from IDs outside
-    `voters`, and votes at or after a voter's conflict, are ignored (I4).
+    `own` returns the leader's own hashes at an index, or None if the leader has dropped it, has not reached it, or does
+    not want to certify it. A row's key is the voter ID, and the store lets only that voter write it. Votes from IDs
+    outside `voters`, and votes at or after a voter's conflict, are ignored (I4).
     """
     found: dict[int, dict[str, Vote]] = {}
     for replica in sorted(rows):
@@ -216,7 +222,7 @@ def _countable(row: VoterState) -> dict[int, Vote]:
 def merge_rows(one: VoterState, other: VoterState) -> VoterState:
     """Merge a voter's rows from two stores. Votes only accumulate, so no majority of stores is needed.
 
-    Different facts at one index in the two stores are a conflict, just as they would be in one store. Raises
+    Different hashes at one index in the two stores are a conflict, just as they would be in one store. Raises
     `ValueError` for rows of different voters.
     """
     if one.replica != other.replica:
@@ -244,7 +250,9 @@ def quorum_index(rows: Mapping[str, VoterState], voters: Collection[str], quorum
 def is_outvoted(
     rows: Mapping[str, VoterState], own: Callable[[int], HashAtIndex | None], voters: Collection[str], quorum: int
 ) -> bool:
-    """Whether a quorum has voted for a fact that contradicts `own`, so that it can never agree with this replica."""
+    """Return whether a quorum has voted for hashes that differ from this replica's (`own`), so that it can never agree
+    with this replica.
+    """
     others: Counter[tuple[int, HashAtIndex]] = Counter()
     for replica, row in rows.items():
         if replica in voters:

@@ -1,4 +1,4 @@
-"""What the node agent and the API exchange, and the record of what the guard and the watchdog did."""
+"""Defines the messages between the node agent and the API, and the stored records of the agent's interventions."""
 
 from __future__ import annotations
 
@@ -43,7 +43,10 @@ _Metrics = dict[
 
 
 class Intervention(msgspec.Struct, frozen=True, omit_defaults=True):
-    """One decision. at: milliseconds since the Unix epoch. advised: it was only recorded, and not carried out."""
+    """One decision to intervene in a job or node, such as freezing or killing.
+
+    `at` is in ms since the Unix epoch. `advised` means that it was only recorded, and not carried out.
+    """
 
     at: _Milliseconds
     action: Action
@@ -52,7 +55,10 @@ class Intervention(msgspec.Struct, frozen=True, omit_defaults=True):
 
 
 class Interventions(msgspec.Struct, frozen=True):
-    """The decisions about one job on one node, oldest first. job: its key, or "" for those about the node itself."""
+    """The interventions in one job on one node, oldest first.
+
+    `job` is the job key, or "" for interventions in the node itself.
+    """
 
     job: str
     node: str
@@ -76,15 +82,18 @@ INTERVENTIONS = Collection(
 
 
 def interventions_id(job: str, node: str, author: str) -> str:
-    """The ID of a note. Each author has its own, so that the agent and the controller never overwrite each other."""
+    """Return the ID under which a job's interventions on a node are stored.
+
+    It includes the author, so that the agent and the Kubernetes controller never overwrite each other.
+    """
     return sha256(f"{job} {node} {author}".encode()).hexdigest()[:32]
 
 
 class JobReference(msgspec.Struct, frozen=True, omit_defaults=True):
-    """What a node knows about the identity of a job.
+    """Identifies a job as the node agent sees it, so that the API can find its job key.
 
-    id: NAME@ID of a script, or the ID in the cgroup name of a Pod or Slurm job. name: the Pod's name, or the ID by
-    which `sacct` lists the job, which differs for the task of an array. namespace: the Pod's.
+    `id` is NAME@ID for a script, or the ID in the cgroup name of a Pod or Slurm job. `name` is the Pod's name, or the
+    ID by which `sacct` lists the job, which differs for the task of an array. `namespace` is the Pod's namespace.
     """
 
     kind: Literal["script", "pod", "slurm"]
@@ -108,7 +117,10 @@ class JobReport(msgspec.Struct, frozen=True, omit_defaults=True):
 
 
 class AgentReport(msgspec.Struct, frozen=True, omit_defaults=True):
-    """One request of an agent. instance: the third part of its cluster's job keys, or "" for any."""
+    """The body of a node agent's report to the API.
+
+    `instance` is the instance in its cluster's job keys, or "" for any.
+    """
 
     node: Annotated[str, Meta(pattern=NODE_NAME)]
     instance: Annotated[str, Meta(max_length=256)] = ""
@@ -117,7 +129,10 @@ class AgentReport(msgspec.Struct, frozen=True, omit_defaults=True):
 
 
 class JobPolicy(msgspec.Struct, frozen=True, omit_defaults=True):
-    """The rules of a job's contract. cpu_percent: of one core. Zero and empty values mean that there is no limit."""
+    """The resource and hang limits that a job's contract sets for the node agent.
+
+    `cpu_percent` is relative to one core. Zero and empty values mean that there is no limit.
+    """
 
     priority: Priority = "normal"
     cpu_percent: int = 0

@@ -99,7 +99,7 @@ class Letter(NamedTuple):
 
 
 def letter_of(record: Record) -> Letter | None:
-    """Parse a record of the dead-letter topic, or return None if it is a progress mark."""
+    """Parse a record of the dead-letter topic, or return None if it only marks the projector's progress."""
     headers = dict(record.headers)
     index = index_of(record.headers)
     if index is None or headers.get("ce_type") == MARK_TYPE:

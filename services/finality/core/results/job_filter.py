@@ -58,12 +58,15 @@ class JobFilter:
 
     @property
     def has_pattern(self) -> bool:
-        """Whether it has a pattern for the key or the name."""
+        """Whether the filter has a pattern for the job's key or name."""
         return self._glob is not None or self._names is not None
 
     @property
     def longest_literal(self) -> str:
-        """A text that every match has in its key, its name or its series."""
+        """The longest literal substring of the filter's patterns.
+
+        Every matching job contains it in its key, name or series.
+        """
         return max((run for glob in (self._glob, self._names) if glob for run in glob.literals()), key=len, default="")
 
     def takes_origin(self, tenant: str, source: str) -> bool:

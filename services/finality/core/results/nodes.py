@@ -1,7 +1,7 @@
-"""What the node agent reports about its machine, and how components read those reports.
+"""Defines the node agent's report about its machine, and reads the stored reports.
 
-The API stores the latest report of each node as a note, so reports never enter the input log. A report contains its
-own history. A value that the agent could not measure is None, never zero.
+The API stores the latest report of each node in the notes topic, so reports never enter the input log. A report
+contains its own history. A value that the agent could not measure is None, never zero.
 """
 
 from __future__ import annotations
@@ -34,7 +34,10 @@ class Pressure(msgspec.Struct, frozen=True, omit_defaults=True):
 
 
 class Point(msgspec.Struct, frozen=True, array_like=True):
-    """The means of one minute. at: its end, in seconds since the Unix epoch. The others are shares from 0 to 1."""
+    """A node's mean CPU use, memory use and pressure over one minute, as fractions from 0 to 1.
+
+    `at` is the minute's end, in seconds since the Unix epoch.
+    """
 
     at: _Count
     cpu: _Share | None = None
@@ -45,18 +48,17 @@ class Point(msgspec.Struct, frozen=True, array_like=True):
 
 
 class NodeReport(msgspec.Struct, frozen=True, omit_defaults=True, kw_only=True):
-    """The state of one node.
+    """The state of one node, as its agent reports it.
 
-    at: when the API received the report, in milliseconds since the Unix epoch. cpu, memory: the shares in use, from 0
-    to 1. load: the one-minute load average for each core. cpu_drift: the standard deviation of CPU use divided by its
-    mean, over `history`. history: the last hour, oldest first.
-
-    stable_seconds: the length of the current stable period, which is 0 during a disturbance. mean_stable_seconds: the
-    mean length of the stable periods in the last seven days, including the current one. disturbances: their number in
-    those days. disturbance: the cause of the current or latest one.
-
-    jobs, frozen: how many jobs the agent watches and has frozen. is_short_of_memory: the guard's memory breaker is
-    open.
+    - `at` is when the API received the report, in milliseconds since the Unix epoch.
+    - `cpu` and `memory` are the fractions in use, from 0 to 1. `load` is the one-minute load average per core.
+    - `history` covers the last hour, oldest first. `cpu_drift` is the standard deviation of CPU use over it, divided by
+      the mean.
+    - `stable_seconds` is the length of the current stable period, which is 0 during a disturbance.
+      `mean_stable_seconds` is the mean length of the stable periods in the last seven days, including the current one.
+    - `disturbances` counts the disturbances in those days, and `disturbance` is the cause of the current or latest one.
+    - `jobs` and `frozen` count the jobs that the agent watches and has frozen.
+    - `is_short_of_memory` means that the guard's memory circuit breaker is open.
     """
 
     node: Annotated[str, msgspec.Meta(pattern=NODE_NAME)]

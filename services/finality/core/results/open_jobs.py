@@ -17,7 +17,10 @@ _BATCH_BYTES = MAX_COMMAND - 200  # leaves room for the other fields of the comm
 
 
 class OpenJob(NamedTuple):
-    """silent: for how long the job has had no event, in ns of log time. obstacle: why it cannot be closed, or ""."""
+    """An open job as `finality jobs close` lists it.
+
+    `silent` is how long it has had no event, in ns of log time. `obstacle` is why it cannot be closed, or "".
+    """
 
     key: str
     phase: str
@@ -26,10 +29,11 @@ class OpenJob(NamedTuple):
 
 
 def describe_job(state: State, job: Job) -> OpenJob:
-    """An open job as the operator sees it.
+    """Summarise an open job for `finality jobs close`.
 
-    Silence counts from the time of the job's newest event or from the milestone after its arrival, whichever is
-    earlier. The first covers jobs from before fold version 3, and the second covers missing and future times.
+    Its silence counts from the time of its newest event or from the timeline milestone after that event's arrival,
+    whichever is earlier. The first covers jobs from before fold version 3, and the second covers missing and future
+    times.
     """
     times = [state.log_time, job.silent_since or state.log_time, *([] if job.latest == NO_TIME else [job.latest])]
     return OpenJob(job.key, job.phase, state.log_time - min(times), obstacle_of(job))
@@ -42,7 +46,7 @@ def silent_jobs(state: State, duration: int) -> Iterator[OpenJob]:
 
 
 def close_batches(keys: Iterable[str]) -> Iterator[str]:
-    """The values for the field `job` of as few `close` commands as the size limit of a command allows."""
+    """Split job keys into as few `close` commands as the size limit allows, and yield each command's `job` field."""
     batch: list[str] = []
     size = 0
     for key in keys:

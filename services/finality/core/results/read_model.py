@@ -46,7 +46,8 @@ MANY = b"+"  # replaces the block offsets if there are too many for a row
 
 
 class Checkpoint(msgspec.Struct, frozen=True):
-    """The rows are current up to the log's `offset`, where the acceptance state was `tip`.
+    """The job table's checkpoint: its rows are current up to `offset` in the certified log, whose hash-chain position
+    there is `tip`.
 
     `build` identifies the writer that created this table. Jobs that the fold had evicted before index `since` are
     missing, and 0 means that the table is complete.
@@ -217,7 +218,7 @@ def rows_of(gathered: dict[str, tuple[list[int], LatestEntry | None]]) -> list[J
 
 
 def row_of(job: str, word: LatestEntry | None, offsets: Iterable[int] = ()) -> JobRow:
-    """The row of one job."""
+    """Encode one job's latest entry (`word`) and block offsets as a row of the job table."""
     return JobRow(job.encode(), tuple(offsets), _encoder.encode(word) if word is not None else b"")
 
 

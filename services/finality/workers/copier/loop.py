@@ -71,7 +71,9 @@ class CopierInterfaces(NamedTuple):
 
 
 class Tails(NamedTuple):
-    """The acceptance state of one target partition's input and log when the copier starts."""
+    """The validators of one target partition's input and certified log, positioned at the target's end when the copier
+    starts.
+    """
 
     input: InputTail
     log: LogTail
@@ -160,7 +162,10 @@ class _Lane:
         return not planned or self.log.copy.taken_over or self.tails.log.tip.position >= source.place
 
     def is_standby_after(self, epoch: float) -> bool:
-        """Whether another site has become active in a later epoch. That change reaches the partitions one by one."""
+        """Return whether a site other than the target has become active in an epoch after `epoch`.
+
+        Such a change reaches the partitions one by one.
+        """
         tip = self.tails.input.tip
         return tip.epoch > epoch and tip.active != self.home
 
@@ -256,8 +261,9 @@ class Copier:
         lane.log.look()
 
     def _wait_s(self, now: int) -> float:
-        """Return the poll timeout. It is short after input, because a log record often follows and cannot wake the
-        loop.
+        """Return the poll timeout for the source's input.
+
+        It is short after recent activity, because a log record often follows and cannot wake the loop.
         """
         if now - self._heard_at < 0.5e9 * self._options.quiet_s or any(lane.is_busy for lane in self._lanes.values()):
             return self._options.poll_s

@@ -22,8 +22,10 @@ class Freshness:
         self._place = -1  # the position of the last record before that end, once it is read
 
     def look(self, end: End | None, position: int, read: int, held: int) -> None:
-        """Update `at`. `end` and `position` are source offsets; `read` and `held` are the source's and target's
-        positions.
+        """Advance `at` if the target has caught up with the sampled end offset of the source.
+
+        `end` and `position` are the source reader's end offset and next offset. `read` and `held` count the records
+        accepted at the source and confirmed at the target.
         """
         if self._end is None:
             self._end, self._place = end, -1

@@ -45,7 +45,7 @@ class Stream:
     def sink(self, partition: int, place: int, take: Callable[[Sequence[Record]], int]) -> StreamSink:
         """Create the sink of a partition whose last accepted position is `place`.
 
-        `take` applies the acceptance rules to records that were read back, and returns the new position.
+        `take` validates the records that were read back from the target, and returns the new position.
         """
         self._sinks[partition] = StreamSink(self, partition, place, take)
         return self._sinks[partition]
@@ -75,7 +75,7 @@ class Stream:
 
 
 class StreamSink:
-    """A `Sink` for one partition."""
+    """Writes replicated records to one partition of the target site, and confirms them by reading them back."""
 
     def __init__(self, stream: Stream, partition: int, place: int, take: Callable[[Sequence[Record]], int]) -> None:
         self._stream = stream
@@ -120,7 +120,10 @@ class StreamSink:
         self._doubt_since = now
 
     def poll(self) -> list[SinkReport]:
-        """See `Sink`."""
+        """Return the progress reports since the last call, and request a resend of records that were not accepted.
+
+        Raises `IntegrityFault` (COPY_REFUSED) if that keeps failing.
+        """
         if self._doubt_since >= 0:
             if not self._stood_at_end_of(self._doubt_since):
                 return []
@@ -141,17 +144,17 @@ class StreamSink:
         return [SinkReport(self._place, False)]
 
     def submit(self, records: Iterable[Out]) -> None:
-        """See `Sink`."""
+        """Queue records for the target partition, and pass as many as possible to the producer."""
         self._rest.extend(records)
         self._push()
 
     @property
     def ready(self) -> bool:
-        """See `Sink`."""
+        """Whether the sink knows the target's position and has passed all submitted records to the producer."""
         return self._reported >= 0 and self._doubt_since < 0 and not self._rest
 
     def close(self) -> None:
-        """See `Sink`; the stream is closed by its owner."""
+        """Discard the unsent records. The shared `Stream` is closed by its owner."""
         self._rest.clear()
 
     def _begin(self) -> list[SinkReport]:

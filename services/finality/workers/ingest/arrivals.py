@@ -18,7 +18,11 @@ _LATEST_MS = 9 * 10**12
 
 
 def with_arrival(event: Event, record: Record, stored_ms: int) -> Event:
-    """The event as version 4 reads it. The offset orders the records of one millisecond."""
+    """Return the event with the fields of fold version 4: `history`, and `stored` if the event is late, undated or
+    imported.
+
+    The record's offset is added to the `stored` time, so that records of the same millisecond keep their order.
+    """
     stored = stored_ms * 10**6 + record.offset % 10**6
     is_history = event.history or (HISTORY, b"true") in record.headers
     date = event.end or event.start or event.at
@@ -28,7 +32,7 @@ def with_arrival(event: Event, record: Record, stored_ms: int) -> Event:
 
 
 def before_version_4(event: Event) -> Event:
-    """The event without what earlier fold versions reject."""
+    """Return the event without the fields and unreadable metrics that fold versions before 4 reject."""
     if not (event.stored or event.history or UNREADABLE in event.metrics.values()):
         return event
     metrics = {name: value for name, value in event.metrics.items() if value != UNREADABLE}

@@ -51,7 +51,7 @@ class Commits:
 
     @property
     def is_empty(self) -> bool:
-        """Whether all offsets have been stored."""
+        """Whether no offsets are waiting to be committed."""
         return not (self._gathering or self._waiting or self._refused)
 
     def take(self) -> list[tuple[SourcePartition, int]]:

@@ -1,6 +1,6 @@
-"""Marks endings that reached Kafka promptly but waited there for ingest.
+"""Adds the label `finality.delayed` to terminal events that reached Kafka promptly but waited there for ingest.
 
-Without the mark, such a run would look like imported history, which opens no alert and triggers no action.
+Without the label, such a run would look like imported history, which opens no alert and triggers no action.
 """
 
 from __future__ import annotations
@@ -19,22 +19,32 @@ _PROMPT_MS = 3_600_000
 
 
 class Delays:
-    """now_ns: the wall clock. is_enabled: whether the site's fold version knows the mark."""
+    """Detects and labels terminal events that waited in Kafka for over ten minutes before ingest read them.
+
+    `now_ns` returns the wall clock time. `is_enabled` returns whether the site's fold version supports the label.
+    """
 
     def __init__(self, now_ns: Callable[[], int], is_enabled: Callable[[], bool]) -> None:
         self._now_ns = now_ns
         self._is_enabled = is_enabled
 
     def has_waited(self, stored: int) -> bool:
-        """Whether the events of a record need `marked`. stored: when Kafka received it, in ms."""
+        """Return whether a record waited so long in Kafka that its events need the delay label.
+
+        `stored` is when Kafka received it, in ms.
+        """
         return 0 < stored < self.waited_before() and self._is_enabled()
 
     def waited_before(self) -> int:
-        """A record that Kafka received before this time has waited, in ms."""
+        """Return the cutoff time in ms: a record that Kafka received earlier counts as delayed."""
         return self._now_ns() // 10**6 - _WAITED_MS
 
     def marked(self, event: Event, encoded: bytes, stored: int) -> tuple[Event, bytes]:
-        """The event and its value in the input, unchanged if it was already old or has no room for the label."""
+        """Return a terminal event with the delay label added, and its encoded value.
+
+        Both are unchanged if the event is not terminal, was already old when Kafka received it, or has no space for the
+        label.
+        """
         ended = event.end or event.at
         if event.phase not in ENDED or not ended or stored - int(ended) // 10**6 > _PROMPT_MS:
             return event, encoded

@@ -237,7 +237,10 @@ class Ingest:
             self._sessions[place] = Session(base)
 
     def _restart_recreated(self) -> None:
-        """Under its old id, the records of a recreated topic would be skipped, or dropped as duplicates (I13)."""
+        """Restart the consumer's sessions if a source topic was deleted and recreated.
+
+        Under the old topic ID, its records would be skipped, or dropped as duplicates (I13).
+        """
         if self._watch is None:
             return
         ids = self._watch.topic_ids()
@@ -253,8 +256,11 @@ class Ingest:
             self._restart_sessions(self._watch)
 
     def _restart_after_loss(self) -> None:
-        """After lost input, the fold may not know the predecessor that the next record of a session names. Offsets are
-        committed only after the control topic was read, so new sessions repeat all that the fold may have dropped."""
+        """Restart the consumer's sessions after an operator has accepted a loss of input records.
+
+        The fold may then not know the predecessor that a session's next record refers to. Offsets are committed only
+        after the control topic was read, so new sessions resend everything that the fold may have dropped.
+        """
         losses = 0 if self._roles is None else self._roles.log.input_losses
         if losses != self._losses and self._sessions and self._watch is not None:
             self._restart_sessions(self._watch)
@@ -266,7 +272,10 @@ class Ingest:
         self._follow_group()
 
     def _may_pack(self) -> bool:
-        """Whether events may be written as packs. Once true, it stays true, because fold versions never decrease."""
+        """Return whether ingest may write many events in one input record (a pack).
+
+        Once true, it stays true, because fold versions never decrease.
+        """
         now = self._clock.monotonic_ns()
         if self._packs or self._roles is None or self._roles.log.fold < 2 or now - self._asked_at < _ASK_NS:
             return self._packs
@@ -336,7 +345,10 @@ class Ingest:
 
 
 def _must_end(report: Delivery) -> DependencyError:
-    """Return the fatal error for a failed delivery. What was sent is in doubt, and only a new session resends it."""
+    """Return the fatal error for a failed delivery.
+
+    It is unknown which records were stored, and only a restart of ingest resends them.
+    """
     remedy = "set max.message.bytes as shown by `finality setup check`" if report.error == "MSG_SIZE_TOO_LARGE" else ""
     error = DependencyError(
         f"ingest: the broker rejected a record for input partition {report.partition} ({report.error}); nothing was "

@@ -78,7 +78,10 @@ def by_root(event: Event) -> str:
 
 
 class RecordMapper(Protocol):
-    """Maps whole records. It replaces the choice of a source where the result depends on a record's offset or key."""
+    """Converts whole source records to events.
+
+    It replaces a source adapter where the result depends on a record's offset or key.
+    """
 
     def map(self, raw: RawRecord) -> Mapped:
         """The events of a record from the latest batch. Raises `Rejected`."""
@@ -114,7 +117,7 @@ class _Waiting:
         self.size = 0
 
     def extend(self, places: list[tuple[int, int]], values: list[bytes], size: int) -> None:
-        """Add events without traces. size: their bytes."""
+        """Buffer several events that have no trace header. `size` is their total size in bytes."""
         self.places += places
         self.values += values
         self.traces += [b""] * len(values)
@@ -122,9 +125,9 @@ class _Waiting:
 
 
 class Session:
-    """One assignment of a source partition to this process.
+    """Ingest's state for a source partition while the consumer group assigns it to this process.
 
-    `before` is the last coordinate sent, by input partition.
+    `before` has the source position of the last event sent to each input partition.
     """
 
     __slots__ = ("base", "before", "next_offset", "waiting")
@@ -192,7 +195,9 @@ class BatchMapper:
                 yield _release(place, session, target)
 
     def _with_kernels(self, run: list[RawRecord], most: int) -> Iterable[tuple[Any, Iterable[RawRecord]]]:
-        """Parts of the records, each with the accelerator's settings for their source, or None to map it in Python."""
+        """Split a source partition's records into consecutive groups, each with the accelerator's settings for its
+        source, or None if Python must map it.
+        """
         is_plain = self._kernels is not None and most > 1 and self._rates is None and self._records is None
         kernel = getattr(self._choose(run[0].place.topic, b"", ()), "kernel", None) if is_plain else None
         if kernel is None or not kernel.may_have_secrets(b"\n".join([raw.record.value or b"" for raw in run])):
@@ -200,7 +205,9 @@ class BatchMapper:
         return groupby(run, lambda raw: None if kernel.may_have_secrets(raw.record.value or b"") else kernel)
 
     def _map_fast(self, kernel: Any, run: list[RawRecord], session: Session, most: int) -> Iterator[Out]:
-        """The same as `_map_run`. The accelerator maps what it can."""
+        """Map consecutive records of one source partition to input records, using the accelerator where possible and
+        Python for the rest.
+        """
         place = run[0].place
         key_of, number = self._keys.get(place.topic, by_job), 0
         while kernel is not None and key_of in (by_job, by_root) and number < len(run):
@@ -323,18 +330,23 @@ class BatchMapper:
         return full
 
     def _over_limit(self, rates: RateWindows, raw: RawRecord, events: Sequence[tuple[Event, bytes]]) -> str:
-        """A record that does not fit into one input record is counted but not diverted: `_divert` cannot split it."""
+        """Count a record's events against the rate limits, and return the tenant whose limit rejects it, or "".
+
+        A record that does not fit into one input record is counted but never rejected, because `_divert` cannot split
+        it.
+        """
         fits = len(raw.record.value or b"") <= self._part
         return rates.exceeded_by(raw, [event.job for event, _ in events], fits)
 
     def _divert(
         self, raw: RawRecord, session: Session, tenant: str, events: Sequence[tuple[Event, bytes]], key_of: PartitionKey
     ) -> Iterator[Out]:
-        """The dead letter of a record over its tenant's limit.
+        """Yield the dead letters for a source record that exceeds its tenant's rate limit.
 
-        After a restart, ingest may decide differently about a record that it reads again. The letter therefore takes
-        the partitions and source coordinates of the events that it replaces. The fold then keeps either the letter or
-        the events. In any other partition, it could drop the letter as a repeat although the events never arrived.
+        After a restart, ingest may decide differently about a record that it reads again. The dead letters therefore
+        use the partitions and source positions of the events that they replace, so the fold keeps either the dead
+        letter or the events. In any other partition, it could drop the dead letter as a duplicate although the events
+        never arrived.
         """
         place, record = raw.place, raw.record
         refusal = Rejected("RATE_LIMITED", f"tenant {tenant} exceeded events_per_second")

@@ -1,4 +1,6 @@
-"""Splits many events into packs at once, at the same places as adding them one by one would."""
+"""Splits a list of events into packs (multi-event input records) in one pass, at the same boundaries as adding them one
+by one would.
+"""
 
 from __future__ import annotations
 
@@ -10,9 +12,9 @@ __all__ = ["cuts"]
 
 
 def cuts(values: Sequence[bytes], held: int, size: int, most: int, most_bytes: int) -> Iterator[tuple[int, int, bool]]:
-    """Splits events into packs. For each one: where it ends, the bytes that it gains, and whether it is full.
+    """Split encoded events into packs, and yield (end index, bytes added, whether it is full) for each pack.
 
-    held, size: the events and the bytes that the first pack already has.
+    `held` and `size` are the events and bytes that the first pack already has. `most` and `most_bytes` limit each pack.
     """
     totals, start = [0, *accumulate(map(len, values))], 0
     while start < len(values):

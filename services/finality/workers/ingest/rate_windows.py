@@ -17,11 +17,14 @@ from finality.core.results.dead_letter import REPLAY
 __all__ = ["WINDOW_S", "RateWindows"]
 
 WINDOW_S = 10
-_KEPT = 10_000  # windows of a tenant; forgetting one can only admit more
+_KEPT = 10_000  # windows of a tenant; evicting one can only admit more events
 
 
 class RateWindows:
-    """rates: events per second, for the tenants that have a limit. limited: how many of their events were rejected."""
+    """Enforces per-tenant rate limits on events in fixed time windows.
+
+    `rates` has the allowed events per second of each limited tenant, and `limited` counts its rejected events.
+    """
 
     def __init__(self, rates: Mapping[str, float]) -> None:
         self.rates = rates
@@ -54,5 +57,5 @@ class RateWindows:
         return ""
 
     def figures(self) -> list[Figure]:
-        """The rejected events of each tenant that has a limit."""
+        """Return the metric that counts the rejected events of each rate-limited tenant."""
         return list(by_label("finality_tenant_limited_events_total", self.limited))

@@ -1,4 +1,4 @@
-"""Finds the sender and the arrival time of source records. A producer can choose neither."""
+"""Determines the sender and the arrival time of source records, in a way that a producer cannot forge."""
 
 from __future__ import annotations
 
@@ -19,8 +19,11 @@ _HEADERS, _TIME = attrgetter("record.headers"), attrgetter("record.timestamp")
 
 
 class Senders:
-    """`check` verifies the senders that the API has signed. `now_ns` replaces the records' timestamps, for the topics
-    in which producers set those."""
+    """Determines each source record's sender and arrival time.
+
+    `check` verifies the sender header that the API signed. If `now_ns` is given, the time of reading replaces the
+    record's timestamp, for topics in which producers set their own timestamps.
+    """
 
     def __init__(self, check: CheckSenders | None = None, now_ns: Callable[[], int] | None = None) -> None:
         self._check, self._now_ns = check, now_ns
@@ -28,8 +31,8 @@ class Senders:
         self._topic, self._read_ms = b"", 0
 
     def begin(self, run: list[RawRecord], is_recorded: bool) -> None:
-        """Process consecutive records of one partition, and remove their signatures so that no dead letter
-        shows one.
+        """Verify the senders of a batch of one partition's records, and remove their signature headers so that no dead
+        letter shows one.
         """
         self._topic = f"topic {run[0].place.topic}".encode() if is_recorded else b""
         self._read_ms = self._now_ns() // 10**6 if self._now_ns else 0
@@ -43,7 +46,9 @@ class Senders:
             run[number] = RawRecord(raw.place, replace(raw.record, headers=raw.record.headers[:-1]), raw.is_unreadable)
 
     def arrivals(self, records: Iterable[RawRecord]) -> list[Arrival]:
-        """The arrivals of some of those records, or none before fold version 4."""
+        """Return (arrival time, sender) for records of the batch last passed to `begin`, or an empty list before fold
+        version 4.
+        """
         topic, name_of, now = self._topic, self._names.get, self._read_ms
         if topic and not (now or self._names):  # This is the accelerator's usual case.
             return list(zip(map(_TIME, records), repeat(topic)))

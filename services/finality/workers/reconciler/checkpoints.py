@@ -18,13 +18,15 @@ from finality.workers.reconciler.partition import PartitionContext
 __all__ = ["LastSave", "renew_checkpoint"]
 
 _FIRST_FOLD = 3
-_TRIES = 2  # Ingest may go on writing, and then another voter or the next start takes over.
+_TRIES = 2  # Ingest may keep writing, and then another voter or the next start saves the state.
 _FOLLOWER_NS = 500_000_000  # A leader that was stopped at the same moment needs this voter for its quorum.
 _LIMIT_NS = 5_000_000_000
 
 
 def renew_checkpoint(place: PartitionContext, appender: Appender) -> None:
-    """Request a digest if this process leads the partition and its saved state has lost its input record."""
+    """Append a checkpoint record, so that the state is saved again, if this process leads the partition and retention
+    has deleted the saved state's input record.
+    """
     replica = place.seat.replica
     if replica.needs_checkpoint and _append(place, appender):
         replica.needs_checkpoint = False
@@ -45,7 +47,10 @@ def _append(place: PartitionContext, appender: Appender) -> bool:
 
 
 class LastSave:
-    """The shutdown of one reconciler. The loop keeps stepping, without writing ticks, until `is_done`."""
+    """Saves each partition's state while a reconciler shuts down.
+
+    The loop keeps running, without writing ticks, until `is_done` returns True.
+    """
 
     def __init__(self, appender: Appender, now: int) -> None:
         self._appender = appender
@@ -54,7 +59,10 @@ class LastSave:
         self._followed: set[int] = set()  # partitions that another voter has led during this shutdown
 
     def is_done(self, places: list[PartitionContext], now: int) -> bool:
-        """Take the next step in every partition. Returns True when nothing more can be saved. now: monotonic ns."""
+        """Advance the final save in every partition.
+
+        Return True when nothing more can be saved or the time limit has passed. `now` is in monotonic ns.
+        """
         unsaved = [place for place in places if not self._is_saved(place, now)]
         return not unsaved or now - self._began > _LIMIT_NS
 

@@ -68,7 +68,9 @@ class Succession:
         return Proposal(self._replica.tip.term + 1, row.number, row.chain, row.position, row.input_chain)
 
     def proof(self, votes: Sequence[Vote]) -> EpochProof | None:
-        """The proof made of a quorum's votes for the entry."""
+        """Build the proof that starts the new epoch from a quorum's votes for the epoch command's entry, or return None
+        if it is not ready.
+        """
         row, replica = self.entry, self._replica
         previous = replica.chain_at(row.number - 1) if row is not None else None
         if row is None or previous is None or not votes:

@@ -57,7 +57,7 @@ class Role(StrEnum):
 
 
 class Identity:
-    """The identity of this process.
+    """The identity of this reconciler process.
 
     `boot` is a unique ID for each process start, which may end in `.f` and the highest supported fold version. `build`
     and `settings` are fingerprints. `sign` signs votes if the site uses signatures.
@@ -91,7 +91,7 @@ class _Flight:
 
 
 class Leadership:
-    """Leadership of one partition by one process."""
+    """Runs one process's leader election, voting and block publishing for one partition."""
 
     def __init__(self, replica: Replica, log_feed: Liveness, me: Identity, log: Appender, probe: StepHook) -> None:
         self.replica = replica
@@ -132,7 +132,9 @@ class Leadership:
         return bool(flight.error) or (flight.offset < 0 and now - flight.asked_at > READ_BACK_NS)
 
     def look(self, now: int) -> None:
-        """Compare with the accepted tip, to complete the in-flight append and to detect a new term."""
+        """Update the role from the certified log as read so far: complete the in-flight append if it was read back, and
+        detect a newly elected leader.
+        """
         tip = self.replica.tip
         flight = self._flight
         if flight is not None:
@@ -158,8 +160,8 @@ class Leadership:
                 self._lost_term = tip.term >= self._sought
 
     def take_lost_term(self) -> bool:
-        """Return True once after this process lost its term or an election, or after its blocks were repeatedly
-        ignored.
+        """Return whether this process has lost the leadership or an election, or had its blocks repeatedly ignored,
+        since the last call.
         """
         lost, self._lost_term = self._lost_term or self._refused >= _REFUSALS, False
         if lost:
@@ -180,9 +182,10 @@ class Leadership:
         return bool(replica.window) and (flight is None or flight.last < replica.number)
 
     def stand(self, now: int, epoch: int, proof: EpochProof | None = None) -> None:
-        """Start an election by appending one LEADER record for the next term.
+        """Start a leader election by appending a LEADER record with the next term number.
 
-        The caller must hold the lease and be fit. `proof` is needed if the record starts an epoch.
+        The caller must hold the lease and be able to lead (`LeaseHolder.is_fit`). `proof` is needed if the record
+        starts an epoch.
         """
         tip = self.replica.tip
         if self.role is not Role.FOLLOWER or not self.is_idle:
@@ -275,7 +278,9 @@ class Leadership:
         return True
 
     def with_sole_vote(self, view: PartitionView) -> PartitionView | None:
-        """The view with this leader's vote for its own proposal added. None unless it is the site's only voter."""
+        """Return the vote store's data with this leader's vote for its own proposal added, or None unless it is the
+        site's only voter.
+        """
         replica, row = self.replica, view.rows.get(self._me.replica)
         voters = replica.tip.voters_of(replica.home.site)
         if row is None or voters is None or voters.voters != (row.replica,) or replica.tip.active != replica.home:

@@ -70,7 +70,11 @@ class LeaseHolder:
         self._ahead_at = self._free_at = self._offered_at = self._tried_at = self._out_until = -(2**62)
 
     def look(self, view: PartitionView, now: int) -> None:
-        """Update the state from the vote store's view. `now` is in monotonic ns."""
+        """Update the lease state, and whether this replica is outvoted or lagging, from the data read from the vote
+        store.
+
+        `now` is in monotonic ns.
+        """
         if view.lease is not None:
             self._free_at = -(2**62)
         elif self._free_at < 0:
@@ -105,7 +109,7 @@ class LeaseHolder:
     def write(self, view: PartitionView | None, alive: Collection[str], lost: bool, now: int) -> LeaseWrite | None:
         """Return the lease operation to perform now, or None. A release also gives up the leadership.
 
-        `lost` means that another process has taken the term.
+        `lost` means that another process has become the leader.
         """
         partition, lease_ms = self._replica.partition, self._lease_ns // 1_000_000
         if lost:

@@ -39,8 +39,8 @@ class Liveness:
             self._alive_at = max(self._alive_at, end.fetched_at)
 
     def excuse(self, now: int) -> None:
-        """Keep a live partition alive while the reader returns full batches, because it may only be waiting for its
-        turn.
+        """Keep this partition's reader counted as alive while polls return full batches, because other partitions may
+        be filling them.
         """
         if self.is_alive(now):
             self._alive_at = now

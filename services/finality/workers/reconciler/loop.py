@@ -195,7 +195,7 @@ class Reconciler:
         return found
 
     def drain(self) -> None:
-        """Before `close`: save the state at the end of the input. This takes at most a few seconds."""
+        """Save the state at the end of the input during shutdown, before `close`. This takes at most a few seconds."""
         clock = self._ports.clock
         self._last_save = LastSave(self._ports.input_appender, clock.monotonic_ns())
         while not self._last_save.is_done(list(self._places.values()), clock.monotonic_ns()):

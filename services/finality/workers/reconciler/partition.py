@@ -68,9 +68,10 @@ class PartitionContext:
 
     @property
     def is_awake(self) -> bool:
-        """Whether the partition has work or is waiting for something urgent.
+        """Whether the partition needs attention in every step of the loop, and not only in the periodic check of all
+        partitions.
 
-        Reading a block back is not urgent, unless the leader already has entries for the next one.
+        Waiting for a block to be read back does not count, unless the leader already has entries for the next one.
         """
         seat, flusher = self.seat, self.flusher
         return (

@@ -39,7 +39,7 @@ class Alarms:
     def look(
         self, view: PartitionView | None, clocks: Mapping[str, int], speaks: bool, wall: int, now: int
     ) -> list[Alert]:
-        """Return the alerts that are open now.
+        """Return the partition's system alerts that are open now.
 
         `clocks` has the live voters' clocks, and `wall` is in ns UTC. `speaks` is true if no other process holds the
         lease.

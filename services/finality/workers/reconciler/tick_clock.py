@@ -24,7 +24,10 @@ _LONG_STOP_WAIT_NS = 300 * _SECOND  # time for NTP to correct a machine that boo
 
 
 class Doubt(NamedTuple):
-    """Why the voters' clock is not trusted. cause: FAST or SLOW. since: when the doubt arose, in monotonic ns."""
+    """Why the voters' clock is not trusted.
+
+    `cause` is FAST or SLOW, and `since` is when the problem was first seen, in monotonic ns.
+    """
 
     cause: str
     text: str
@@ -32,7 +35,10 @@ class Doubt(NamedTuple):
 
 
 class TickClock:
-    """The checked time of one partition. doubt: what the latest reading found wrong, if anything."""
+    """Validates the time for one partition's ticks against clock jumps and skew.
+
+    `doubt` describes the problem found in the latest reading, or is None.
+    """
 
     __slots__ = ("_jump", "_offset", "doubt")
 
@@ -42,7 +48,10 @@ class TickClock:
         self.doubt: Doubt | None = None
 
     def read(self, voters: int, reference: int | None, log_time: int, now: int) -> int | None:
-        """The time for a tick in ns UTC, or None to hold log time. now: monotonic ns."""
+        """Return the time for the next tick in ns UTC, or None to pause log time.
+
+        `voters` is the quorum's clock, `reference` is another server's clock or None, and `now` is in monotonic ns.
+        """
         since = self.doubt.since if self.doubt else now
         at, error, text = self._choose(voters, reference, now)
         if at is not None and at < log_time - _AGREE_NS:

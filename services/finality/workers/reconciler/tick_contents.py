@@ -1,4 +1,4 @@
-"""Decides what a leader's tick says about sources that are behind and about gaps in the reports."""
+"""Builds a leader's ticks, including their lists of lagging sources and of ingest outages."""
 
 from __future__ import annotations
 
@@ -16,14 +16,18 @@ _LONGEST_HOLD = 600 * _SECOND  # Jobs that report through Kafka must not wait fo
 _IN_TRANSIT = 5 * _SECOND  # A report from this long before the last replicated tick may be lost too.
 _LOOK_BACK = 60 * _SECOND
 _BEATS_KEPT = 86_400 * _SECOND
-_CATCHING_UP = 25 * _SECOND  # A validator that is back gets this long to send its evidence.
-_SETTLING = 45 * _SECOND  # A run whose reports were delayed gets this long to settle and to become evidence.
+_CATCHING_UP = 25 * _SECOND  # A restarted validator gets this long to send its results.
+# A run whose events were delayed gets this long to settle, so that the runs that depend on it can be evaluated.
+_SETTLING = 45 * _SECOND
 _LEAP = 20 * _SECOND  # After this long without a tick, a run can settle in the tick that ends its dependant's wait.
 _Beats = Callable[[int, int], IntakeGaps | None] | None
 
 
 class TickContents:
-    """One object serves all partitions of a process. Without `intake`, it records no gaps."""
+    """Builds the ticks for all partitions of a process, with the lagging sources and the ingest outages.
+
+    Without `intake`, it records no outages.
+    """
 
     def __init__(
         self,
@@ -41,7 +45,10 @@ class TickContents:
         self._last_tick_at = 0
 
     def tick(self, state: State, at: int, forced_at: int) -> Tick | None:
-        """The tick for a time, or None to hold log time. forced_at: the time of the last forced failover."""
+        """Return the tick for the time `at`, or None to pause log time.
+
+        `forced_at` is the time of the last forced failover.
+        """
         if state.fold_version < 4:
             return None if self._lag is not None and self._lag.held() else Tick(str(at))
         behind = {*(self._lag.behind() if self._lag is not None else ()), *self._collectors()}
@@ -81,14 +88,16 @@ class TickContents:
                     self._behind_at.setdefault(contract.tenant, 0)
 
     def _settling(self, behind: set[str], at: int) -> list[str]:
-        """The scopes that keep jobs waiting for evidence after a source of their tenant has caught up."""
+        """Return the extra `behind` scopes that keep a tenant's jobs waiting for cross-run results for a while after
+        its lagging source has caught up.
+        """
         tenants = self._tenants_of(behind)
         self._behind_at |= dict.fromkeys(tenants, at)
         recent = {tenant for tenant, last in self._behind_at.items() if at - last < _SETTLING}
         return [evidence_scope(tenant) for tenant in sorted(recent - tenants)]
 
     def _tenants_of(self, scopes: Collection[str]) -> set[str]:
-        """The tenants with terms across runs that these scopes concern."""
+        """Return the tenants that have cross-run requirements and are affected by the lagging source `scopes`."""
         tenants = {scope.removeprefix(COLLECTOR).partition("/")[0] for scope in scopes if "/" in scope}
         return set(self._behind_at) if EVERY_SOURCE in scopes else tenants & self._behind_at.keys()
 
@@ -107,9 +116,9 @@ class TickContents:
 
 
 def _unrecorded(state: State, intake: IntakeGaps, at: int, forced_at: int) -> list[Gap]:
-    """Return the gaps that no tick has recorded yet.
+    """Return the ingest outages that no tick has recorded yet.
 
-    Only an ongoing gap ends exactly at the tick's time, which lets the next leader recognize and continue it.
+    Only an ongoing outage ends exactly at the tick's time, which lets the next leader recognize and continue it.
     """
     gaps = [gap for gap in intake.past if max(state.gap[1], state.log_time - _LOOK_BACK) < gap[1] < at + _RETRIES]
     if state.log_time < forced_at:

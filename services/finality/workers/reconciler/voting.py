@@ -24,10 +24,10 @@ _FIRST_RETRY_NS = 2_000_000  # The other voters got the same records at the same
 
 
 class Voting:
-    """Runs the vote exchanges of one reconciler.
+    """Exchanges one reconciler's votes, proposals and leases with Redis.
 
-    `due_at` is the earliest time of the next exchange between two rounds. `times` measures how long blocks waited for a
-    quorum.
+    `due_at` is the earliest time of the next exchange outside the periodic check of all partitions. `times` measures
+    how long blocks waited for a quorum.
     """
 
     def __init__(
@@ -41,7 +41,9 @@ class Voting:
         self.times = Spread()
 
     def step(self, places: Mapping[int, PartitionContext], is_round: bool, now: int) -> None:
-        """Exchange votes: in a round for all partitions, else for those that wait for a quorum."""
+        """Exchange votes with Redis: for all partitions if `is_round` (the periodic check) is true, and otherwise only
+        for partitions that wait for a quorum.
+        """
         if not is_round:
             if now < self.due_at:
                 return
@@ -55,7 +57,11 @@ class Voting:
             self._exchange(places, now)
 
     def _publish_alone(self, place: PartitionContext, now: int) -> bool:
-        """A site's only voter is its own quorum, so it needs Redis only in the rounds, which renew its lease."""
+        """Publish a block without contacting Redis if this is the site's only voter, and return whether one was
+        published.
+
+        A sole voter is its own quorum, and needs Redis only to renew its lease.
+        """
         view = place.seat.with_sole_vote(place.view) if place.view is not None else None
         if view is None or not place.claim.holds(view) or not place.claim.is_fit(now):
             return False

@@ -76,7 +76,10 @@ def request_rerun(rules: JobRules, command: CommandRecord) -> str:
 
 
 def _as_attempt(event: Event, key: str, attempt: int, start: str) -> Event:
-    """The rerun's event as one of the original job, which keeps its own name, series, labels and family."""
+    """Convert a rerun's event into an event of the original job's attempt `attempt`.
+
+    The original job keeps its own name, series, labels and parent.
+    """
     return Event(
         at=event.at,
         attempt=attempt,
@@ -97,6 +100,9 @@ def _as_attempt(event: Event, key: str, attempt: int, start: str) -> Event:
 
 
 def _order(event: Event, at: int, number: int) -> OrderKey:
-    """Return an order key above the original job's events and earlier reruns, which keeps the rerun's own order."""
+    """Return the order key of a rerun's event.
+
+    It ranks above the original job's events and earlier reruns, and preserves the order among this rerun's events.
+    """
     first, second, third = own = order_key(event, at, 3)
     return own if first < 0 else (2, number, (first << 128) + (second << 72) + third)

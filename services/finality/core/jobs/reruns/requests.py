@@ -1,6 +1,7 @@
-"""The action requests of each job, and the rerun that reported for each one (fold version 3).
+"""Tracks each job's action requests, and the rerun that each request started (fold version 3).
 
-They are a state item of their own, so that the fold can find a finished job by a request ID without unpacking it.
+The requests are a separate state item, so that the fold can find a finished job by a request ID without decoding the
+job.
 """
 
 from __future__ import annotations
@@ -21,8 +22,8 @@ MAX_REQUESTS = 32
 class Request(msgspec.Struct, gc=False):
     """One action request. `number` counts the job's requests from 1, and `time` is the log time of the request.
 
-    `rerun` and `start` are the key and earliest start of the job that reported for it. `attempt` is the attempt number
-    that the rerun has in the original job, or 0 until one of its events has been merged.
+    `rerun` and `start` are the job key and earliest start time of the rerun that the request started. `attempt` is the
+    attempt number that the rerun has in the original job, or 0 until one of its events has been merged.
     """
 
     id: str
@@ -34,7 +35,10 @@ class Request(msgspec.Struct, gc=False):
 
 
 class Requests:
-    """The latest requests of each job (`by_job`, oldest first). `touch` is called before a state item changes."""
+    """The recent action requests of all jobs, indexed by job (`by_job`, oldest first) and by request ID.
+
+    `touch` is called before a state item changes.
+    """
 
     def __init__(self, touch: Callable[[str], None]) -> None:
         self.by_job: dict[str, list[Request]] = {}
@@ -42,7 +46,7 @@ class Requests:
         self._touch = touch
 
     def last(self, key: str) -> Request | None:
-        """The latest request of a job."""
+        """Return a job's latest action request, or None."""
         return self.by_job[key][-1] if key in self.by_job else None
 
     def add(self, key: str, ident: str, time: int) -> None:
@@ -55,7 +59,7 @@ class Requests:
             del self._by_id[rows.pop(0).id]
 
     def find(self, ident: str) -> tuple[str, Request] | None:
-        """The request with this ID and the key of its job."""
+        """Return (job key, request) for an action request's ID, or None if it is unknown."""
         return self._by_id.get(ident)
 
     def reruns(self, key: str) -> tuple[str, ...]:
@@ -63,19 +67,19 @@ class Requests:
         return tuple([row.rerun for row in self.by_job[key] if row.rerun]) if key in self.by_job else ()
 
     def drop(self, key: str) -> None:
-        """Forget the requests of a job that is being forgotten."""
+        """Delete the action requests of a job that is being evicted."""
         if key in self.by_job:
             self._touch("r/" + key)
             for row in self.by_job.pop(key):
                 del self._by_id[row.id]
 
     def row(self, key: str) -> list[Any] | None:
-        """The contents of a job's state item `r`, or None if it has none."""
+        """Serialise a job's action requests for its state item, or return None if it has none."""
         rows = self.by_job.get(key, ())
         return [[row.id, row.number, str(row.time), row.rerun, text(row.start), row.attempt] for row in rows] or None
 
     def restore(self, key: str, rows: list[Any]) -> None:
-        """The inverse of `row`."""
+        """Load a job's action requests from the rows that `row` produced."""
         self.by_job[key] = [
             Request(ident, number, int(time), rerun, int(start) if start else NO_TIME, attempt)
             for ident, number, time, rerun, start, attempt in rows

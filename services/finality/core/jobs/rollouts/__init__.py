@@ -1,1 +1,1 @@
-"""Contract rollouts in the state machine; see docs/internals/FOLD-ROLLOUTS.md."""
+"""Implements gradual rollouts of new contract versions in the fold; see docs/internals/FOLD-ROLLOUTS.md."""

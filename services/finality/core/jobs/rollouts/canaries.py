@@ -1,8 +1,8 @@
-"""Chooses the canary runs of a rollout, and gives them the new version if they satisfy it.
+"""Chooses the canary runs of a contract rollout, and gives them the new version if they satisfy it.
 
 A canary run stays under the stable version until it ends, and every miss is decided by that version. A miss that only
 the new version finds is therefore in no entry, and can neither page nor trigger an action. From fold version 4 on, a
-canary only gets a mark, and the applied version decides every outcome.
+canary only gets the flag CANARY, and the applied version decides every outcome.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ _COLLECTING = ("selector", "expect", "settle", "reconcilePolicy", "ordering", "c
 
 
 def bucket_of(key: str) -> int:
-    """A number from 0 to 99. A run is a canary if it is below the rollout's percentage."""
+    """Hash a job key to a number from 0 to 99. The run is a canary if that number is below the rollout's percentage."""
     return int.from_bytes(sha256(key.encode()).digest()[:8], "big") % 100
 
 
@@ -60,7 +60,9 @@ def adopt_new_version(state: State, job: Job) -> bool:
 
 
 def return_to_stable(state: State, job: Job) -> None:
-    """After late evidence: a run that no longer satisfies the version it was given is judged by the applied one."""
+    """Move a canary run back to the applied contract version if, after a late event, it no longer satisfies the
+    rollout's version.
+    """
     if outcome_entry(state, job, job.contract, "outcome", 0).outcome != "SATISFIED":
         job.contract = state.latest.get(job.contract.tenant, {}).get(job.contract.name, job.contract)
         job.flags &= ~ON_TRIAL
