@@ -83,8 +83,11 @@ class TenantOptions(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class RegistryOptions(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """A schema registry. It takes a username and password, a bearer token from token_file, or a client certificate.
-    proxy, ca_file: see `outbound/route.py`."""
+    """The connection options of a schema registry.
+
+    It authenticates with a username and password, a bearer token from `token_file`, or a client certificate. For
+    `proxy` and `ca_file`, see `outbound/route.py`.
+    """
 
     url: str
     username: str = ""
@@ -97,8 +100,11 @@ class RegistryOptions(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class TopicOptions(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """Existing topics. allow: for each tenant, or for "*", the patterns of the topics that its Sources may read, as
-    TOPIC or CLUSTER:TOPIC. clusters: the client options of other Kafka clusters."""
+    """The options for reading users' existing Kafka topics as sources.
+
+    `allow` maps each tenant, or "*", to the patterns of the topics that its Sources may read, as TOPIC or
+    CLUSTER:TOPIC. `clusters` has the client options of other Kafka clusters.
+    """
 
     allow: dict[str, Annotated[tuple[str, ...], msgspec.Meta(max_length=256)]] = {}
     clusters: Annotated[dict[str, dict[str, Any]], msgspec.Meta(max_length=16)] = {}
@@ -106,8 +112,10 @@ class TopicOptions(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class KubernetesOptions(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """The watched cluster; see docs/sources/KUBERNETES-JOBS.md.
-    With url, the collector reports to that API instead of to Kafka."""
+    """The options of the Kubernetes collector and controller; see docs/sources/KUBERNETES-JOBS.md.
+
+    If `url` is set, the collector reports to that Finality API instead of to Kafka.
+    """
 
     enabled: bool = False
     kubeconfig: str = ""
@@ -162,7 +170,10 @@ class WatchdogOptions(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class PluginOptions(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """One installed plugin; see docs/reference/PLUGINS.md. timeout: for each call. settings: passed to the plugin."""
+    """The options of one installed plugin; see docs/reference/PLUGINS.md.
+
+    `timeout` limits each call, and `settings` is passed to the plugin.
+    """
 
     kind: Literal["source", "target", "receiver"]
     enabled: bool = True
@@ -171,8 +182,11 @@ class PluginOptions(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class IndexOptions(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """The job index. retention_days: how long it keeps a finished job after the job's last change. url: the
-    PostgreSQL database that holds it, in which `{site}` stands for the site's name; "" uses SQLite."""
+    """The options of the job index.
+
+    `retention_days` is how long a finished job is kept after its last change. `url` is the PostgreSQL database, in
+    which `{site}` is replaced by the site's name. If it is empty, the index uses SQLite.
+    """
 
     retention_days: Annotated[int, msgspec.Meta(ge=1, le=36_500)] = 400
     url: Annotated[str, msgspec.Meta(max_length=2_048)] = ""
@@ -198,8 +212,11 @@ class SnapshotOptions(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class ArchiveOptions(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """The archive. location: a folder or `s3://BUCKET/PREFIX`; "" turns it off. interval: the time between two writes.
-    The other settings apply to a bucket, and default to those of the AWS SDK."""
+    """The options of the log archive.
+
+    `location` is a folder or `s3://BUCKET/PREFIX`, and "" turns the archive off. `interval` is the time between two
+    writes. The other settings apply to a bucket, and default to those of the AWS SDK.
+    """
 
     location: str = ""
     interval: str = "5m"
@@ -232,7 +249,7 @@ class CollectorOptions(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class GroupOptions(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """What the members of a group at the issuer may do. The tenant "*" stands for all tenants."""
+    """The role and tenants that members of an OpenID Connect group get. The tenant "*" means all tenants."""
 
     role: Literal["reader", "operator", "admin"]
     tenants: tuple[str, ...]
@@ -271,8 +288,11 @@ class IssuerOptions(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class ApiOptions(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """Options of the HTTP API. webhooks: secrets by source, or by raw topic.
-    path_prefix: where a proxy publishes the API. bundle_key_file: the private key that signs bundles."""
+    """The options of the HTTP API.
+
+    `webhooks` has the webhook secrets by source or by raw topic. `path_prefix` is the path under which a proxy
+    publishes the API. `bundle_key_file` holds the private key that signs bundles.
+    """
 
     webhooks: dict[str, tuple[str, ...]] = {}
     oidc: IssuerOptions = IssuerOptions()
@@ -330,12 +350,14 @@ class ReceiverOptions(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
     @property
     def is_slack_bot(self) -> bool:
-        """Whether it uses Slack's Web API, and not an incoming webhook."""
+        """Whether the receiver uses Slack's Web API, and not an incoming webhook."""
         return self.kind == "slack" and bool(self.key or self.key_file)
 
     @property
     def has_only_destinations(self) -> bool:
-        """Whether it has no recipients of its own."""
+        """Whether the receiver has no recipients of its own, and sends only to the channels or addresses that teams
+        choose under `allow`.
+        """
         return bool(self.allow) and not self.recipients
 
 

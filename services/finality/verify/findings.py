@@ -1,4 +1,6 @@
-"""Defines findings, and the sequence comparison on which the other checks are built."""
+"""Defines `Finding`, a violation that a check reports, and the sequence comparison on which the other checks
+are built.
+"""
 
 from __future__ import annotations
 

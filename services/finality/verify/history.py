@@ -1,8 +1,8 @@
 """Verifies one partition from whatever is still stored of it, in Kafka or in an archive.
 
-Every stored block is checked by the acceptance rules: its hash chain, its quorum and its signatures. Every snapshot is
-compared with its digest entry. Entries are recomputed from the genesis if the input is complete, and otherwise from the
-oldest snapshot that the stored input continues. The result says which entries got which check.
+Every stored block is validated: its hash chain, its quorum and its signatures. Every snapshot is compared with its
+digest entry. Entries are recomputed from the genesis if the input is complete, and otherwise from the oldest snapshot
+after which the stored input has no gap. The result says which entries got which check.
 """
 
 from __future__ import annotations
@@ -29,9 +29,11 @@ _WAITS = 5
 
 
 class Run(NamedTuple):
-    """Records at consecutive offsets from `first`. read: yields them from an offset on. end: the offset at which a
-    known gap follows, or None for the last run. wait: waits briefly for a record at an offset, and returns whether it
-    has arrived."""
+    """A contiguous range of a stored log partition, starting at the offset `first`.
+
+    `read` yields its records from an offset on. `end` is the offset at which a known gap follows, or None for the last
+    range. `wait` waits briefly for a record at an offset, and returns whether it has arrived.
+    """
 
     first: int
     read: Callable[[int], Iterable[Record]]
@@ -39,13 +41,16 @@ class Run(NamedTuple):
     wait: Callable[[int], bool] = lambda offset: False
 
     def continues(self, offset: int) -> bool:
-        """Whether the run has everything from this offset to its own end."""
+        """Return whether this range contains `offset`, and therefore every record from there to its end."""
         return self.first <= offset and (self.end is None or offset < self.end)
 
 
 class Stored(NamedTuple):
-    """What is stored of a partition. snapshots: oldest first; they are read before the logs. commands: the values of
-    the control topic, which name the voters of the past."""
+    """The stored data of one partition: the contiguous ranges of its certified log and its input, and its snapshots.
+
+    `snapshots` is ordered oldest first, and is read before the logs. `commands` has the control topic's values, from
+    which earlier voter sets are taken.
+    """
 
     log: Sequence[Run]
     input: Sequence[Run]
@@ -54,7 +59,9 @@ class Stored(NamedTuple):
 
 
 def verify_history(genesis: bytes, partition: int, home: Home, stored: Stored) -> dict[str, Any]:
-    """The verdict as a document. `schemas/cli/verify.json` defines its fields."""
+    """Verify one partition's stored logs and snapshots, and return the result document that `schemas/cli/verify.json`
+    defines.
+    """
     return _Verification(genesis, partition, home, stored).run()
 
 
@@ -67,7 +74,10 @@ class _Recomputation:
         self._records = self._read(offset)
 
     def _read(self, offset: int) -> Iterator[Record]:
-        """The input from an offset. A standby's log can be slightly ahead of it, so missing records are waited for."""
+        """Yield the input records from `offset` on.
+
+        A standby's certified log can be slightly ahead of its input, so this waits briefly for missing records.
+        """
         for _ in range(_WAITS):
             for record in self.run.read(offset):
                 offset = record.offset + 1
@@ -76,7 +86,10 @@ class _Recomputation:
                 return
 
     def take(self, rows: Sequence[LogRow]) -> None:
-        """Compare an accepted block. The input is read only as far as needed, which bounds the memory."""
+        """Compare a certified block's entries with the recomputed ones.
+
+        The input is read only as far as needed, which bounds the memory use.
+        """
         refold = self.refold
         if refold.verdict() is None:
             refold.take(rows)
@@ -109,7 +122,10 @@ class _Verification:
         return self._document()
 
     def _read_snapshots(self) -> dict[tuple[int, int], tuple[Snapshot, Run]]:
-        """Register each snapshot for checking. Returns the oldest one for each pair of a log run and an input run."""
+        """Register each snapshot for checking.
+
+        Return the oldest usable snapshot for each pair of a contiguous log range and a contiguous input range.
+        """
         starts: dict[tuple[int, int], tuple[Snapshot, Run]] = {}
         for snapshot in self._stored.snapshots:
             if not self._claims.add(snapshot) or isinstance(snapshot, Unreadable):
@@ -221,7 +237,9 @@ class _Verification:
 
 
 def _ranges(first: int, last: int, recomputed: Sequence[tuple[int, int]]) -> Iterator[dict[str, Any]]:
-    """Split the entries that a walk accepted by the check that they got."""
+    """Split the entry indexes from `first` to `last` into ranges by how they were verified: recomputed, or by hash
+    chain only.
+    """
     for low, high in recomputed:
         if first <= low <= last:
             if first < low:
@@ -233,7 +251,7 @@ def _ranges(first: int, last: int, recomputed: Sequence[tuple[int, int]]) -> Ite
 
 
 def _voter_sets(commands: Sequence[bytes]) -> list[tuple[Rule, ...]]:
-    """The voters that commands have asked for, newest first."""
+    """Return the voter sets in the control topic's `voters` commands, newest first."""
     found = []
     for value in reversed(commands):
         if b'"voters"' in value and (command := json.loads(value)).get("op") == "voters":

@@ -36,9 +36,10 @@ def check_all(
     cores: int = 0,
     alone_s: float = _ALONE_S,
 ) -> list[Verdict]:
-    """The verdicts in the order of `partitions`. Raises the error of the first partition that has one.
+    """Run `check` on each partition, in parallel if worthwhile, and return the results in the order of `partitions`.
 
-    `check` must be picklable. `progress` gets the number of finished partitions. `cores` defaults to all usable ones.
+    It raises the error of the first partition that has one. `check` must be picklable. `progress` gets the number of
+    finished partitions. `cores` defaults to all usable ones.
     """
     workers = 0 if current_process().daemon else min(len(partitions), cores or usable_cores()) - 1
     return _Checks(check, partitions, progress).run(workers, alone_s)
@@ -114,7 +115,10 @@ class _Checks:
                     self._finish(place, result)
 
     def _start(self, alone_s: float) -> Connection:
-        """Raises `EOFError` if no worker is wanted, and `OSError` if none can be started."""
+        """Start a worker process after `alone_s` seconds, and return the pipe to it.
+
+        Raises `EOFError` if no worker is needed or memory is short, and `OSError` if it cannot be started.
+        """
         with self._changed:
             if self._changed.wait_for(lambda: not self._has_work(), alone_s) or is_short_of_memory():
                 raise EOFError

@@ -47,7 +47,7 @@ def _cgroups(root: Path, controller: str) -> Iterator[Path]:
 
 
 def _numbers(*files: Path) -> list[int]:
-    """The numbers in the files. There are none if a file says that there is no limit, with `max` or -1."""
+    """Return the integers in cgroup limit files, or an empty list if a file specifies no limit, with `max` or -1."""
     words = [word for file in files for word in _text(file).split()]
     return [int(word) for word in words] if all(word.isdecimal() for word in words) else []
 

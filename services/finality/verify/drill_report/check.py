@@ -112,9 +112,9 @@ def _check_signature(place: Folder, packed: bytes, report: dict[str, Any], key: 
 
 
 def _ground(place: Folder, said: Mapping[str, Any]) -> tuple[dict[str, Any], dict[str, Any]]:
-    """Return the report's and the journal's values of `real` (the real namespace was drilled) and `since`.
+    """Return the drill's setup as the report states it and as the journal records it, for comparison.
 
-    `since` gives the positions at which the stored records start.
+    Each has `real` (the drill ran in the real namespace) and `since` (the positions at which the stored records start).
     """
     journal = Journal(place)
     found = {"real": journal.real, "since": journal.positions or None}

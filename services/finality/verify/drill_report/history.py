@@ -142,9 +142,10 @@ class Partition:
             self._note(before.epoch, record.timestamp, rows)
 
     def _note(self, epoch: int, timestamp: int, rows: list[LogRow]) -> None:
-        """Record the time of a record that this site wrote.
+        """Record when this site first elected a leader or certified a block in an epoch, given a log record that it
+        wrote itself.
 
-        `epoch` is the one before it; a LEADER counts for the new one.
+        `epoch` is the epoch before the record. A LEADER record, which has no `rows`, counts for the epoch after it.
         """
         if rows:
             self.certified.setdefault(epoch, timestamp)

@@ -93,9 +93,10 @@ def _greatest(numbers: Iterable[int | None]) -> int | None:
 
 
 def _compare(commands: Commands, sites: Mapping[Home, Site]) -> tuple[list[dict[str, Any]], bool | None]:
-    """Return a row for each partition, and whether all sites match the refold.
+    """Compare the sites' certified logs.
 
-    That is None if it cannot be determined.
+    Return a row for each partition, and whether all sites match the recomputed log, or None if that cannot be
+    determined.
     """
     leads = sites.get(commands.leads)
     if leads is None or not leads.has_log:

@@ -1,4 +1,4 @@
-"""What the drill's receiver and action saw, according to the journal. Reports of earlier releases have none of it."""
+"""Evaluates the notifications and reruns that a drill's journal recorded. Reports of earlier releases have none."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ class Witnessed:
         self._problems: set[str] | None = None
 
     def read(self, line: Mapping[str, Any]) -> None:
-        """Take the journal's next line."""
+        """Process the journal's next line."""
         match line["do"]:
             case "witness":
                 self._is_present = True
@@ -37,7 +37,9 @@ class Witnessed:
                 self._problems = {*(self._problems or ()), *line["problems"]}
 
     def results(self) -> dict[str, int | None]:
-        """The result of each goal that the journal gives rise to."""
+        """Return the measured value of each notification, rerun or readiness goal for which the journal has data, by
+        goal name.
+        """
         if self._problems is not None:
             return {"unready": len(self._problems)}
         if not self._is_present:

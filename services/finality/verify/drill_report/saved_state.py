@@ -17,7 +17,11 @@ __all__ = ["resumed_refolds"]
 
 
 def resumed_refolds(folder: Folder, genesis: bytes, home: Home, since: Sequence[Since]) -> Iterator[Refold | None]:
-    """One for each partition in order, or None for each if the report has no state. Raises `Failed` for a bad file."""
+    """Yield a `Refold` for each partition, resumed from the state saved in the drill report, or None for each if the
+    report has no state.
+
+    Raises `Failed` for an invalid file.
+    """
     name = f"raw/{home[0]}/state.ndjson.gz"
     if name not in folder.files:
         yield from [None] * len(since)

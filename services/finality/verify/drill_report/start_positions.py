@@ -1,6 +1,6 @@
-"""Parses the acceptance state at which a report's records start, if they do not start at the genesis.
+"""Parses the log positions at which a drill report's records start, if they do not start at the genesis.
 
-The state comes from the journal, which is untrusted, so every value is validated before use.
+The positions come from the journal, which is untrusted, so every value is validated before use.
 """
 
 from __future__ import annotations

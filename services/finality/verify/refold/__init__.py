@@ -1,4 +1,4 @@
-"""The refold: a second, deliberately simple implementation of acceptance, the fold and the hash chain.
+"""The refold: a second, deliberately simple implementation of log record validation, the fold and the hash chain.
 
 It shares no module with the production fold, except the one that wraps the CEL library. The production fold tracks
 which items have changed, while this one serializes every item at each digest. `verify` and the tests compare the two

@@ -1,7 +1,7 @@
-"""The refold's acceptance rules for the input log and the certified log.
+"""Validates the records of the input log and the certified log, independently of the production code.
 
-Both are functions of the accepted state and the next record. They return a reason code for an unaccepted record, and
-never raise.
+Both checks are functions of the reader's position and the next record. They return a reason code for a record that is
+not accepted, and never raise.
 """
 
 from __future__ import annotations
@@ -46,7 +46,9 @@ def copy_position(content: bytes | None) -> int | None:
 
 @dataclass(frozen=True)
 class Input:
-    """The acceptance state of an input partition."""
+    """A reader's position in an input partition: the last accepted record's number and rolling hash, the epoch and the
+    active site.
+    """
 
     position: int = 0
     chain: bytes = ZERO
@@ -57,7 +59,10 @@ class Input:
 def accept_record(
     key: bytes | None, value: bytes | None, headers: Headers, before: Input, home: Home
 ) -> tuple[Input, bytes, Headers] | str:
-    """Return (new state, kind, headers without the copy header), or the reason why the record is not accepted."""
+    """Validate the next input record.
+
+    Return (new position, kind, headers without the copy header), or the reason why it is not accepted.
+    """
     kinds = [content for name, content in headers if name == "fn-kind"]
     kind = (kinds[-1] if kinds else None) or b""
     if not kind:
@@ -115,7 +120,9 @@ Rule = tuple[str, dict[str, str], int]  # site, its voters with their public key
 
 @dataclass(frozen=True)
 class Log:
-    """The acceptance state of a certified log."""
+    """A reader's position in a certified log: the last index and chain hash, and the epoch, voters and leader that
+    apply there.
+    """
 
     stream: bytes
     sites: tuple[Rule, ...]
@@ -189,7 +196,10 @@ _BLOCK: dict[str, Any] = {
 
 
 def accept_log(value: bytes | None, before: Log, home: Home, copied: bool) -> tuple[Log, list[LogRow]] | str:
-    """Return (new state, certified entries), or the reason why the record is not accepted."""
+    """Validate the next record of the certified log.
+
+    Return (new position, certified entries), or the reason why it is not accepted.
+    """
     try:
         rest, entries = entry_rows(value or b"") or (value or b"", None)
         tree = document_of(rest)
@@ -275,7 +285,11 @@ def _is_quorum(votes: list[list[str]], site: Rule) -> bool:
 
 
 def _signed(votes: list[list[str]], site: Rule, stream: bytes, fact: dict[str, Any], place: str) -> bool:
-    """Whether every voter signed the fact, if the voters have keys. `place` is the name of the fact's index field."""
+    """Return whether every listed voter signed the index, position and hashes in `fact`, or True if the voters have no
+    keys.
+
+    `place` is the name of the index field.
+    """
     if not any(site[1].values()):
         return True
     numbers = (fact[place], fact["position"])
@@ -341,7 +355,7 @@ def _body(block: dict[str, Any], before: Log) -> tuple[Log, list[LogRow]] | str:
 
 
 def _control(entry: bytes) -> dict[str, Any]:
-    """The part of a control entry that acceptance reads. Raises `BadJson`."""
+    """Parse the fields of a control entry that affect block validation. Raises `BadJson`."""
     texts = dict.fromkeys(("error", "site"), is_text)
     numbers = dict.fromkeys(("epoch", "fold", "generation"), is_whole)
     optional: dict[str, Any] = {**texts, **numbers, "sites": list_of(voters_row)}

@@ -65,7 +65,8 @@ class Orders:
         entry = {"action": action, "contract": contract, "epoch": world.epoch, "id": ident, "job": job.key}
         if world.fold_version >= 3:
             known = job.description.fields()
-            if job.description.labels:  # The table of labels does not apply to a request.
+            # A request uses the described labels, and not the per-attempt values that predicates see.
+            if job.description.labels:
                 known["labels"] = {name: value for name, (_, value) in job.description.labels.items()}
             entry |= {field: known[field] for field in ("labels", "name", "series", "slot") if field in known}
             number = job.requests[-1][1] + 1 if job.requests else 1
@@ -74,7 +75,10 @@ class Orders:
         world.say("command", {**entry, **terms, "kind": "command", "time": time}, job)
 
     def awaited(self, job: Job) -> tuple[str, int] | None:
-        """The ending for which a request is pending. In version 3, its repetition does not end the wait."""
+        """Return (phase, attempts) if the job has ended and has a pending action request, and otherwise None.
+
+        From fold version 3 on, a duplicate of that terminal event does not cancel the wait.
+        """
         if self.world.fold_version < 3 or job.command in ("", "-", "+") or not job.evidence.ended:
             return None
         return job.evidence.phase, job.evidence.attempts

@@ -29,7 +29,10 @@ def date_of_event(event: dict[str, Any]) -> int | None:
 
 
 class Ageing:
-    """The contents of the item `t`, and the rules that use them."""
+    """Evicts finished jobs and finds stale open ones.
+
+    It holds the timeline (state item `t`), whose milestones map entry indexes to log time.
+    """
 
     def __init__(self, world: World) -> None:
         self.world = world
@@ -38,12 +41,12 @@ class Ageing:
         self.lead: tuple[str, int] | None = None  # job, time
 
     def row(self) -> list[Any]:
-        """The contents of the item `t`. The item exists if any element is not empty."""
+        """Serialise the timeline for the state item `t`, which exists only if an element is not empty."""
         pairs = [[] if pair is None else [pair[0], str(pair[1])] for pair in (self.switch, self.lead)]
         return [[[index, str(time)] for index, time in self.milestones], *pairs]
 
     def load(self, row: list[Any]) -> None:
-        """Continue from the contents of an item `t`."""
+        """Load the timeline from the row of the state item `t`."""
         self.milestones = [(index, int(time)) for index, time in row[0]]
         self.switch = (row[1][0], int(row[1][1])) if row[1] else None
         self.lead = (row[2][0], int(row[2][1])) if row[2] else None
@@ -52,7 +55,7 @@ class Ageing:
         return time is not None and time + self.world.memory < self.world.log_time
 
     def begin(self) -> None:
-        """Switch from an earlier version."""
+        """Migrate the eviction state from an earlier fold version to version 3, which ages jobs by log time."""
         world = self.world
         self.switch = (world.index, world.log_time)
         for source, horizon in list(world.horizons.items()):
@@ -63,7 +66,9 @@ class Ageing:
         world.source_times = dict.fromkeys(world.horizons, world.log_time)
 
     def advanced(self) -> list[Job]:
-        """Set a milestone if one is due, and return the jobs that are stale, in key order."""
+        """After log time has advanced, record a timeline milestone if one is due, and return the open jobs that have
+        been silent for too long, in key order.
+        """
         world = self.world
         if self.milestones and world.log_time - self.milestones[-1][1] < max(1, world.memory // MILESTONES):
             return []
@@ -79,7 +84,7 @@ class Ageing:
         return sorted(stale, key=lambda job: job.key)
 
     def forget(self) -> None:
-        """Remove tombstones and sources at a digest."""
+        """Evict the finished jobs and sources that exceed the age or count limits. It runs at each state digest."""
         world = self.world
         if world.fold_version < 3:
             self._forget_before_3()

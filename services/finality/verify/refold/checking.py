@@ -25,11 +25,12 @@ def check_partition(
     log: Iterable[tuple[bytes | None, Headers]],
     inputs: Iterable[tuple[bytes | None, bytes | None, Headers]],
 ) -> dict[str, Any]:
-    """Return the result as a document with `ok`, `entries`, `blocks`, `ignored`, `behind`, `repeats` and `difference`.
+    """Recompute a partition from its input, and compare the result with its certified log.
 
-    `behind` counts computed entries that no block covers yet, and `repeats` counts duplicate input records.
-    `difference` is None, or has the index, position, ordinal, class (INPUT, FOLD or LOG), and the certified and
-    computed entries as text.
+    The returned document has `ok`, `entries`, `blocks`, `ignored`, `behind`, `repeats` and `difference`. `behind`
+    counts computed entries that no block covers yet, and `repeats` counts duplicate input records. `difference` is
+    None, or has the index, position, ordinal, class (INPUT, FOLD or LOG), and the certified and computed entries as
+    text.
     """
     for value, headers in log:
         refold.feed_log(value, headers)

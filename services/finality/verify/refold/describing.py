@@ -1,4 +1,6 @@
-"""A job's description (section 15 of the specification), derived from the set of its observations."""
+"""Derives a job's name, series, labels and other descriptive fields from its events (section 15 of the
+specification).
+"""
 
 from __future__ import annotations
 
@@ -18,10 +20,11 @@ _EXPENDABLE = ("labels", "metrics", "message", "url", "parent", "series", "name"
 
 
 class Description:
-    """A job's descriptive fields.
+    """A job's descriptive fields, merged from its events.
 
     `texts` and `labels` map each name to (order key, value). `message` is (order key, text, attempt, time). `judged`
-    overrides label values. `gains` lists what the description adds to a delta's signature.
+    has the label values of the last attempt, which override `labels`. `gains` lists which of the name, series and URL
+    are known, for a delta's signature.
     """
 
     def __init__(self, seen: Iterable[Observation], evidence: Evidence, judged: dict[str, str] | None = None) -> None:
@@ -65,13 +68,13 @@ class Description:
 
     @property
     def size(self) -> int:
-        """How many values the job has."""
+        """The number of the job's known descriptive values and metrics."""
         single = [value for value in (self.slot, self.message) if value is not None]
         return len(self.texts) + len(self.labels) + len(self._evidence.metrics) + len(single)
 
     @property
     def current_message(self) -> str:
-        """The message, unless it is superseded."""
+        """The job's error message, or "" if a later attempt or a success has superseded it."""
         if self.message is None:
             return ""
         order, text, attempt, at = self.message
@@ -83,14 +86,14 @@ class Description:
         return "" if order < seen.order and (is_earlier or seen.phase == "SUCCEEDED") else text
 
     def brief_fields(self) -> dict[str, Any]:
-        """Those of `fields` that every delta has."""
+        """Return the descriptive fields that every delta includes: the name, series and message, if known."""
         found: dict[str, Any] = {field: self.texts[field][1] for field in ("name", "series") if field in self.texts}
         if self.message is not None and (message := self.current_message):
             found["message"] = message
         return found
 
     def fields(self) -> dict[str, Any]:
-        """The fields of an entry that have a value."""
+        """Return all of the job's known descriptive fields and metrics, as they appear in an entry."""
         found: dict[str, Any] = {field: row[1] for field, row in self.texts.items()}
         if self.labels:
             found["labels"] = {name: self.judged.get(name, row[1])[:LONGEST] for name, row in self.labels.items()}
@@ -105,7 +108,7 @@ class Description:
         return found
 
     def row(self) -> list[Any] | None:
-        """The 19th element of the state item, or None if the job has no description."""
+        """Serialise the description for the job's state item (its 19th element), or return None if it is empty."""
         by_order: dict[Order, list[Any]] = {}
         for order, _ in (*self.texts.values(), *self.labels.values()):
             if order not in by_order:

@@ -106,7 +106,7 @@ def is_long(text: str) -> bool:
 
 
 def is_job_key(text: str) -> bool:
-    """Five parts of printable ASCII, at most 512 characters."""
+    """Return whether the text is a valid job key: five parts of printable ASCII, at most 512 characters in all."""
     return len(text) <= 512 and _KEY.fullmatch(text) is not None
 
 
@@ -164,7 +164,7 @@ def contents_of(event: dict[str, Any]) -> str:
 
 
 def time_of(text: str) -> int | None:
-    """A time of an event, None = unknown."""
+    """Parse an event's timestamp into ns, or return None if it is empty."""
     return int(text) if text else None
 
 

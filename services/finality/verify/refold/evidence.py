@@ -20,8 +20,9 @@ Claim = tuple[int, str, str, str]  # step, phase, reason, word
 
 
 class Observation:
-    """One event as it was observed under a fold version. `phase_counts` is false for a worker without the lease.
+    """The fields of one event that contribute to its job's evidence under a fold version.
 
+    `phase_counts` is false if the event came from a worker without the job's lease, so that its phase is ignored.
     `says` is the event itself if it contributes to the job's description, and otherwise empty.
     """
 
@@ -111,7 +112,10 @@ class Evidence:
             self.end = _least(self.end, one.at if one.end is None else one.end)
 
     def _attempt(self, number: int, start: int | None) -> None:
-        """Only the latest attempts are kept. One that has dropped out can never be among them again."""
+        """Record an attempt's start time.
+
+        Only the latest attempts are kept, and one that was dropped can never be among them again.
+        """
         if number:
             self.rare, self.last_number = True, max(self.last_number, number)
             self.numbered[number] = _least(self.numbered.get(number), start)
@@ -176,7 +180,10 @@ def _insert(ordered: list[Any], item: Any) -> None:
 
 
 def _loudest(claims: set[Claim]) -> list[Claim]:
-    """Keep at most eight claims, sorted. The greatest of each phase is preferred, so that no ending is displaced."""
+    """Reduce a job's conflicting status reports to at most eight, sorted.
+
+    The greatest of each phase is preferred, so that no terminal phase is displaced.
+    """
     first = {max(claim for claim in claims if claim[1] == phase) for phase in {claim[1] for claim in claims}}
     chosen = sorted(first, reverse=True)[:RIVALS]
     chosen += sorted(claims - first, reverse=True)[: RIVALS - len(chosen)]

@@ -70,7 +70,7 @@ class Folding:
         self._digests = Digests()
         self.repeats = 0  # duplicate source records
 
-    # -- what the rules see -------------------------------------------------------------------
+    # -- interface for the job rules ----------------------------------------------------------
 
     @property
     def epoch(self) -> int:
@@ -122,7 +122,7 @@ class Folding:
         return self._catalogs[tenant]
 
     def rollout_of(self, contract: Contract) -> tuple[Contract, int] | None:
-        """The new version and the percentage of a rollout."""
+        """Return (new contract version, percentage) if a rollout of this contract is running, and otherwise None."""
         row = self.control.rollouts.get((contract.tenant, contract.name)) if contract.version else None
         return None if row is None else (self.control.versions[contract.tenant, contract.name, row[0]], row[1])
 
@@ -184,7 +184,9 @@ class Folding:
         return True
 
     def _pack_of_events(self, value: bytes, headers: Headers) -> list[bytes]:
-        """The entries of each event in turn, and a digest where one is due."""
+        """Fold each event of a pack (a multi-event input record) in order, and return their entries, followed by a
+        state digest if one is due.
+        """
         before, made = self.index, []
         events = events_of(value, headers)
         if events is None:
@@ -252,7 +254,10 @@ class Folding:
             self.log_time, self.ahead = real, 0
 
     def _stays_ahead(self, key: str, at: int) -> bool:
-        """Move log time for an event of version 3. True if the event is still far ahead afterwards."""
+        """Advance log time for an event in events mode (fold version 3).
+
+        Return True if `at` is still far ahead of log time, because no other job has confirmed it.
+        """
         lead = self.ageing.lead
         if at - self.log_time > AHEAD and lead is not None and lead[0] != key:
             self._advance(min(lead[1], at))

@@ -51,7 +51,7 @@ def extend_chain(
 def extend_input(
     before: bytes, position: int, key: bytes | None, value: bytes | None, headers: Sequence[tuple[str, bytes | None]]
 ) -> bytes:
-    """Input chain after a record. headers: without the copy header."""
+    """Return the rolling input hash after one more record. `headers` must not include the copy header."""
     packed = b"".join(
         [_number(len(name.encode()), 4) + _size(body) + name.encode() + (body or b"") for name, body in headers]
     )
@@ -78,7 +78,9 @@ class Digests:
         self._total = 0
 
     def of(self, items: Sequence[bytes]) -> tuple[str, int]:
-        """The same as `digest_of`."""
+        """Return the digest over a state's items and their number, reusing the hashes of the items that have not
+        changed.
+        """
         now = set(items)
         if len(now) != len(items):
             return digest_of(items)

@@ -288,9 +288,9 @@ class JobLifecycle:
                 say_delta(self.world, job)
 
     def conclude(self, job: Job, flag: int = 0) -> None:
-        """Finalize a job, unless it must wait for evidence or an action.
+        """Finalize a job, unless it must wait for cross-run results or for an action.
 
-        Only a deadline concludes a job that has not ended.
+        A job that has not ended gets here only through its deadline.
         """
         flag = flag if job.evidence.ended else EXPIRED
         if job.lacks_report:

@@ -86,7 +86,9 @@ class Job:
         return (self._facts or self._unpack())[0]
 
     def _apply_values(self, seen: Evidence, description: Description) -> None:
-        """Under version 4, the slot, the metrics and the labels that predicates name have their own rules."""
+        """Set the job's scheduled start time, metrics and predicate labels, which have their own merge rules under fold
+        version 4.
+        """
         seen.slot = self.slot
         if self.tables:
             metrics, labels = self.tables
@@ -96,7 +98,7 @@ class Job:
 
     @property
     def label_values(self) -> dict[str, str | None]:
-        """The labels that predicates name, with None for a contradiction."""
+        """The values of the labels that the contract's predicates use, with None for a contradictory one."""
         rows = self.tables[1].judged(self.evidence, "") if self.tables else {}
         return {name: None if row[2] else row[1] for name, row in rows.items()}
 
@@ -110,7 +112,11 @@ class Job:
 
     @property
     def scheduled_end(self) -> int | None:
-        """The ending that a finish time or a slot requires, under version 4."""
+        """The time by which the job must end according to `finishBy`, or to its scheduled start plus `deadline`, under
+        fold version 4.
+
+        None if it is unknown.
+        """
         seen, limit = self.evidence, self.contract.deadline
         if "finishBy" in self.contract.expected:
             return finish_at(seen.metrics[FINISH][1]) or None if FINISH in seen.metrics else None
@@ -118,7 +124,9 @@ class Job:
 
     @property
     def lacks_schedule(self) -> bool:
-        """Whether it needs a finish time or a slot from the validator before it can be judged."""
+        """Whether the job cannot be evaluated yet, because the validator has not sent its `finishBy` time or its
+        scheduled start time.
+        """
         seen, contract = self.evidence, self.contract
         if not self.is_v4 or "expect" not in contract.spec or (seen.ended and seen.phase not in contract.targets):
             return False
@@ -139,7 +147,7 @@ class Job:
 
     @property
     def is_marked_history(self) -> bool:
-        """Whether it was imported with a mark, and was over by then."""
+        """Whether the job was flagged as imported history, and had ended or timed out by the time it was stored."""
         if IMPORTED not in self.flags:
             return False
         if self.evidence.ended:
@@ -152,16 +160,16 @@ class Job:
         return (self._facts or self._unpack())[1]
 
     def slot_counts(self, event: dict[str, Any], version: int) -> bool:
-        """Whether the event has a slot from which the deadline counts."""
+        """Return whether the event has a scheduled start time (`slot`) from which the job's deadline counts."""
         if not event["slot"]:
             return False
         is_scheduled = "expect" in self.contract.spec and event["labels"].get("trigger") not in ("manual", "backfill")
         return version < 3 or (is_scheduled and RERUN not in self.flags)
 
     def observe(self, event: dict[str, Any], version: int, phase_counts: bool = True) -> bool:
-        """Merge an event under a fold version.
+        """Merge an event into the job under a fold version.
 
-        Return True if it changed the highest order key or the claims at that key.
+        Return True if a newer event now determines the phase, or if the conflicting status reports changed.
         """
         seen, description = self._facts or self._unpack()
         before = (seen.order, seen.rivals)
@@ -201,7 +209,9 @@ class Job:
         self.rare = self.rare or counts
 
     def take_findings(self, record: dict[str, Any]) -> None:
-        """Keep what an evidence record says about the terms of the job's contract."""
+        """Store the validator's results from an evidence record, for the cross-run requirements that the job's contract
+        has.
+        """
         if self._facts is None:
             self._unpack()
         self.evidence_number, self.basis, self.has_findings, self.rare = record["number"], record["basis"], True, True
@@ -217,7 +227,7 @@ class Job:
         self._stone, self._facts = self.item(), None
 
     def continue_from(self, item: bytes) -> None:
-        """Take the evidence and the description from a state item. The caller has set all other fields."""
+        """Load the job's evidence and description from its state item. The caller has set all other fields."""
         self._stone, self._facts = item, None
         if not self.final:
             self._unpack()
@@ -239,19 +249,21 @@ class Job:
 
     @property
     def reruns(self) -> list[str]:
-        """The keys of the jobs that reported for its requests."""
+        """The job keys of the reruns that this job's action requests started."""
         return [row[3] for row in self.requests if row[3]]
 
     @property
     def lacks_report(self) -> bool:
-        """Whether it has no ending, or is a success without a beginning that its contract needs."""
+        """Whether an event of the job may be missing: it has not ended, or it succeeded without a start time that its
+        contract needs.
+        """
         seen, contract = self.evidence, self.contract
         is_undated = self.is_v4 and (seen.phase, seen.earliest) == ("SUCCEEDED", None)
         return not seen.ended or (is_undated and any((contract.latency, contract.run_time, contract.terms)))
 
     @property
     def marks(self) -> list[str]:
-        """The marks of the job's outcome or delta."""
+        """The flags published with the job's outcome or delta, such as `CONFLICT`, `GAP` or `RERUN`."""
         seen = self.evidence
         if not (self.flags or self.breaker or self.findings or seen.rivals or seen.bounded):
             return []
@@ -277,7 +289,7 @@ class Job:
         return [name for name, holds in names.items() if holds]
 
     def item(self) -> bytes:
-        """The state item."""
+        """Serialise the job as its state item, the form in which it is hashed and stored."""
         if self._stone:
             return self._stone
         seen = self.evidence

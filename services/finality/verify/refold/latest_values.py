@@ -1,4 +1,6 @@
-"""The metrics and labels of a job under fold version 4, following docs/internals/FOLD-VALUES.md."""
+"""Selects the latest value of each metric and label of a job under fold version 4, following
+docs/internals/FOLD-VALUES.md.
+"""
 
 from __future__ import annotations
 
@@ -22,7 +24,10 @@ class _Report(NamedTuple):
 
 
 class Table:
-    """The reports that can still decide a value. has_overflowed: a name had to be dropped."""
+    """Holds the reported values of a job's metrics or labels that may still turn out to be the latest.
+
+    `has_overflowed` means that a name was dropped at the size limit.
+    """
 
     def __init__(self, rows: list[Any]) -> None:
         self.has_overflowed = False
@@ -55,7 +60,10 @@ class Table:
         self._reports[name] = sorted([kept, *[one for one in known if _kind(one) != _kind(new)]], key=_kind)
 
     def judged(self, seen: Evidence, carried: str) -> dict[str, tuple[Order, str, bool]]:
-        """The value of each name. Names that begin with `carried` outlast their attempt."""
+        """Return (order key, value, is contradictory) for each name in the job's last attempt.
+
+        Names with the prefix `carried` fall back to earlier attempts.
+        """
         found = {}
         for name, reports in self._reports.items():
             left = [one for one in reports if _is_of_last_attempt(one, seen)]
@@ -73,7 +81,7 @@ class Table:
         return found
 
     def rows(self) -> list[Any]:
-        """The table in a state item."""
+        """Serialise the values for the job's state item."""
         return [
             [name, [a, b, str(c)], text, int(contested), attempt, "" if time is None else str(time)]
             for name in sorted(self._reports)

@@ -1,4 +1,4 @@
-"""Job leases in the second implementation."""
+"""Implements job leases in the refold, the independent fold implementation."""
 
 from __future__ import annotations
 
@@ -11,7 +11,10 @@ __all__ = ["lease_step"]
 
 
 def lease_step(world: World, job: Job, event: dict[str, Any]) -> tuple[str, bool]:
-    """Return a rejection code or "", and whether the phase of the event counts."""
+    """Apply an event's lease operation to its job.
+
+    Return a rejection code or "", and whether the event's phase should be merged.
+    """
     job.rare = True
     step = event["lease"]
     if step is not None:

@@ -1,8 +1,8 @@
-"""Runs the acceptance rules over a certified log, from its genesis or from its oldest retained block.
+"""Validates a certified log record by record, from its genesis or from its oldest retained block.
 
-When the first records are gone, the oldest block supplies its own index, chain value, term, epoch and fold version. It
-does not say who the voters were, so the walk tries the voter sets that the installation has had, and rules each one
-out for good when it rejects a block that another accepts.
+When the first records are gone, the oldest block supplies its own index, chain hash, term, epoch and fold version. It
+does not identify the voter set, so the validation tries each set that the installation has had, and drops a set
+permanently when it rejects a block that another accepts.
 """
 
 from __future__ import annotations
@@ -26,10 +26,10 @@ _OUT_OF_PLACE = ("COPY_OUT_OF_TURN", "NOT_ACTIVE")
 
 
 class LogWalk:
-    """Applies the acceptance rules to a certified log's records in order.
+    """Validates a certified log's records in order.
 
-    `log` is the acceptance state. `records` counts accepted records, and is None until a copy header reveals that
-    number. `first` is the index of the first visible entry. `refused` counts unaccepted records by reason.
+    `log` is the current hash-chain position. `records` counts accepted records, and is None until a copy header reveals
+    that number. `first` is the index of the first visible entry. `refused` counts unaccepted records by reason.
     """
 
     def __init__(self, log: Log, home: Home, records: int | None = 0) -> None:
@@ -75,7 +75,10 @@ class LogWalk:
         return answer
 
     def _refuse(self, value: bytes | None, reason: str) -> str:
-        """A single rejected block may be a deposed leader's. One that later blocks build on has been changed."""
+        """Count a rejected log record, and decide whether it shows damage.
+
+        A single rejected block may come from a deposed leader, but one that later blocks build on has been altered.
+        """
         self.refused["log." + reason] += 1
         if self.damaged is None:
             first = _document(value).get("first") if self._rejected is not None else None
@@ -91,10 +94,11 @@ class LogWalk:
 def walk_from_head(
     window: Sequence[tuple[bytes | None, Headers]], stream: bytes, home: Home, voter_sets: Sequence[tuple[Rule, ...]]
 ) -> tuple[LogWalk | None, int, bytes | None]:
-    """Prepare a walk over a log that has lost its first records. `window` holds the first `HEAD_WINDOW` that remain.
+    """Prepare the validation of a log that has lost its first records. `window` holds the first `HEAD_WINDOW` that
+    remain.
 
-    Returns the walk (None if there is no block), the number of records that precede its first block, and the first of
-    those that is damaged.
+    Return the validator (None if there is no block), the number of records before its first block, and the first
+    damaged one among those.
     """
     documents = [_document(value) for value, _ in window]
     blocks = [at for at, (value, _) in enumerate(window) if _is_consistent(value, documents[at], stream)]
@@ -126,7 +130,9 @@ def _homes(sites: tuple[Rule, ...], home: Home, block: dict[str, Any], is_copy: 
 
 
 def _reach(documents: Sequence[dict[str, Any]], blocks: Sequence[int], start: int) -> int:
-    """The index up to which the hash chain continues from a block. 0 if its term had already ended."""
+    """Return the last index to which the hash chain continues from the block at `start`, or 0 if that block's leader
+    had already been replaced.
+    """
     last = start
     for at in blocks:
         if at > last and documents[at]["previous"] == documents[last]["chain"]:

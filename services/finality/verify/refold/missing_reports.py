@@ -1,4 +1,4 @@
-"""Sources that are behind and gaps in the reports, following docs/internals/FOLD-ABSENCE.md."""
+"""Handles lagging sources and ingest outages in the refold, following docs/internals/FOLD-ABSENCE.md."""
 
 from __future__ import annotations
 
@@ -20,7 +20,9 @@ def settling_time(job: Job) -> int:
 
 
 class Silence:
-    """The state item `g`."""
+    """Tracks the lagging sources and the last ingest outage that ticks report (state item `g`), and delays timers and
+    actions accordingly.
+    """
 
     def __init__(self, row: list[Any] | None = None) -> None:
         scopes, since, until = row or ([], 0, 0)
@@ -28,7 +30,7 @@ class Silence:
         self._since, self._until = int(since), int(until)
 
     def row(self) -> list[Any]:
-        """The contents of the item, which are empty if there is none."""
+        """Serialise the lagging sources and the last outage for the state item `g`, or return [] if there are none."""
         return [self._scopes, str(self._since), str(self._until)] if self._scopes or self._until else []
 
     def tick(self, value: bytes, version: int, log_time: int) -> int | None:
@@ -53,7 +55,10 @@ class Silence:
         return at
 
     def holds(self, job: Job, timer: str = "") -> bool:
-        """Whether a timer of the job, or else a request for it, has to wait."""
+        """Return whether the job's `timer` must be postponed because its events may be delayed.
+
+        Without `timer`, the same for an action request.
+        """
         tenant, source = job.key.split("/")[:2]
         scopes = {re.sub("^collector:", "", scope) for scope in self._scopes}
         sources = {scope[len(tenant) + 1 :] for scope in scopes if scope.startswith(tenant + "/")}
@@ -66,20 +71,24 @@ class Silence:
         return (is_general or bool(sources & {"", source})) and not is_settling
 
     def mark(self, job: Job, log_time: int) -> None:
-        """Set or clear the flag of a job that lacks a report."""
+        """Set or clear the flag `OPEN_IN_GAP` on a job with a missing event, depending on whether it was open during
+        the last ingest outage.
+        """
         job.flags.discard(OPEN_IN_GAP)
         if self._overlaps(job, log_time):
             job.flags.add(OPEN_IN_GAP)
 
     def _overlaps(self, job: Job, log_time: int) -> bool:
-        """Whether the job had begun, or may have, by the end of the last gap."""
+        """Return whether the job had started, or may have, by the end of the last ingest outage."""
         seen, contract = job.evidence, job.contract
         limit = max(filter(None, (contract.deadline, contract.latency, contract.run_time)), default=0)
         known = [time for time in (seen.created, seen.start) if time is not None]
         return self._until > 0 and self._until >= max(known, default=log_time - limit - contract.settle - 60 * 10**9)
 
     def forbids_request(self, job: Job) -> bool:
-        """Whether a report of the job or of its last rerun may have been lost."""
+        """Return whether no action may be requested for the job, because an event of the job or of its last rerun may
+        have been lost in an outage.
+        """
         is_unanswered = any(int(row[2]) <= self._until and not row[3] for row in job.requests[-1:])
         return self._until > 0 and (is_unanswered or (OPEN_IN_GAP in job.flags and not job.evidence.ended))
 

@@ -66,19 +66,25 @@ class Refold:
         self._verdict: Verdict | None = None
 
     def resume(self, items: Iterable[bytes], index: int, chain: bytes, after: Input) -> None:
-        """Start from a snapshot instead of the genesis: its state items, the index and chain value of its last entry,
-        and the input that was accepted by then. Raises ValueError for a malformed item."""
+        """Start from a snapshot instead of the genesis. Raises ValueError for a malformed item.
+
+        `items` are its state items, `index` and `chain` belong to its last entry, and `after` is the input position at
+        which it was taken.
+        """
         self._fold = restored(json.loads(self._genesis), items, index)
         self.index, self.chain, self.input, self.first = index, chain, after, index + 1
         self._input_chains = OrderedDict({after.position: after.chain.hex()})
 
     def follow(self, walk: LogWalk) -> None:
-        """Compare with a log that the caller walks, and whose entries it passes to `take`."""
+        """Use the caller's validator of the certified log instead of this object's own.
+
+        The caller then passes each block's entries to `take`.
+        """
         self.walk, self.refused = walk, walk.refused
 
     @property
     def log(self) -> Log:
-        """The acceptance state of the certified log."""
+        """The current hash-chain position in the certified log."""
         return self.walk.log
 
     @property
@@ -142,7 +148,7 @@ class Refold:
         return None
 
     def take(self, rows: Sequence[LogRow]) -> None:
-        """Compare the entries of the block that was accepted last."""
+        """Compare the entries of the most recently validated block with the recomputed ones."""
         log, input_chain = self.log, self.log.input_chain.hex()
         for row in rows:
             if row.index >= self.first:

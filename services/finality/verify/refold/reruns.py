@@ -1,4 +1,4 @@
-"""Section 16 of the specification: events with `repairs`, and the command `rerun`."""
+"""Merges a rerun's events into the original job, and applies the `rerun` command (section 16 of the specification)."""
 
 from __future__ import annotations
 
@@ -18,7 +18,10 @@ _NAME = re.compile(r"[!-~]{1,253}\n.{1,200}", re.DOTALL)
 
 
 def repair(life: JobLifecycle, event: dict[str, Any]) -> Job | None:
-    """Process an event with `repairs`. Return the job that took it."""
+    """Merge a rerun's event, which has a request ID in `repairs`, into the job that requested the rerun.
+
+    Return that job if it was already final, and otherwise None.
+    """
     world, rerun = life.world, event["job"]
     key = world.requesters.get(event["repairs"], "")
     job = world.open_jobs.get(key) or world.finished.get(key)

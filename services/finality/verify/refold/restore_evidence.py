@@ -29,7 +29,8 @@ def observations_in(row: list[Any], is_deleted: bool) -> Iterator[Observation]:
     for attempt, start in rare[0]:
         yield _observed(attempt=attempt, start=time_of(start))
     for name, order, value, has_rivals in rare[1] if len(row) < 20 else ():
-        for text in (value, "") if has_rivals else (value,):  # The rival's value is lost, but it was the smaller one.
+        # The conflicting value is lost, but it was the smaller one.
+        for text in (value, "") if has_rivals else (value,):
             yield _observed(order=_order(order), metrics={name: text})
     slot = time_of(rare[17]) if len(rare) > 17 else None
     yield _observed(conditions=dict.fromkeys(rare[2], True), parts=rare[3], slot=slot)

@@ -20,7 +20,7 @@ _NO_TIMING: list[Any] = ["0", "0", None, []]
 
 
 def restored(genesis: dict[str, Any], items: Iterable[bytes], index: int) -> Folding:
-    """The fold whose state consists of `items`, in any order. `index` is that of its last entry.
+    """Rebuild a fold from its state `items`, given in any order. `index` is that of its last entry.
 
     Raises `ValueError` if an item is malformed.
     """

@@ -1,4 +1,4 @@
-"""The headers that say where the events of an input record came from."""
+"""Parses the input record headers that hold the source position, sender and arrival time of its events."""
 
 from __future__ import annotations
 

@@ -201,10 +201,10 @@ def spans(text: str) -> list[tuple[str | None, str]]:
 
 
 def entry_rows(value: bytes) -> tuple[bytes, list[tuple[int, int, bytes]]] | None:
-    """Read the entries of a block in one pass, if it has the layout that leaders write.
+    """Parse a block's entries in one pass, if it has the layout that leaders write.
 
-    Returns the block with an empty list in their place, and the position, ordinal and bytes of each. None says nothing
-    about the validity of the block: `document_of` and `spans` must then read it.
+    Return the block with an empty entry list, and (position, ordinal, bytes) for each entry. None only means that this
+    fast path does not apply, and `document_of` and `spans` must parse the block.
     """
     try:
         text = value.decode("utf-8")

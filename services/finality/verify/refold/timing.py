@@ -24,7 +24,9 @@ def start_deadline(world: World, job: Job, event: dict[str, Any]) -> None:
 
 
 def deduct_pause(job: Job, before: int, now: int) -> None:
-    """Shorten the waiting timers for an ending by the time since the job's last report, if that was read late."""
+    """Shorten a job's time-limit timers that start at this tick by the time since its last event, if that event was
+    read late.
+    """
     seen = job.evidence
     passed = now - max(seen.latest or 0, job.stored)
     is_unread = seen.earliest == seen.latest and MINUTE + MINUTE // 6 < passed < now
@@ -35,7 +37,7 @@ def deduct_pause(job: Job, before: int, now: int) -> None:
 
 
 def reschedule(world: World, job: Job, before: int | None) -> None:
-    """Set the deadline timer if the schedule now requires another ending than `before`."""
+    """Reset the job's deadline timer if its scheduled end time has changed from `before`."""
     due = job.scheduled_end
     if due is None or due == before:
         return
@@ -46,7 +48,9 @@ def reschedule(world: World, job: Job, before: int | None) -> None:
 
 
 def prepare(world: World, job: Job, event: dict[str, Any]) -> None:
-    """Apply the rules that look at the job before an event is merged."""
+    """Update a job's flags and deadline timer before an event is merged, for an imported run, a new attempt or a late
+    terminal event.
+    """
     is_open = job.key in world.open_jobs
     if job.stored and event["history"]:
         job.flags.add(IMPORTED)
@@ -81,7 +85,9 @@ def _restarts(job: Job, event: dict[str, Any], is_open: bool) -> bool:
 
 
 def limits_of(job: Job) -> list[tuple[int, str, int]]:
-    """The due time, item and beginning of each limit that applies now, the earliest first."""
+    """Return (expiry time, item name, start time) for each `runTime` or `latency` limit that the job can still exceed,
+    the earliest first.
+    """
     seen, contract = job.evidence, job.contract
     rows = []
     if contract.latency and not seen.ended:
@@ -94,7 +100,7 @@ def limits_of(job: Job) -> list[tuple[int, str, int]]:
 
 
 def watch(world: World, job: Job) -> None:
-    """Let the settle timer of a job that has not ended run until its next limit."""
+    """Set an open job's settle timer to expire at its next `runTime` or `latency` limit."""
     seen, now, before = job.evidence, max(world.log_time, job.stored), job.due
     if seen.phase == "RUNNING" and seen.start is None and job.contract.run_time and DISPUTED not in job.flags:
         job.running = job.running or max(1, now if seen.latest is None else seen.latest)

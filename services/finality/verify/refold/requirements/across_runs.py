@@ -1,4 +1,4 @@
-"""A contract's terms across runs and its objective, as the second implementation reads them."""
+"""Parses and validates a contract's cross-run requirements and its objective in the refold."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ __all__ = ["check_terms", "terms_of", "wait_of"]
 
 
 def terms_of(spec: dict[str, Any]) -> dict[str, str]:
-    """The expected text of each term, by item."""
+    """Return the expected text of each of a contract's cross-run requirements, by item name."""
     found = {}
     for name, row in spec.get("relative", {}).items():
         bounds = [sign + row[key] for key, sign in (("atLeast", ">= "), ("atMost", "<= ")) if key in row]
@@ -26,13 +26,16 @@ def terms_of(spec: dict[str, Any]) -> dict[str, str]:
 
 
 def wait_of(spec: dict[str, Any]) -> int:
-    """For how long a job waits for evidence, in ns."""
+    """Return how long a job waits for the validator's cross-run results, in ns."""
     windows = [duration(row["within"]) for row in spec.get("followedBy", [])]
     return duration(spec.get("evidenceWait", "10m")) + max([0, *windows])
 
 
 def check_terms(spec: dict[str, Any], size: int, version: int) -> None:
-    """Raise `ValueError` if the fold rejects the contract because of these fields. size: its canonical bytes."""
+    """Raise `ValueError` if a contract's cross-run requirements or objective are invalid under this fold version.
+
+    `size` is the canonical contract's size in bytes.
+    """
     relative, after, followed = spec.get("relative", {}).values(), spec.get("after", []), spec.get("followedBy", [])
     for row in followed:
         if "when" in row:

@@ -1,4 +1,6 @@
-"""Evidence for terms across runs and the wait for it, following docs/internals/FOLD-EVIDENCE.md."""
+"""Makes a job wait for the validator's results for its cross-run requirements, following
+docs/internals/FOLD-EVIDENCE.md.
+"""
 
 from __future__ import annotations
 
@@ -39,7 +41,9 @@ def read_evidence(value: bytes) -> dict[str, Any] | None:
 
 
 def basis_of(job: Job) -> str:
-    """The hash of the facts of an ended job with such terms, else ""."""
+    """Return a hash of the job data from which the validator computes cross-run results, or "" if the job has not ended
+    or has no cross-run requirements.
+    """
     seen = job.evidence
     if not (job.contract.terms and seen.ended):
         return ""
@@ -49,13 +53,19 @@ def basis_of(job: Job) -> str:
 
 
 def term_fields(job: Job) -> dict[str, Any]:
-    """The fields `basis` and `evidence` of an entry. The caller omits empty ones."""
+    """Return an entry's fields for cross-run requirements: `basis`, the hash of the job's data, and `evidence`, the
+    validator's results.
+
+    The caller omits empty ones.
+    """
     evidence = {"basis": job.basis, "items": job.findings, "number": job.evidence_number}
     return {"basis": basis_of(job), "evidence": evidence if job.evidence_number and job.contract.terms else None}
 
 
 def outdate(job: Job, moved: bool) -> None:
-    """What a change of an open job does to its evidence and to its wait."""
+    """Discard an open job's cross-run results if the data they were computed from has changed, and stop waiting for
+    results if its settle time restarts.
+    """
     if job.contract.terms and job.basis not in ("", basis_of(job)):
         job.basis, job.findings = "", {}
     if AWAITING in job.flags and not (job.evidence.ended and job.timers["settle"] and job.contract.terms and not moved):
@@ -64,7 +74,9 @@ def outdate(job: Job, moved: bool) -> None:
 
 
 def must_wait(world: World, job: Job, outcome: str) -> bool:
-    """Whether an ended job with this outcome stays open. This starts, continues or ends the wait."""
+    """Return whether an ended job with this `outcome` must stay open to wait for cross-run results, and start or end
+    that wait.
+    """
     was_waiting = AWAITING in job.flags
     is_missing = outcome == "UNPROVEN" and bool(job.contract.terms) and job.basis != basis_of(job)
     if is_missing and not was_waiting:

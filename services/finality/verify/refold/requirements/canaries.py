@@ -1,4 +1,4 @@
-"""Section 18 of the specification: the canary runs of a rollout."""
+"""Chooses the canary runs of a contract rollout, and moves them between versions (section 18 of the specification)."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What an event with `ends_children` does to the open jobs of a partition."""
+"""Ends the open child jobs of a parent when an `ends_children` event arrives."""
 
 from __future__ import annotations
 

@@ -388,7 +388,7 @@ def compiled(tree: Any, version: int = 4) -> Contract:
 
 
 def built_in(tenant: str, settle: int) -> Contract:
-    """The contract of jobs that no other one selects. settle: ns."""
+    """Return a tenant's built-in contract, which applies to jobs that no other contract selects. `settle` is in ns."""
     rule = short_time(min(settle, TEN_YEARS)) if settle > 0 else "none"
     spec = {**_SPEC_DEFAULTS, "settle": rule}
     contract = Contract({"metadata": {"name": "default", "tenant": tenant}, "spec": spec}, {})

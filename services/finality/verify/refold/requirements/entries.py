@@ -30,7 +30,7 @@ def lateness(world: World, job: Job) -> int:
 
 
 def described(world: World, job: Job) -> dict[str, Any]:
-    """The fields that fold version 3 adds to an entry."""
+    """Return the job's descriptive fields and reruns for an entry, or {} before fold version 3."""
     if world.fold_version < 3:
         return {}
     fields = job.description.fields()
@@ -52,7 +52,7 @@ def _is_cut_short(job: Job, delta: dict[str, str]) -> bool:
 
 
 def outcome_entry(world: World, job: Job, flag: int = 0) -> dict[str, Any]:
-    """The outcome that the job would get now, without the fields of `described`."""
+    """Build the outcome entry that the job would get if it became final now, without its descriptive fields."""
     seen, contract = job.evidence, job.contract
     judgement = _judge(job)
     took = None if seen.slot is None or seen.end is None else seen.end - seen.slot

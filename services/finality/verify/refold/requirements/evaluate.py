@@ -41,7 +41,10 @@ def judge(
     findings: dict[str, dict[str, str]] | None = None,
     is_v4: bool = False,
 ) -> Judgement:
-    """Evaluate every item of the contract. `findings` has the validator's results for terms across runs."""
+    """Evaluate every requirement of the contract against a job's evidence.
+
+    `findings` has the validator's results for cross-run requirements.
+    """
     stages = seen.reached(contract.stages) if contract.stages else []
     created = seen.created
     if is_v4 and (
@@ -79,7 +82,7 @@ def judge(
 
 
 def finish_of(seen: Evidence) -> int | None:
-    """The time that applies under `finishBy`, 0 if none does, or None if that is unknown."""
+    """Return the job's `finishBy` deadline in ns UTC, 0 if none applies, or None if it is unknown."""
     row = seen.metrics.get(FINISH)
     return None if row is None or row[2] else finish_at(row[1])
 

@@ -30,14 +30,14 @@ def check_schedule(spec: dict[str, Any], version: int) -> None:
 
 
 def finish_at(text: str | None) -> int | None:
-    """The time in ns that the value of the metric gives, or None."""
+    """Parse the validator's `finishBy` metric into a deadline in ns, or return None if it is missing or invalid."""
     if not text or not re.fullmatch("[0-9]{1,10}", text) or int(text) >= 9 * 10**9:
         return None
     return None if len(text) == 10 and text[0] == "0" else int(text) * 10**9
 
 
 def finish_found(due: int | None, end: int | None) -> tuple[str, str]:
-    """The actual text and the verdict of `finishBy`."""
+    """Compare a run's `end` with its `finishBy` deadline, and return the actual text and the verdict."""
     if due == 0:
         return ("NONE", "")
     if due is None or end is None:

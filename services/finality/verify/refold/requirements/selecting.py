@@ -20,7 +20,10 @@ _ANSWERS = 2_000  # the size of one catalog's cache
 def most_specific(
     contracts: Iterable[Contract], source: str, kind: str, name: str, labels: dict[str, str], series: str = ""
 ) -> Contract | None:
-    """The contract that selects a job, among those that fit its instance. None if there is none."""
+    """Return the most specific of `contracts` that selects a job, or None.
+
+    The caller has already filtered them by instance.
+    """
     fitting = [one for one in contracts if one.selects(source, kind, name, labels, series)]
     return max(sorted(fitting, key=lambda one: one.name), key=lambda one: one.rank, default=None)
 
@@ -62,7 +65,9 @@ def _is_exact(pattern: str) -> bool:
 
 
 def revealed(contracts: Catalog, job: Job, event: dict[str, Any]) -> Contract | None:
-    """The other contract that a job gets because of an event, under fold version 4."""
+    """Return the contract that selects a job once an event has supplied a missing name, series or label (fold version
+    4), or None if the choice does not change.
+    """
     known = job.description
     if job.contract.version and "name" in known.texts and "series" in known.texts:
         return None
@@ -79,7 +84,7 @@ def revealed(contracts: Catalog, job: Job, event: dict[str, Any]) -> Contract | 
 
 
 def rank_of(selector: dict[str, Any]) -> tuple[int, ...]:
-    """How specific the selector is."""
+    """Return a tuple that ranks a selector by specificity, so that the greatest one wins."""
     patterns: dict[str, str] = {field: selector[field] for field in ("job", "series") if field in selector}
     exact = [field for field, pattern in patterns.items() if _is_exact(pattern)]
     return (
