@@ -294,7 +294,7 @@ class LineLog:
         self._states: set[tuple[str, str]] = set()
 
     def event(self, event: str, text: str, level: Level = "info", **values: object) -> None:
-        """See `Log.event`."""
+        """Print the text of a one-time event."""
         self._say(text)
 
     def begins(
@@ -306,13 +306,13 @@ class LineLog:
         level: Level = "warning",
         **values: object,
     ) -> None:
-        """Like `Log.begins`, but without reminders."""
+        """Print the text of a blocking condition the first time that it is reported. It prints no reminders."""
         if (state, about) not in self._states:
             self._states.add((state, about))
             self._say(text)
 
     def ends(self, state: str, text: str = "", about: str = "", **values: object) -> None:
-        """See `Log.ends`."""
+        """Clear a blocking condition, and print `text` if it is not empty."""
         self._states.discard((state, about))
         if text:
             self._say(text)

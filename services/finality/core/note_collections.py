@@ -39,7 +39,10 @@ Auditor = Callable[[Notes, str, Any, Any, int, str, Write | None], None]
 
 
 class CollectionFull(UsageError):
-    """A new note was rejected, because its collection is at its limit. Nothing was written or evicted."""
+    """A new document was rejected, because its collection in the notes topic is at its limit.
+
+    Nothing was written or evicted.
+    """
 
 
 class Expiry(NamedTuple):

@@ -41,7 +41,7 @@ class Entry(msgspec.Struct):
     decoded: tuple[type, Any] | None = None
 
     def has_ended(self, now: int) -> bool:
-        """Whether the note has expired."""
+        """Return whether the record has expired at `now` (ns UTC)."""
         return 0 < self.ends <= now
 
     def decode(self, form: type[_T], version: int = 1) -> _T | None:
@@ -109,7 +109,7 @@ class NoteTable:
         self.revision += 1
 
     def count(self, now: int, tenant: str | None = None) -> int:
-        """How many notes are neither deleted nor expired."""
+        """Count the documents that are neither deleted nor expired, for one tenant or for all."""
         expiries = self._counted.get(tenant, ())
         return len(expiries) - bisect_right(expiries, now)
 

@@ -33,10 +33,10 @@ _T = TypeVar("_T")
 
 
 class Note(msgspec.Struct, frozen=True):
-    """The value of a note's record.
+    """The value of a record in the notes topic, the compacted topic of shared state.
 
     `at` is the write time and `ends` the expiry, both in ns UTC (0 means never). `v` is the document's version, and
-    `says` is the document, or None if the note was deleted.
+    `says` is the document, or None if it was deleted.
     """
 
     at: _Nanoseconds
@@ -45,7 +45,7 @@ class Note(msgspec.Struct, frozen=True):
     v: int = 1
 
     def has_ended(self, now: int) -> bool:
-        """Whether the note has expired."""
+        """Return whether the record has expired at `now` (ns UTC)."""
         return 0 < int(self.ends) <= now
 
 
@@ -53,7 +53,7 @@ _decoder = msgspec.json.Decoder(Note)
 
 
 def note_key(kind: str, ident: str) -> bytes:
-    """Return the record key of a note."""
+    """Return the Kafka key, `KIND/ID`, of a document in the notes topic."""
     return f"{kind}/{ident}".encode()
 
 
@@ -110,7 +110,7 @@ class Notes:
         return {key: entry.value for table in tables for key, entry in table.entries.copy().items()}
 
     def changes_of(self, kind: str) -> int:
-        """Return a counter that grows with each write to a note of this kind."""
+        """Return a counter that increases with each write to a document of this kind."""
         return self.table(kind).changes
 
     def lost(self, place: str, key: bytes) -> None:
@@ -153,9 +153,9 @@ class Notes:
         return ended
 
     def say(self, key: bytes, says: dict[str, Any] | None, now: int, ends: int = 0, version: int = 1) -> None:
-        """Write a note in memory, overriding all earlier values.
+        """Write a document of shared state in memory, overriding all earlier values. A `says` of None deletes it.
 
-        None deletes it. It is then pending for every site's topic.
+        The write is then pending for every site's notes topic.
         """
         known = self._entry(key)
         at = max(now, known.at + 1 if known else 0)  # another machine's clock may be ahead
@@ -163,12 +163,14 @@ class Notes:
         self.read(_SAID, key, bytes(memoryview(encode(note))))  # The copy drops the encoder's spare capacity.
 
     def one(self, kind: str, ident: str, form: type[_T], now: int) -> _T | None:
-        """Return the current document of one note, or None. See `all`."""
+        """Return the current document with this kind and ID, or None if it is absent, expired, or has another version
+        or type.
+        """
         entry = self._entry(note_key(kind, ident))
         return None if entry is None or entry.has_ended(now) else entry.decode(form)
 
     def count(self, kind: str, now: int) -> int:
-        """Count the notes of a kind that are neither deleted nor expired. Any thread may call this."""
+        """Count the documents of a kind that are neither deleted nor expired. Any thread may call this."""
         return self.table(kind).count(now)
 
     def all(self, kind: str, form: type[_T], now: int, version: int = 1) -> dict[str, _T]:
@@ -208,7 +210,7 @@ class Followed(Protocol):
 
     @property
     def trouble(self) -> str:
-        """The reason why notes cannot be written at present, or ""."""
+        """The reason why the notes topic cannot be written at present, or ""."""
 
     @property
     def position(self) -> int:

@@ -1,7 +1,7 @@
-"""Checks one partition's certified log against an independent refold of its input.
+"""Checks one partition's certified log against an independent recomputation from its input.
 
 The accepted records are compared entry by entry. If the accepted log ends early, the unaccepted records explain why:
-the next block may be damaged, or later blocks may not connect to the tip.
+the next block may be damaged, or later blocks may not continue the hash chain.
 """
 
 from __future__ import annotations
@@ -82,9 +82,9 @@ def _document_of(value: bytes) -> dict[str, Any]:
 def check_log(
     genesis_value: bytes, partition: int, home: Home, input_records: Iterable[Record], log_records: Iterable[Record]
 ) -> LogReport:
-    """Check that the log certifies every entry of an independent refold exactly once, in order and byte for byte.
+    """Check that the log certifies every independently recomputed entry exactly once, in order and byte for byte.
 
-    The product's and the refold's acceptance functions must also accept exactly the same log records.
+    The production validator and the independent one must also accept exactly the same log records.
     """
     refold = Refold(genesis_value, partition, home.site, home.generation)
     wanted: list[tuple[int, int, int, bytes, str]] = []

@@ -74,7 +74,7 @@ class FinishedJobs(MutableMapping[str, bytes]):
             self.pack()
 
     def put_all(self, jobs: _Page) -> None:
-        """Like `put`, for several jobs in order."""
+        """Store several finished jobs that are new or not yet compressed, in order."""
         self._latest |= jobs
         if len(self._latest) > _MOST:
             self.pack()

@@ -199,7 +199,9 @@ class Fold:
                 entry.arrived, entry.sender = str(known[number][0] * 10**6), known[number][1].decode(errors="replace")
 
     def _new_in(self, pack: Pack) -> Sequence[int]:
-        """Return the indexes of a pack's events that are neither duplicates nor after a gap."""
+        """Return the indexes of the events in a multi-event record that are neither duplicates nor after a gap in their
+        source's sequence, and advance the source position.
+        """
         source, before, places = (pack.first.topic, pack.first.partition), pack.first.before, pack.places
         known = self.state.marks.get(source)
         is_next = places[0] > known and (before is None or before <= known) if known is not None else before is None

@@ -310,7 +310,10 @@ class Job(msgspec.Struct, eq=False, gc=False):
 
     @property
     def begun(self) -> int:
-        """The time from which the deadline counts: a restart, else the slot, else the creation. NO_TIME if unknown."""
+        """The time from which the job's deadline counts: a restart, else the scheduled start, else the creation.
+
+        NO_TIME if unknown.
+        """
         extra = self.extra
         if extra is not None and extra.restart is not None:
             return self.start if extra.restart == NO_TIME else extra.restart

@@ -214,7 +214,10 @@ def finish_of(job: Job) -> int | None:
 
 
 def _in_time(job: Job, contract: Contract) -> bool:
-    """Whether a late-reported ending happened before the deadline. Unknown times count as too late."""
+    """Return whether a job whose terminal event arrived late had in fact ended before its deadline.
+
+    Unknown times count as too late.
+    """
     if contract.finish_by:
         return NO_TIME < job.end <= (finish_of(job) or NO_TIME)
     if contract.deadline is None or NO_TIME in (job.end, job.begun):

@@ -71,7 +71,7 @@ def is_packable_trace(trace: bytes) -> bool:
 
 
 def encode_pack(pack: Pack) -> tuple[bytes, Headers]:
-    """Value and headers of a pack's record."""
+    """Encode a pack, an input record with many events, as a Kafka value and headers."""
     steps, last = [], pack.places[0][0]
     for offset, ordinal in pack.places[1:]:
         step, last = offset - last, offset
@@ -109,7 +109,9 @@ def read_pack(value: bytes | None, headers: Headers) -> Pack:
 
 
 def _places(first: Coordinate, steps: bytes) -> list[Place] | None:
-    """Expand the `fn-steps` header into coordinates, or return None if it is malformed."""
+    """Expand the `fn-steps` header into each event's source position (offset, ordinal), or return None if it is
+    malformed.
+    """
     if not steps:
         return [first]
     try:
@@ -126,7 +128,9 @@ def _places(first: Coordinate, steps: bytes) -> list[Place] | None:
 
 
 def events_in(record: Record) -> int:
-    """Return the most events that an input record can hold, which is one unless it is a pack."""
+    """Return an upper bound on the events in an input record, which is one unless it is a pack (a multi-event
+    record).
+    """
     if (KIND, PACK) not in record.headers:
         return 1
     steps = next((content for name, content in record.headers if name == STEPS), None)

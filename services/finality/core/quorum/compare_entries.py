@@ -66,7 +66,10 @@ class Comparison:
             self._compare_at(position, _take(self._own, position), _take(self._certified, position))
 
     def compare_last(self, position: int) -> None:
-        """Also compare the last certified position. Own entries beyond those in its block are left out."""
+        """Compare all input positions up to and including `position`, the last certified one.
+
+        The learner's entries beyond the certified ones at that position are left out.
+        """
         self.compare(position)
         certified = _take(self._certified, position)
         self._compare_at(position, _take(self._own, position)[: len(certified)], certified)

@@ -200,7 +200,9 @@ class Job:
             self.tables[1].take(event, labels, are_metrics=False)
 
     def move_to(self, contract: Contract, event: dict[str, Any]) -> None:
-        """Switch to another contract, and re-evaluate whether the deadline counts from the slot."""
+        """Switch the job to another contract, and re-evaluate whether its deadline counts from its scheduled start
+        time.
+        """
         known, self.contract = self.description, contract
         self.flags.discard(CANARY)
         labels = event["labels"] | {name: row[1] for name, row in known.labels.items()}

@@ -1,4 +1,4 @@
-"""The refold's own parser for packs, which expands one record into its single events."""
+"""The refold's own parser for packs (multi-event input records), which expands one record into its single events."""
 
 from __future__ import annotations
 

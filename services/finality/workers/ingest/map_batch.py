@@ -103,7 +103,10 @@ class Out(NamedTuple):
 
 
 class _Waiting:
-    """The events buffered for the next pack of one input partition. `key` is the first event's partition key."""
+    """The events buffered for one input partition's next pack (multi-event record).
+
+    `key` is the first event's partition key.
+    """
 
     __slots__ = ("arrivals", "key", "leader_epoch", "places", "size", "traces", "values")
 
@@ -179,7 +182,10 @@ class BatchMapper:
     def map(
         self, batch: Sequence[RawRecord], sessions: Mapping[SourcePartition, Session], packs: bool
     ) -> Iterator[Out]:
-        """Lazily yield the input records of a batch. `packs` specifies whether events may be packed."""
+        """Lazily yield the input records for a batch of source records.
+
+        With `packs`, one input record may hold many events.
+        """
         most = _PACK_EVENTS if packs else 1
         self._stamps = bool(batch) and self._has_version_4()
         if len(self._targets) > _KNOWN_JOBS:

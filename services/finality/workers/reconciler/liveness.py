@@ -46,7 +46,7 @@ class Liveness:
             self._alive_at = now
 
     def is_alive(self, now: int) -> bool:
-        """Whether the reader advanced or reached a fresh end offset within the window."""
+        """Return whether the reader advanced or reached a freshly fetched end offset within the last three seconds."""
         return now - self._alive_at <= WINDOW_NS
 
     def stood_at_end_of(self, since: int) -> bool:

@@ -234,7 +234,9 @@ class Reconciler:
         return len(records)
 
     def _wait_s(self) -> float:
-        """Return the input poll timeout: until the next vote exchange or, if idle, until the next round."""
+        """Return the input poll timeout in seconds: until the next vote exchange or, if idle, until the next periodic
+        check of all partitions.
+        """
         options, now = self._options, self._ports.clock.monotonic_ns()
         due = self._round_at
         most_ms = options.calm_exchange_ms // 2  # A command does not end the wait.
@@ -258,7 +260,7 @@ class Reconciler:
         return bool(records)
 
     def _end_round(self, now: int) -> None:
-        """Update the alerts, and schedule the next round."""
+        """Update the system alerts, and schedule the next periodic check of all partitions."""
         if now - self._told_at >= _TELL_NS:
             self._told_at = now
             self._tell(now)

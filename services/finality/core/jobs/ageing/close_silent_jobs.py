@@ -1,7 +1,7 @@
-"""Closes open jobs for which no ending is expected any more (fold version 3).
+"""Closes open jobs for which no terminal event is expected any more (fold version 3).
 
-Closing never guesses a result. The outcome is UNPROVEN while no ending is known, a mark records why the job was closed,
-and a later ending amends the outcome.
+Closing never guesses a result. The outcome is UNPROVEN while no terminal phase is known, the flag CLOSED or STALE
+records why the job was closed, and a later terminal event amends the outcome.
 """
 
 from __future__ import annotations
