@@ -24,10 +24,7 @@ _TEXT = re.compile(r"[ -~]*")
 
 
 class Finding(msgspec.Struct, frozen=True, forbid_unknown_fields=True, gc=False):
-    """The validator's result for one cross-run requirement.
-
-    `job` is the key of the upstream or follow-up run, or of the oldest run of a baseline, or "" if there is none.
-    """
+    """A cross-run requirement's result. `job` is the upstream, follow-up or oldest baseline run, or "" if none."""
 
     actual: str
     job: str
@@ -35,11 +32,7 @@ class Finding(msgspec.Struct, frozen=True, forbid_unknown_fields=True, gc=False)
 
 
 class Findings(msgspec.Struct, frozen=True, forbid_unknown_fields=True, gc=False):
-    """The validator's results for a job's cross-run requirements, by item name.
-
-    `basis` is the hash of the job data that they were computed from. Results with a higher `number` replace earlier
-    ones.
-    """
+    """A job's cross-run results by item. `basis` hashes the job data they are based on. The highest `number` wins."""
 
     basis: str = ""
     items: dict[str, Finding] = {}
