@@ -40,6 +40,8 @@ def prepare_site(context: Context, name: str, partitions: int, log_time: str) ->
     greet(settings)
     there = set(topic_names(settings, f"{names.namespace}."))
     site = open_site(context, name) if _has_records(settings, names.control, there) else None
+    if site is not None:  # A failback may have created the site's generation since the first listing.
+        there = set(topic_names(settings, f"{names.namespace}."))
     missing = [names.control] if site is None else _missing(site, there)
     if site is None or missing or _lacks_genesis(site):
         _set_up(context, name, missing, partitions, log_time)
