@@ -9,9 +9,9 @@ import typer
 from finality.api.declarations.site import show_site_status
 from finality.cli.output import note, plain, show_json, show_table
 from finality.cli.target import Target, with_target
-from finality.core.errors import DependencyError, Failed, IntegrityFault
+from finality.core.errors import AccessDenied, DependencyError, Failed, IntegrityFault
 from finality.core.plurals import counted
-from finality.site.status_lines import idle_line, restart_line
+from finality.site.status_lines import idle_line, is_access_denied, restart_line
 
 __all__ = ["app", "judge", "status"]
 
@@ -36,9 +36,10 @@ def status(
 ) -> None:
     """Show partition progress, voter health, the settings of each process, and open system alerts.
 
-    Exits with 4 if a replica is quarantined, 3 if Kafka or Redis is unreachable, and 1 for any other problem: a
-    system alert, a site without a quorum of running voters, a standby that is far behind, a reader that retention
-    will soon overtake, lasting settings drift, a failed reload or a failing plugin.
+    Exits with 4 if a replica is quarantined, 3 if Kafka or Redis is unreachable, 2 if a login fails or lacks a
+    permission, and 1 for any other problem: a system alert, a site without a quorum of running voters, a standby that
+    is far behind, a reader that retention will soon overtake, lasting settings drift, a failed reload or a failing
+    plugin.
 
     Example: finality site status
     """
@@ -64,8 +65,10 @@ def judge(found: list[dict[str, Any]]) -> None:
             "QUARANTINED",
             f"{counted(len(grave), 'open system alert')}; first: {grave[0]['text'].removeprefix('QUARANTINED: ')}",
         )
+    if outages := [line for line in away if not is_access_denied(line)]:
+        raise DependencyError(f"{counted(len(away), 'status request')} failed; first: {outages[0]}")
     if away:
-        raise DependencyError(f"{counted(len(away), 'status request')} failed; first: {away[0]}")
+        raise AccessDenied(f"the site may be healthy, but its status cannot be read with these credentials: {away[0]}")
     if alerts:
         raise Failed(f"{counted(len(alerts), 'open system alert')}; first: {alerts[0]['text']}")
     if problems:

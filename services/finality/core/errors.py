@@ -12,6 +12,7 @@ from __future__ import annotations
 from enum import Enum
 
 __all__ = [
+    "AccessDenied",
     "DependencyError",
     "Disposition",
     "Failed",
@@ -59,6 +60,10 @@ class UsageError(FinalityError):
     """The arguments, the settings or a document are invalid (exit 2)."""
 
     exit_code = 2
+
+
+class AccessDenied(UsageError):
+    """This process cannot log in to a server, or lacks a permission there. The server itself may be healthy."""
 
 
 class Forbidden(UsageError):

@@ -12,14 +12,16 @@ from typing import Any
 
 import msgspec
 
-from finality.core.errors import FinalityError
+from finality.core.errors import AccessDenied, FinalityError
 from finality.core.log.accept_blocks import LogTip
 from finality.core.quorum.votes import PartitionView, VoterState, quorum_index
 from finality.kafka.alerts_topic import read_alerts
+from finality.kafka.client.logins import LoginRefused
 from finality.kafka.client.read_to_end import end_offsets
 from finality.settings import Context
 from finality.site.log_tips import tails_of, tips_of
 from finality.site.open_site import OpenSite, open_site, vote_store_of
+from finality.site.status_lines import ACCESS_DENIED
 
 __all__ = ["known_fold", "rows_of", "status_of", "tails_of", "tips_of"]
 
@@ -84,6 +86,9 @@ def status_of(context: Context, name: str) -> dict[str, Any]:
         tips = tips_of(site)
         ends = end_offsets(site.kafka, site.names.topic("input"))
         opened = [told for told in read_alerts(site.kafka, site.names).values() if told.open]
+    except (AccessDenied, LoginRefused) as error:
+        troubles.append(f"{ACCESS_DENIED}{error}")
+        return document
     except FinalityError as error:
         troubles.append(str(error))
         return document

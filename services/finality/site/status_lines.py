@@ -2,11 +2,20 @@
 
 from __future__ import annotations
 
+import re
 from typing import Any
 
 from finality.core.plurals import counted
 
-__all__ = ["idle_line", "restart_line"]
+__all__ = ["ACCESS_DENIED", "idle_line", "is_access_denied", "restart_line"]
+
+ACCESS_DENIED = "login or permission failed: "
+_REDIS_DENIED = re.compile(r"Redis at .+? rejected this user: ")
+
+
+def is_access_denied(line: str) -> bool:
+    """Whether a line in `unreachable` is about the reader's own credentials, and so says nothing about the site."""
+    return line.startswith(ACCESS_DENIED) or _REDIS_DENIED.match(line) is not None
 
 
 def idle_line(document: dict[str, Any]) -> str:

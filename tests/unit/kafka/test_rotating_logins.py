@@ -9,7 +9,7 @@ import pytest
 from aws_msk_iam_sasl_signer import MSKAuthTokenProvider
 from confluent_kafka import KafkaError
 
-from finality.core.errors import DependencyError, Disposition, UsageError
+from finality.core.errors import AccessDenied, DependencyError, Disposition, UsageError
 from finality.features.self_monitoring.monitor import Monitor
 from finality.host.health import HostPulse
 from finality.kafka.client import shared_token
@@ -19,6 +19,7 @@ from finality.kafka.client.logins import LOGINS, LoginRefused, Logins, login_key
 from finality.kafka.client.oidc_login import with_oidc_login
 from finality.kafka.client.shared_token import SharedToken, Token
 from finality.kafka.client.switch_interval import SWITCH_INTERVAL, SwitchInterval
+from finality.kafka.client.transaction import _in_doubt
 from finality.runtime.failures import FAILURES
 from finality.runtime.login_watch import LoginWatch
 
@@ -49,10 +50,10 @@ def test_only_a_service_that_has_logged_in_retries(code, is_service, has_logged_
     LOGINS.is_service = is_service
     if has_logged_in:
         LOGINS.note_login(login_key(OWN))
-    expected = LoginRefused if is_service and has_logged_in else UsageError
+    expected = LoginRefused if is_service and has_logged_in else AccessDenied
     assert type(translate(KafkaError(code), "here")) is expected
     assert type(LOGINS.error(login_key(OWN), "refused")) is expected
-    assert type(LOGINS.error(login_key(OWN | {"sasl.password": "new"}), "refused")) is UsageError
+    assert type(LOGINS.error(login_key(OWN | {"sasl.password": "new"}), "refused")) is AccessDenied
     assert translate(KafkaError(KafkaError.TOPIC_AUTHORIZATION_FAILED), "here").disposition is Disposition.HALT
 
 
@@ -243,3 +244,8 @@ def test_oidc_options_that_only_librdkafka_knows_are_left_to_it(more, is_shared)
     options = SASL | {"sasl.mechanism": "OAUTHBEARER"} | {f"sasl.oauthbearer.{key}": one for key, one in own.items()}
     found = with_oidc_login(options | more)
     assert ("oauth_cb" in found, found != options | more) == (is_shared, is_shared)
+
+
+def test_a_missing_permission_stays_fatal_in_a_transaction():
+    error = translate(KafkaError(KafkaError.TRANSACTIONAL_ID_AUTHORIZATION_FAILED), "here")
+    assert _in_doubt(error).disposition is Disposition.HALT

@@ -11,6 +11,7 @@ from finality.api.declarations.site import AuditTrail, SiteStatus
 from finality.api.operations.caller import Caller, implements
 from finality.clock import NS_PER_MS, moment_of
 from finality.site.audit.trail import Trail
+from finality.site.status_lines import ACCESS_DENIED, is_access_denied
 
 __all__ = ["list_changes", "show_site_status"]
 
@@ -70,10 +71,12 @@ def list_changes(
 def _without_details(status: dict[str, Any]) -> dict[str, Any]:
     """The texts can name servers and other tenants' jobs. What decides the command's exit code stays."""
     alerts = [{**row, "replica": "", "cause": "", "text": f"{row['name']}: {_HIDDEN}"} for row in status["alerts"]]
+    is_denied = all(map(is_access_denied, status["unreachable"]))
+    trouble = f"{ACCESS_DENIED}the API cannot use a server" if is_denied else "a server cannot be reached"
     return {
         **{field: status[field] for field in _PUBLIC if field in status},
         "alerts": alerts,
-        "unreachable": [f"a server cannot be reached; {_HIDDEN}"] * bool(status["unreachable"]),
+        "unreachable": [f"{trouble}; {_HIDDEN}"] * bool(status["unreachable"]),
         "problems": [f"site {status['site']} has a problem; {_HIDDEN}"] * bool(status["problems"]),
         "processes": [],
         "drift": [],

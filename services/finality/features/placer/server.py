@@ -16,7 +16,7 @@ from typing import Any
 import msgspec
 import orjson
 
-from finality.core.errors import DependencyError, Failed, UsageError
+from finality.core.errors import AccessDenied, DependencyError, Failed, UsageError
 from finality.runtime.telemetry.http_endpoints import Address
 from finality.settings.placement_table import PlacementOptions
 
@@ -34,7 +34,7 @@ def _answer(routes: Routes, path: str, body: bytes) -> tuple[int, object]:
     try:
         return 200, routes[path](orjson.loads(body))
     except (UsageError, Failed, DependencyError) as error:
-        return {UsageError: 400, Failed: 409}.get(type(error), 503), {"detail": str(error)}
+        return {UsageError: 400, AccessDenied: 400, Failed: 409}.get(type(error), 503), {"detail": str(error)}
     except (ValueError, KeyError, TypeError, AttributeError) as error:
         return 400, {"detail": f"the request is not valid: {type(error).__name__}: {str(error)[:200]}"}
 

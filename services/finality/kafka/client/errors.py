@@ -17,6 +17,7 @@ from typing import NamedTuple
 from confluent_kafka import KafkaError, KafkaException
 
 from finality.core.errors import (
+    AccessDenied,
     DependencyError,
     Disposition,
     Fenced,
@@ -59,14 +60,14 @@ _DROP = Meaning(
 _BIG = Meaning(Disposition.REJECT, Rejected, "the record is larger than the topic's max.message.bytes")
 _BAD = Meaning(Disposition.REJECT, Rejected, "the broker rejected this record")
 _FENCE = Meaning(Disposition.FENCE, Fenced, "another process has taken over")
-_ACCESS = Meaning(Disposition.HALT, UsageError, "this user does not have permission; check the ACLs")
+_ACCESS = Meaning(Disposition.HALT, AccessDenied, "this user does not have permission; check the ACLs")
 _NO_GROUP = Meaning(
-    Disposition.HALT, UsageError, "this user needs DESCRIBE on groups that start with the namespace; check the ACLs"
+    Disposition.HALT, AccessDenied, "this user needs DESCRIBE on groups that start with the namespace; check the ACLs"
 )
 _POLICY = Meaning(
     Disposition.HALT, UsageError, "the cluster's policy rejected it; `finality setup plan` prints what is needed"
 )
-_LOGIN = Meaning(Disposition.HALT, UsageError, "authentication failed; check the security, ssl and sasl options")
+_LOGIN = Meaning(Disposition.HALT, AccessDenied, "authentication failed; check the security, ssl and sasl options")
 _LOGIN_AGAIN = Meaning(Disposition.RETRY, LoginRefused, "authentication failed after it had worked; logging in again")
 _OPTION = Meaning(Disposition.HALT, UsageError, "an option is invalid; check its name and value")
 _FEW = Meaning(

@@ -27,7 +27,7 @@ from typing import NamedTuple
 
 from confluent_kafka import Consumer, KafkaError, KafkaException, Message, TopicPartition
 
-from finality.core.errors import Disposition, FinalityError, IntegrityFault, Retry, UsageError
+from finality.core.errors import AccessDenied, Disposition, FinalityError, IntegrityFault, Retry, UsageError
 from finality.core.interfaces import RawRecord, SourcePartition
 from finality.core.plurals import counted
 from finality.core.records import Record, committed_under
@@ -281,7 +281,7 @@ class KafkaGroupReader:
             )
         if code in (KafkaError.UNKNOWN_TOPIC_OR_PART, KafkaError._UNKNOWN_TOPIC):
             return  # A topic that matched the pattern was deleted.
-        is_refusal = meaning(code).error is UsageError  # A permission or setting is missing.
+        is_refusal = meaning(code).error in (UsageError, AccessDenied)  # A permission or setting is missing.
         if problem.fatal() or is_refusal or code in _DAMAGED:  # The client would skip a damaged batch.
             raise translate(problem, f"topic {message.topic()}, partition {message.partition()}")
 

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from finality.core.errors import FinalityError, Retry, UsageError
+from finality.core.errors import AccessDenied, FinalityError, Retry
 
 __all__ = ["LOGINS", "LoginKey", "LoginRefused", "Logins", "login_key"]
 
@@ -58,7 +58,7 @@ class Logins:
 
     def error(self, key: LoginKey, text: str) -> FinalityError:
         """The error for a login that a broker has refused."""
-        return LoginRefused(text) if self.is_service and key in self._accepted else UsageError(text)
+        return LoginRefused(text) if self.is_service and key in self._accepted else AccessDenied(text)
 
 
 LOGINS = Logins()

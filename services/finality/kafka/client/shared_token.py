@@ -12,7 +12,7 @@ import time
 from collections.abc import Callable, Mapping
 from typing import Any, NamedTuple
 
-from finality.core.errors import FinalityError, UsageError
+from finality.core.errors import AccessDenied, FinalityError
 from finality.kafka.client.logins import LOGINS, LoginKey, LoginRefused
 
 __all__ = ["SharedToken", "Token", "distrust_token", "shared_token"]
@@ -125,7 +125,7 @@ class SharedToken:
         reason = self._failure if self._fetching_since_s is None else self._failure or f"no response in {_FETCH_S:g} s"
         text = f"cannot get a token for Kafka from {self._origin}: {reason}"
         LOGINS.note_refusal(self._key, text)
-        return LoginRefused(text) if LOGINS.is_service else UsageError(text)
+        return LoginRefused(text) if LOGINS.is_service else AccessDenied(text)
 
 
 _tokens: dict[LoginKey, SharedToken] = {}

@@ -35,7 +35,7 @@ from typing import NamedTuple
 
 from confluent_kafka import KafkaException, Producer
 
-from finality.core.errors import Disposition, FinalityError, UsageError
+from finality.core.errors import AccessDenied, Disposition, FinalityError, UsageError
 from finality.core.interfaces import SinkReport
 from finality.core.records import Out
 from finality.kafka.client.connection import KafkaSettings, open_producer
@@ -258,6 +258,6 @@ class KafkaTransactionSink:
 
 def _in_doubt(error: FinalityError) -> FinalityError:
     """Make a transactional error restart the sink at the tail. Only a missing permission or setting stays fatal."""
-    if type(error) is not UsageError:
+    if type(error) not in (UsageError, AccessDenied):
         error.disposition = Disposition.DROP_BATCH
     return error
