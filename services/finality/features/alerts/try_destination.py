@@ -10,18 +10,17 @@ from msgspec.structs import replace
 from finality.core.errors import RateLimited, UsageError
 from finality.core.note_collections import Write
 from finality.core.notes import Notes
-from finality.features.alerts.http_post import Answer, http_post, receiver_route
+from finality.features.alerts.http_post import Answer, receiver_route
 from finality.features.alerts.receivers.factory import kind_of
 from finality.features.alerts.receivers.interface import Verdict
 from finality.features.alerts.tenant_receivers import RECEIVER_TESTS, ReceiverTest, explained
-from finality.features.alerts.try_receivers import sample_news
+from finality.features.alerts.try_receivers import post_test, sample_news
 from finality.features.series.destinations import is_destination, receiver_for, require_allowed
 from finality.features.series.documents import DestinationTest
 from finality.options import AlertOptions
 
 __all__ = ["try_destination"]
 
-_TIMEOUT_S = 20.0
 _INTERVAL_MS = 60_000
 _HOUR_MS = 3_600_000
 _MAX_AN_HOUR = 20  # A mail domain has any number of addresses, so a limit for each destination is not enough.
@@ -66,7 +65,7 @@ def _send(options: AlertOptions, test: ReceiverTest) -> DestinationTest:
         route = receiver_route(options)
     except UsageError:  # The message names files of the server.
         return DestinationTest(test.receiver, False, f"The key or the CA file of the receiver {name} is unusable.")
-    answer = http_post(kind.post(sample_news(options.link, test.at, test.tenant), test.at), _TIMEOUT_S, route)
+    answer = post_test(kind.post(sample_news(options.link, test.at, test.tenant), test.at), route)
     if kind.verdict(answer) is Verdict.TAKEN:
         return DestinationTest(test.receiver, True, "The test message was accepted.")
     return DestinationTest(test.receiver, False, _failure(answer))

@@ -5,22 +5,26 @@ from __future__ import annotations
 import shlex
 import time
 from collections.abc import Iterator
+from http import HTTPStatus
 from secrets import token_hex
 from typing import NamedTuple
 
 from finality.core.errors import UsageError
 from finality.features.alerts.alert_state import BrokenJob
-from finality.features.alerts.http_post import Answer, http_post, receiver_route
+from finality.features.alerts.http_post import Answer, Post, http_post, receiver_route
 from finality.features.alerts.notification import AlertNotification
 from finality.features.alerts.receivers.alertmanager import Alertmanager
 from finality.features.alerts.receivers.factory import kind_of
 from finality.features.alerts.receivers.interface import Verdict
 from finality.features.alerts.tenant_receivers import routable
+from finality.outbound.route import Route
 from finality.settings import AlertOptions
 
-__all__ = ["Tried", "require_testable", "sample_news", "try_receivers"]
+__all__ = ["Tried", "post_test", "require_testable", "sample_news", "try_receivers"]
 
 _TIMEOUT_S = 20.0
+_RETRIES = 2
+_MAX_WAIT_S = 5.0  # The waits of both messages must fit into the timeout of the API's client.
 _LASTS_MS = 120_000
 _MARK = "TEST, nothing is wrong: "
 
@@ -35,7 +39,7 @@ class Tried(NamedTuple):
 
 
 def try_receivers(options: AlertOptions, name: str = "") -> Iterator[Tried]:
-    """Send each test message once to all receivers, or to the one named.
+    """Send each test message to all receivers, or to the one named.
 
     Raises `UsageError` if there is no such receiver, or if a key is invalid.
     """
@@ -51,7 +55,7 @@ def try_receivers(options: AlertOptions, name: str = "") -> Iterator[Tried]:
         news = sample_news(options.link, opened)
         # Alertmanager sends no notification for an alert that ends within its `group_wait`.
         if isinstance(kind, Alertmanager):
-            answer = http_post(kind.post(news, opened, _LASTS_MS), _TIMEOUT_S, route)
+            answer = post_test(kind.post(news, opened, _LASTS_MS), route)
             is_taken = kind.verdict(answer) is Verdict.TAKEN
             yield Tried(known, "opened", is_taken, _shown(answer))
             yield Tried(known, "resolved", is_taken, "the alert ends in 2 minutes" if is_taken else _shown(answer))
@@ -62,8 +66,19 @@ def try_receivers(options: AlertOptions, name: str = "") -> Iterator[Tried]:
                 time.sleep(max(kind.rhythm.gap, kind.post(news, now).pace[1]) / 1000)
                 now = max(time.time_ns() // 10**6, opened + 1)
                 news = news._replace(turn=2, is_open=False, ended=now)
-            answer = http_post(kind.post(news, now), _TIMEOUT_S, route)
+            answer = post_test(kind.post(news, now), route)
             yield Tried(known, message, kind.verdict(answer) is Verdict.TAKEN, _shown(answer))
+
+
+def post_test(post: Post, route: Route) -> Answer:
+    """Send a test message. A real alert may just have used up the receiver's rate, so wait if it asks for that."""
+    answer = http_post(post, _TIMEOUT_S, route)
+    for _ in range(_RETRIES):
+        if answer.status != HTTPStatus.TOO_MANY_REQUESTS or answer.after_s is None or answer.after_s > _MAX_WAIT_S:
+            break
+        time.sleep(answer.after_s)
+        answer = http_post(post, _TIMEOUT_S, route)
+    return answer
 
 
 def require_testable(options: AlertOptions, name: str = "", tenants: frozenset[str] | None = None) -> None:

@@ -8,6 +8,8 @@ from pathlib import Path
 
 import pytest
 
+from finality.features.alerts.try_receivers import try_receivers
+from finality.settings import AlertOptions, ReceiverOptions
 from support.api.alert_case import KEYS, KINDS, PATHS
 from support.command import Ended, faults_of, finality
 from support.web.alert_receivers import Fault, Receiver
@@ -70,3 +72,15 @@ def test_an_unknown_one_and_none_at_all_are_wrong_usage(servers: dict[str, Recei
     done = tried(tmp_path, {})
     assert (done.code, "add a table [alerts.receivers.NAME]" in done.err) == (2, True), done
     assert all(server.requests == 0 for server in servers.values())
+
+
+@pytest.mark.parametrize(
+    ("after", "waits", "is_taken"),
+    [(["3"], [3], True), (["5", "1"], [5, 1], True), (["1", "1", "1"], [1, 1], False), (["6"], [], False)],
+)
+def test_a_short_rate_limit_is_waited_for_twice(servers, monkeypatch, after, waits, is_taken):
+    slept = []
+    monkeypatch.setattr("finality.features.alerts.try_receivers.time.sleep", slept.append)
+    servers["slack"].faults.extend(Fault(429, after=seconds) for seconds in after)
+    options = AlertOptions(receivers={"chat": ReceiverOptions("slack", servers["slack"].url)})
+    assert (next(try_receivers(options)).is_taken, slept) == (is_taken, waits)
