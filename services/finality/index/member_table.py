@@ -8,8 +8,9 @@ from typing import Any, NamedTuple
 
 from finality.index.database import Database
 from finality.index.members import DAY, PACE_RUNS, SILENCE, Activity, Member, counts_until
-from finality.index.runs import Run, RunState
-from finality.index.tables import changed_ms, order_time
+from finality.index.packed_entries import unpack
+from finality.index.runs import Run, RunState, decode_run
+from finality.index.tables import PLACE_BITS, changed_ms, order_time
 from finality.index.time_limits import missed_limit
 
 __all__ = [
@@ -37,6 +38,9 @@ _LATEST_MISS = (
     "order by missed desc, place desc limit 1"
 )
 _LATEST_SUCCESS = f"select at {_RUNS} and (at, place) > (?, ?) and state = 'succeeded' {_NEWEST} limit 1"
+_MISSES_SINCE = f"select id, at, missed from jobs indexed by jobs_by_miss {_OWN} and missed >= ? limit ?"
+_SUCCESS_BETWEEN = f"select 1 {_RUNS} and at > ? and at <= ? and place < ? and state = 'succeeded' limit 1"
+_MAX_OVERTAKEN = 20  # If more misses than this end after a success has started, the member counts as failing.
 
 
 class MemberRow(NamedTuple):
@@ -99,11 +103,43 @@ def refresh_members(base: Database, members: Sequence[tuple[int, str]]) -> None:
     misses = [found.fetchone() for found in base.execute_each(_LATEST_MISS, list(runs))]
     since = [(*own, *(miss or (runs[own][-1][0], -1))[:2]) for own, miss in zip(runs, misses, strict=True)]
     met = [(found.fetchone() or (None,))[0] for found in base.execute_each(_LATEST_SUCCESS, since)]
+    met = [
+        _earlier_recovery(base, own, runs[own]) if miss and success is None else success
+        for own, miss, success in zip(runs, misses, met, strict=True)
+    ]
     base.executemany(f"delete from members {_OWN}", members)
     base.executemany(
         "insert into members values (?, ?, ?, ?, ?, ?, ?, ?, ?, ?)",
         [(own[0], *_row_of(own[1], runs[own], *rest)) for own, *rest in zip(runs, misses, met, strict=True)],
     )
+
+
+def _earlier_recovery(base: Database, own: tuple[int, str], latest: Sequence[Any]) -> int | None:
+    """Return the start of the latest success, if all runs that have missed since then had recovered before their end.
+
+    A run that hangs beyond its limit recovers through a later success, which ends its alert. Its own ending is part of
+    the same miss and opens no second alert, so it must not make the member fail again.
+    """
+    success: int | None = next((run[0] for run in latest if run[3] == "succeeded"), None)
+    if success is None or any(run[3] not in ("running", "cancelled") for run in latest if run[0] > success):
+        return None
+    misses = base.execute(_MISSES_SINCE, (*own, success, _MAX_OVERTAKEN + 1)).fetchall()
+    is_recovered = len(misses) <= _MAX_OVERTAKEN and all(_recovered_while_open(base, own, *miss) for miss in misses)
+    return success if is_recovered else None
+
+
+def _recovered_while_open(base: Database, own: tuple[int, str], job: int, at: int, ended: int) -> bool:
+    """Whether a run that started after this job's time limit had succeeded by the time the job ended."""
+    for place, entry, inherited in base.execute(
+        "select place, entry, inherited from past where id = ?", (job,)
+    ).fetchall():
+        run = decode_run(unpack(base, entry), inherited)
+        if run.miss and not run.end:
+            overdue = miss_time(run, bounded_time(run, run.began, place), place)
+            bounds = (overdue, ended, min((ended // 10**6 + 1) << PLACE_BITS, 2**63 - 1))
+            if overdue >= at and base.execute(_SUCCESS_BETWEEN, (*own, *bounds)).fetchone():
+                return True
+    return False
 
 
 def _row_of(key: str, latest: Sequence[Any], miss: Any, met: int | None) -> MemberRow:

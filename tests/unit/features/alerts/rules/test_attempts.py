@@ -242,3 +242,43 @@ def test_a_run_whose_timer_fired_late_has_missed_at_its_deadline():
     limits = {"expected": {"deadline": "<= 2m"}, "actual": {"deadline": "2m1s"}, "delta": {"deadline": "UNMET"}}
     run = Run(outcome="EXPIRED", phase="RUNNING", created=str(MIDNIGHT), time=str(MIDNIGHT + HOUR), **limits)
     assert missed_limit(run) == MIDNIGHT + 2 * MINUTE
+
+
+@pytest.mark.parametrize("limit", [RUN_TIME, {"deadline": "5m"}])
+@pytest.mark.parametrize("phase", ["FAILED", "SUCCEEDED"])
+def test_a_miss_that_has_recovered_stays_recovered_when_its_run_ends(watched, limit, phase):
+    site = watched(db=BY_SERIES | limit)
+    slow = site.start("db")
+    site.wait(11 * MINUTE)
+    site.wait(11 * MINUTE)
+    assert site.sent() == ["EXPIRED"]
+    site.run("db")
+    assert site.sent() == ["recovered"]
+    site.wait(MINUTE)
+    site.end(slow, phase)
+    assert (site.sent(), site.series("db").status) == ([], "ok")
+
+
+def test_an_overdue_run_that_fails_during_a_later_run_recovers_neither_status_nor_alert(watched):
+    site = watched(db=BY_SERIES | RUN_TIME)
+    slow = site.start("db")
+    site.wait(11 * MINUTE)
+    assert site.sent() == ["EXPIRED"]
+    good = site.start("db")
+    site.wait(MINUTE)
+    site.end(slow, "FAILED")
+    site.end(good)
+    assert (site.sent(), site.series("db").status) == ([], "failing")
+
+
+def test_the_recovered_miss_of_one_run_does_not_hide_the_failure_of_another(watched):
+    site = watched(db=BY_SERIES | RUN_TIME)
+    slow = site.start("db")
+    site.wait(11 * MINUTE)
+    other = site.start("db")
+    site.wait(MINUTE)
+    site.run("db")
+    site.sent()
+    site.end(other, "FAILED")
+    site.end(slow, "FAILED")
+    assert (site.sent(), site.series("db").status) == (["VIOLATED"], "failing")
