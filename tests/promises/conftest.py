@@ -48,6 +48,7 @@ STORIES = {
     "11.15": "a success during a further attempt that then becomes overdue",
     "13.16": "an overdue run that fails and waits for an action, and a further attempt that hangs at a quiet site",
     "500063.9": "a key that is used again while the miss of its earlier run is still failing",
+    "500084.20": "a key that is used again while the excused miss of its earlier run is in an open alert",
     "15.5": "a success between two failed reruns",
     "22.10": "an overdue run that ends after its alert, and gets an action",
     "300001.4": "a removed contract whose series fails again",

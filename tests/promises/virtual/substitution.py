@@ -117,10 +117,10 @@ def _kafka(installation):
     reads = ("describe", "end_offsets", "start_offsets", "offsets_at", "read_to_end")
     clients = {f"read_to_end:{name}": getattr(kafka.Cluster, name) for name in reads} | {
         "read_to_end:RecordPicker": kafka.Picker,
-        "greet:greet": kafka.Cluster.greet,
+        "connection_check:greet": kafka.Cluster.greet,
         "reader:KafkaReader": kafka.Reader,
         "appender:KafkaAppender": kafka.Appender,
-        "group:KafkaGroupReader": kafka.GroupReader.of_own_topics,
+        "group_reader:KafkaGroupReader": kafka.GroupReader.of_own_topics,
         "existing_topics:ExistingTopicReader": kafka.GroupReader.of_existing_topics,
         "existing_topics:visible_topics": kafka.Cluster.visible_topics,
         "connection:open_consumer": lambda cluster, *_: (kafka.Consumer(cluster), None),

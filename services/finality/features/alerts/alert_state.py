@@ -24,7 +24,7 @@ from finality.core.note_collections import Collection, Expiry
 from finality.features.alerts.problem import ENDINGS, NOTICES, Problem
 from finality.features.alerts.requirements import unmet_in_words
 from finality.features.alerts.times import readable_times
-from finality.features.alerts.wording import excerpt, one_line
+from finality.features.alerts.wording import excerpt, join_clauses, one_line
 from finality.features.series.profile import NO_PROFILE, Profile, combined, with_texts_of
 
 __all__ = [
@@ -104,7 +104,7 @@ class BrokenJob(msgspec.Struct, frozen=True, omit_defaults=True):
         unmet = next(iter(self.unmet), "")
         if self.error and self.state in ("", "failed"):
             return self.error
-        return "; ".join(filter(None, (unmet, self.error)))
+        return join_clauses((unmet, self.error))
 
     @property
     def place(self) -> list[tuple[str, str]]:

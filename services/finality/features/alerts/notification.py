@@ -11,7 +11,7 @@ from finality.features.alerts.alert_state import ANY_CONTRACT, BrokenJob, Stored
 from finality.features.alerts.problem import ENDINGS, NOTICES
 from finality.features.alerts.times import moment
 from finality.features.alerts.title import title_of
-from finality.features.alerts.wording import one_line
+from finality.features.alerts.wording import join_clauses, one_line
 from finality.features.series.profile import NO_PROFILE, Profile, with_texts_of
 from finality.site.audit.changes import Change
 
@@ -303,12 +303,12 @@ def words_of(job: BrokenJob) -> tuple[str, str]:
         lacks.append(f"and {job.lacks - len(job.owed)} more")
     tries = "" if job.attempts is None else f"attempt {job.attempts}"
     rest = (job.host, job.instance, job.text, f"since {moment(job.since)}", tries, job.proof)
-    return "; ".join(lacks), "; ".join(filter(None, rest))
+    return "; ".join(lacks), join_clauses(rest)
 
 
 def text_of(job: BrokenJob) -> str:
     """Describe a job in one line: its name, its error, its unmet requirements and the link to its source system."""
-    return "; ".join(filter(None, (job.name or job.series, job.what, job.error, *words_of(job), job.url)))
+    return join_clauses((job.name or job.series, job.what, job.error, *words_of(job), job.url))
 
 
 def iso(at: int) -> str:

@@ -12,6 +12,7 @@ from finality.core.plurals import counted
 from finality.features.alerts.alert_state import KNOWN, BrokenJob
 from finality.features.alerts.problem import ENDINGS, NOTICES, PROBE_SAYS
 from finality.features.alerts.times import moment
+from finality.features.alerts.wording import as_clause
 
 if TYPE_CHECKING:
     from finality.features.alerts.notification import AlertNotification
@@ -85,7 +86,7 @@ def _is_about_one_job(news: AlertNotification, root: BrokenJob) -> bool:
 def _extent(news: AlertNotification, root: BrokenJob) -> str:
     if others := news.affected_count - any(map(root.is_of, news.affected)):
         return f" ({others:,} more series affected)"
-    return f" ({news.number:,} runs)" if news.number > 1 and not news.is_incident else ""
+    return f" ({news.number:,} misses)" if news.number > 1 and not news.is_incident else ""
 
 
 def _count(news: AlertNotification) -> list[str]:
@@ -167,6 +168,8 @@ def _joined(*pieces: list[str]) -> list[str]:
     """Concatenate lists of title parts. Each starts and ends with Finality's own text, so adjacent ends are merged."""
     parts = [""]
     for first, *rest in pieces:
+        if first.startswith(";") and len(parts) > 1 and not parts[-1]:
+            parts[-2] = as_clause(parts[-2])
         parts[-1] += first
         parts += rest
     return parts

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Iterable
 from contextlib import suppress
 
 from finality.core.contracts.duration_words import exact_duration
@@ -16,7 +17,18 @@ from finality.features.alerts.requirements import NO_ENDING, unmet_in_words
 from finality.features.alerts.times import clock_time
 from finality.index.runs import Run
 
-__all__ = ["excerpt", "host_of", "instance_of", "one_line", "state_of", "unmet_of", "what_happened", "what_missed"]
+__all__ = [
+    "as_clause",
+    "excerpt",
+    "host_of",
+    "instance_of",
+    "join_clauses",
+    "one_line",
+    "state_of",
+    "unmet_of",
+    "what_happened",
+    "what_missed",
+]
 
 _MISSED = re.compile(r"no run (\w+) by \d{4}-\d\d-\d\d.(\d\d:\d\d)")
 _INTERVAL = re.compile(r"although one is expected at least every (\w+)\.")
@@ -108,6 +120,17 @@ def _deadline_ns(run: Run) -> int:
         begun = run.created_ns or run.start_ns
         return begun + limit if begun and (run.attempts or 1) == 1 else 0
     return 0
+
+
+def as_clause(text: str) -> str:
+    """Remove a sentence's full stop, so that a semicolon can follow it. An ellipsis stays."""
+    return text if text.endswith("..") else text.removesuffix(".")
+
+
+def join_clauses(texts: Iterable[str]) -> str:
+    """Join the texts that are not empty with semicolons."""
+    clauses = list(filter(None, texts))
+    return "; ".join([*map(as_clause, clauses[:-1]), *clauses[-1:]])
 
 
 def one_line(text: str, longest: int) -> str:

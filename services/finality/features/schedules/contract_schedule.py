@@ -134,7 +134,7 @@ class ContractSchedule:
             if gap[0] < timetable.closes_at(slot_ms * _MS) <= gap[1] and not self._shared.has_job(job):
                 event = self._placeholder(timetable, slot_ms * _MS, None) | {"job": job}
                 self._record.remove_missed(job)
-                self._leave_unjudged(NotJudged(timetable.contract, event, gap), job.partition("~")[2])
+                self._leave_unjudged(NotJudged(timetable.contract, event, gap, timetable.series), job.partition("~")[2])
 
     def wake_time(self) -> int:
         """The log time at which to decide again. An idle schedule wakes once an hour, so that its note advances."""
@@ -220,7 +220,8 @@ class ContractSchedule:
         for slot, owner in series.expected(timetable, empty, stored_runs) if series else empty:
             event = self._placeholder(timetable, slot, owner)
             if gap := gap_over(timetable, slot, ticks, stored_runs):
-                self._leave_unjudged(NotJudged(timetable.contract, event, gap), owner.suffix if owner else "")
+                found = NotJudged(timetable.contract, event, gap, owner.series if owner else timetable.series)
+                self._leave_unjudged(found, owner.suffix if owner else "")
             else:
                 self._shared.unsent.append(event)
                 self._record.add_missed(slot, event["job"])

@@ -31,6 +31,7 @@ class NotJudged(NamedTuple):
     contract: Contract
     event: dict[str, Any]
     gap: Gap
+    known_series: str = ""  # A series that has really run. Without one, the event's series may be only an example.
 
 
 def gap_over(timetable: Timetable, slot: int, ticks: Completeness, earlier: Callable[[], Iterable[Run]]) -> Gap | None:

@@ -292,7 +292,7 @@ def test_an_earlier_run_that_fails_later_gives_an_update(watched):
     site.run("backup", "FAILED")
     assert kinds(site) == ["opened"]
     site.end(first, "FAILED", message="disk full")
-    assert messages(site, MINUTE) == [("reminder", "Update: backup (default) failed (2 runs): disk full")]
+    assert messages(site, MINUTE) == [("reminder", "Update: backup (default) failed (2 misses): disk full")]
 
 
 def test_an_overdue_run_does_not_recover_before_it_has_its_outcome(watched):

@@ -3,11 +3,12 @@
 import re
 
 import pytest
+from msgspec.structs import replace
 
 from finality.core.contracts.duration_words import rounded_duration
 from finality.core.error_line import error_line
 from finality.features.alerts.alert_state import BrokenJob, described
-from finality.features.alerts.notification import AlertNotification, brief_of
+from finality.features.alerts.notification import AlertNotification, brief_of, text_of
 from finality.features.alerts.requirements import unmet_in_words
 from finality.settings import ReceiverOptions
 from support.across_runs.dependent_runs import MINUTE, SECOND, run
@@ -208,3 +209,19 @@ def test_the_message_about_an_open_job_says_what_is_wrong_once(cause, fields, ti
     job = BrokenJob("acme/a/b/c/1", {"phase": "SUCCEEDED"}, {"phase": phase}, 0, 1, series="load", **fields)
     news = AlertNotification("id", 1, True, "acme", "load", cause, 1, (job,), 0, 0, "")
     assert (news.title, brief_of(news)) == (title, [])
+
+
+def test_no_full_stop_comes_before_a_semicolon():
+    job = BrokenJob("acme/a/b/c/1", {}, {}, 0, 1, series="load", message="The disk is full.", what="failed")
+    news = AlertNotification("id", 1, True, "acme", "load", "VIOLATED", 1, (job,), 0, 0, "", top_cause="top cause: a")
+    assert news.title == "load (acme) failed: The disk is full; top cause: a"
+    assert "full; this happened at " in news._replace(is_late=True).title
+    assert news._replace(top_cause="").title.endswith("full.")
+    assert ".;" not in text_of(replace(job, text="Set a deadline."))
+
+
+def test_a_missed_slot_is_not_counted_as_a_failed_run(watched):
+    site = watched(load={"expect": {"cron": "0 3 * * *", "grace": "90s"}, "alerts": {"groupBy": "series"}})
+    sent(site, 4 * HOUR)
+    site.run("load", "FAILED", "default", message="OSError: disk full")
+    assert titles(site, MINUTE) == ["Update: load (default) failed (2 misses): OSError: disk full"]

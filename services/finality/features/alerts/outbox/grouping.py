@@ -17,6 +17,7 @@ __all__ = [
     "already_heard",
     "ending_of",
     "ends_at",
+    "has_open_alert",
     "is_held",
     "leaves_at",
     "overlaps",
@@ -47,7 +48,7 @@ def own_alert(miss: Miss) -> str:
 
 def alert_for(miss: Miss, misses: MissTable, alerts: Mapping[str, StoredAlert]) -> tuple[str, str]:
     """The key of the miss's alert, and its incident."""
-    is_open = partial(_is_open, alerts)
+    is_open = partial(has_open_alert, alerts)
     if (related := next(filter(is_open, _related(miss, misses)), None)) is not None:
         return related.alert, related.incident
     if miss.series and miss.cause in ENDINGS:  # A series that keeps failing in another way is still one problem.
@@ -61,7 +62,7 @@ def alert_for(miss: Miss, misses: MissTable, alerts: Mapping[str, StoredAlert]) 
 
 def already_heard(miss: Miss, misses: MissTable, alerts: Mapping[str, StoredAlert]) -> dict[str, Receipt]:
     """Return the receipts of a miss that needs no alert, because all its receivers were notified of its incident."""
-    if any(_is_open(alerts, other) for other in _related(miss, misses)):
+    if any(has_open_alert(alerts, other) for other in _related(miss, misses)):
         return {}
     for link in (*miss.links, miss.subject) if (miss.why == "recovered" or miss.is_attempt) and not miss.below else ():
         for other in () if link.startswith(absent_link("")) else misses.find("link", (miss.tenant, link)):
@@ -71,7 +72,8 @@ def already_heard(miss: Miss, misses: MissTable, alerts: Mapping[str, StoredAler
     return {}
 
 
-def _is_open(alerts: Mapping[str, StoredAlert], miss: Miss) -> bool:
+def has_open_alert(alerts: Mapping[str, StoredAlert], miss: Miss) -> bool:
+    """Whether the alert that the miss has joined is still open."""
     return miss.alert in alerts and alerts[miss.alert].turn == miss.turn
 
 

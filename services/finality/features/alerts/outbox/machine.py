@@ -168,6 +168,14 @@ class Outbox:
             self._due |= dict.fromkeys(self._held, 0)
             self._held.clear()
 
+    def release_key(self, miss: Miss) -> None:
+        """Let a new run use the key of this ended miss. An open alert keeps the miss, which decides how it ends."""
+        if grouping.has_open_alert(self.alerts, miss):
+            with self.misses.editing(miss):
+                miss.is_key_reused = True
+        else:
+            self.misses.remove(miss)
+
     def withdraw(self, miss: Miss, now: int) -> None:
         """Withdraw a notice that is no longer true. Receivers that have not been sent it will not get it."""
         miss.receipts = {name: receipt for name, receipt in miss.receipts.items() if not receipt.is_waiting}

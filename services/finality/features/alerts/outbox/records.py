@@ -89,6 +89,7 @@ class Miss(msgspec.Struct, omit_defaults=True):
     why: Literal["", "recovered", "repaired", "aged", "closed"] = ""  # "repaired": the same job succeeded after all.
     ended: int = 0
     is_settling: bool = False  # It was overdue and now waits for its outcome, so it cannot recover yet.
+    is_key_reused: bool = False  # A later run has its key. It is kept because it decides how its alert ends.
     attempts: int = 0  # How many attempts the job had when it was repaired.
     receipts: dict[str, Receipt] = {}
     unmatched: str = ""  # Why no receiver wanted it.
@@ -96,6 +97,8 @@ class Miss(msgspec.Struct, omit_defaults=True):
     @property
     def subject(self) -> str:
         """What it is about. There is one record for each subject."""
+        if self.is_key_reused:
+            return f"earlier {self.key}"
         return self.run.job if self.cause in ENDINGS else f"{self.cause} {self.run.job}"
 
     @property

@@ -8,6 +8,7 @@ from finality.core.notes import Notes
 from finality.features.alerts.outbox.records import Miss
 from finality.features.alerts.problem import Problem
 from finality.features.alerts.service import Alerting
+from finality.features.schedules.example_job import example_series
 from finality.features.schedules.expected_runs import TIMETABLES, moment, timetable_id
 from finality.features.schedules.gap_slots import NotJudged
 from finality.features.schedules.unjudged_slots import UNJUDGED
@@ -20,7 +21,7 @@ _DAY_MS = 86_400_000
 
 def notice_of(slot: NotJudged, registry: Registry) -> Problem:
     """Build the notice for a slot. The notices of one gap share `since`, so each receiver gets them as one."""
-    contract, event, (since, _) = slot
+    contract, event, (since, _), _ = slot
     profile, labels = registry.describe(
         contract.tenant, event.get("series") or event["name"], contract, event["labels"]
     )
@@ -29,12 +30,20 @@ def notice_of(slot: NotJudged, registry: Registry) -> Problem:
     return Problem(
         *("NOT_JUDGED", contract.tenant, contract.name, event["job"], {}, {}, since),
         text=text,
-        series=event.get("series", ""),
+        series=_series_of(slot),
         message=f"Check whether the run scheduled for {moment(int(event['slot']))} took place. No action was started.",
         receivers=route or (),
         profile=profile,
         slot=int(event["slot"]) // 10**6,
     )
+
+
+def _series_of(slot: NotJudged) -> str:
+    """The slot's series. If the placeholder has only an example that fits the contract's pattern, it is the pattern."""
+    series: str = slot.event.get("series", "")
+    glob = slot.contract.series
+    is_example = series != slot.known_series and series == example_series(slot.contract)
+    return glob.pattern if is_example and glob is not None and not glob.exact else series
 
 
 def withdraw_settled(notes: Notes, alerting: Alerting) -> None:

@@ -26,7 +26,15 @@ from finality.features.alerts.rules.log_cursor import LogCursor
 from finality.features.alerts.rules.series_facts import SeriesFacts, arrival_bound, can_recover, recovery_time
 from finality.features.alerts.rules.upstream import Upstream, upstream_of
 from finality.features.alerts.service import Alerting
-from finality.features.alerts.wording import excerpt, host_of, instance_of, state_of, what_happened, what_missed
+from finality.features.alerts.wording import (
+    excerpt,
+    host_of,
+    instance_of,
+    join_clauses,
+    state_of,
+    what_happened,
+    what_missed,
+)
 from finality.features.schedules.placeholders import missed_job
 from finality.features.series.labels import labels_of_run
 from finality.features.series.profile import Profile
@@ -189,7 +197,7 @@ class Problems:
         elif run.miss and is_left_to_launcher(run) and self._jobs.job(run.parent) is not None:
             return  # The application may catch the error. If it does not, its launcher fails.
         elif run.miss and not self.is_history(run):
-            _drop_miss_of_earlier_run(run, outbox)
+            _release_key_of_earlier_run(run, outbox)
             chain = upstream_of(run, self._jobs, self._contract)
             for at, (_, other) in enumerate(chain):  # A root in another partition may not have been read yet.
                 if other and other.run.miss and self._cursor.is_new(other) and not self._is_quiet(other.run):
@@ -377,8 +385,8 @@ def _as_failed(run: Run) -> Run:
     return replace(run, phase=failure.phase, reason=failure.reason, delta=failure.delta, actual=failure.actual)
 
 
-def _drop_miss_of_earlier_run(run: Run, outbox: Outbox) -> None:
-    """Drop the ended miss of an earlier run with the same key, because the new run needs its own record.
+def _release_key_of_earlier_run(run: Run, outbox: Outbox) -> None:
+    """Set aside the ended miss of an earlier run with the same key, because the new run needs its own record.
 
     The record of a miss can outlive its job in the state machine.
     """
@@ -389,7 +397,7 @@ def _drop_miss_of_earlier_run(run: Run, outbox: Outbox) -> None:
         return
     appeared_ms = min(run.appeared, run.time_ns) // 10**6
     if appeared_ms > known.ended and not any(receipt.is_waiting for receipt in known.receipts.values()):
-        outbox.misses.remove(known)
+        outbox.release_key(known)
 
 
 def _is_slot_of(other: Miss, miss: Miss, run: Run) -> bool:
@@ -429,7 +437,7 @@ def _remarks(run: Run, streak: int, downstream: list[str], successor: str) -> st
         run.message.partition(". ")[2] if run.reason == "NEVER_BEGAN" else "",
         f"affects downstream: {', '.join(downstream[:3])}{more}" if downstream else "",
     )
-    return "; ".join(filter(None, remarks))
+    return join_clauses(remarks)
 
 
 def _latest_attempt(run: Run) -> str:

@@ -73,3 +73,17 @@ def test_a_notice_has_an_owner_only_if_all_its_runs_have_that_one(case, second, 
     case.run(5_000)
     (body,) = case.servers["webhook"].bodies
     assert body["data"].get("owner") == shown
+
+
+@pytest.mark.parametrize(
+    ("pattern", "series", "known", "affected"),
+    [("etl.*", "etl.", "", "etl.*"), ("*", "x", "", "*"), ("etl*", "etl", "etl", "etl"), ("etl", "etl", "", "etl")],
+)
+def test_a_schedule_that_knows_no_series_yet_is_listed_by_its_pattern(case, pattern, series, known, affected):
+    scheduled = contract(
+        "a", {"selector": {"series": pattern}, "severity": "critical", "expect": {"cron": "* * * * *"}}
+    )
+    event = {"job": "default/canonical/expected/run/a@15:06Z", "name": "", "labels": {}, "slot": str(SLOT * 10**6)}
+    slot = NotJudged(scheduled, event | {"series": series}, (SLOT * 10**6, case.wall_ns()), known)
+    case.alerting.broken(notice_of(slot, case.alerting.registry))
+    assert listed(case) == [([affected], "warning")]
