@@ -24,17 +24,17 @@ class Visitor(NamedTuple):
 
     @property
     def identity(self) -> str:
-        """Distinguishes the callers of different tenants that have the same name."""
+        """A key made of the name and tenants, which distinguishes same-named callers of different tenants."""
         return f"{self.name} {sorted(self.tenants or ())}"
 
     @property
     def audited_name(self) -> str:
-        """The name for the audit trail. One that has the form of a service's name is marked as a caller's."""
+        """The caller's name in the audit trail. A name that resembles a service's gets the prefix "API caller"."""
         return f"API caller {self.name}" if _SERVICE_NAME.search(normalize("NFKC", self.name)) else self.name
 
     @property
     def is_verified(self) -> bool:
-        """False for the anonymous caller of an installation without tokens."""
+        """Whether the caller is authenticated. False for the anonymous caller of an installation without tokens."""
         return self is not EVERYBODY
 
     def may(self, role: Role) -> bool:

@@ -18,7 +18,10 @@ __all__ = ["ChangeFeed"]
 
 
 class ChangeFeed(Subscriber):
-    """Fills `changes`. It builds job documents only while a stream is open."""
+    """Publishes job index updates to `changes` for the live streams.
+
+    It builds job documents only while a stream is open.
+    """
 
     def __init__(self, redacted: Callable[[], frozenset[str]] = frozenset) -> None:
         self._redacted = redacted

@@ -1,6 +1,6 @@
-"""The API as a service. Its loop keeps the backend up to date, and its server answers on other threads.
+"""Runs the API as a service. Its loop keeps the backend up to date, and its server responds on other threads.
 
-The server answers from the first moment with what the job index knows, so Kafka and Redis may come later or go away.
+The server responds from the job index as soon as it starts, even while Kafka and Redis are unreachable.
 """
 
 from __future__ import annotations
@@ -56,7 +56,10 @@ class HttpService:
         SERVICE_LOG.event("listening", f"the API listens at {self.url}", address=self.url)
 
     def step(self) -> int:
-        """Follow the site. Raises `DependencyError` while Kafka is unreachable, but the server keeps answering."""
+        """Read new log records into the backend, and return their number.
+
+        Raises `DependencyError` while Kafka is unreachable, but the server keeps responding.
+        """
         if not self._server.lives:
             raise FinalityError("the API server stopped unexpectedly; restart the service")
         try:
@@ -68,7 +71,10 @@ class HttpService:
             return 0
 
     def lacks_readiness(self) -> str:
-        """Return why the API cannot answer for every job yet, or "". A shared index is the same for every replica."""
+        """Return why the API is not ready to serve every job, or "".
+
+        With a shared job index, it is always ready, because all replicas have the same data.
+        """
         return "" if self._index.shared else self._index.jobs.catching_up
 
     def figures(self) -> list[Figure]:

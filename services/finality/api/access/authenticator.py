@@ -39,7 +39,7 @@ class SignedIn(NamedTuple):
 
 
 class Gate:
-    """Implements `Access` with API tokens, sessions and an optional issuer.
+    """Authenticates API callers by token, session or an optional OpenID Connect issuer. Implements `Access`.
 
     `is_local` means that the API listens only on this machine. Callers who connect directly then have full access,
     until the first token or issuer is configured.
@@ -55,12 +55,14 @@ class Gate:
 
     @property
     def notes(self) -> NoteStore:
-        """The notes that the gate follows for its tokens. The routes read all other kinds from them too."""
+        """The in-memory copy of the notes topic (shared state), from which tokens and the routes' other state
+        are read.
+        """
         return self._keeper.notes
 
     @property
     def noted(self) -> NoteStore:
-        """The released name of `notes`."""
+        """An alias of `notes`, kept for compatibility with earlier releases."""
         return self.notes
 
     def has_read(self, offset: int) -> bool:
@@ -74,7 +76,7 @@ class Gate:
 
     @property
     def advice(self) -> str:
-        """How an unauthenticated caller gets access."""
+        """A hint for an unauthenticated caller on how to get access, or "" if there is none."""
         add = "create a token with 'finality api token add'"
         if not self.knows_anybody and self._keeper.unread_sites:
             return f"anonymous access is off while another site is unreachable, because it may hold tokens; {add}"
@@ -124,13 +126,15 @@ class Gate:
         return visitor if visitor is not None and visitor.may("operator") else None
 
     def now(self) -> int:
-        """The time by which tokens expire, in ns UTC."""
+        """Return the current time in ns UTC, against which token expiry is checked."""
         return self._clock.wall_ns()
 
     def latest_expiry(self, headers: Mapping[str, str], cookies: Mapping[str, str], issuer_ns: int = 0) -> int | None:
-        """When the tokens that this caller creates must expire: ns UTC, 0 for never, or None for an unknown caller.
+        """Return the latest allowed expiry of tokens that this caller creates: ns UTC, 0 for no limit, or None for an
+        unknown caller.
 
-        That is when the caller's own token or sign-in ends. For the issuer's users, `issuer_ns` can replace it.
+        The limit is the expiry of the caller's own token or session. For OpenID Connect users, a nonzero `issuer_ns`
+        sets a lifetime from now instead.
         """
         register = self._keeper.register
         now = self.now()
@@ -183,7 +187,10 @@ class Gate:
             SESSIONS.delete(self.notes.records, ident, self._clock.wall_ns(), via=self.say)
 
     def say(self, kind: str, ident: str, says: dict[str, Any] | None, ends: int = 0) -> None:
-        """Write a note for a caller, and return when the site has stored it. Raises `DependencyError`."""
+        """Write a record to the notes topic for a caller, and wait until Kafka has stored it.
+
+        Raises `DependencyError`.
+        """
         self._keeper.say(kind, ident, says, ends)
 
     def close(self) -> None:

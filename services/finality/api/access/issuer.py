@@ -125,7 +125,7 @@ class Issuer:
     def _log_other_issuer(self, text: str) -> None:
         """Log a token with the wrong issuer, at a limited rate.
 
-        The signature is checked first, so only the provider's own tokens get here.
+        The signature is checked first, so only the provider's own tokens are logged.
         """
         if monotonic() - self._logged_at < _PAUSE_S:
             return

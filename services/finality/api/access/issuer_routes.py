@@ -37,8 +37,10 @@ class WaysIn(msgspec.Struct):
 
 
 def issuer_routes(gate: Gate, people: People | None, callback_url: str = "", session: str = "12h") -> Router:
-    """`/api/v1/sign-in`. callback_url: as configured; if it uses HTTPS, all cookies are `Secure`. session: how
-    long a sign-in lasts."""
+    """Return the routes of `/api/v1/sign-in`, which sign browsers in through OpenID Connect.
+
+    If the configured `callback_url` uses HTTPS, all cookies are `Secure`. `session` is the lifetime of a session.
+    """
     secure, lasts_ns = callback_url.startswith("https:"), parse_written_duration(session)
     home = urlsplit(callback_url).path.removesuffix(CALLBACK_PATH) + "/"
 

@@ -1,6 +1,7 @@
-"""Remembers that an installation requires authentication, so that anonymous access never returns.
+"""Records that an installation requires authentication, so that anonymous access is never enabled again.
 
-The marker is a note that never expires. It therefore survives compaction and restarts, and is replicated to every site.
+The marker is a record in the notes topic that never expires. It therefore survives compaction and restarts, and is
+replicated to every site.
 """
 
 from __future__ import annotations
@@ -17,11 +18,14 @@ _MARKER = Collection(
 
 
 def is_locked(notes: Notes) -> bool:
-    """Whether the notes contain the marker, or any trace of a token. Earlier releases wrote no marker."""
+    """Whether authentication is required: the notes topic has the marker, or shows that a token once existed.
+
+    Earlier releases wrote no marker.
+    """
     return any(collection.changes(notes) for collection in (_MARKER, TOKENS, USES))
 
 
 def lock(notes: Notes, now: int) -> None:
-    """Add the marker unless it exists. `now` is in ns UTC."""
+    """Write the marker that permanently disables anonymous access, unless it exists. `now` is in ns UTC."""
     if not _MARKER.changes(notes):
         _MARKER.put(notes, "required", {}, now)

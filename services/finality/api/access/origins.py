@@ -31,7 +31,7 @@ def is_foreign(headers: Mapping[str, str]) -> bool:
 
 
 def is_direct(headers: Mapping[str, str]) -> bool:
-    """The request is addressed to this machine and shows no sign of a proxy.
+    """Whether the request is addressed to this machine and shows no sign of a proxy.
 
     A proxy may add no header of its own, so the server adds `Via` when the connection reveals one (`proxies.py`).
     """

@@ -32,7 +32,10 @@ def owner_at(client: Endpoint, server: Endpoint) -> int | None:
 
 
 def owner_of(client_port: int, server_port: int) -> int | None:
-    """Like `owner_at`, from the table of all sockets. That also works in sandboxes and with translated addresses."""
+    """Return the user ID that owns the client's socket according to `/proc/net/tcp`, or None.
+
+    Unlike `look_up`, this also works in sandboxes and with translated addresses.
+    """
     client, server = f":{client_port:04X}", f":{server_port:04X}"
     for table in _TABLES:
         try:
@@ -51,7 +54,9 @@ def is_service_account(user: int | None) -> bool:
 
 
 class MarkProxied:
-    """ASGI middleware that adds a `Via` header to requests that came through such a proxy."""
+    """ASGI middleware that adds a `Via` header to requests from a local reverse proxy that adds no forwarding
+    header.
+    """
 
     def __init__(self, app: Any, owner: Callable[[Endpoint, Endpoint], int | None] = owner_at) -> None:
         self._app = app
@@ -59,7 +64,7 @@ class MarkProxied:
         self._known: dict[int, tuple[object, bool]] = {}
 
     async def __call__(self, scope: Any, receive: Any, send: Any) -> None:
-        """Pass the request on."""
+        """Add a `Via` header if the request came through a proxy, and call the wrapped application."""
         if scope["type"] == "http" and self._is_proxied(scope):
             scope = {**scope, "headers": [*scope["headers"], (b"via", VIA.encode())]}
         await self._app(scope, receive, send)

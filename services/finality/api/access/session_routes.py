@@ -81,7 +81,9 @@ def _me(visitor: Visitor) -> Me:
 
 
 def is_local(request: Request[Any, Any, Any]) -> bool:
-    """The browser is on this machine and uses plain HTTP without a proxy, so it might not return a `Secure` cookie."""
+    """Whether the browser is on this machine and uses plain HTTP without a proxy, so it might not return a `Secure`
+    cookie.
+    """
     is_encrypted = request.scope["scheme"] == "https" or request.headers.get("origin", "").startswith("https:")
     return is_direct(request.headers) and not is_encrypted
 

@@ -21,7 +21,7 @@ _ALL_STATES, _NO_COOKIE = 2**32 - 1, 2**64 - 1
 
 
 class SocketOwner(NamedTuple):
-    """A socket that its process has closed has the inode 0, and no meaningful user."""
+    """The user ID and inode of a socket. A closed socket has the inode 0, and no meaningful user."""
 
     user: int
     inode: int

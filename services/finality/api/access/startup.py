@@ -1,4 +1,4 @@
-"""Builds the API's `Gate` from the site's notes topic and the configured issuer."""
+"""Builds the API's authenticator (`Gate`) from the site's notes topic and the configured OpenID Connect issuer."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ _CALM_S = 60.0
 
 
 def access_of(context: Context, site: str, *, is_local: bool = False, notes: Followed | None = None) -> Gate:
-    """Return the gate of a site's API, which refreshes itself until it is closed.
+    """Return the authenticator of a site's API, which refreshes its tokens in the background until it is closed.
 
     For `is_local`, see `Gate`. The gate closes `notes`, and starts its own consumer if none is given. Raises
     `UsageError` if the notes topic is missing, and `DependencyError` if Kafka is unreachable.
@@ -57,7 +57,10 @@ def access_of(context: Context, site: str, *, is_local: bool = False, notes: Fol
 
 
 def _ask_other_sites(keeper: TokenRefresher, clusters: Mapping[str, KafkaSettings], names: Names) -> None:
-    """Read each other site's notes once. This site may have been unreachable when the first token was created."""
+    """Check once whether another site has tokens, and require authentication if so.
+
+    This site may have been unreachable when the first token was created.
+    """
     for site in sorted(keeper.unread_sites):
         if keeper.is_locked:
             return

@@ -34,9 +34,10 @@ class UnknownToken(UsageError):
 
 
 class TokenAdmin:
-    """The operations of an administrator of `tenants` (None for all), whose access lasts until `ends` (0 for ever).
+    """Creates, lists and revokes tokens for an administrator of `tenants` (None for all).
 
-    The administrator manages a token only if all of its tenants are among these. Times are ns UTC.
+    The administrator manages a token only if all of its tenants are in `tenants`. `ends` is when the administrator's
+    own access expires, or 0 for never. Times are ns UTC.
     """
 
     def __init__(
@@ -59,7 +60,7 @@ class TokenAdmin:
         return TokenList(rows, _time(self._ends))
 
     def create(self, request: TokenRequest) -> CreatedToken:
-        """Like `add`, for a request as the user wrote it."""
+        """Create a token from a request whose lifetime is a duration such as `90d`. Raises `UsageError`."""
         try:
             lasts = parse_written_duration(request.expires) if request.expires else 0
         except ValueError as error:
@@ -116,7 +117,10 @@ class TokenAdmin:
         return ends
 
     def _check_name(self, name: str) -> None:
-        """A name identifies an actor within a tenant. Unrelated tenants neither block nor learn each other's names."""
+        """Raise `UsageError` if a token of an overlapping tenant already has this name.
+
+        A name identifies an actor within a tenant. Unrelated tenants neither block nor learn each other's names.
+        """
         for token in self._register.tokens.values():
             is_related = self._tenants is None or token.tenants is None or self._tenants.intersection(token.tenants)
             if is_related and token.name == name:

@@ -63,7 +63,7 @@ class TokenRefresher:
         self._is_closed = False
 
     def step(self) -> None:
-        """Record which tokens were used, and read new notes."""
+        """Store the last-use times of tokens, and read new records from the notes topic."""
         with self._lock:
             if self._is_closed:
                 return
@@ -78,17 +78,17 @@ class TokenRefresher:
 
     @property
     def noted(self) -> NoteStore:
-        """The released name of `notes`."""
+        """An alias of `notes`, kept for compatibility with earlier releases."""
         return self.notes
 
     def has_read(self, offset: int) -> bool:
-        """Follow the notes once, and return whether they now include the own site's records before this offset."""
+        """Poll the notes topic once, and return whether this site's records before `offset` have been read."""
         has_arrived = self._followed.position >= offset
         self.step()
         return has_arrived
 
     def require_authentication(self) -> None:
-        """End anonymous access permanently. The next step writes that to the notes."""
+        """Disable anonymous access permanently. The next `step` writes the marker to the notes topic."""
         with self._lock:
             lock(self._followed.notes, self._clock.wall_ns())
             self._take()
@@ -99,7 +99,10 @@ class TokenRefresher:
             self._used.add(ident)
 
     def say(self, kind: str, ident: str, says: dict[str, Any] | None, ends: int = 0) -> None:
-        """Store a note for a collection's `via`, and return when the site has it. Raises `DependencyError`."""
+        """Write a record to the notes topic, and wait until Kafka has stored it. Raises `DependencyError`.
+
+        Pass this method as the `via` argument of a `Collection`.
+        """
         with self._lock:
             self._followed.notes.say(note_key(kind, ident), says, self._clock.wall_ns(), ends)
             try:

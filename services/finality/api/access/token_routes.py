@@ -27,7 +27,7 @@ _Name = Annotated[str, Parameter(min_length=1, max_length=100, description="The 
 
 
 def token_routes(gate: Gate, issuer_lifetime: str = "") -> Router:
-    """`/api/v1/tokens`. `issuer_lifetime` is the setting `api.oidc.token_lifetime`."""
+    """Return the routes of `/api/v1/tokens`. `issuer_lifetime` is the setting `api.oidc.token_lifetime`."""
     one_at_a_time = Lock()
     issuer_ns = parse_written_duration(issuer_lifetime) if issuer_lifetime else 0
 

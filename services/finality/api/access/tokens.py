@@ -82,7 +82,7 @@ class Session(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 class Use(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """When a token was last used, to the hour, keyed by the token's ID.
 
-    This is a separate note, so that recording a use cannot restore a revoked token.
+    It is stored apart from the token, so that recording a use cannot restore a revoked token.
     """
 
     at: str

@@ -47,7 +47,7 @@ class Register(NamedTuple):
 
     @classmethod
     def following(cls, notes: Notes, now: int) -> Register:
-        """A register that looks up each token in the notes, so that it sees a revocation as soon as they do."""
+        """Return a live view of the tokens and sessions, which reflects a revocation as soon as `notes` has it."""
         return cls(TOKENS.view(notes, now), SESSIONS.view(notes, now), _UseTimes(USES.view(notes, now)))
 
     def token(self, text: str, now: int) -> tuple[str, Token] | None:

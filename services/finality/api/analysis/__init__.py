@@ -1,1 +1,1 @@
-"""Runs dry runs, checks and analyses in worker processes, because the caller decides what they cost."""
+"""Runs dry runs, checks and analyses in worker processes, because a request can make them arbitrarily expensive."""

@@ -1,4 +1,4 @@
-"""The work on submitted files that a worker process does for the operations."""
+"""The functions that a worker process runs to parse and compare submitted files."""
 
 from __future__ import annotations
 
@@ -29,7 +29,10 @@ def run_comparison(
     notes: Mapping[bytes, bytes],
     arguments: Mapping[str, Any],
 ) -> tuple[Any, list[str]]:
-    """Return the result or the error of an operation, and its messages. It gets a read-only copy of the API's notes."""
+    """Run a comparison operation on a read-only copy of the notes topic.
+
+    Return its result or error, and its messages.
+    """
     records = Notes()
     for key, value in notes.items():
         records.read(site, key, value)
@@ -43,6 +46,9 @@ def run_comparison(
 
 
 def try_parsing(files: Sequence[DocumentFile], tenant_of: TenantOf) -> None:
-    """Show that parsing stays within the budget. The operation itself reports the errors in the files."""
+    """Parse the files as a trial, to check that parsing stays within the worker's CPU and memory limits.
+
+    Errors in the files are ignored, because the operation itself reports them.
+    """
     with suppress(FinalityError):
         read_documents(files, tenant_of)

@@ -49,7 +49,10 @@ def on_history(
     applied: list[Contract],
     ticks: bool,
 ) -> Rehearsal:
-    """A dry run on stored runs. ticks: whether the site's log time follows the clock."""
+    """Evaluate the proposed contracts against stored runs without applying them.
+
+    `ticks` is true for a live site, whose log time advances with wall-clock time.
+    """
     contracts = _contracts_of(asked, tenant_of)
     for contract in contracts:
         if not visitor.sees(contract.tenant):
@@ -74,7 +77,7 @@ def on_history(
 
 
 def on_events(asked: RehearsalAsked, tenant_of: TenantOf, rules: RuleSettings) -> Rehearsal:
-    """A dry run on the events in the request."""
+    """Evaluate the proposed contracts against the events in the request without applying them."""
     return _rehearse(_contracts_of(asked, tenant_of), asked, rules)
 
 
@@ -107,7 +110,9 @@ def _rehearse(contracts: Sequence[Contract], asked: RehearsalAsked, rules: RuleS
 
 
 def _listing_order(row: Mapping[str, Any]) -> tuple[bool, bool]:
-    """Overdue and cut-short runs come first, because the counts of outcomes do not show them."""
+    """Return a sort key that lists overdue and cut-short runs first, because the counts of outcomes do not
+    show them.
+    """
     return miss_of_result(row) in ("", row["outcome"]), row["outcome"] == "SATISFIED"
 
 

@@ -24,7 +24,11 @@ _SMALL_BYTES = 2_000  # Starting a worker costs about as much as the worst docum
 def run_guarded(
     workers: InProcess, operation: Operation[..., Any], caller: Caller, backend: Backend, arguments: Mapping[str, Any]
 ) -> Any:
-    """A comparison runs in a worker. A change must not be killed halfway, so a worker only parses its files first."""
+    """Run an operation, with its submitted files processed in a resource-limited worker.
+
+    A read-only comparison runs entirely in the worker. A write must not be killed halfway, so the worker only parses
+    its files first, as a trial.
+    """
     files = [arguments["file"]] if "file" in arguments else arguments.get("files", [])
     if files and workers.is_isolated:
         caller.require_role(operation.role)

@@ -25,15 +25,18 @@ class InProcess:
     is_isolated = False
 
     def run(self, tenants: _Tenants, call: Callable[[], _T]) -> _T:
-        """Run a call for a caller with these tenants. It must be a `partial` of a function of a module."""
+        """Run `call` for a caller with these tenants. `call` must be a `partial` of a module-level function."""
         return call()
 
     def close(self) -> None:
-        """End all calls."""
+        """Abort all running calls."""
 
 
 class WorkerPool(InProcess):
-    """A tenant uses one worker at a time, so that another is left for the others. Workers start on demand."""
+    """Runs calls in worker processes that start on demand.
+
+    A tenant uses one worker at a time, so it cannot block other tenants.
+    """
 
     is_isolated = True
 
@@ -46,7 +49,9 @@ class WorkerPool(InProcess):
         self._is_closed = False
 
     def run(self, tenants: _Tenants, call: Callable[[], _T]) -> _T:
-        """Raises as `Worker.run` does, and `TooManyRequestsException` if no worker becomes free."""
+        """Run `call` in a worker. Raises the errors of `Worker.run`, and `TooManyRequestsException` if no worker
+        becomes free.
+        """
         with self._changed:
             self._await_turn(tenants)
             while self._idle and not self._idle[-1].is_reusable:
@@ -94,5 +99,5 @@ class WorkerPool(InProcess):
 
 
 def _overlap(one: _Tenants, other: _Tenants) -> bool:
-    """Callers with access to all tenants count as one further tenant."""
+    """Whether two callers share a tenant. Callers with access to all tenants count as one separate tenant."""
     return one == other or bool(one and other and one & other)

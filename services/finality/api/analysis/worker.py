@@ -26,7 +26,7 @@ _T = TypeVar("_T")
 
 
 class Budget(NamedTuple):
-    """What one call may use. The limit on resident memory applies only on Linux."""
+    """The CPU, memory and wall-clock limits of one call. The limit on resident memory applies only on Linux."""
 
     cpu_s: float
     memory_mb: int = 500
@@ -51,12 +51,17 @@ class Worker:
 
     @property
     def is_reusable(self) -> bool:
-        """False if it has exited, is about to, or holds memory that would count against the next call."""
+        """Whether the worker can take another call: it is alive, is not near its idle timeout, and holds
+        little memory.
+        """
         is_recent = time.monotonic() - self._used_at < _IDLE_S * 0.75
         return is_recent and self._process.poll() is None and self._resident_mb() < self._budget.memory_mb / 3
 
     def run(self, call: Callable[[], _T]) -> _T:
-        """Return or raise what the call does. Raises `UsageError` beyond the budget, `Retry` if it is interrupted."""
+        """Run `call` in the worker process, and return its result or raise its error.
+
+        Raises `UsageError` if it exceeds the budget, and `Retry` if it is interrupted.
+        """
         try:
             self._connection.send_bytes(encode(call))
             self._await_answer()
@@ -94,7 +99,7 @@ class Worker:
                 raise Retry(f"this request did not finish within {budget.wall_s:g} seconds; retry it later")
 
     def _resident_mb(self) -> float:
-        """Pages of mapped files, such as the job index, do not count."""
+        """Return the worker's resident memory in MB, excluding mapped files such as the job index."""
         try:
             _, resident, shared, *_ = Path(f"/proc/{self._process.pid}/statm").read_text("ascii").split()
         except OSError:

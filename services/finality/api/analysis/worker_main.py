@@ -18,7 +18,10 @@ __all__ = ["main"]
 
 
 def main(connection: Connection, cpu_s: float, idle_s: float) -> None:
-    """The kernel ends the process with SIGPROF when a call has used `cpu_s`, even inside a library."""
+    """Run the calls received on `connection`, until none arrives for `idle_s`.
+
+    The kernel kills the process with SIGPROF when a call has used `cpu_s`, even inside a library.
+    """
     signal.signal(signal.SIGINT, signal.SIG_IGN)
     os.nice(5)
     with suppress(OSError):  # If memory runs out, Linux should kill this process first.

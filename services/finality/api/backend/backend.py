@@ -35,7 +35,7 @@ class AnalysisLimits(NamedTuple):
 
 
 class Backend:
-    """A site's stores, its settings and a clock. An empty `site` means the active one."""
+    """Gives operations access to a site's stores, its settings and a clock. An empty `site` means the active site."""
 
     analysis_limits = AnalysisLimits(MOST_RUNS, 3_600.0, 500_000, 3_600.0)
 
@@ -61,7 +61,7 @@ class Backend:
         return self.settings.kubernetes.tenant_of(namespace)
 
     def opened(self) -> OpenSite:
-        """Return the site, for the functions of a feature that take one. Raises `DependencyError`."""
+        """Return the opened site, for feature functions that take an `OpenSite`. Raises `DependencyError`."""
         return self._opened
 
     @cached_property
@@ -76,12 +76,12 @@ class Backend:
 
     @cached_property
     def notes(self) -> NoteStore:
-        """The notes: all state that is stored outside the certified log."""
+        """The store of the notes topic, which holds all state that is outside the certified log."""
         return DirectNoteStore(self._settings, self.opened)
 
     @cached_property
     def commands(self) -> CommandStore:
-        """The changes that go through the control topic."""
+        """The store that sends commands, such as contract changes, to the control topic."""
         return CommandStore(self.opened)
 
     @cached_property
@@ -97,7 +97,7 @@ class Backend:
         return placements_of(site.kafka, site.names, key, began_ns)
 
     def require_contact(self) -> None:
-        """Raise `DependencyError` if the site is known to be unreachable. Every change starts with this."""
+        """Raise `DependencyError` if the site is known to be unreachable. Every write operation calls this first."""
 
     def analyse(self, tenants: frozenset[str] | None, call: Callable[[], _T]) -> _T:
         """Run a costly analysis for these tenants. The call must be a `partial` of a module's function."""

@@ -22,7 +22,10 @@ CommandPlace = tuple[int, int]  # A command is identified by its epoch and its n
 
 
 class CommandStore:
-    """Every method checks the current control topic. Raises `UsageError` at a standby site, and `DependencyError`."""
+    """Appends commands to a site's control topic, and waits for their results.
+
+    Every method checks the current control topic. Raises `UsageError` at a standby site, and `DependencyError`.
+    """
 
     def __init__(self, open_site: Callable[[], OpenSite]) -> None:
         self._open_site = open_site
@@ -33,11 +36,14 @@ class CommandStore:
         return self._open_site().genesis.partitions
 
     def send(self, command: CommandRecord) -> CommandPlace:
-        """Number a command, and append it."""
+        """Assign a command its epoch and sequence number, append it to the control topic, and return both numbers."""
         return give_command(self._open_site(), lambda epoch, number: replace(command, epoch=epoch, number=number)).place
 
     def wait(self, place: CommandPlace, wait_s: float, is_enough: Callable[[Answers], bool] | None = None) -> Answers:
-        """Return the results by partition, once all have one, `is_enough` accepts them, or the time is over."""
+        """Wait for a command's results, and return them by partition.
+
+        The wait ends when every partition has a result, when `is_enough` returns true, or after `wait_s`.
+        """
         if is_enough is None:
             return await_command(self._open_site(), place, wait_s)
         return await_command(self._open_site(), place, wait_s, is_enough)

@@ -27,7 +27,7 @@ _BACKGROUND_S = 15.0  # Without requests, the cache is refreshed this often, so 
 
 
 class ContractStore:
-    """Reads the control topic on every call. Every method can raise `DependencyError`."""
+    """Reads the applied contracts and rollouts from the control topic on every call. Can raise `DependencyError`."""
 
     def __init__(self, open_site: Callable[[], OpenSite]) -> None:
         self._open_site = open_site
@@ -38,7 +38,7 @@ class ContractStore:
         return list(applied_contracts(self._open_site()).values())
 
     def as_set(self, freshness: Freshness = Freshness.RECENT, patience_s: float = PATIENCE_S) -> ContractSet:
-        """Return the same contracts for a caller that looks up some of them."""
+        """Return the applied contracts as a `ContractSet`, for lookups."""
         return applied_set(self._open_site())
 
     def rollouts(self, freshness: Freshness = Freshness.RECENT) -> Standing:
@@ -53,7 +53,7 @@ class ContractStore:
         """Expire the cache, so that the next read includes the change that the caller has just made."""
 
     def _shared_set(self, rows: list[Applied]) -> ContractSet:
-        """Requests share one set, and what it has derived, while the contracts stay the same."""
+        """Return a `ContractSet` for `rows`. It is reused, with its cached lookups, until the contracts change."""
         known, contracts = self._last_set
         if rows != known:
             contracts = ContractSet.of(row.contract for row in rows)
@@ -62,7 +62,7 @@ class ContractStore:
 
 
 class FollowedContractStore(ContractStore):
-    """Caches the last results, and returns them with their age while Kafka is unreachable."""
+    """A contract store that caches its last results, and returns them with their age while Kafka is unreachable."""
 
     def __init__(self, open_site: Callable[[], OpenSite], contact: KafkaContact, pool: Executor) -> None:
         super().__init__(open_site)

@@ -12,7 +12,7 @@ __all__ = ["Freshness", "Staleness", "report_stale", "track_staleness"]
 
 
 class Freshness(Enum):
-    """What a caller requires of a store. With direct access to Kafka, every answer is current."""
+    """How up to date the data that a store returns must be. With direct access to Kafka, it is always current."""
 
     RECENT = auto()  # The data may be a few seconds old, so that a page can poll often.
     LATEST = auto()  # The data includes every earlier change. During an outage, it is the cached data.
@@ -31,7 +31,7 @@ _tracked: ContextVar[Staleness | None] = ContextVar("staleness", default=None)
 
 @contextmanager
 def track_staleness() -> Iterator[Staleness]:
-    """Collect what the stores report in this block, including on the threads that inherit its context."""
+    """Track the age of stale data that stores return in this block, including on threads that inherit its context."""
     staleness = Staleness()
     token = _tracked.set(staleness)
     try:

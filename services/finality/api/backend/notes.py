@@ -1,4 +1,6 @@
-"""The store of the notes: alerts, silences, action requests, Sources and other state outside the certified log."""
+"""The store of the notes topic: alerts, silences, action requests, Sources and other state outside the
+certified log.
+"""
 
 from __future__ import annotations
 
@@ -41,12 +43,12 @@ _NEEDS_APPROVAL = Index(ORDERS, lambda done: done.approval is not None or None)
 
 
 def read_only(*_: object) -> NoReturn:
-    """Reject a change. This is the writer of a store that was given none."""
+    """Raise `UsageError` for any write. This is the default writer of a `NoteStore`."""
     raise UsageError("this API is read-only; use the command line")
 
 
 def private_notes(site: OpenSite) -> Notes:
-    """Read a site's notes from the start, for a change that writes them back itself."""
+    """Read a site's notes topic from the start into a private copy, which the caller may modify and write back."""
     return read_notes({site.name: site.kafka}, site.names)[0]
 
 
@@ -72,7 +74,8 @@ class _State:
 
 
 class NoteStore:
-    """An in-memory copy of the notes. One thread calls `take`, and others may read meanwhile.
+    """An in-memory copy of the notes topic (shared state). One thread calls `take`, and other threads may read
+    meanwhile.
 
     Nothing is copied or sorted until a request needs it, so the cost of a write does not depend on what is stored.
     """
@@ -83,11 +86,11 @@ class NoteStore:
         self._state = _State(Notes(), 0)
 
     def take(self, notes: Notes, now: int) -> None:
-        """Read from these notes, and treat those that end by `now`, in ns UTC, as expired."""
+        """Serve reads from `notes`, and treat records whose expiry is at or before `now` (ns UTC) as expired."""
         self._state.take(notes, now)
 
     def connected(self, write: Write, read: Callable[[Freshness], Notes] | None = None) -> NoteStore:
-        """Return a store on the same notes with another writer, and with a function that implements `read`."""
+        """Return a store that shares this store's data, but uses the given `write` and `read` functions."""
         store = copy(self)
         store.write = write
         store._read = read
@@ -95,15 +98,15 @@ class NoteStore:
 
     @property
     def records(self) -> Notes:
-        """The recent notes of all sites."""
+        """The cached records of all sites' notes topics, which may be slightly out of date."""
         return self._state.records
 
     def read(self, freshness: Freshness) -> Notes:
-        """Return the notes of all sites once they are as current as required."""
+        """Return the records of all sites' notes topics, once they are as up to date as `freshness` requires."""
         return self.records if self._read is None else self._read(freshness)
 
     def of_this_site(self) -> Notes:
-        """Return the notes without waiting for another site, which may be down."""
+        """Return the records of the notes topic without waiting for another site, which may be down."""
         return self.records
 
     def put(self, collection: Collection[_T], ident: str, document: _T) -> None:
@@ -199,7 +202,10 @@ class NoteStore:
 
 
 class DirectNoteStore(NoteStore):
-    """Reads the notes from Kafka on first use, and queues changes until `flush`. `warn` gets unreachable sites."""
+    """Reads the notes topic from Kafka on first use, and queues writes until `flush`.
+
+    `warn` is called for each unreachable site.
+    """
 
     def __init__(
         self,

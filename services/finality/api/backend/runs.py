@@ -75,7 +75,7 @@ class RunListing(NamedTuple):
 
 
 class RunStore:
-    """Reads the job table and the log, so that it builds no index unless `index` is used."""
+    """Reads runs from the job table and the certified log. It builds no job index unless `index` is used."""
 
     def __init__(self, open_site: Callable[[], OpenSite], notes: NoteStore) -> None:
         self._open_site = open_site
@@ -131,7 +131,10 @@ class RunStore:
         return None
 
     def _search_order(self, key: str, likeliest: int | None = None) -> list[int]:
-        """A job is in the partition of its key, unless its source keeps families of jobs together."""
+        """Return the partitions in which to look for a job, the most likely first.
+
+        A job is in the partition of its key, unless its source keeps related jobs in one partition.
+        """
         partitions = self._open_site().genesis.partitions
         first = partition_of(key.encode(), partitions) if likeliest is None else likeliest
         return sorted(range(partitions), key=lambda number: number != first)
@@ -159,7 +162,7 @@ class RunStore:
 
 
 class FollowedRunStore(RunStore):
-    """Uses the API's job index, and only that while Kafka is unreachable.
+    """A run store that uses the API's job index, and falls back to the index alone while Kafka is unreachable.
 
     `contact` is None for a site other than the index's own, because the index cannot serve that site during an outage.
     """
@@ -183,7 +186,7 @@ class FollowedRunStore(RunStore):
         return super().history(key, partition)
 
     def find(self, key: str, freshness: Freshness) -> FoundRun | None:
-        """See `RunStore`. A recent run comes from the index, even while that is catching up."""
+        """See `RunStore`. With `Freshness.RECENT`, the run comes from the job index, even while that is catching up."""
         if freshness is not Freshness.RECENT:
             with self._unless_unreachable(freshness) as is_reachable:
                 if is_reachable:
@@ -199,7 +202,10 @@ class FollowedRunStore(RunStore):
         return self._from_index(self.complete_index(), query, visitor)
 
     def _with_standing_outcome(self, found: FoundRun | None) -> FoundRun | None:
-        """Only the index shows whether a further attempt is overdue, and therefore which outcome applies."""
+        """Replace a reopened run with its version in the job index.
+
+        Only the index shows whether a further attempt is overdue, and therefore which outcome applies.
+        """
         if found is None or found.latest is None or not is_reopened(found.run):
             return found
         row = self._index.job(found.run.job)
@@ -224,7 +230,10 @@ class FollowedRunStore(RunStore):
 
 
 def _entry_of(row: Row) -> CertifiedEntry | None:
-    """The index does not keep the offset of an entry's block."""
+    """Build the certified entry of a job index row, or return None.
+
+    Its offset is 0, because the index does not store it.
+    """
     if row.chain is None:
         return None
     place = (row.number, row.position or 0, row.ordinal or 0)

@@ -49,7 +49,10 @@ _CATCH_UP_PAUSE_S = 0.02
 
 
 class ServedBackend(Backend):
-    """What the routes need beyond the stores. Its site is the one whose log the API follows."""
+    """A backend with the extra resources that the HTTP routes need, such as live streams and worker pools.
+
+    `site` is the site whose log the API reads.
+    """
 
     analysis_limits = AnalysisLimits(CAUSES_RUNS, CAUSES_S, HISTORY_RUNS, HISTORY_S)
 
@@ -91,7 +94,10 @@ class ServedBackend(Backend):
 
 
 class FollowingBackend(ServedBackend):
-    """The backend of a running API. `has_read` polls the notes once, and returns whether they reach an offset."""
+    """The backend of a running API, which reads Kafka in the background.
+
+    `has_read` polls the notes topic once, and returns whether it has been read up to an offset.
+    """
 
     contracts: FollowedContractStore
 
@@ -225,7 +231,10 @@ class FollowingBackend(ServedBackend):
 
 
 class _OtherSite(Backend):
-    """Reads another site's topics on demand. The job index and the recent notes stay those of the API."""
+    """The backend of another site.
+
+    It reads that site's topics on demand, but uses this API's job index and cached notes.
+    """
 
     def __init__(self, home: FollowingBackend, site: str) -> None:
         super().__init__(lambda: home.settings, site)
@@ -235,5 +244,8 @@ class _OtherSite(Backend):
         self.runs = FollowedRunStore(self.opened, home.notes, home.runs.index, None)
 
     def _read_notes(self, freshness: Freshness) -> Notes:
-        """The API can only confirm that it has caught up with its own site, whose Kafka may even be down."""
+        """Return the notes, read directly from Kafka for `Freshness.CURRENT`.
+
+        The API's cached copy can only be confirmed as current for its own site, whose Kafka may even be down.
+        """
         return (self._direct_notes if freshness is Freshness.CURRENT else self._home_notes).read(freshness)

@@ -13,7 +13,10 @@ _DETECTION_S = 30.0  # A leader reports a stall after about 10 seconds, and a mo
 
 
 class SiteStall:
-    """Follows what the monitors have found. One thread calls `watch`, and any thread may call `age_s`."""
+    """Tracks how long the monitors have reported a stalled site.
+
+    One thread calls `watch`, and any thread may call `age_s`.
+    """
 
     def __init__(self) -> None:
         self._clock = SystemClock()
@@ -21,7 +24,10 @@ class SiteStall:
         self._since_ns: int | None = None
 
     def watch(self, notes: Notes, site: str) -> None:
-        """Look at the notes of the active site's monitors, at most once a second."""
+        """Check whether a live monitor of the active site reports `STALLED`, and record since when.
+
+        Checks at most once a second.
+        """
         elapsed_ns = self._clock.monotonic_ns()
         if elapsed_ns < self._check_at_ns:
             return

@@ -45,7 +45,7 @@ class DeadLetterTopics(NamedTuple):
 
 
 class StatusStore:
-    """Queries the servers on every call."""
+    """Reads site status, failovers and dead letters from Kafka and Redis on every call."""
 
     def __init__(self, settings: Callable[[], Context], open_site: Callable[[], OpenSite], notes: NoteStore) -> None:
         self._settings = settings
@@ -117,7 +117,10 @@ class FollowedStatusStore(StatusStore):
     def sites(
         self, name: str = "", freshness: Freshness = Freshness.RECENT, patience_s: float = PATIENCE_S
     ) -> list[dict[str, Any]]:
-        """See `StatusStore`. Recent documents also have `copy_behind`. An old status would mislead, so it expires."""
+        """Return the status of one site or of all. With `Freshness.RECENT`, it is cached and includes `copy_behind`.
+
+        A cached status expires during an outage, because an old one would mislead.
+        """
         if name or freshness is not Freshness.RECENT:
             return super().sites(name)
         return self._sites(patience_s)
@@ -129,7 +132,10 @@ class FollowedStatusStore(StatusStore):
     def dead_letters(
         self, freshness: Freshness = Freshness.RECENT, partition: int | None = None
     ) -> tuple[Iterable[Letter], DeadLetterTopics]:
-        """See `StatusStore`. The recent ones are the newest 10,000, newest first."""
+        """Return the dead letters and their topics.
+
+        With `Freshness.RECENT`, return the cached newest 10,000, newest first.
+        """
         if partition is not None or freshness is not Freshness.RECENT:
             return super().dead_letters(freshness, partition)
         return _last_value(self._letters)

@@ -57,7 +57,7 @@ class JobSelection(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     name: str = ""
 
     def compiled(self) -> JobFilter:
-        """Raises `UsageError` for a filter that no job can match."""
+        """Return the selection as a `JobFilter`. Raises `UsageError` for a filter that no job can match."""
         return JobFilter(*msgspec.structs.astuple(self))
 
 

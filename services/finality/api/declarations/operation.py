@@ -30,7 +30,7 @@ def documented(**constraints: object) -> msgspec.Meta:
 
 @dataclass(frozen=True)
 class Operation(Generic[_P, _R]):
-    """The API serves it as a POST request to `path` below `/api/v1`."""
+    """A declared operation, which the API serves as a POST request to `path` below `/api/v1`."""
 
     path: str
     role: Role  # This is the lowest role that may call it.
@@ -44,7 +44,7 @@ class Operation(Generic[_P, _R]):
 
     @property
     def may_be_stale(self) -> bool:
-        """Whether it may answer from old data. A comparison of files may not, because scripts act on it."""
+        """Whether the operation may return stale data. A comparison of files may not, because scripts act on it."""
         return self.role == "reader" and "files" not in self.request_type.__struct_fields__
 
     @property

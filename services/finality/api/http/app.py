@@ -133,7 +133,10 @@ def _correct_document(app: Litestar) -> None:
 
 
 def _order_path_parameters(app: Litestar) -> None:
-    """Litestar lists the path parameters that a handler does not name in the order of a set, which varies."""
+    """Sort each OpenAPI operation's path parameters by their position in the path.
+
+    Litestar's order varies between runs.
+    """
     for path, item in (app.openapi_schema.paths or {}).items():
         for operation in filter(None, (item.get, item.head, item.post, item.put, item.delete)):
             parameters: list[Any] = operation.parameters or []

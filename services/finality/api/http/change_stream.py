@@ -38,12 +38,14 @@ class Missed(Protocol):
     """Reads the changes that a stream missed from the job index. Both methods are called in a thread."""
 
     def since(self, numbers: dict[int, int]) -> Sequence[Job]:
-        """Return at most `AT_ONCE` jobs whose latest entry is after their partition's index in `numbers`, in that
-        order.
+        """Return at most `AT_ONCE` jobs that changed after the entry index that `numbers` gives for their partition, in
+        log order.
         """
 
     def rewind(self, epoch: int, numbers: dict[int, int]) -> dict[int, int]:
-        """Return the same positions, moved back where needed to before the first entry of a later epoch."""
+        """Return the entry indices in `numbers`, each moved back if needed to just before the first entry of a later
+        epoch.
+        """
 
 
 class _Seen(NamedTuple):
@@ -59,7 +61,10 @@ class _Told(msgspec.Struct, gc=False):
 
 
 class Changes:
-    """Buffers the newest changes and wakes the streams. The index thread feeds it, and the server's loop reads it."""
+    """Buffers recent job changes and wakes the live streams.
+
+    The job index thread writes to it, and the event loop reads it.
+    """
 
     def __init__(self) -> None:
         self.history = ""
@@ -78,7 +83,10 @@ class Changes:
         self._loop, self._news = asyncio.get_running_loop(), asyncio.Event()
 
     def begin(self, history: str, numbers: dict[int, int], epoch: int = 1) -> None:
-        """Reset the feed to this history, indexed up to these entries. Any thread may call this."""
+        """Reset the feed to the log with the ID `history`, at the per-partition entry indices in `numbers`.
+
+        Thread-safe.
+        """
         self._call(partial(self._begin, history, dict(numbers), epoch))
 
     def tell(self, jobs: Sequence[Job], numbers: Mapping[int, int], is_whole: bool = True, epoch: int = 1) -> None:
@@ -143,7 +151,10 @@ class Changes:
         return True
 
     async def reaches(self, place: str, most_s: float) -> bool:
-        """Wait until this process has caught up with a stream's position. Return False on a timeout."""
+        """Wait until this process has caught up with the stream event ID `place`.
+
+        Return False after `most_s` seconds.
+        """
         over = asyncio.get_running_loop().time() + most_s
         while asyncio.get_running_loop().time() < over:
             seen = _seen_at(self, place) if self.history else _Seen(1, {0: 1})

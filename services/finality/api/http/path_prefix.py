@@ -11,14 +11,16 @@ _COOKIE_PATH = re.compile(rb"(?i)(;\s*path=)(/[^;]*)")
 
 
 class BelowPrefix:
-    """ASGI middleware. It removes the prefix from requests, and confines cookies to it."""
+    """ASGI middleware that strips the path prefix from requests, and adds it to the paths of response cookies."""
 
     def __init__(self, app: Any, prefix: str) -> None:
         self._app = app
         self._prefix = prefix
 
     async def __call__(self, scope: Any, receive: Any, send: Any) -> None:
-        """Pass the request on."""
+        """Strip the prefix from the request's path, call the application, and add the prefix to the paths of its
+        cookies.
+        """
         if scope["type"] != "http":
             await self._app(scope, receive, send)
             return

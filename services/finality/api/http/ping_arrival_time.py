@@ -1,6 +1,7 @@
-"""Finds out when a ping reached this machine, which can be long before a stalled process reads it.
+"""Determines when a ping reached this machine, which can be long before a stalled process reads it.
 
-A ping carries no time of its own. Without this, a stall would lengthen a run, or put its ending before its start.
+A ping carries no timestamp. Without the kernel's arrival time, a stall would lengthen a run, or put its end before its
+start.
 """
 
 from __future__ import annotations
@@ -24,7 +25,10 @@ _LEAST_MS = 100  # The kernel counts in steps of up to 10 ms, which could reorde
 
 # uvicorn would prefer httptools if that is installed, which loses bodies and has no limit for headers (ADR 74).
 class TimedProtocol(H11Protocol):
-    """Adds the arrival time to a ping's scope. It cannot wait for the handler, because the client may have left."""
+    """An HTTP protocol that stores a ping's arrival time in the ASGI scope.
+
+    The handler cannot read that time itself, because the client may have disconnected by then.
+    """
 
     def data_received(self, data: bytes) -> None:
         """Record the arrival time of a ping. Other requests skip the system call."""
@@ -36,7 +40,7 @@ class TimedProtocol(H11Protocol):
 
 
 def arrival_of(scope: Mapping[str, Any]) -> int:
-    """When a ping arrived, in nanoseconds since the Unix epoch. It is the present time under another server."""
+    """Return when a ping arrived, in Unix nanoseconds, or the current time if the server did not record it."""
     return int(scope.get(_KEY) or time.time_ns())
 
 

@@ -60,7 +60,7 @@ def problem(status: int, detail: str, headers: dict[str, str] | None = None) -> 
 
 
 def operation_problem(request: Request[Any, Any, Any], error: FinalityError) -> Response[bytes]:
-    """The error of an operation, with what the command line needs to end as it would with direct access."""
+    """Return the error response of an operation, with the exit code and messages that the CLI needs to report it."""
     if isinstance(error, UsageError | Rejected | DependencyError):
         response = _of_ours(request, error)
     elif isinstance(error, Failed) or request.scope["state"][VISITOR].tenants is None:
@@ -98,7 +98,10 @@ def _of_ours(request: Request[Any, Any, Any], error: FinalityError) -> Response[
 
 
 def _of_nesting(request: Request[Any, Any, Any], error: RecursionError) -> Response[bytes]:
-    """Every JSON parser in use reports excessive nesting this way, and no handler is recursive by itself."""
+    """Return a 400 response for a `RecursionError`.
+
+    JSON parsers raise it for deep nesting, and no handler is recursive.
+    """
     return problem(400, "the JSON in this request is nested too deeply; send a flatter document")
 
 

@@ -29,17 +29,18 @@ _THREADS = OPERATIONS + 16  # Other requests are still served while the maximum 
 
 
 class _CalmServer(uvicorn.Server):
-    """Checks for shutdown twice a second instead of ten times, which reduces the CPU use of an idle process."""
+    """A uvicorn server that checks for shutdown twice a second instead of ten times, to use less CPU when idle."""
 
     async def main_loop(self) -> None:
-        """Tick 0 also renews the `Date` header."""
+        """Run until shutdown is requested. `on_tick(0)` also refreshes the `Date` header."""
         asyncio.get_running_loop().set_default_executor(ThreadPoolExecutor(_THREADS, "request"))
         while not await self.on_tick(0):
             await asyncio.sleep(0.5)
 
 
 class Server:
-    """Serves from construction until `close`. `cert` and `key` are PEM files, and are empty for plain HTTP.
+    """An HTTP server that runs on its own thread until `close`. `cert` and `key` are PEM files, and empty for plain
+    HTTP.
 
     Raises `UsageError` for an address or a certificate that cannot be used. `kept` holds listening sockets that outlast
     a server, so that connections wait while it is replaced.

@@ -13,7 +13,10 @@ _SITE = frozenset({""})  # Callers with access to all tenants count as one furth
 
 
 class SharedSlots:
-    """A request counts for each of its caller's tenants, so more tokens give no larger share. Any thread may use it."""
+    """A thread-safe concurrency limit that is shared fairly between tenants.
+
+    A request counts against each of its caller's tenants, so more tokens give no larger share.
+    """
 
     def __init__(self, limit: int) -> None:
         self._limit, self._total, self._used = limit, 0, Counter[str]()

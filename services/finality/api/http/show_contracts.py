@@ -30,7 +30,9 @@ def expected_runs_of(row: Outlook) -> ExpectedRuns:
 
 
 class ObjectiveCache:
-    """Reuses each status for ten seconds, or for 50 times its cost if that is longer, but at most for a minute."""
+    """Caches each contract's error budget for ten seconds, or for 50 times its computation time, but at most
+    a minute.
+    """
 
     def __init__(self, backend: ServedBackend) -> None:
         self._backend = backend

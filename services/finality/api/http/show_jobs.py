@@ -45,7 +45,7 @@ def job_of(row: Row) -> Job:
 
 
 def with_excuse(job: _Shown, registry: Registry, run: Run | None = None) -> _Shown:
-    """Add the excuse to a job's document, if it has one. `run` tells the runs of one key apart."""
+    """Add the excuse to a job's document, if it has one. `run` identifies the attempt, if the key has several."""
     if excuse := registry.excuse_of(run) if run else registry.excuse(job.key, job.attempts):
         job.excuse = excuse_document(job.key, excuse)
     return job
@@ -104,7 +104,10 @@ def _described(run: Run) -> dict[str, Any]:
 
 
 def _of(items: Mapping[str, str], delta: Mapping[str, str]) -> dict[str, str]:
-    """Return the items that are in the delta. There are none if the job's entry has expired from the log."""
+    """Return the entries of `items` whose requirement is in `delta`.
+
+    There are none if the job's log entry has expired.
+    """
     return {name: items[name] for name in delta if name in items}
 
 
@@ -167,7 +170,10 @@ def state_of(entry: bytes, proof: Proof, inherited: bytes | None = None) -> Cont
 
 
 def unproven_state_of(row: Row, site: str) -> ContractState:
-    """Like `state_of`, for a row from the saved state. The proof is empty, not null, to suit typed clients."""
+    """Build the contract state of a job that is known only from a checkpoint, and therefore has no proof.
+
+    The proof is empty instead of null, to suit typed clients.
+    """
     numbers = {"partition": row.partition, "index": 0, "position": 0, "ordinal": 0, "epoch": 0, "term": 0}
     empty = Proof(site=site, entry="", entry_hash="", previous_chain="", chain="", voters=[], **numbers)
     return msgspec.structs.replace(state_of(row.entry, empty, row.inherited), proven=False)

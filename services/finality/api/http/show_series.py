@@ -40,7 +40,7 @@ _NOTES = {
 def series_page(
     overview: Overview, query: SeriesQuery, selection: Selection, limit: int, offset: int = 0
 ) -> SeriesPage:
-    """One page of series."""
+    """Return one page of the series that match the query, with the counts by status."""
     catching_up = overview.jobs.catching_up
     rows, states, retired = overview.page(query, selection, limit, offset)
     counts: dict[str, int] = dict.fromkeys(STATUSES, 0)
@@ -115,14 +115,16 @@ def _is_excused(run: RecentRun, overview: Overview) -> bool:
 
 
 def member_of_row(row: Row, overview: Overview) -> SeriesMember:
-    """The member to which this run gives its status."""
+    """Return the document of the series member (instance and `splitBy` labels) whose status comes from the run in
+    `row`.
+    """
     (instance, labels) = row.run.member
     run = job_with_excuse(row, overview.registry)
     return SeriesMember(instance=instance, labels=dict(labels), status=STATUS_OF[overview.state_of(row.run)], run=run)
 
 
 def limits_of(expected: Mapping[str, str], contract: Contract | None) -> list[Limit]:
-    """The requirements that a chart can show as a line. expected: from a run's entry."""
+    """Return the numeric requirements that a chart can draw as a threshold. `expected` comes from a run's log entry."""
     found = []
     for item, text in expected.items():
         with suppress(ValueError):  # A later release may write bounds that this one cannot read.
@@ -154,7 +156,10 @@ def _next_run(
 
 
 def _next_due(expect: Expect, runs: Sequence[RecentRun]) -> int | None:
-    """An interval counts from the last miss or start, or under `successEvery` from the last miss or success."""
+    """Return when the next run of an interval schedule is due, or None.
+
+    The interval counts from the last miss or start, or with `successEvery` from the last miss or success.
+    """
     times = [run.began for run in runs if run.state == "missed" or not expect.success_every]
     times += [run.began + (run.took or 0) for run in runs if run.state == "succeeded" and expect.success_every]
     due = schedule_of(expect).due_after(max(times)) if times and not fault_of(expect)[0] else NEVER

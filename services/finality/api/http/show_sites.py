@@ -44,7 +44,7 @@ def sites_for(documents: Sequence[Mapping[str, Any]], visitor: Visitor, here: st
 
 
 def partition_of_row(row: dict[str, Any]) -> Partition:
-    """See `Partition`."""
+    """Convert a partition's row of the site status into the API's `Partition` document."""
     folded = row["folded"]
     published = row["published"]
     return Partition(

@@ -14,7 +14,10 @@ __all__ = ["StaleHeader"]
 
 
 class StaleHeader:
-    """ASGI middleware. During an outage it marks every response, because neither the index nor the notes advance."""
+    """ASGI middleware that adds the `Finality-Stale-Seconds` header to responses that use stale data.
+
+    During an outage, every response gets it, because neither the job index nor the notes topic is updated.
+    """
 
     def __init__(self, app: Any, outage_s: Callable[[], float]) -> None:
         self._app = app

@@ -39,7 +39,7 @@ _FEW_BYTES = 65_536
 
 
 class _WouldBlockError(Exception):
-    """The site has no signing key yet, and the server's loop must not wait for one to be stored."""
+    """The site has no signing key yet, and storing one would block the event loop."""
 
 
 def _never_write(*note: object) -> None:
@@ -56,7 +56,10 @@ class Admission:
         self._rate = Rate()
 
     def caller(self, request: Request[Any, Any, Any], key: str = "") -> Visitor | None:
-        """Count a request, and return its sender if it has one who may send events. key: a token from the path."""
+        """Apply the rate limit to a request, and return its authenticated sender, or None.
+
+        `key` is a token from the URL path.
+        """
         sender = self._gate.sender(_credentials(request, key))
         address = request.client.host if request.client else ""
         if not self._rate.takes(f"sender {sender.identity}" if sender is not None else f"address {address}"):
@@ -66,13 +69,16 @@ class Admission:
         return sender
 
     def sender(self, request: Request[Any, Any, Any]) -> Visitor:
-        """Like `caller`, for an endpoint that takes no webhooks."""
+        """Return the request's authenticated sender, or raise 401 or 403. For endpoints that accept no webhooks."""
         if (sender := self.caller(request)) is None:
             raise self.unknown(request.headers)
         return sender
 
     def ping_sender(self, request: Request[Any, Any, Any], key: str) -> Visitor:
-        """Like `sender`. Clients such as wget send a password only after they have been offered Basic."""
+        """Return a ping's authenticated sender, or raise 401 or 403.
+
+        The 401 offers Basic authentication, because clients such as wget send a password only after that challenge.
+        """
         if (sender := self.caller(request, key)) is not None:
             return sender
         if self._gate.visitor(_credentials(request, key), {}) is not None:
@@ -86,7 +92,10 @@ class Admission:
         )
 
     def unknown(self, headers: Mapping[str, str]) -> HTTPException:
-        """The response to a caller who may not send. A webhook is not told what is wrong with its signature."""
+        """Return the 401 or 403 error for a caller who may not send events.
+
+        It gives no details about a bad webhook signature.
+        """
         if self._gate.visitor(headers, {}) is not None:
             return PermissionDeniedException("this request requires a token with the role producer or operator")
         return NotAuthorizedException(
@@ -94,7 +103,10 @@ class Admission:
         )
 
     async def send(self, source: str, records: list[Sent], sender: Visitor | None) -> None:
-        """Return when Kafka has stored the records with their sender, which is None for a signed webhook."""
+        """Sign the records with their sender's name, and wait until Kafka has stored them.
+
+        `sender` is None for a webhook.
+        """
 
         def signed(rows: list[Sent], write: Write) -> list[Sent]:
             sign = signer(self._gate.notes.records, write, source, _name_of(sender, source))
@@ -132,7 +144,11 @@ def _name_of(sender: Visitor | None, source: str) -> str:
 async def _send_limited(
     store: Callable[[list[Sent]], Awaitable[None]], limits: RateBuckets, records: list[Sent]
 ) -> None:
-    """Signed webhooks do not come here, because GitHub and GitLab never retry. Ingest limits them with dead letters."""
+    """Store the records if their tenants are within their event rate limits, and otherwise raise 429.
+
+    Signed webhooks bypass this function, because GitHub and GitLab never retry. Ingest turns their excess into dead
+    letters.
+    """
     counts = Counter(tenant for record in records for tenant in record.tenants)
     if not limits.covers(counts):
         await store(records)

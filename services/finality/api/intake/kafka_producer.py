@@ -1,8 +1,8 @@
 """Produces records to the active site's source topics, and waits for Kafka to acknowledge them.
 
-Only the server's event loop uses this. Delivery reports are polled every few milliseconds while a request is waiting.
-After a timeout, it is unknown whether the records were stored. Sending them again is safe, because duplicate events
-change nothing.
+Only the server's event loop uses this module. Delivery reports are polled every few milliseconds while a request is
+waiting. After a timeout, it is unknown whether the records were stored. Sending them again is safe, because duplicate
+events change nothing.
 """
 
 from __future__ import annotations

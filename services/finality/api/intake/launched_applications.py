@@ -1,7 +1,7 @@
-"""Passes the failure of a run of `finality exec` on to the Spark application that it has launched.
+"""Propagates the failure of a `finality exec` run to the Spark application that the run launched.
 
 Spark's listener reports a crashed application as complete, and sends nothing for one that was killed. The application's
-ending goes to the topic of OpenLineage, so that it gets the same key and partition as the listener's events.
+terminal event is sent to the OpenLineage topic, so that it gets the same key and partition as the listener's events.
 """
 
 from __future__ import annotations
@@ -25,12 +25,17 @@ _EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 
 
 def has_failed_application(report: ScriptReport) -> bool:
-    """Whether the report gives an application a different ending than its listener reports."""
+    """Whether the run launched a Spark application and then failed or was cancelled, which Spark's listener would not
+    report.
+    """
     return report.has_application and report.phase in _EVENT_TYPES and bool(report.start and report.end)
 
 
 def application_records(tenant: str, report: ScriptReport) -> Iterator[Sent]:
-    """OpenLineage events for a valid report. The parent comes in an early event, so that the listener's wins."""
+    """Yield the OpenLineage events that mark the launched Spark application as failed or aborted.
+
+    The parent is set in an event dated at the start, so that the parent from Spark's listener takes precedence.
+    """
     launcher = {
         "run": {"runId": launcher_uuid(report.id)},
         "job": {"namespace": LAUNCHER_NAMESPACE, "name": report.name},
@@ -41,7 +46,7 @@ def application_records(tenant: str, report: ScriptReport) -> Iterator[Sent]:
 
 
 def query_ending(tenant: str, report: ScriptReport) -> Sent:
-    """The canonical event that ends the queries which the driver has left open."""
+    """Return the canonical event that ends the Spark queries that the driver left open."""
     event = Event(at=str(report.end), ends_children=True, job=script_key(tenant, report), precision="ns")
     return Sent(event.job.encode(), encode_event(event), (), (tenant,))
 

@@ -1,7 +1,7 @@
 """Stores the latest `/start` ping of each name in the notes topic, where every API process can find it.
 
-A start is stored before the response is sent, and a lookup reads the topic to its end. An ending therefore finds its
-start, however soon it follows and whichever process receives it. Start and end are separate notes, so no clocks are
+A start is stored before the response is sent, and a lookup reads the topic to its end. An end ping therefore finds its
+start, however soon it follows and whichever process receives it. Start and end are separate records, so no clocks are
 compared. While only one process receives pings, it skips most of those reads; see `sole_writer`.
 """
 
@@ -47,7 +47,10 @@ _ENDS = Collection("ping-end", Started, key="TENANT/NAME", about="The latest run
 
 
 class _ExitCodeUse(msgspec.Struct, frozen=True):
-    """`day` counts days since the Unix epoch, so that the note is renewed at most once a day."""
+    """Records that a ping name reports exit codes.
+
+    `day` is in days since the Unix epoch, which limits writes to one a day.
+    """
 
     day: int
 
@@ -65,10 +68,10 @@ _PREFIXES = tuple(note_key(collection.kind, "") for collection in (STARTS, _ENDS
 
 
 class OpenRuns:
-    """Pairs the end of a ping run with its start. Only the server's event loop calls the methods.
+    """Pairs the end ping of a run with its start ping. Only the server's event loop calls the methods.
 
-    `read` returns the records of the notes topic from an offset, or "beginning", to its end. `say` stores a note. Both
-    may block, and both raise `DependencyError`.
+    `read` returns the records of the notes topic from an offset, or "beginning", to its end. `say` writes a record to
+    that topic. Both may block, and both raise `DependencyError`.
     """
 
     def __init__(self, read: Callable[[Any], Iterable[Record]], say: Write) -> None:
@@ -81,7 +84,8 @@ class OpenRuns:
         self._read_at = 0  # when the last complete read began
         self._opened: OrderedDict[str, int] = OrderedDict()  # when this process stored each recent run, by its ID
         self._writer = SoleWriter()
-        self._unread: dict[bytes, tuple[Started, int]] = {}  # its notes since the last read, and when each was stored
+        # This process's writes since the last read, and when each was stored.
+        self._unread: dict[bytes, tuple[Started, int]] = {}
 
     async def find(self, tenant: str, name: str) -> Started | None:
         """The latest run of this name, if it has not ended. It waits for starts that this process is still storing."""
@@ -101,12 +105,12 @@ class OpenRuns:
         return own[0] if own else runs.get(self._notes, ident, time.time_ns())
 
     async def had_exit_code(self, tenant: str, name: str) -> bool:
-        """Whether the last ending of this name carried an exit code."""
+        """Whether the last end ping of this name carried an exit code."""
         await self._catch_up()
         return _EXIT_CODES.get(self._notes, f"{tenant}/{name}", time.time_ns()) is not None
 
     async def note_ending(self, tenant: str, name: str, has_exit_code: bool) -> None:
-        """Remember the form of an ending. Most calls neither read nor write the topic."""
+        """Record whether an end ping carried an exit code. Most calls neither read nor write the notes topic."""
         await self._catch_up(max_age_ns=10**9)
         ident, now = f"{tenant}/{name}", time.time_ns()
         use = _ExitCodeUse(now // (86_400 * 10**9)) if has_exit_code else None

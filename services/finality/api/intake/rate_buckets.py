@@ -20,7 +20,7 @@ _OUTAGE_S = 86_400.0  # the longest outage that is credited
 
 
 class _Bucket:
-    """`credit` is the allowance from the time in which Kafka accepted nothing. It is spent first."""
+    """One tenant's token bucket. `credit` is extra allowance accrued during a Kafka outage, and is spent first."""
 
     def __init__(self, rate: float, now: float) -> None:
         self.rate = rate
@@ -31,7 +31,10 @@ class _Bucket:
 
 
 class RateBuckets:
-    """Methods take the number of a request's events by tenant. limited: how many events were rejected."""
+    """Rate-limits events by tenant. `counts` arguments map each tenant to its number of events in the request.
+
+    `limited` counts the rejected events of each tenant.
+    """
 
     def __init__(self, tenants: Mapping[str, TenantOptions], clock: Callable[[], float] = time.monotonic) -> None:
         self._clock = clock
@@ -60,7 +63,10 @@ class RateBuckets:
         return None
 
     def settle(self, counts: Mapping[str, int], is_stored: bool) -> None:
-        """Record the result of an admitted request. One that failed costs nothing, and starts an outage."""
+        """Record whether an admitted request was stored.
+
+        A failed request is refunded, and marks the start of an outage.
+        """
         now = self._clock()
         for name in counts.keys() & self._buckets.keys():
             bucket = self._buckets[name]
@@ -72,5 +78,5 @@ class RateBuckets:
                 bucket.failing_since = None
 
     def figures(self) -> list[Figure]:
-        """The rejected events of each tenant that has a limit."""
+        """Return the metric of rejected events for each tenant that has a limit."""
         return by_label("finality_tenant_limited_events_total", self.limited)

@@ -91,9 +91,9 @@ def values_in(media: str, body: bytes, has_arrays: bool) -> Iterable[bytes]:
 def _map(
     source: Source, value: bytes, headers: Headers, sender: Visitor | None, others: TenantSources | None
 ) -> tuple[tuple[Event, ...], Headers]:
-    """A record's events, and the headers with which ingest derives the same ones.
+    """Map a record to events, and return them with the headers that make ingest derive the same events.
 
-    The sender's only tenant replaces the configured one if the record would otherwise be forbidden.
+    If the sender has one tenant and the record would otherwise be forbidden, that tenant replaces the configured one.
     """
     events = source.map(value, headers).events
     if others and sender and sender.tenants and len(sender.tenants) == 1:

@@ -55,7 +55,7 @@ _Request = Request[Any, Any, Any]
 
 
 def script_routes(admission: Admission, runs: OpenRuns, rules: RuleSettings | None = None) -> Router:
-    """The routes, to be mounted beside the others. They authenticate their callers themselves."""
+    """Return the routes for script reports and pings, which authenticate their callers themselves."""
     scrub = EventRules("canonical", rules or RuleSettings()).scrub_message
 
     @post(
@@ -132,7 +132,10 @@ def _reports_in(body: bytes, scrub: Scrubber) -> list[ScriptReport]:
 
 
 def _message_of(output: str, scrub: Scrubber) -> str:
-    """The part of the output that is stored. It is scrubbed before the last cut, which could hide a secret's start."""
+    """Return the end of a script's output as its stored message.
+
+    Secrets are redacted before the final truncation, which could otherwise cut off the prefix that identifies one.
+    """
     scrubbed = scrub(end_with_error(without_colours(output).replace("\r\n", "\n").strip(), _TAIL))
     return end_with_error(scrubbed.strip(), MAX_MESSAGE)
 
@@ -152,7 +155,8 @@ async def _ping(
     rid = rid or order
     with refusals():
         check_name(name)
-        if event == "log":  # It says nothing about the run's state. The body is read so that the client can finish.
+        # A log ping does not change the run's state. The body is read so that the client can finish.
+        if event == "log":
             await _tail_of(request)
             return "OK"
         report = _report_of(name, event, rid or secrets.token_hex(8), arrival_of(request.scope))
@@ -209,7 +213,10 @@ async def _tail_of(request: _Request) -> str:
 
 
 def _is_from_a_page(headers: Mapping[str, str]) -> bool:
-    """Unlike `is_foreign`, this includes links, prefetching and our own pages. Typing the URL is allowed."""
+    """Whether a web page made a browser send this request. A typed URL does not count.
+
+    Unlike `is_foreign`, this includes links, prefetching and Finality's own pages.
+    """
     marks = ("origin", "referer", "sec-purpose")
     return headers.get("sec-fetch-site", "none") != "none" or any(name in headers for name in marks)
 

@@ -48,7 +48,10 @@ def script_key(tenant: str, report: ScriptReport) -> str:
 
 
 def record_of(tenant: str, report: ScriptReport, is_ping: bool = False) -> Sent:
-    """Raises `UsageError` for an invalid report. A ping's endings share one revision, so different ones conflict."""
+    """Convert a script's report into a canonical source record. Raises `UsageError` for an invalid report.
+
+    All end pings of a run have the same revision, so contradictory ones are treated as a conflict.
+    """
     start, end = (str(moment) if moment else "" for moment in (report.start, report.end))
     is_delayed = 0 < (report.end or report.start) < time.time_ns() - _PROMPT_NS
     labels = {

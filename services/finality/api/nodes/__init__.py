@@ -1,1 +1,1 @@
-"""The API's side of the node agent: it takes the agents' reports, and lists nodes and interventions."""
+"""Receives the reports of node agents, and lists nodes and the agents' interventions."""

@@ -1,4 +1,4 @@
-"""Finds the job that an agent means in the job index. The API attaches nothing to a job that is not there."""
+"""Matches a job in a node agent's report to a job in the job index. Reports of unmatched jobs are not stored."""
 
 from __future__ import annotations
 
@@ -23,7 +23,9 @@ _STEM = 58  # Kubernetes cuts the generated part of a name to this length, and a
 
 
 def find_job(jobs: IndexReader, sender: Visitor, report: JobReport, instance: str) -> Run | None:
-    """The job's latest entry, or None if the sender's tenants have no such job, or several."""
+    """Return the indexed run that matches an agent's job report, or None if the sender's tenants have none or
+    several.
+    """
     reference = report.reference
     source = _SOURCES[report.reference.kind]
     if report.key:
@@ -61,7 +63,10 @@ def find_job(jobs: IndexReader, sender: Visitor, report: JobReport, instance: st
 
 
 def _was_open(row: Row, run: Run, seen_ms: int) -> bool:
-    """Names and Slurm's IDs are used again, so the job must have been open when the agent first saw its cgroup."""
+    """Whether the run was open when the agent first saw its cgroup.
+
+    This check is needed because names and Slurm IDs are reused.
+    """
     if run.created and run.created_ns // 10**6 > seen_ms + _SKEW_MS:
         return False
     ended_ms = changed_ms(row.place) if run.ended is None else run.ended // 10**6
@@ -69,7 +74,7 @@ def _was_open(row: Row, run: Run, seen_ms: int) -> bool:
 
 
 def _owns(run: Run, namespace: str, pod: str) -> bool:
-    """Whether this is a Kubernetes Job that would give a Pod this name."""
+    """Whether `run` is a Kubernetes Job in `namespace` whose Pods could have the name `pod`."""
     if parse_job_key(run.job).kind != "job" or run.labels.get("namespace") != namespace:
         return False
     index = re.search(r"-[0-9]+-\Z", pod[:-5])

@@ -1,4 +1,4 @@
-"""Stores an agent's report: summaries become events of their jobs, and everything else becomes notes."""
+"""Stores a node agent's report. Usage summaries become job events, and the rest is written to the notes topic."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ _FAULTS = ("usage_oom_kills", "usage_write_errors", "usage_over_memory_limit", "
 def take_report(
     backend: ServedBackend, sender: Visitor, report: AgentReport, by_root: Collection[str]
 ) -> tuple[list[JobAnswer], list[Sent]]:
-    """Write the notes, and return the responses and the events to send.
+    """Store an agent's node state and decisions, and return the per-job responses and the usage events to send.
 
     `by_root` lists the sources that are partitioned by root job.
     """

@@ -88,7 +88,7 @@ class InterventionRow(msgspec.Struct):
 
 
 def agent_routes(backend: ServedBackend, admission: Admission, by_root: Collection[str] = ()) -> Router:
-    """The endpoint for agents, which authenticates its callers itself. by_root: see `take_report`."""
+    """Return the route for agent reports, which authenticates its callers itself. For `by_root`, see `take_report`."""
 
     @post(
         "/agent-reports",
@@ -114,7 +114,7 @@ def agent_routes(backend: ServedBackend, admission: Admission, by_root: Collecti
 
 
 def node_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
-    """`/api/v1/nodes` and `/api/v1/interventions`."""
+    """Return the routes `/api/v1/nodes` and `/api/v1/interventions`."""
 
     @get("/nodes", summary="List nodes", responses=may_answer(), sync_to_thread=True)
     def list_nodes(request: _Ask) -> list[NodeRow]:

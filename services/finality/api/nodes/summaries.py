@@ -39,7 +39,10 @@ SUMMARIES_OF_JOB = Index(SUMMARIES, lambda summary: summary.job)
 
 
 def combined(notes: Notes, write: Write, job: str, node: str, report: JobReport, now: int) -> JobReport:
-    """Store a report, and return it with the totals of the job. Its number grows with each report of any part."""
+    """Store one Pod's or node's usage report, and return it with the job's totals over all Pods and nodes.
+
+    The returned `number` grows with each report from any of them.
+    """
     if report.reference.kind == "script" or not report.metrics:  # A script has only one cgroup.
         return report
     ident = sha256(f"{job} {node} {report.reference.id}".encode()).hexdigest()[:32]
@@ -57,7 +60,10 @@ def combined(notes: Notes, write: Write, job: str, node: str, report: JobReport,
 
 
 def _merged(parts: Sequence[Summary], adds: bool) -> dict[str, str]:
-    """A part's values only grow, so its own reports merge by maximum."""
+    """Merge usage summaries. With `adds`, additive metrics are summed.
+
+    Otherwise the maximum wins, because values only grow.
+    """
     merged = {}
     for name in dict.fromkeys(name for part in parts for name in part.metrics):
         values = [Decimal(part.metrics[name]) for part in parts if name in part.metrics]

@@ -89,7 +89,7 @@ def decide_action_request(
 
 @implements(declared.pause_actions)
 def pause_actions(caller: Caller, backend: Backend, reason: str, owner: str = "") -> None:
-    """Store the pause that every executor obeys."""
+    """Pause all actions by storing a pause record, which every executor reads."""
     caller.require_all_tenants("pausing all actions")
     if max(len(reason), len(owner)) > _MAX_PAUSE_TEXT:
         raise UsageError(f"the reason and the owner can each have {_MAX_PAUSE_TEXT:,} characters; shorten them")

@@ -183,7 +183,10 @@ def _acknowledged(stored: Acknowledgement) -> Acknowledged:
 
 
 def _visible_tenants(caller: Caller, silence: Silence) -> str:
-    """A caller who sees all tenants gets the pattern. Others get their own tenants that it covers, if any."""
+    """Return the silence's tenants as the caller may see them.
+
+    A caller with all tenants gets the pattern. Any other caller gets its own tenants that the silence covers.
+    """
     if caller.tenants is None:
         return silence.tenant
     return ", ".join(name for name in sorted(caller.tenants) if silence.covers_tenant(name))

@@ -1,4 +1,4 @@
-"""Analyses stored runs: the causes of misses, the course of one run, and the contracts that would fit."""
+"""Analyses stored runs: finds common causes of misses, explains one run, and suggests contracts."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ __all__ = ["explain_run", "find_causes", "suggest_contracts"]
 def find_causes(
     caller: Caller, backend: Backend, query: JobQuery, threshold_ns: int, heat_map_label: str | None = None
 ) -> CauseReport:
-    """Rank what the matching misses have in common. An empty label lets the top cause choose the heat map."""
+    """Rank what the matching misses have in common. With an empty `heat_map_label`, the top cause's label is used."""
     index = backend.runs.complete_index()
     query = query._replace(tenants=caller.tenants)
     with caller.progress("analysing") as show:
@@ -37,7 +37,7 @@ def find_causes(
 
 @requires("reader")
 def explain_run(caller: Caller, backend: Backend, key: str, threshold_ns: int) -> Explanation:
-    """Return what led to a run's outcome. Whatever needs Kafka is left out if that is unreachable."""
+    """Explain what led to a run's outcome. The parts that need Kafka are omitted while it is unreachable."""
     caller.require_job(key)
     index = backend.runs.index
     row = index.job(key)

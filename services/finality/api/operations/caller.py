@@ -22,7 +22,10 @@ ShowProgress = Callable[[int, str], None]  # It takes the number of finished ite
 
 
 class Caller:
-    """The caller of one operation. A remote caller must not be able to make this process read a file or a secret."""
+    """The caller of one operation, with its permissions and the messages for it.
+
+    A remote caller must not be able to make this process read a file or a secret.
+    """
 
     def __init__(self, visitor: Visitor, *, is_remote: bool = True) -> None:
         self.visitor = visitor
@@ -44,7 +47,10 @@ class Caller:
         yield _show_nothing
 
     def responsible(self, owner: str) -> str:
-        """Return who is recorded as having decided something. A remote caller cannot act under another name."""
+        """Return the name to record for a decision.
+
+        It always includes the caller, so a remote caller cannot impersonate `owner`.
+        """
         return f"{self.visitor.name} for {owner}" if owner else self.visitor.name
 
     def tenant(self, name: str) -> str:
@@ -80,9 +86,11 @@ class Caller:
 
 
 def requires(role: Role) -> Callable[[_F], _F]:
-    """Check the caller's role before an operation, and attribute its changes to the caller in the audit trail.
+    """Return a decorator that checks the caller's role, and attributes the operation's changes to it in the audit
+    trail.
 
-    The operation itself must check the caller's tenants. One that needs more than a reader never starts in an outage.
+    The operation itself must check the caller's tenants. Operations above the reader role are rejected during an
+    outage.
     """
 
     def decorate(function: _F) -> _F:
@@ -105,9 +113,12 @@ def requires(role: Role) -> Callable[[_F], _F]:
 
 
 def implements(operation: Operation[..., Any]) -> Callable[[_F], _F]:
-    """Like `requires`, with the role of a declaration. Further keyword parameters are for the dashboard's route."""
+    """Return a `requires` decorator with the role of a declared operation.
+
+    The implementation may have additional keyword parameters, which the dashboard's routes use.
+    """
     return requires(operation.role)
 
 
 def _show_nothing(done: int, text: str) -> None:
-    """A worker process can receive this function, unlike a lambda."""
+    """Ignore a progress update. Unlike a lambda, this function can be pickled for a worker process."""

@@ -72,7 +72,7 @@ def store_contracts(
 
 @implements(declared.apply_contracts)
 def apply_contracts(caller: Caller, backend: Backend, files: DocumentFiles, wait: float = 30) -> ContractChanges:
-    """Store the contracts of the files, and wait for the partitions."""
+    """Store the contracts in the files, and wait until the partitions have processed them."""
     contracts = load_all(files, backend.tenant_of)
     stored = store_contracts(caller, backend, contracts, lambda fault: caller.report(fault.render()))
     last = max(row.place for row in stored)  # Partitions process commands in order.
@@ -88,7 +88,7 @@ def apply_contracts(caller: Caller, backend: Backend, files: DocumentFiles, wait
 
 @implements(declared.delete_contract)
 def delete_contract(caller: Caller, backend: Backend, name: str, tenant: str = "", wait: float = 30) -> ContractChanges:
-    """Store the removal of a contract unless that was its last command, and wait for the partitions."""
+    """Remove a contract unless it is already removed, and wait until the partitions have processed the removal."""
     tenant = caller.tenant(tenant)
     place = backend.commands.removal_of(tenant, name)
     if place is None:
@@ -152,7 +152,10 @@ def _difference(applied: Contract | None, contract: Contract) -> ContractDiffere
 
 
 def _last_selected(backend: Backend) -> dict[tuple[str, str], str]:
-    """The times come from the notes, because a command may have no job index. They are optional."""
+    """Return when each contract last selected a run, or {} if that cannot be read.
+
+    The times come from the notes topic, because a command may have no job index.
+    """
     try:
         times_ns = last_selected_in(backend.notes.of_this_site(), backend.now_ns())
     except FinalityError:

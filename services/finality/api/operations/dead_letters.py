@@ -85,7 +85,10 @@ def replay_dead_letters(
     source: str = "",
     again: bool = False,
 ) -> list[ReplayedRecord]:
-    """Send the records again. Those of an existing topic are mapped with its current Source instead."""
+    """Replay the records of dead letters.
+
+    Records from a user's existing topic are mapped with its current Source instead.
+    """
     if not (places or code or topic or every):
         raise UsageError("specify which dead letters to replay: PARTITION:INDEX, --code, --topic or --all")
     if to or source:
@@ -121,7 +124,7 @@ def _replay_target(to: str, topics: DeadLetterTopics) -> str:
 
 
 def _matching(letters: list[Letter], code: str, topic: str, topics: DeadLetterTopics) -> list[Letter]:
-    """`topic` is the name of a topic or of a source."""
+    """Filter dead letters by error code and by `topic`, which is the name of a topic or of a source."""
     if code and letters and code not in codes_of(letters):
         raise UsageError(f"no dead letter has the code {code}; codes found: {', '.join(codes_of(letters))}")
     if topic and topic not in topics.names.values() and not topic.startswith(topics.prefix):

@@ -1,4 +1,7 @@
-"""Shows, sets and tests destinations. An empty tenant means the only one that has the series or the contract."""
+"""Shows, sets and tests alert destinations.
+
+If `tenant` is empty, the one tenant that has the series or contract is used.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Compares a site with a folder of contracts, Sources and policies, and makes it match."""
+"""Compares a site with a folder of contracts, Sources and policies, and applies the differences."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ __all__ = ["apply_folder", "compare_folder"]
 
 @implements(declared.compare_folder)
 def compare_folder(caller: Caller, backend: Backend, files: DocumentFiles, prune: bool = False) -> FolderChanges:
-    """Return the plan for the files without carrying it out."""
+    """Return the changes that applying the files would make."""
     documents = _checked_documents(caller, backend, files)
     plan = _plan(caller, backend, documents, prune, backend.notes.read(Freshness.CURRENT))
     return FolderChanges(plan.steps, plan.warnings)
@@ -34,7 +34,7 @@ def compare_folder(caller: Caller, backend: Backend, files: DocumentFiles, prune
 def apply_folder(
     caller: Caller, backend: Backend, files: DocumentFiles, prune: bool = False, wait: float = 30
 ) -> FolderChanges:
-    """Carry out the plan for the files, and wait for the partitions."""
+    """Apply the files, and wait until the partitions have processed the changes."""
     documents = _checked_documents(caller, backend, files)
     plan = _plan(caller, backend, documents, prune, private_notes(backend.opened()))
     last = plan.carry_out(lambda step: caller.report(step.title))

@@ -161,7 +161,9 @@ def request_rerun(
 
 
 def proof_of(attested: CertifiedEntry, partition: int) -> dict[str, Any]:
-    """Return what a person needs to recompute one link of the chain, and the voters who computed it."""
+    """Return the proof of a certified entry: the data needed to recompute its chain hash, and the voters that certified
+    it.
+    """
     text, digest = proof_text(attested.entry)
     return {
         "partition": partition,
@@ -234,7 +236,10 @@ def _shown_job(found: FoundRun) -> ShownJob:
 
 
 def _no_match_hint(origins: Counter[str]) -> list[str]:
-    """The hint says what the site has instead, from the number of jobs by `tenant/source`."""
+    """Return a hint for an empty result that lists which jobs the site has.
+
+    `origins` counts them by `tenant/source`.
+    """
     if not origins:
         return []
     largest = sorted(origins.items(), key=lambda row: (-row[1], row[0]))
@@ -244,7 +249,7 @@ def _no_match_hint(origins: Counter[str]) -> list[str]:
 
 
 def _has_reached_job(answers: Answers) -> bool:
-    """One partition holds the job, and the others answer that they do not know it."""
+    """Whether the job's partition has answered a command. All other partitions answer `NO_SUCH_JOB`."""
     return any(entry.get("error") != "NO_SUCH_JOB" for entry in answers.values())
 
 
@@ -267,7 +272,7 @@ def _send_command(caller: Caller, backend: Backend, op: str, key: str, wait_s: f
 
 
 def _excuse(backend: Backend, run: Run) -> Excuse | None:
-    """The job is shown even if the notes cannot be read."""
+    """Return the run's excuse, or None if it has none or the notes topic cannot be read."""
     try:
         return Registry(backend.notes.of_this_site(), backend.now_ns).excuse_of(run)
     except FinalityError:
@@ -275,7 +280,7 @@ def _excuse(backend: Backend, run: Run) -> Excuse | None:
 
 
 def _action_requests(caller: Caller, backend: Backend, key: str) -> list[ActionRequest]:
-    """The job is shown even if the notes cannot be read."""
+    """Return the job's action requests, or [] if the notes topic cannot be read."""
     try:
         return [action_request_document(*row) for row in find_action_requests(caller, backend, key)]
     except FinalityError:

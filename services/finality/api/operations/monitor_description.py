@@ -66,7 +66,7 @@ def _past_miss(run: Run) -> PastMiss:
 
 
 def _audience(backend: Backend, tenant: str, notify: list[str]) -> str:
-    """Describe who is notified. An API without configured receivers reads the validator's from the notes."""
+    """Return a sentence about who is notified. If the API has no receivers configured, it uses the validator's."""
     options = backend.settings.alerts
     if options.receivers:
         has_own = bool(routable(options, frozenset({tenant})))

@@ -1,4 +1,4 @@
-"""Gives a series that has no contract the one that `contracts suggest` would write, and a destination."""
+"""Starts monitoring a series that has no contract: applies the suggested contract, and sets an alert destination."""
 
 from __future__ import annotations
 
@@ -122,7 +122,10 @@ def _plan(
 
 
 def _existing_contract(applied: list[Contract], name: str, latest: Run | None) -> Contract | None:
-    """A new contract would either never apply or silently replace the requirements of this one."""
+    """Return the applied contract that already covers the series, or None.
+
+    A second contract would either never apply or silently replace its requirements.
+    """
     if named := next((one for one in applied if named_series(one) == name), None):
         return named
     if latest is None:
@@ -146,7 +149,10 @@ def _propose(
 
 
 def _destinations(backend: Backend, subject: Subject, notify: list[str] | None) -> list[str]:
-    """The series keeps the destinations that it has. If it has none and none is given, it gets the usual one."""
+    """Return the series' current destinations plus those in `notify`.
+
+    If it has none and `notify` is None, the tenant's most used destination is chosen.
+    """
     notes = backend.notes.records
     own = destinations.chosen(notes, subject, backend.now_ns())
     if notify is None:

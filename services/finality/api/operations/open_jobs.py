@@ -89,7 +89,8 @@ def _close(caller: Caller, site: OpenSite, jobs: list[OpenJob], wait_s: float) -
 
 
 def _one_job(site: OpenSite, key: str) -> OpenJob:
-    home = partition_of(key.encode(), site.genesis.partitions)  # unless its source keeps families of jobs together
+    # The job is in this partition, unless its source is partitioned by root job.
+    home = partition_of(key.encode(), site.genesis.partitions)
     for partition in sorted(range(site.genesis.partitions), key=lambda number: number != home):
         state = current_state(site, partition)
         if key in state.tombstones:

@@ -20,7 +20,7 @@ _MAX_REASON = 200  # characters
 
 @implements(declared.redact_job)
 def redact_job(caller: Caller, backend: Backend, key: str, reason: str = "") -> None:
-    """Mark a job as redacted, if the job index or the log has it. Either may outlast the other."""
+    """Mark a job as redacted. It must be in the job index or in the log, whose retention periods differ."""
     caller.require_job(key)
     if len(reason) > _MAX_REASON:
         raise UsageError(f"the reason can have {_MAX_REASON} characters; shorten it")
@@ -31,7 +31,7 @@ def redact_job(caller: Caller, backend: Backend, key: str, reason: str = "") -> 
 
 @implements(declared.undo_redaction)
 def undo_redaction(caller: Caller, backend: Backend, key: str) -> None:
-    """Remove the mark of a redacted job."""
+    """Remove a job's redaction, so that its text is shown again."""
     caller.require_job(key)
     if REDACTIONS.get(backend.notes.records, key, backend.now_ns()) is None:
         raise NotFound(f"job {key} is not redacted; 'finality audit --kind redaction' lists the redactions")

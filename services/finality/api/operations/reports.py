@@ -1,4 +1,4 @@
-"""Opens a compliance report for the route and for the command. It has no declaration, because it streams files."""
+"""Builds compliance reports for the API and the CLI. This is not a declared operation, because it streams files."""
 
 from __future__ import annotations
 

@@ -67,7 +67,7 @@ def list_rollouts(
 def promote_rollout(
     caller: Caller, backend: Backend, name: str, tenant: str = "", full: bool = False, *, waits: bool = True
 ) -> PromotedRollout:
-    """Send the next step of a rollout. The dashboard does not wait for the partitions."""
+    """Advance a rollout to its next step. With `waits`, wait until the partitions have processed the command."""
     tenant = caller.tenant(tenant)
     _send(backend, commands.advance((tenant, name), "an operator promoted its rollout", full=full), waits)
     running = backend.contracts.rollouts(Freshness.CURRENT).running.get((tenant, name))
@@ -78,7 +78,7 @@ def promote_rollout(
 def abort_rollout(
     caller: Caller, backend: Backend, name: str, tenant: str = "", reason: str = "", *, waits: bool = True
 ) -> AbortedRollout:
-    """Send the end of a rollout. The dashboard does not wait for the partitions."""
+    """Abort a rollout. With `waits`, wait until the partitions have processed the command."""
     if len(reason) > _MAX_REASON or not reason.isprintable():
         raise UsageError(f"--reason can have at most {_MAX_REASON} printable characters; shorten it")
     tenant = caller.tenant(tenant)

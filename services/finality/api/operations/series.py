@@ -1,4 +1,4 @@
-"""Lists and manages series, and excuses runs. An empty tenant means the only one that has the series."""
+"""Lists and manages series, and excuses runs. If `tenant` is empty, the one tenant that has the series is used."""
 
 from __future__ import annotations
 
@@ -168,7 +168,10 @@ def withdraw_excuse(caller: Caller, backend: Backend, job: str, reason: str = ""
 
 
 def current_overview(backend: Backend) -> Overview:
-    """Return the series of all tenants for a change. Raises `DependencyError`."""
+    """Return all tenants' series from a fully caught-up index, for operations that modify them.
+
+    Raises `DependencyError`.
+    """
     return Overview(backend.runs.complete_index(), backend.notes.series, backend.contracts.as_set())
 
 

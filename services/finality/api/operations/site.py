@@ -52,7 +52,7 @@ def list_changes(
     since: str = "",
     limit: int = 50,
 ) -> AuditTrail:
-    """Return the newest matching changes from the control topic and the notes."""
+    """Return the newest matching audit trail entries, from the control topic and the notes topic."""
     now_ns = backend.now_ns()
     since_ms = moment_of(since[:64], now_ns) // NS_PER_MS if since else 0
     if kind in _ADMIN_KINDS:
@@ -69,7 +69,10 @@ def list_changes(
 
 
 def _without_details(status: dict[str, Any]) -> dict[str, Any]:
-    """The texts can name servers and other tenants' jobs. What decides the command's exit code stays."""
+    """Return a site's status without the texts that can name servers or other tenants' jobs.
+
+    The fields that determine the command's exit code are kept.
+    """
     alerts = [{**row, "replica": "", "cause": "", "text": f"{row['name']}: {_HIDDEN}"} for row in status["alerts"]]
     is_denied = all(map(is_access_denied, status["unreachable"]))
     trouble = f"{ACCESS_DENIED}the API cannot use a server" if is_denied else "a server cannot be reached"

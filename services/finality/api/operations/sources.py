@@ -49,7 +49,7 @@ def apply_sources(caller: Caller, backend: Backend, files: DocumentFiles) -> lis
 
 @implements(declared.remove_source)
 def remove_source(caller: Caller, backend: Backend, name: str, tenant: str = "") -> list[SourceChange]:
-    """Store a version of the Source that has no document."""
+    """Remove a Source by storing a new version without a document."""
     tenant = caller.tenant(tenant)
     if caller.tenants is not None:  # The usual error suggests similar names from all tenants.
         list_sources(caller, backend, name or "/", tenant)
@@ -102,7 +102,7 @@ def suggest_from_topic(
 
 @implements(declared.close_source_gap)
 def close_source_gap(caller: Caller, backend: Backend, source: str, partition: int) -> SourceGap:
-    """Send the command that names the lost offsets of an existing topic or of a source topic."""
+    """Record that offsets of a source's topic were deleted before ingest read them, so that ingest can continue."""
     caller.require_all_tenants("closing a gap")
     existing = backend.status.existing_topics()
     if source in existing.names.values():

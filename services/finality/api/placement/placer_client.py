@@ -33,7 +33,10 @@ class _Problem(msgspec.Struct):
 
 
 class _Mutual(Route):
-    """Trusts only the placer's CA. Loading the certificates for every claim would take longer than the claim."""
+    """A mutual TLS route that trusts only the placer's CA.
+
+    It caches its TLS context, which takes longer to load than a claim.
+    """
 
     def tls_context(self) -> ssl.SSLContext:
         """See `Route`. The files are read again once a minute."""
@@ -59,7 +62,7 @@ class PlacerLink:
         self._recent: tuple[float, list[Placement]] = (-_FRESH_S, [])
 
     def ask(self, path: str, body: object, form: type[T]) -> T:
-        """Return the placer's response.
+        """Send a POST request to the placer, and return its response decoded as `form`.
 
         Raises `UsageError`, `Failed` for a rejection, or `Retry` if the result is unknown.
         """

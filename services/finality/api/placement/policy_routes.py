@@ -54,7 +54,7 @@ class PolicyRow(PolicySpec, frozen=True, kw_only=True, omit_defaults=False):
 
 
 def policy_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
-    """`/v1/policy/elastic`."""
+    """Return the routes of `/v1/policy/elastic`, which list, apply and remove placement policies."""
     checking = Lock()
 
     @get("/policy/elastic", summary="List placement policies", responses=may_answer(), sync_to_thread=False)

@@ -51,7 +51,7 @@ def operator_of(request: Ask, tenant: str) -> str:
 
 
 def placement_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
-    """`/api/v1/claims`, `/api/v1/placements` and `/api/v1/quotas`."""
+    """Return the routes `/api/v1/claims`, `/api/v1/placements` and `/api/v1/quotas`."""
 
     @get("/placements", summary="List placement decisions", responses=may_answer(), sync_to_thread=True)
     def placements(request: Ask, tenant: Word = "", limit: _Limit = 50) -> list[Placement]:

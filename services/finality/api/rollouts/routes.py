@@ -30,7 +30,10 @@ def rollout_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
     answers = may_answer(403, 404)
 
     def operator_of(request: Ask, tenant: str, name: str) -> Caller:
-        """These routes answer 404 where the operations answer 403 or 400."""
+        """Return the caller if it may change this running rollout.
+
+        Raises 404 where the operation would raise 403 or 400.
+        """
         caller = caller_of(request)
         caller.require_role("operator")
         if not caller.sees(tenant) or (tenant, name) not in backend.contracts.rollouts(Freshness.CURRENT).running:

@@ -28,7 +28,10 @@ class Bundle(NamedTuple):
 
 
 class SignedBundles:
-    """The key file is read for each request, so a rotation needs no restart. Raises `UsageError` for a wrong key."""
+    """Builds, signs and caches each tenant's OPA bundle. Raises `UsageError` for an unusable key.
+
+    The key file is read for each request, so a rotation needs no restart.
+    """
 
     def __init__(self, key_file: str) -> None:
         self._file = Path(key_file)
@@ -37,7 +40,7 @@ class SignedBundles:
         self._sign(self._key(), {})
 
     def of(self, standing: Standing, tenant: str, policies: Mapping[str, Any]) -> Bundle:
-        """Raises `DependencyError` while the key is unusable."""
+        """Return a tenant's signed bundle. Raises `DependencyError` while the key is unusable."""
         try:
             key = self._key()
             with self._lock:

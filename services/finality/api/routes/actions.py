@@ -33,7 +33,7 @@ Ask = Request[Any, Any, Any]
 
 
 def rerun_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
-    """`/api/v1/actions`, and the reruns of a job."""
+    """Return the routes that list actions, list a job's reruns, and request a rerun."""
 
     @get("/actions", summary="List actions", responses=may_answer(), sync_to_thread=False)
     def actions(request: Ask) -> list[ActionRow]:
@@ -71,7 +71,7 @@ def rerun_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
 
 
 def approval_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
-    """`/api/v1/approvals`."""
+    """Return the routes of `/api/v1/approvals`, which list and decide action requests that need approval."""
 
     @get("/approvals", summary="List requests that wait for approval", responses=may_answer(), sync_to_thread=False)
     def approvals(request: Ask) -> list[OrderRow]:
@@ -101,7 +101,9 @@ def approval_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
 
 
 def _reruns(backend: ServedBackend, job: str, row: Row) -> list[Row]:
-    """The entries of a finished job name a rerun only once it has ended, so a running one is found by its label."""
+    """Return a job's reruns. Its log entries list only finished reruns, so running ones are found by their request
+    label.
+    """
     found = {key: known for key in row.run.reruns if (known := backend.runs.index.job(key)) is not None}
     for ident, done in reversed(backend.notes.orders(job)[:_RECENT]):
         query = JobQuery(tenant=done.tenant, labels=(f"{ORDER_LABEL}={ident}",), outcome="OPEN")

@@ -145,7 +145,7 @@ def _silence(asked: SilenceAsked, now_ms: int) -> Silence:
 
 
 def _covers(listing: Listing, tenant: str, contract: str, series: str, silence: Silence) -> bool:
-    """Without a tenant, the request asks for all silences."""
+    """Whether a silence covers this tenant, contract and series. An empty `tenant` matches every silence."""
     if not tenant:
         return True
     has_profile = silence.series_owner or silence.labels

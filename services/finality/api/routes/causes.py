@@ -34,7 +34,7 @@ By = Annotated[
 
 
 def cause_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
-    """`/api/v1/causes` and `/api/v1/jobs/KEY/explanation`."""
+    """Return the routes `/api/v1/causes` and `/api/v1/jobs/KEY/explanation`."""
 
     @get("/causes", summary="Find common causes of misses", responses=may_answer(), sync_to_thread=True)
     def list_causes(

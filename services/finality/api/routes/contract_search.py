@@ -57,7 +57,7 @@ class ContractPage(msgspec.Struct, kw_only=True):
 
 
 def contract_search_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
-    """`/api/v1/contracts/search`."""
+    """Return the route `/api/v1/contracts/search`."""
     objectives = ObjectiveCache(backend)
 
     @get("/contracts/search", summary="Search contracts", responses=may_answer(), sync_to_thread=True)
@@ -107,7 +107,7 @@ def _has(contract: Contract, words: set[str]) -> bool:
 
 
 def _last_selected(backend: ServedBackend) -> _Selected:
-    """None while the index is incomplete or busy."""
+    """Return when each contract last selected a run, or None while the job index is incomplete or busy."""
     with suppress(DependencyError):
         return None if backend.runs.index.catching_up else backend.runs.index.last_selected()
     return None

@@ -78,7 +78,7 @@ def contract_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
 
 
 def _with_last_selected(backend: ServedBackend, rows: list[ContractRow]) -> list[ContractRow]:
-    """The time stays unknown while the index is incomplete or busy."""
+    """Set `last_selected` on each row. It stays None while the job index is incomplete or busy."""
     if not backend.runs.index.catching_up:
         with suppress(Retry):
             selected = backend.runs.index.last_selected()

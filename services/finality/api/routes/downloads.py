@@ -17,7 +17,7 @@ _HEADERS = {"Cache-Control": "no-cache", "X-Content-Type-Options": "nosniff"}
 
 
 def download_routes() -> Sequence[HTTPRouteHandler]:
-    """The file, and its checksum in the format of `sha256sum`."""
+    """Return the routes that serve `finality.pyz` and its checksum in the format of `sha256sum`."""
 
     @get(f"/download/{_NAME}", include_in_schema=False, sync_to_thread=False)
     def program() -> Response[bytes]:

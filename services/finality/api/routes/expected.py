@@ -20,7 +20,7 @@ __all__ = ["expected_routes"]
 
 
 def expected_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
-    """`/api/v1/expected`."""
+    """Return the route `/api/v1/expected`, which lists upcoming and missed scheduled runs."""
 
     @get("/expected", summary="List expected runs", responses=may_answer(), sync_to_thread=True)
     def expected(request: Request[Any, Any, Any]) -> list[ExpectedRuns]:

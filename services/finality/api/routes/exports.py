@@ -34,7 +34,9 @@ _WAIT = {"Retry-After": "10"}
 
 
 def export_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
-    """`/api/v1/jobs.csv` and `/api/v1/jobs.ndjson`, with the filters of `/api/v1/jobs`."""
+    """Return the export routes `/api/v1/jobs.csv` and `/api/v1/jobs.ndjson`, which take the filters of
+    `/api/v1/jobs`.
+    """
     free = SharedSlots(EXPORTS)
 
     def parts(

@@ -29,7 +29,7 @@ _CONTRACTS_WAIT_S = 0.5  # The forecast is part of the overview, which must not 
 
 
 def forecast_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
-    """`/api/v1/at-risk` and `/api/v1/series/dependencies`."""
+    """Return the routes `/api/v1/at-risk` and `/api/v1/series/dependencies`."""
     kept: list[AtRisk] = []
     kept_until = 0.0
 

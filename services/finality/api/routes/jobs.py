@@ -128,7 +128,7 @@ Filters = NamedDependency[SkipValidation[JobQuery]]
 
 
 def jobs_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
-    """`/api/v1/jobs`."""
+    """Return the route `/api/v1/jobs`, which lists jobs."""
 
     @get("/jobs", summary="List jobs", responses=may_answer(), dependencies=FILTERS, sync_to_thread=True)
     def list_jobs(

@@ -18,7 +18,7 @@ __all__ = ["navigation_routes"]
 
 
 def navigation_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
-    """`/api/v1/features`."""
+    """Return the route `/api/v1/features`, which lists the optional features in use."""
 
     @lru_cache(1)
     def has_drills(minute: int) -> bool:

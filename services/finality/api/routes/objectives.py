@@ -38,7 +38,7 @@ Chosen = Annotated[
 
 
 def objective_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
-    """`/api/v1/objectives` and `/api/v1/report`."""
+    """Return the routes `/api/v1/objectives` and `/api/v1/report`."""
     free = SharedSlots(EXPORTS)
     cache = ObjectiveCache(backend)
 

@@ -76,7 +76,10 @@ def _route(backend: ServedBackend, operation: Operation[..., Any], running: _Run
 
 @contextmanager
 def _admitted(running: _Running, tenants: frozenset[str] | None, is_heavy: bool) -> Iterator[None]:
-    """Operations can wait for a long time, so those of one team must not occupy all of the server's threads."""
+    """Count an operation against the concurrency limits, or raise 429.
+
+    Operations can wait for a long time, so one tenant must not occupy all of the server's threads.
+    """
     own = tenants or {""}
     keys = [(kind, tenant) for kind in (("any", "heavy") if is_heavy else ("any",)) for tenant in (None, *own)]
     heavy = {tenant: count for (kind, tenant), count in running.items() if kind == "heavy" and tenant is not None}

@@ -39,7 +39,7 @@ _Request = Request[Any, Any, Any]
 
 
 def receiver_routes(gate: Gate, options: Callable[[], AlertOptions]) -> Router:
-    """`/api/v1/receivers`. `options` returns the current settings, which a reload can change."""
+    """Return the routes of `/api/v1/receivers`. `options` returns the current settings, which a reload can change."""
     starting = Lock()
     free = SharedSlots(_AT_ONCE)
 
@@ -106,7 +106,10 @@ def _listing(gate: Gate, options: AlertOptions, visitor: Visitor) -> ReceiverLis
 
 
 def _start(gate: Gate, tenant: str, name: str, visitor: Visitor) -> ReceiverTest:
-    """The test is stored first, so that it is audited and other API processes apply the limit too."""
+    """Record the start of a receiver test, or raise 429 if the last one was less than a minute ago.
+
+    The test is stored before it is sent, so that it is audited and other API processes apply the limit too.
+    """
     test = ReceiverTest(tenant, name, gate.now() // 10**6)
     last = RECEIVER_TESTS.get(gate.notes.records, f"{tenant}/{name}", gate.now())
     if last is not None and (wait_s := ceil((last.at + _INTERVAL_MS - test.at) / 1000)) > 0:
