@@ -305,7 +305,10 @@ def unsilence(target: Target, ident: Annotated[str, typer.Argument(metavar="ID",
 
 
 def _use_running_server(target: Target, receiver: str) -> None:
-    """A test with this command's own reading of a file could pass while the server has no such receiver."""
+    """Send the test through the local server, if one runs, so that it uses the settings that the server has loaded.
+
+    Otherwise the test could pass with a receiver that the server does not have.
+    """
     server = None if target.api else local_server_of((target.ctx.obj or {}).get("config"))
     if server is not None and server.url:
         await_reload(server.config)

@@ -18,7 +18,7 @@ LOCATION_HELP = "The archive's folder or s3://BUCKET/PREFIX. Default: archive.lo
 
 
 def archive_options(ctx: typer.Context, location: str) -> ArchiveOptions:
-    """The configured archive, or the one at `location`, which needs no configuration file."""
+    """Return the options of the configured archive, or of the one at `location`, which needs no configuration file."""
     if not location:
         return options_of(context_of(ctx))
     has_config = (ctx.obj or {}).get("config") or os.environ.get(CONFIG_VARIABLE)

@@ -14,7 +14,9 @@ _SHOWN = 20
 
 
 def report_versions(store: Store) -> VersionReport:
-    """List the versions, and print the findings to standard error."""
+    """Check the archive's object versions for deleted or replaced files, print them to standard error, and return the
+    report.
+    """
     report = store.versions()
     damaged = report.damaged
     for row in damaged[:_SHOWN]:

@@ -26,7 +26,10 @@ app = typer.Typer(no_args_is_help=True, help="Validate the configuration file.")
 
 @app.callback()
 def _group() -> None:
-    """Without a callback, Typer would turn a group with one command into that command."""
+    """Keep `config` a command group.
+
+    Without a callback, Typer would turn a group with one command into that command.
+    """
 
 
 @app.command()

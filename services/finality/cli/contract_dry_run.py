@@ -176,7 +176,7 @@ def preview_history(target: Target, contracts: Sequence[Contract], history: str)
 
 
 def preview_from_api(client: Finality, contracts: Sequence[Contract], history: str) -> tuple[Preview, dict[str, int]]:
-    """The API lists only some of the results, so it also returns their counts."""
+    """Run a dry run through the API. Return its results, which may be truncated, and the complete counts by outcome."""
     text = "---\n".join(write_yaml(msgspec.json.decode(one.document)) for one in contracts)
     with Bar("waiting for the API"):
         answer = client.preview_contracts(text, history)

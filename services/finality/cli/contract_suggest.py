@@ -100,7 +100,10 @@ class _Session(msgspec.Struct):
 
 
 def _tenant_of_token(target: Target) -> str:
-    """The only tenant of the API token, if there is a token. Suggestions work without the API, so errors are notes."""
+    """Return the API token's only tenant, or "default".
+
+    Errors are only printed, because suggestions work without the API.
+    """
     if not (target.token_file or os.environ.get("FINALITY_TOKEN")) or target.client is None:
         return "default"
     try:
@@ -116,7 +119,10 @@ def _tenant_of_token(target: Target) -> str:
 
 
 def _from_files(records: FileRecords, tenant: str, owner: str, zone: str, lineage: Lineage | None) -> Suggestions:
-    """tenant: the only one to read, or "". owner: the tenant for records that name none."""
+    """Suggest contracts from event files.
+
+    `tenant`, if set, is the only one to read. `owner` is the tenant of records that have none.
+    """
     series: set[str] = set()
 
     def events() -> Iterator[Event]:
@@ -142,7 +148,10 @@ def _suggest_contracts(client: Finality, history: str, tenant: str, zone: str) -
 
 
 def _write(found: Suggestions, folder: Path) -> None:
-    """A file that exists may have been edited, so nothing is written if one would be replaced."""
+    """Write one file per suggested contract.
+
+    Nothing is written if a file exists, because the user may have edited it.
+    """
     names = [one.name if one.tenant == "default" else f"{one.tenant}.{one.name}" for one in found.contracts]
     paths = [folder / Path(f"{name}.yaml").name for name in names]
     try:

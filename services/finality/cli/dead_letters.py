@@ -120,5 +120,5 @@ def replay(
 
 
 def _document(letter: operations.ListedDeadLetter) -> dict[str, object]:
-    """The JSON output lacks the fields that only repeat others in words."""
+    """Return a dead letter for JSON output, without the fields that only restate others for display."""
     return {name: value for name, value in letter.items() if name not in ("origin", "commands")}

@@ -52,7 +52,7 @@ _DRILL = "quick"
 
 
 class _Wires:
-    """Implements the demo's ports with the real stack."""
+    """Connects the demo to the real Kafka and services of the local stack, by implementing `DemoPorts`."""
 
     def __init__(self, context: Context, site: OpenSite, home: Path) -> None:
         self._context = context
@@ -69,7 +69,10 @@ class _Wires:
         self._taken = 0
 
     def ports(self, before_verify: Callable[[], None]) -> DemoPorts:
-        """Return the ports. `before_verify` removes the progress bar, because the verifier shows its own."""
+        """Return the callbacks that the demo uses.
+
+        `before_verify` removes the progress bar, because the verifier shows its own.
+        """
 
         def verify() -> list[dict[str, Any]]:
             before_verify()
@@ -224,7 +227,10 @@ def demo(
 
 @contextmanager
 def _own_stack(keep: bool) -> Iterator[Stack]:
-    """Start a private stack, so that two demos never collide. A kept one is stored where `finality stack` finds it."""
+    """Start a private stack, so that two demos never collide.
+
+    With `keep`, it is stored where `finality stack` finds it.
+    """
     with ended_by_signals():
         folder, name = DIRECTORY if keep else Path(".finality/demo"), f"demo-{secrets.token_hex(3)}"
         try:

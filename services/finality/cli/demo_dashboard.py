@@ -35,7 +35,10 @@ _NOTICE_S = 20  # The validator must see the schedule before its slot, because a
 
 
 class ExampleSite:
-    """`finality serve` as a process of the stack. url: its dashboard, once `start` has returned."""
+    """Runs `finality serve` with example jobs on the demo's stack.
+
+    `url` is its dashboard, once `start` has returned.
+    """
 
     def __init__(self, stack: Stack) -> None:
         self._home = stack.home / "example"
@@ -98,7 +101,7 @@ class ExampleSite:
 
 
 def start_example_site(stack: Stack) -> ExampleSite | None:
-    """The running site, or None if the packages that the dashboard needs are not installed."""
+    """Start the example site and return it, or return None if the dashboard's packages are not installed."""
     if find_spec("litestar") is None:
         note("the demo cannot show the dashboard; install it with: pip install 'finality[api]'")
         return None

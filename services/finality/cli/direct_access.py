@@ -29,7 +29,7 @@ __all__ = ["DirectBackend", "DirectCaller"]
 
 
 class DirectCaller(Caller):
-    """The user at the terminal, whom only Kafka's permissions limit."""
+    """The CLI user with direct access to Kafka. Only Kafka's permissions limit this caller."""
 
     def __init__(self) -> None:
         super().__init__(Visitor(actor(), "admin", None), is_remote=False)
@@ -53,7 +53,10 @@ class DirectCaller(Caller):
 
 
 class DirectBackend(Backend):
-    """It reads the configuration on first use. `resources` closes the job index, if one is opened."""
+    """The backend of a command with direct access to Kafka.
+
+    It reads the configuration on first use. `resources` closes the job index, if one is opened.
+    """
 
     notes: DirectNoteStore
 
@@ -65,7 +68,10 @@ class DirectBackend(Backend):
         self.runs = _LocalRunStore(self, resources)
 
     def tenant_of(self, namespace: str) -> str:
-        """This works without a configuration, so that the errors in a file are reported first."""
+        """Return the tenant of a namespace.
+
+        This needs no configuration, so that the errors in a file are reported first.
+        """
         return self._tenant_of(namespace)
 
     @cached_property
@@ -74,7 +80,9 @@ class DirectBackend(Backend):
 
 
 class _LocalRunStore(RunStore):
-    """Uses the index of a service on this machine, and builds a temporary one only for a query that needs it."""
+    """A run store that uses the job index of a service on this machine, and builds a temporary index only
+    when needed.
+    """
 
     def __init__(self, backend: Backend, resources: ExitStack) -> None:
         super().__init__(backend.opened, backend.notes)

@@ -33,7 +33,10 @@ def allowed_gaps(text: str) -> list[str]:
 
 
 def failures(found: Findings, outcomes: Collection[str], allowed: Collection[str]) -> list[str]:
-    """The reasons to fail other than a listed outcome: input that was not judged, and misses with a listed cause."""
+    """Return the reasons why `--fail-on` fails, apart from a listed outcome.
+
+    These are input that could not be evaluated, and overdue or cut-short runs that count as a listed outcome.
+    """
     gaps = {
         "unread": found.unread and f"{counted(found.unread, 'record')} could not be read",
         "unknown": found.unknown and f"{counted(found.unknown, 'record')} had an unknown status",

@@ -1,4 +1,4 @@
-"""`finality interfaces impact`, with files alone or against a site."""
+"""`finality interfaces impact`: list the mappings and contracts that a producer's schema change would break."""
 
 from __future__ import annotations
 
@@ -89,7 +89,10 @@ def impact(
 
 
 def read_interface(path: Path, chosen: Sequence[str]) -> tuple[Any, Interface]:
-    """A file's content and its interface, which must have the chosen messages. Raises `UsageError`."""
+    """Read a schema file, and return its content and interface.
+
+    Raises `UsageError` if it lacks a message in `chosen`.
+    """
     tree = read_tree(path)
     interface = interface_of(tree, str(path))
     names = {name for one in interface.messages for name in (one.name, one.channel) if name}
@@ -100,7 +103,7 @@ def read_interface(path: Path, chosen: Sequence[str]) -> tuple[Any, Interface]:
 
 
 def site_notes(ctx: typer.Context) -> tuple[SharedNotes, dict[tuple[str, str], Applied]]:
-    """The notes of all sites that respond, and the applied Sources in them."""
+    """Read the notes topics of all reachable sites, and return them with the applied Sources by tenant and name."""
     from finality.core.names import Names
     from finality.features.topics.catalog import catalog_of
     from finality.kafka.client.connection import KafkaSettings

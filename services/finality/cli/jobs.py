@@ -108,7 +108,7 @@ def list_jobs(
 
 
 def _listing(target: Target, selection: JobSelection, limit: int, order: _Order | None) -> operations.JobListing:
-    """Without an order, the newest come first, unless the API is of an earlier release and only knows keys."""
+    """List jobs in the given order. The default is newest first, or by key if the API is too old to support that."""
     if order is not _Order.KEY:
         try:
             return target.run(operations.list_jobs_by_key, selection, limit, order="newest")
@@ -123,7 +123,7 @@ def _names(job: ListedJob) -> dict[str, str]:
 
 
 def _row(job: ListedJob) -> tuple[str, str, str, str, str]:
-    """The time is shown to the minute, which leaves more space for the key."""
+    """Return a job's table row. The time is shown to the minute, which leaves more space for the key."""
     ended = show_moment(int(job["ended"]))[: len("2026-03-10 02:30")] if job["ended"] else "-"
     return job["key"], ended, job["phase"], _standing(job), ", ".join(job["delta"]) or "-"
 
@@ -260,7 +260,7 @@ def _print_job(answer: Mapping[str, Any]) -> None:
 
 
 def _with_excess(item: str, expected: str, actual: str) -> str:
-    """A missed deadline with the time by which it was missed."""
+    """Return the actual value for display. For a missed deadline, append how late the run was."""
     if item != "deadline":
         return actual
     try:

@@ -80,7 +80,9 @@ _OWN_MODULES = {("site", "status"): "site_status"}
 
 
 def command_line(only: str = "", subcommand: str = "") -> typer.Typer:
-    """All commands, or only the one whose name is given, because the clients of Kafka and Redis are slow to load."""
+    """Build the CLI with all commands, or only with the command `only`, because the Kafka and Redis clients are slow to
+    import.
+    """
     import typer
 
     from finality.cli.root import root
@@ -175,7 +177,10 @@ def _escaped(error: UnicodeError) -> tuple[str, int]:
 
 
 def _command_words(words: Sequence[str]) -> tuple[str, str]:
-    """The two words after the global options. They are empty if help or an unknown option comes first."""
+    """Return the command and subcommand after the global options.
+
+    Both are empty if help or an unknown option comes first.
+    """
     rest = iter(words)
     for word in rest:
         if word == "--config":

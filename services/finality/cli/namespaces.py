@@ -17,7 +17,10 @@ __all__ = ["tenants_of"]
 
 
 def tenants_of(ctx: typer.Context) -> TenantOf:
-    """Maps namespaces as the configuration does. It is read only for a document that needs it, and may be absent."""
+    """Return a function that maps a namespace to its tenant.
+
+    It reads the configuration, if there is one, only when called.
+    """
     config = (ctx.obj or {}).get("config")
 
     @cache

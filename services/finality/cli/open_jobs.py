@@ -1,4 +1,4 @@
-"""`finality jobs close` and `finality jobs limit`."""
+"""`finality jobs close` and `finality jobs limit`: close jobs that never end, and limit a tenant's open jobs."""
 
 from __future__ import annotations
 

@@ -22,7 +22,9 @@ _LINE = 100  # characters of a message in a table
 
 
 def rules_of(ctx: typer.Context) -> RuleSettings:
-    """The settings for redaction and URLs. These commands also work without a configuration, or one without sites."""
+    """Return the configured settings for redaction and URL templates, or the defaults if there is no usable
+    configuration.
+    """
     config = (ctx.obj or {}).get("config")
     try:
         context = load_context(config)
@@ -44,7 +46,7 @@ def short_error(message: str) -> str:
 
 
 def show_filled(columns: Sequence[str], rows: Sequence[Mapping[str, Any]]) -> None:
-    """Print a table, without those of the columns name, series and message that no row has a value for."""
+    """Print a table. The columns name, series and message are omitted if they are empty in every row."""
     optional = ("name", "series", "message")
     kept = [column for column in columns if column not in optional or any(row[column] for row in rows)]
     show_table(kept, [[short_error(row[name]) if name == "message" else row[name] for name in kept] for row in rows])

@@ -93,7 +93,10 @@ def _period(month: str, since: str, until: str) -> tuple[int, int]:
 
 
 def _write(make: _Maker, files: dict[Format, Path | None]) -> ComplianceReport:
-    """A file appears only when it is complete."""
+    """Write the requested report files, and return the report.
+
+    Each file is renamed into place only when it is complete.
+    """
     for kind, path in files.items():
         if path is None:
             continue
@@ -113,7 +116,7 @@ def _write(make: _Maker, files: dict[Format, Path | None]) -> ComplianceReport:
 
 
 def show_figures(found: ComplianceReport) -> None:
-    """Print the table and its notes. A category that no run is in has no column."""
+    """Print a compliance report as a table, followed by its remarks. Run categories with no runs get no column."""
     counts = [asdict(row.runs) if found.made else {"met": row.met, "missed": row.missed} for row in found.contracts]
     used = {"met", "missed", *(name for row in counts for name, count in row.items() if count)}
     shown = [name for name in RunCounts.__struct_fields__ if name in used]

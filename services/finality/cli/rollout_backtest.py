@@ -47,5 +47,5 @@ def backtest(target: Target, versions: Sequence[Contract], history: str, points:
 
 
 def _missed(found: Comparison) -> int:
-    """The API of an earlier release reports only the outcomes."""
+    """Return the number of misses. An older API does not report it, so it is then derived from the outcome counts."""
     return sum(found.after.get(outcome, 0) for outcome in MISS_CAUSES) if found.missed is None else found.missed

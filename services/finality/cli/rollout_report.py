@@ -18,7 +18,7 @@ _SILENT_MS = 300_000
 
 
 def show_status(status: RolloutStatus, now_ms: int) -> None:
-    """One paragraph for each rollout, and a table of the consumers."""
+    """Print one paragraph for each rollout, and a table of the bundle consumers."""
     if not status.rollouts:
         note("there is no rollout; start one with 'finality rollouts start FILE'")
     for rollout in status.rollouts:

@@ -54,17 +54,23 @@ def _hide_switch_types(command: Any, context: Any) -> None:
 
 
 def root(order: Collection[str]) -> typer.Typer:
-    """The application without commands. Its help lists them in this order."""
+    """Return the Typer application without any commands.
+
+    Its help lists the commands that are added later in `order`.
+    """
 
     class _Root(TyperGroup):
         """Adjusts the help of the whole command tree."""
 
         def list_commands(self, ctx: Any) -> list[str]:
-            """The names in the given order. Typer would list single commands before groups."""
+            """Return the command names in the configured order. Typer would list single commands before groups."""
             return [name for name in order if name in self.commands]
 
         def parse_args(self, ctx: Any, args: list[str]) -> list[str]:
-            """Prepare the help first. Typer creates each `--help` option only once there is a context."""
+            """Fix the help of switches, then parse the arguments.
+
+            Typer creates each `--help` option only once there is a context.
+            """
             _hide_switch_types(self, ctx)
             return super().parse_args(ctx, args)
 

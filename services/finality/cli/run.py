@@ -97,7 +97,8 @@ def run(
     name = site or ("dr" if service.value in ("standby", "copier") else "primary")
     if not site and len(context.sites) == 1 and service.value not in ("standby", "copier"):
         name = next(iter(context.sites))
-    if context.sites or service.value != "kubernetes":  # That one can report over HTTP instead.
+    # The Kubernetes collector needs no site, because it can report over HTTP.
+    if context.sites or service.value != "kubernetes":
         context.site(name)
     row = COMPONENTS[service.value]
     bound = {"service": service.value, "site": name, **({"replica": replica} if row.has_replica else {})}

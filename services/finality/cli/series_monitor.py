@@ -83,7 +83,7 @@ def monitor(
 
 
 def _show(found: Monitor) -> None:
-    """Only the YAML goes to standard output, so that it can be saved as a file. Its comments say what it notices."""
+    """Print a proposal. Only the contract's YAML goes to standard output, so that it can be saved as a file."""
     typer.echo(found.text, nl=False)
     lines = [
         found.history,
@@ -101,14 +101,14 @@ def _is_confirmed(found: Monitor) -> bool:
 
 
 def _warn_of_unused_file(target: Target) -> None:
-    """A destination is rejected if the local server has ignored the file that allows it."""
+    """Warn if the local server has ignored its configuration file, which can be why a destination was rejected."""
     server = local_server_of((target.ctx.obj or {}).get("config"))
     if server is not None and server.problem:
         note(plain(f"warning: {server.problem}"))
 
 
 def _machine_zone() -> str:
-    """Cron reads its lines in the machine's time zone."""
+    """Return the name of this machine's time zone, which cron uses, or "UTC" if it is unknown."""
     setting = os.environ.get("TZ", "").lstrip(":") or "/etc/localtime"
     name = str(Path(setting).resolve()).rpartition("zoneinfo/")[2] if setting.startswith("/") else setting
     with suppress(ZoneInfoNotFoundError, ValueError, OSError):

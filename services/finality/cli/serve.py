@@ -101,7 +101,10 @@ def serve(
 def _builder(
     host: Host, launch: Launch, origin: Origin, addresses: dict[str, str], partitions: int, log_time: str
 ) -> Callable[[], Supervisor]:
-    """A reload builds the supervisor again, because new settings can need other topics and components."""
+    """Return a function that builds the supervisor.
+
+    Each reload calls it, because new settings can need other topics and components.
+    """
     supervisor: Supervisor | None = None
 
     def build() -> Supervisor:

@@ -20,7 +20,10 @@ _ABSENT = f"there is no {FOLDER_FILE} in this folder, so the default settings ap
 
 
 class LocalSettings:
-    """`report` gets a line, and whether it is a warning, whenever the choice of the file changes."""
+    """Loads the settings of `finality serve --local` from the named file, or from `finality.toml` in this folder.
+
+    `report` is called with a message, and whether it is a warning, whenever the choice of the file changes.
+    """
 
     def __init__(self, config: str | None, report: Callable[[str, bool], None]) -> None:
         self.report = report

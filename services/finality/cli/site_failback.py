@@ -53,7 +53,7 @@ def failback(
 
 
 def _document(view: View, created: list[str]) -> dict[str, Any]:
-    """See `schemas/cli/site-failback.json`."""
+    """Return the JSON output of a failback, as `schemas/cli/site-failback.json` describes it."""
     return {
         "to": view.target._asdict(),
         "leads": view.leads._asdict(),

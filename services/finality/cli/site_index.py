@@ -26,7 +26,10 @@ _STALLED_S = 30.0
 
 @contextmanager
 def running_index(site: OpenSite, limit_s: float) -> Iterator[IndexReader | None]:
-    """The shared index or that of a service on this machine, if it is current within this time. Nothing is redacted."""
+    """Yield the shared job index or a local service's, if it catches up within `limit_s`, else None.
+
+    Nothing is redacted.
+    """
     try:
         places, _ = _places(site)
     except FinalityError:  # This machine may lack psycopg, or its user the permission to list the services.
@@ -40,7 +43,7 @@ def running_index(site: OpenSite, limit_s: float) -> Iterator[IndexReader | None
 
 
 def _places(site: OpenSite) -> tuple[list[Path | RemoteIndex], list[str]]:
-    """Where services keep the site's index, and the names of those that have a file of their own."""
+    """Return the locations of the site's job indexes, and the names of the services that keep their own index file."""
     if shared := SharedIndex.of(site.context, site.name):
         return [shared], []
     services = [row for row in processes_of(site, time.time_ns() // 10**6) if row.index and not site.is_mirrored]
@@ -49,7 +52,7 @@ def _places(site: OpenSite) -> tuple[list[Path | RemoteIndex], list[str]]:
 
 @contextmanager
 def site_index(site: OpenSite) -> Iterator[IndexReader]:
-    """The shared index, that of a service on this machine, or else a temporary one that is built from the log."""
+    """Yield an up-to-date job index: the shared one, a local service's, or else a temporary one built from the log."""
     hidden, (places, services) = redacted_at(site), _places(site)
     for place in places:
         with closing(IndexReader(place)) as jobs:

@@ -28,7 +28,10 @@ _SHOWN = 8
 
 
 def declared_source(mapping: Path | None, source: str, tenant_of: TenantOf = str) -> Declared | None:
-    """The source that `--mapping` names. `--source` chooses among several in one file. Raises `UsageError`."""
+    """Return the compiled Source that `--mapping` specifies, or None. `--source` chooses among several in one file.
+
+    Raises `UsageError`.
+    """
     if mapping is None:
         return None
     if str(mapping) in preset_names() and not mapping.is_file():
@@ -48,7 +51,7 @@ def declared_source(mapping: Path | None, source: str, tenant_of: TenantOf = str
 
 
 def mapping_warnings(records: FileRecords, with_problems: bool = False) -> list[str]:
-    """What a mapping skipped, and which of its paths found nothing, because a misspelt path is not an error."""
+    """Return warnings about skipped records, and about mapping paths that matched nothing and may be misspelt."""
     lines = []
     if with_problems:
         for word, count in records.unknown.most_common(_SHOWN):

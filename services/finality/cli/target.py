@@ -42,19 +42,27 @@ _OPTIONS: dict[str, tuple[Any, Any]] = {
 
 @dataclass(frozen=True)
 class RoutedOperation(Generic[_P, _R]):
-    """An operation that the API serves at a route of its own, which an API of an earlier release has too."""
+    """An operation that the API serves at a dedicated route instead of a generic one, so it also works with
+    older APIs.
+    """
 
     implementation: str  # This is `MODULE:NAME`.
     send: Callable[Concatenate[Finality, _P], _R]
 
 
 def routed(implementation: str) -> Callable[[Callable[Concatenate[Finality, _P], _R]], RoutedOperation[_P, _R]]:
-    """Pair a function that sends the request with the one in `api/operations/` that takes the same arguments."""
+    """Return a decorator that pairs a function that calls the API with its local implementation in `api/operations/`.
+
+    Both take the same arguments.
+    """
     return lambda send: RoutedOperation(f"finality.api.operations.{implementation}", send)
 
 
 class Target:
-    """Where a command does its work. `site`, `api` and `token_file` are the options as the user gave them."""
+    """Runs a command's operations through the API or directly on Kafka.
+
+    `site`, `api` and `token_file` are the CLI options.
+    """
 
     def __init__(self, ctx: typer.Context, site: str = "", api: str = "", token_file: Path | None = None) -> None:
         self.ctx = ctx
@@ -112,7 +120,7 @@ class Target:
         return self.client.call(operation.path, fields, kind, site=self.site, read_only=operation.role == "reader")
 
     def _warn_of_stale_data(self, age_s: int) -> None:
-        """A command with several requests warns once."""
+        """Print a warning for the first stale response of a command, and record the greatest age."""
         if self.stale_s is None:
             note(f"warning: {stale_text(age_s)}")
         self.stale_s = max(age_s, self.stale_s or 0)
@@ -162,7 +170,9 @@ def with_target(*, site: bool = True, had_api: bool = False) -> Callable[[_Comma
 
 
 def _command_error(error: Refused | Unavailable, otherwise: int) -> FinalityError:
-    """The API's error with the message and the exit code that the command has with direct access."""
+    """Convert an API error to one with the message and exit code that the command would have with direct
+    Kafka access.
+    """
     text = str(error)
     code = error.exit_code
     if isinstance(error, Refused):

@@ -55,7 +55,10 @@ def raise_difference(subject: str, verdicts: Verdicts) -> None:
 
 
 def show_comparison(site: str, against: str, verdicts: list[dict[str, Any]], json: bool) -> None:
-    """Print the verdicts. Raises `IntegrityFault` (COPY_DIFFERS) with the first difference."""
+    """Print the comparison of two sites' certified logs.
+
+    Raises `IntegrityFault` (COPY_DIFFERS) with the first difference.
+    """
     bad = [row for row in verdicts if not row["ok"]]
     if json:
         show_json({"ok": not bad, "site": site, "against": against, "partitions": verdicts})

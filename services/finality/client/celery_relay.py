@@ -33,7 +33,7 @@ class Relay(EventBuffer):
     """Buffers Celery's task events and sends them in batches."""
 
     def take(self, event: Mapping[str, Any]) -> None:
-        """Keep a task event. If the buffer is full, the oldest event is dropped."""
+        """Buffer a Celery task event without its private fields. If the buffer is full, the oldest event is dropped."""
         if str(event.get("type")).startswith("task-"):
             kept = {name: _clipped(value) for name, value in event.items() if name not in _PRIVATE}
             if str(kept.get("exception")).startswith(_WRAPPER):
@@ -60,7 +60,10 @@ def _application(name: str) -> Any:
 
 
 def _receive(app: Any, relay: Relay) -> None:
-    """Returns after SIGTERM or SIGINT. The receiver reconnects to the broker by itself."""
+    """Pass Celery's events to the relay until SIGTERM or SIGINT.
+
+    The receiver reconnects to the broker automatically.
+    """
     with app.connection_for_read() as connection:
         receiver = app.events.Receiver(connection, handlers={"*": relay.take}, queue_ttl=_QUEUE_TTL_S)
         # Timestamps are already UTC. The receiver would shift them if the worker has another time zone.

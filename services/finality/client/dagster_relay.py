@@ -44,7 +44,7 @@ _POLL_S = 2.0
 
 @dataclass
 class _Position:
-    """How far one run has been read. starts: the attempts of each step."""
+    """The read position in one Dagster run's event log. `starts` counts the attempts of each step."""
 
     cursor: str | None = None
     status: object = None
@@ -52,7 +52,7 @@ class _Position:
 
 
 class _EventLog:
-    """Reads run by run, because Dagster's default storage has a separate database for each run."""
+    """Reads new events from Dagster's event log, run by run, because its default storage has one database per run."""
 
     def __init__(self, dagster: Any, instance: Any, since: datetime) -> None:
         self._dagster, self._instance, self._since = dagster, instance, since
@@ -101,7 +101,10 @@ class _EventLog:
 
 
 def _error_of(event: Any) -> str:
-    """Dagster wraps the exception of a step in errors of its own, which only name the step."""
+    """Return the message of an event's root error.
+
+    Dagster wraps a step's exception in errors that only name the step.
+    """
     error = getattr(event.event_specific_data, "error", None)
     while error and error.cause and (error.cls_name or "").startswith(("Dagster", "RetryRequested")):
         error = error.cause
@@ -122,7 +125,7 @@ def _event_log(since_s: float) -> _EventLog:
 
 
 def _forward(log: _EventLog, buffer: EventBuffer) -> None:
-    """Returns after SIGTERM or SIGINT. Reading waits for sending, so the buffer never overflows."""
+    """Forward Dagster's events until SIGTERM or SIGINT. Reading waits for sending, so the buffer never overflows."""
     signals: list[int] = []
     for number in (signal.SIGTERM, signal.SIGINT):
         signal.signal(number, lambda caught, _: signals.append(caught))

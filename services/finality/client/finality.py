@@ -125,7 +125,10 @@ class Finality(Operations):
         labels: Mapping[str, str] | None = None,
         retired: bool = False,
     ) -> Iterator[Series]:
-        """Recurring jobs, most urgent first. status: failing, late, running or ok. text: any part of the name."""
+        """Yield the matching series (recurring jobs), most urgent first.
+
+        `status` is failing, late, running or ok. `text` matches any part of the name.
+        """
         pages = self.series_pages(tenant=tenant, status=status, text=text, owner=owner, labels=labels, retired=retired)
         for page in pages:
             yield from page.series
@@ -140,7 +143,10 @@ class Finality(Operations):
         labels: Mapping[str, str] | None = None,
         retired: bool = False,
     ) -> Iterator[SeriesPage]:
-        """The pages of `series`. The first also has the series that have a schedule but no run yet."""
+        """Yield the matching series page by page.
+
+        The first page also lists series that have a schedule but no run yet.
+        """
         question: dict[str, object] = {"limit": _PAGE, "tenant": tenant, "status": status, "text": text, "owner": owner}
         question |= {"label": list(map("=".join, (labels or {}).items())), "retired": str(retired).lower()}
         while True:
@@ -173,7 +179,10 @@ class Finality(Operations):
         until: str = "",
         drift_threshold_ms: int = 500,
     ) -> CauseReport:
-        """What the runs that missed their contract have in common. since, until: ISO 8601 with a time zone."""
+        """Return what the runs that missed their contract have in common.
+
+        `since` and `until` are ISO 8601 with a time zone.
+        """
         filters = {"tenant": tenant, "source": source, "contract": contract, "series": series}
         question = {**filters, "since": since, "until": until, "drift_threshold_ms": str(drift_threshold_ms)}
         return self._ask(f"/causes?{urlencode({name: text for name, text in question.items() if text})}", CauseReport)
@@ -181,7 +190,10 @@ class Finality(Operations):
     def report(
         self, kind: str = "json", *, tenant: str = "", contract: str = "", since: str = "", until: str = ""
     ) -> Iterator[bytes]:
-        """A compliance report in parts, as `json`, `html`, `csv` or `runs-csv`. since, until: ISO 8601 with a zone."""
+        """Yield a compliance report in chunks. `kind` is `json`, `html`, `csv` or `runs-csv`.
+
+        `since` and `until` are ISO 8601 with a time zone.
+        """
         question = {"format": kind, "tenant": tenant, "contract": contract, "since": since, "until": until}
         path = f"/report?{urlencode({name: text for name, text in question.items() if text})}"
         with ExitStack() as stack:
@@ -197,7 +209,7 @@ class Finality(Operations):
         )
 
     def suggest_contracts(self, history: str = "30d", *, tenant: str = "", zone: str = "") -> Suggestions:
-        """One contract for each series, derived from its stored runs. Nothing is applied."""
+        """Return one suggested contract for each series, derived from its stored runs. Nothing is applied."""
         question = urlencode({"history": history, "tenant": tenant, "zone": zone})
         return self._ask(f"/contracts/suggestions?{question}", Suggestions, _REPORT_S)
 
@@ -217,7 +229,7 @@ class Finality(Operations):
         """Send events in a format from docs/sources, and return their number once Kafka has stored them.
 
         After an error, all of them may be sent again, because duplicates change nothing. Many events need several
-        requests. After the first one, this waits whenever it reaches a rate limit.
+        requests. After the first request, the client waits whenever it reaches a rate limit.
         """
         sent = 0
         lines: list[bytes] = []

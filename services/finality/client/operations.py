@@ -21,26 +21,30 @@ _TEST_S = 60.0
 
 
 class Operations(ABC):
-    """A part of `Finality`. An empty `tenant` means the token's only one, or all of them in a listing.
+    """The base class of `Finality`, with one method for each operation of the command line.
 
-    `wait` is how many seconds the API waits for the partitions to process a change.
+    An empty `tenant` means the token's only tenant, or all of them in a listing. `wait` is how many seconds the API
+    waits for the partitions to process a change.
     """
 
     @abstractmethod
     def call(self, path: str, fields: Mapping[str, Any], kind: type[_T], *, read_only: bool = False) -> _T:
-        """Run an operation."""
+        """Run the API operation at `path`, and decode its result as `kind`."""
 
     @abstractmethod
     def request(self, method: str, path: str, kind: type[_T], body: object = None, timeout: float = 0.0) -> _T:
-        """Send any other request."""
+        """Send an HTTP request to a route that is not an operation, and decode the response as `kind`."""
 
     def diff(self, path: Path | str, *, prune: bool = False) -> Document:
-        """What `apply` would change."""
+        """Return what `apply` would change for the documents in a folder or file."""
         fields = {"files": folder_files([Path(path)]), "prune": prune}
         return self.call("/operations/folders/diff", fields, Document, read_only=True)
 
     def apply(self, path: Path | str, *, prune: bool = False, wait: float = 30) -> Document:
-        """Apply the contracts, Sources and policies of a folder or file. `prune` removes the others of its tenants."""
+        """Apply the contracts, Sources and policies of a folder or file.
+
+        `prune` removes their tenants' other documents.
+        """
         fields = {"files": folder_files([Path(path)]), "prune": prune, "wait": wait}
         return self.call("/operations/folders/apply", fields, Document)
 
@@ -69,7 +73,7 @@ class Operations(ABC):
         return self.call("/operations/sources/remove", {"name": name, "tenant": tenant}, list[Document])
 
     def suggest_source(self, topic: str, *, tenant: str = "", cluster: str = "", registry: str = "") -> Document:
-        """A Source `document` for the newest records of a topic."""
+        """Return a suggested Source under the key `document`, derived from the newest records of a topic."""
         fields = {"topic": topic, "tenant": tenant, "cluster": cluster, "registry": registry}
         return self.call("/operations/sources/suggest", fields, Document, read_only=True)
 
@@ -87,7 +91,7 @@ class Operations(ABC):
         return self.call("/operations/rollouts/status", {"tenant": tenant}, Document, read_only=True)
 
     def promote_rollout(self, name: str, *, tenant: str = "", full: bool = False) -> Document:
-        """End the current step, or with `full` all steps."""
+        """Advance a rollout to its next step, or with `full` apply the new version at once."""
         return self.call("/operations/rollouts/promote", {"name": name, "tenant": tenant, "full": full}, Document)
 
     def abort_rollout(self, name: str, *, tenant: str = "", reason: str = "") -> Document:
@@ -140,7 +144,9 @@ class Operations(ABC):
         return self.call("/series/show", {"name": name, "tenant": tenant}, Document, read_only=True)
 
     def set_series(self, name: str, *, tenant: str = "", **fields: Any) -> Document:
-        """Set `owner`, `description`, `runbook`, `severity`, `labels` or `notify`, with an optional `reason`."""
+        """Set a series' `owner`, `description`, `runbook`, `severity`, `labels` or `notify`, with an optional
+        `reason`.
+        """
         return self.call("/series/settings", {"name": name, "tenant": tenant, **fields}, Document)
 
     def destinations(self, *, series: str = "", contract: str = "", tenant: str = "") -> Document:
@@ -160,7 +166,10 @@ class Operations(ABC):
         return self.call("/destinations/test", {"destination": destination, "tenant": tenant}, Document)
 
     def propose_monitor(self, name: str, *, tenant: str = "", **values: Any) -> Document:
-        """A contract and destinations for a series. The values are `cron`, `zone`, `deadline` and `notify`."""
+        """Return a proposed contract and alert destinations for a series.
+
+        `values` are `cron`, `zone`, `deadline` and `notify`.
+        """
         return self.call("/monitors/propose", {"name": name, "tenant": tenant, **values}, Document, read_only=True)
 
     def apply_monitor(self, name: str, *, tenant: str = "", **values: Any) -> Document:
@@ -168,12 +177,12 @@ class Operations(ABC):
         return self.call("/monitors/apply", {"name": name, "tenant": tenant, **values}, Document)
 
     def pause_series(self, name: str, duration: str, *, tenant: str = "", reason: str = "") -> Document:
-        """Expect no runs for a duration such as 3d."""
+        """Pause a series for a duration such as 3d, during which no runs are expected."""
         fields = {"name": name, "duration": duration, "tenant": tenant, "reason": reason}
         return self.call("/series/pause", fields, Document)
 
     def resume_series(self, name: str, *, tenant: str = "", reason: str = "") -> Document:
-        """End a pause or a retirement."""
+        """Resume a paused or retired series."""
         return self.call("/series/resume", {"name": name, "tenant": tenant, "reason": reason}, Document)
 
     def retire_series(self, name: str, reason: str, *, tenant: str = "") -> Document:
@@ -181,7 +190,7 @@ class Operations(ABC):
         return self.call("/series/retire", {"name": name, "reason": reason, "tenant": tenant}, Document)
 
     def share_series(self, name: str, tenants: Sequence[str], *, tenant: str = "", reason: str = "") -> Document:
-        """Let other tenants see the status of a series and require it."""
+        """Let other tenants see the status of a series and depend on it with `after` in their contracts."""
         fields = {"name": name, "tenants": tenants, "tenant": tenant, "reason": reason}
         return self.call("/series/share", fields, Document)
 
@@ -260,7 +269,7 @@ class Operations(ABC):
         return self.call("/operations/actions/resume", {}, bool)
 
     def dead_letters(self, *, code: str = "", topic: str = "", limit: int = 50) -> Document:
-        """Dead letters, and how many match."""
+        """Return the matching dead letters, up to `limit`, and their total number."""
         fields = {"code": code, "topic": topic, "limit": limit}
         return self.call("/operations/dead-letters/list", fields, Document, read_only=True)
 
@@ -269,7 +278,7 @@ class Operations(ABC):
         return self.call("/operations/dead-letters/show", {"place": place}, Document, read_only=True)
 
     def replay_dead_letters(self, *places: str, **fields: Any) -> list[Document]:
-        """Send records again. The further fields are `code`, `topic`, `every`, `to`, `source` and `again`."""
+        """Replay the records of dead letters. `fields` are `code`, `topic`, `every`, `to`, `source` and `again`."""
         return self.call("/operations/dead-letters/replay", {"places": places, **fields}, list[Document])
 
     def audit(self, **fields: Any) -> Document:

@@ -32,7 +32,7 @@ _RETRY_S = 5.0
 
 
 def record_of(event: Mapping[str, Any]) -> dict[str, Any] | None:
-    """The parts of an event that the preset reads, or None if the event is no change of state."""
+    """Return the parts of a Prefect event that the preset reads, or None if the event is not a state change."""
     resource = {name: str(value)[:MAX_TEXT] for name, value in event["resource"].items()}
     if "prefect.state-type" not in resource:
         return None
@@ -47,7 +47,10 @@ def record_of(event: Mapping[str, Any]) -> dict[str, Any] | None:
 
 
 async def _receive(events: Any, filters: Any, arrived: asyncio.Queue[Any]) -> None:
-    """Runs until it is cancelled. Raises `UsageError` if the installed Prefect does not fit."""
+    """Put Prefect's events into `arrived` until cancelled.
+
+    Raises `UsageError` if the installed Prefect is incompatible.
+    """
     while True:
         try:
             async with _subscriber(events, filters) as stream:
@@ -61,7 +64,10 @@ async def _receive(events: Any, filters: Any, arrived: asyncio.Queue[Any]) -> No
 
 
 def _subscriber(events: Any, filters: Any) -> Any:
-    """Before Prefect 3.8, the stream ends when the server closes it, and the caller subscribes again."""
+    """Return a subscriber to Prefect's run events.
+
+    Before Prefect 3.8, the stream ends when the server closes it, and the caller must subscribe again.
+    """
     wanted = filters.EventFilter(event=filters.EventNameFilter(prefix=_EVENTS))
     if "reconnect_on_clean_close" in inspect.signature(events.get_events_subscriber).parameters:
         return events.get_events_subscriber(wanted, _RECONNECTIONS, reconnect_on_clean_close=True)
@@ -75,7 +81,7 @@ def _advice(error: Exception) -> str:
 
 
 async def _forward(events: Any, filters: Any, buffer: EventBuffer) -> None:
-    """Returns after SIGTERM or SIGINT. Only this coroutine uses the buffer."""
+    """Forward Prefect's events until SIGTERM or SIGINT. Only this coroutine uses the buffer."""
     stop = asyncio.Event()
     for number in (signal.SIGTERM, signal.SIGINT):
         asyncio.get_running_loop().add_signal_handler(number, stop.set)

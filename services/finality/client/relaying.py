@@ -30,7 +30,7 @@ _EVERY_S, _RETRY_S, _TIMEOUT_S = 0.5, 5.0, 15.0
 
 
 class EventBuffer:
-    """Buffers events and sends them in batches. post: sends lines of JSON, and raises `FinalityError`."""
+    """Buffers events and sends them in batches. `post` sends lines of JSON, and raises `FinalityError` on failure."""
 
     def __init__(self, post: Callable[[bytes], object], now: Callable[[], float] = time.monotonic) -> None:
         self._post, self._now = post, now
@@ -40,12 +40,12 @@ class EventBuffer:
         self._dropped = 0
 
     def add(self, event: Mapping[str, Any]) -> None:
-        """Keep an event. If the buffer is full, the oldest event is dropped."""
+        """Add an event to the buffer. If the buffer is full, the oldest event is dropped."""
         self._dropped += len(self.waiting) == self.waiting.maxlen
         self.waiting.append(msgspec.json.encode(event, enc_hook=str))
 
     def send_if_due(self) -> None:
-        """Call this often. It sends at most twice a second, and less often after a failure."""
+        """Send the buffered events, at most twice a second, and less often after a failure. Call this frequently."""
         if self._now() >= self._send_at:
             wait_s = _EVERY_S if self.send() else _RETRY_S
             self._send_at = self._now() + wait_s
@@ -73,7 +73,9 @@ class EventBuffer:
 
 
 def stop_if_incompatible(error: Exception, system: str) -> None:
-    """Raise `UsageError` if a call does not fit the installed library, because no retry or other setting can help."""
+    """Raise `UsageError` if `error` shows that the installed library is incompatible, because no retry can
+    help then.
+    """
     if isinstance(error, TypeError | AttributeError | ImportError):
         raise UsageError(
             f"this relay does not work with the installed version of {system} ({error!r:.200}); "
@@ -82,7 +84,7 @@ def stop_if_incompatible(error: Exception, system: str) -> None:
 
 
 def relay_parser(system: str) -> argparse.ArgumentParser:
-    """The options of every relay. system: the name of its preset."""
+    """Return a parser with the options that all relays share. `system` is the name of the relay's preset."""
     description = f"Forward {system.capitalize()}'s events."
     parser = argparse.ArgumentParser(f"python -m finality.client.{system}_relay", description=description)
     parser.add_argument("--source", default=system, help=f"the name of the applied Source (default: {system})")
@@ -102,7 +104,10 @@ def poster(chosen: argparse.Namespace) -> Callable[[bytes], bytes]:
 
 
 def _post(servers: deque[Server], path: str, body: bytes) -> bytes:
-    """After a failure, the relay's next attempt goes to the next site."""
+    """Post events to the first server.
+
+    If it is unavailable, rotate the list so that the next attempt uses another site.
+    """
     try:
         return servers[0].ask(path, _TIMEOUT_S, "POST", body, "application/x-ndjson")
     except Unavailable:

@@ -57,7 +57,9 @@ class ReportedBlock:
         return self.__enter__()
 
     async def __aexit__(self, kind: object, error: BaseException | None, frames: TracebackType | None) -> None:
-        """Sending the ending can take seconds, which must not block the event loop."""
+        """Report the end of the run on a worker thread, because that can take seconds and must not block the event
+        loop.
+        """
         try:
             sending = asyncio.get_running_loop().run_in_executor(None, self.__exit__, kind, error, frames)
         except RuntimeError:  # The loop is shutting down, or belongs to another library.
@@ -66,7 +68,10 @@ class ReportedBlock:
             await asyncio.shield(sending)
 
     def __call__(self, function: _Function) -> _Function:
-        """The run of a coroutine or a generator lasts until that has finished."""
+        """Wrap a function so that each call is reported as a run.
+
+        For a coroutine or generator, the run lasts until it finishes.
+        """
         block = partial(ReportedBlock, self._new_run)
 
         async def coroutine(*arguments: Any, **options: Any) -> Any:

@@ -82,5 +82,5 @@ def build(launch: Launch) -> HttpService:
 def api_of(
     context: Context, site: str, listen: str, cert: str, key: str, file: Path | None, drills: Path | None = None
 ) -> HttpService:
-    """The API without a host. `file` holds its job index, and `drills` the drill reports."""
+    """Build a standalone API service. `file` holds its job index, and `drills` the drill reports."""
     return build(Launch(Shared(context, site, file), listen=listen, cert=cert, key=key, drills=drills))

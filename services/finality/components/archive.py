@@ -17,5 +17,5 @@ def check(context: Context) -> None:
 
 
 def build(launch: Launch) -> Loop:
-    """The archiver. It follows the active site, whichever site it runs at."""
+    """Build the archiver. It archives the active site, whichever site it runs at."""
     return Archiver(launch.shared.context)

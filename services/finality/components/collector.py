@@ -35,7 +35,7 @@ def check(context: Context) -> None:
 
 
 def build(launch: Launch) -> Loop:
-    """The collectors. They wait while another site is active."""
+    """Build the collectors. They wait while another site is active."""
     shared, options = launch.shared, launch.shared.context.collectors
     site = open_site(shared.context, shared.site)
     with ExitStack() as on_failure:

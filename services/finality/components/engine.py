@@ -23,7 +23,10 @@ def _own(launch: Launch) -> OpenSite:
 
 
 def _origin(launch: Launch) -> OpenSite | None:
-    """The former site whose source topics ingest reads. Under `serve`, its state never stops the active site."""
+    """Open the formerly active site whose source topics ingest reads, or return None.
+
+    Under `finality serve`, errors are made retryable, so that they never stop the active site.
+    """
     if launch.origin in ("", launch.shared.site):
         return None
     try:
@@ -35,7 +38,7 @@ def _origin(launch: Launch) -> OpenSite | None:
 
 
 def ingest(launch: Launch) -> Loop:
-    """Ingest, reading the source topics of its own site or of `launch.origin`."""
+    """Build the ingest service, which reads the source topics of its own site or of `launch.origin`."""
     site, origin = _own(launch), _origin(launch)
     loop = ingest_of(site, launch.topics, traces=launch.traces, origin=origin, stands_by=bool(launch.origin))
     if not site.context.topics.allow or launch.topics:
@@ -46,7 +49,7 @@ def ingest(launch: Launch) -> Loop:
 
 
 def voter(launch: Launch) -> Loop:
-    """The reconciler. The same loop is the standby while another site is active."""
+    """Build the reconciler. The same loop runs as the standby while another site is active."""
     site = _own(launch)
     adapt = partial(_with_watches, site, launch)
     return reconciler_of(site, launch.replica, launch.slot, SnapshotKeeper(site), adapt=adapt, traces=launch.traces)
@@ -65,12 +68,14 @@ def _with_watches(site: OpenSite, launch: Launch, ports: ReconcilerInterfaces) -
 
 
 def learner(launch: Launch) -> Loop:
-    """A replica without a vote."""
+    """Build a learner: a replica that computes entries but has no vote."""
     return learner_of(_own(launch), launch.replica, launch.slot)
 
 
 def projector(launch: Launch) -> Loop:
-    """The projector. Under `serve` it waits for the copier, which decides where the log of an empty site starts."""
+    """Build the projector. Under `finality serve`, it waits for the copier, which decides where an empty site's log
+    starts.
+    """
     site = _own(launch)
     if launch.supervised and not site.is_mirrored:
         require_copy(site, slot_of(launch.slot, site.genesis.partitions))
@@ -78,6 +83,6 @@ def projector(launch: Launch) -> Loop:
 
 
 def copier(launch: Launch) -> Loop:
-    """The copier, from `launch.origin` to its own site."""
+    """Build the copier, which replicates from `launch.origin` to its own site."""
     site = _own(launch)
     return copier_of(open_site(site.context, launch.origin or "primary"), site, launch.slot)

@@ -20,7 +20,7 @@ def check(context: Context) -> None:
 
 
 def build(launch: Launch) -> Loop:
-    """The executor."""
+    """Build the executor, which runs actions."""
     return executor_of(
         open_site(launch.shared.context, launch.shared.site), shared=launch.shared, tenants=stored_tenants
     )

@@ -1,6 +1,7 @@
-"""Keeps a site ready for a failover: replicates commands, completes Sources, and finishes the site's own takeover.
+"""Keeps a site ready for a failover: replicates commands, adds missing start offsets to Sources, and completes a
+failover.
 
-The validator that holds the site's lease runs this, because it has the Kafka permissions for it (ADR 46).
+The validator that holds the site's lease runs these tasks, because it has the Kafka permissions for them (ADR 46).
 """
 
 from __future__ import annotations
@@ -31,7 +32,10 @@ _AGAIN_S, _RETRY_S = 0.5, 5.0
 
 
 class _Background:
-    """Work that waits for Kafka. Its failure is a system alert, but does not make the validator unready."""
+    """A task that runs on a thread pool, because it waits for Kafka.
+
+    A failure raises a system alert, but not unreadiness.
+    """
 
     def __init__(self, name: str, pool: Executor) -> None:
         self._name, self._pool = name, pool
@@ -39,7 +43,10 @@ class _Background:
         self._due, self._failing_since = -inf, inf
 
     def step(self, work: Callable[[], int | None] | None, now: float) -> int | None:
-        """Start the work if there is any. Returns the result of a run that has ended."""
+        """Start `work` if it is given, due and not running.
+
+        Return the result of an attempt that has just finished, or None.
+        """
         running = self._running
         if running is None and work is None:
             self.resolve()
@@ -64,7 +71,10 @@ class _Background:
 
 
 class SiteUpkeep:
-    """Schedules the upkeep tasks. Only the thread that owns `notes` may use it."""
+    """Schedules the background tasks that keep a site ready for a failover.
+
+    Only the thread that owns `notes` may use it.
+    """
 
     def __init__(self, shared: Shared, notes: Notes, clock: Clock, pool: Executor) -> None:
         self._context, self._site, self._active = shared.context, shared.site, shared.active_site()
@@ -91,7 +101,10 @@ class SiteUpkeep:
             COMPLETED.put(self._notes, str(completed), {}, wall)
 
     def awaits_contracts(self) -> bool:
-        """Whether alerts should wait for the end of the takeover. Alerts without their rules are better than none."""
+        """Whether alerting should wait for a failover to finish restoring the contracts.
+
+        The wait lasts at most 30 seconds, because alerts without their rules are better than none.
+        """
         epoch, now = self._active.epoch(), self._clock.monotonic_ns() / 1e9
         if epoch is None or not self._is_taking_over(epoch):
             return False
@@ -109,7 +122,7 @@ class SiteUpkeep:
         replicate_commands(open_site(self._context, self._site), epoch.active)
 
     def _complete(self, epoch: Epoch) -> int | None:
-        """Returns the epoch of a forced failover that is now complete."""
+        """Try to complete a switchover or failover. Return its epoch if it was a failover and is now complete."""
         site = open_site(self._context, self._site)
         previous = takeover_of(site.genesis_value, epoch.commands, epoch.active.epoch).sides.old.site
         return epoch.active.epoch if complete_takeover(site, epoch.active, previous) and epoch.is_forced else None

@@ -16,7 +16,7 @@ _LOOPBACK = ("127.0.0.1", "::1", "localhost")
 
 
 def gate_of(launch: Launch) -> tuple[Address, Gate]:
-    """The address to listen on, and the gate that authenticates its callers.
+    """Return the address to listen on, and the authenticator (`Gate`) for its callers.
 
     An address that other machines can reach needs a token or an issuer first. Without one this raises `UsageError`, or
     `DependencyError` under `serve`: creating a token needs the topics that `serve` creates, so it has to keep running.
@@ -35,5 +35,5 @@ def gate_of(launch: Launch) -> tuple[Address, Gate]:
 
 
 def open_gate(context: Context, site: str, listen: str) -> tuple[Address, Gate]:
-    """`gate_of` without a host."""
+    """Return the listen address and the authenticator for a standalone service. See `gate_of`."""
     return gate_of(Launch(Shared(context, site), listen=listen))

@@ -18,7 +18,7 @@ def check(context: Context) -> None:
 
 
 def build(launch: Launch) -> Loop:
-    """One of the indexers of a site."""
+    """Build an indexer, which writes a site's job index to PostgreSQL."""
     from finality.index.postgres.indexer import Indexer  # `check` has found the optional client by now.
 
     return Indexer(launch.shared.context, launch.shared.site)

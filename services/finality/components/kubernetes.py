@@ -20,5 +20,5 @@ def check(context: Context) -> None:
 
 
 def build(launch: Launch) -> Loop:
-    """The component. It waits while another site is active or another replica leads."""
+    """Build the Kubernetes watcher. It waits while another site is active or another replica is the leader."""
     return KubernetesService(launch.shared)

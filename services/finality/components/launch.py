@@ -13,12 +13,15 @@ __all__ = ["Launch"]
 
 
 class Launch(NamedTuple):
-    """The shared resources, which include the configuration and the site, and the command-line options.
+    """The arguments of a component factory: the shared resources and the command-line options.
 
-    origin: the site that a copier or ingest reads from. listen: the address to serve, or "" for none. supervised:
-    `finality serve` runs the component, so it must wait for a condition that would otherwise end the other components
-    too. announce: receives the URL of the dashboard. start_locked: an external address is served before the first
-    token exists, and every caller is rejected until then.
+    - `shared`: includes the configuration and the site.
+    - `origin`: the site that a copier or ingest reads from.
+    - `listen`: the address to serve, or "" for none.
+    - `supervised`: `finality serve` runs the component, so it must wait instead of failing, which would stop the
+      others.
+    - `announce`: receives the URL of the dashboard.
+    - `start_locked`: serve an external address before the first token exists, and reject every caller until then.
     """
 
     shared: Shared

@@ -20,5 +20,5 @@ def check(context: Context) -> None:
 
 
 def build(launch: Launch) -> Loop:
-    """The component. It waits while another site is active."""
+    """Build the placer. It waits while another site is active."""
     return PlacerService(launch.shared, address_of(launch.listen or launch.shared.context.placement.listen, "--listen"))

@@ -44,7 +44,7 @@ def check_fleet(context: Context) -> None:
 
 
 def build_scaler(launch: Launch) -> ScalingService:
-    """Reports the sizes of all fleets without a command to KEDA. Raises `UsageError`."""
+    """Build the service that reports to KEDA the sizes of all fleets without a `command`. Raises `UsageError`."""
     context = launch.shared.context
     asked = {name: Asked() for name, row in context.fleets.items() if not row.command}
     address = address_of(launch.listen, "--listen")
@@ -66,7 +66,7 @@ def build_scaler(launch: Launch) -> ScalingService:
 
 
 def build_fleet(launch: Launch) -> ScalingService:
-    """Runs the local processes of all fleets with a command. Raises `UsageError`."""
+    """Build the service that runs the local worker processes of all fleets with a `command`. Raises `UsageError`."""
     context = launch.shared.context
     fleets: dict[str, tuple[FleetOptions, Workers]] = {}
     for name, row in context.fleets.items():
@@ -78,12 +78,12 @@ def build_fleet(launch: Launch) -> ScalingService:
 
 
 def scaler_of(context: Context, site: str, listen: str, cert: str, key: str, file: Path | None) -> ScalingService:
-    """The scaler without a host. `file` holds its job index."""
+    """Build a standalone KEDA scaler. `file` holds its job index."""
     check_scaler(context)
     return build_scaler(Launch(Shared(context, site, file), listen=listen, cert=cert, key=key))
 
 
 def fleet_of(context: Context, site: str, file: Path | None) -> ScalingService:
-    """The local fleet without a host. `file` holds its job index."""
+    """Build a standalone service for local worker fleets. `file` holds its job index."""
     check_fleet(context)
     return build_fleet(Launch(Shared(context, site, file)))

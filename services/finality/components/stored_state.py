@@ -19,7 +19,10 @@ __all__ = ["NOTES", "OTHER", "TOPICS", "Behaviour", "notes_to_restore"]
 
 
 class Behaviour(NamedTuple):
-    """kinds: their names, separated by spaces. restore: "" for notes that a restore leaves out."""
+    """How some kinds of stored state are treated in a failover and in a restore.
+
+    `kinds` has their names, separated by spaces. `restore` is "" for records of the notes topic that are not restored.
+    """
 
     kinds: str
     failover: str
@@ -61,7 +64,9 @@ OTHER = (
 
 
 def notes_to_restore(store: Store) -> Notes:
-    """The archived notes, with authentication required and all actions paused."""
+    """Return the archived records of the notes topic, changed so that authentication is required and actions are
+    paused.
+    """
     notes = archived_notes(store, frozenset(kind for row in NOTES if not row.restore for kind in row.kinds.split()))
     now = time.time_ns()
     lock(notes, now)

@@ -15,14 +15,16 @@ __all__ = ["COMPONENTS", "Component"]
 
 
 class Component(NamedTuple):
-    """How to run one service.
+    """Describes how to build and run one service.
 
-    factory: `module:function` in this package; the function takes a `Launch` and returns a `Loop`. permissions: the
-    sections of `kafka-rights.toml` that it needs. check: `module:function` that takes the configuration and raises
-    `UsageError` if the component cannot run with it. port: where it listens by default, or 0. is_served: whether
-    `finality serve` runs it with this configuration. has_replica: it runs under a replica id. has_generation: it is
-    bound to one topic generation and must be rebuilt after a failback creates the next one. needs_index: it cannot
-    work without the job index, so `finality serve` stays ready without it if that index is shared.
+    - `factory`: `module:function` in this package. The function takes a `Launch` and returns a `Loop`.
+    - `permissions`: the sections of `kafka-rights.toml` that it needs.
+    - `check`: `module:function` that takes the configuration, and raises `UsageError` if the component cannot use it.
+    - `port`: where it listens by default, or 0.
+    - `is_served`: whether `finality serve` runs it with this configuration.
+    - `has_replica`: it runs under a replica ID.
+    - `has_generation`: it is bound to one topic generation, and must be rebuilt after a failback creates the next.
+    - `needs_index`: it requires the job index. If that is shared, `finality serve` stays ready without the component.
     """
 
     factory: str
@@ -66,7 +68,10 @@ def _has_second_site(context: Context) -> bool:
 
 
 def _has_actions(context: Context) -> bool:
-    """The executor holds credentials and runs programs, so it starts only once an action is allowed to do something."""
+    """Whether to start the executor.
+
+    It holds credentials and runs programs, so it starts only if an action is allowed.
+    """
     return has_actions(context)
 
 

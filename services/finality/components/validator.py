@@ -31,8 +31,11 @@ __all__ = ["ValidatorOptions", "ValidatorService", "build", "check", "validator_
 
 
 class ValidatorOptions(NamedTuple):
-    """listen: the gRPC address. cert, key: PEM files for TLS, or "". file: the job index; None uses a temporary one.
-    look_s: the time between two checks of the open jobs. closed: called when the service closes."""
+    """The options of a validator that serves the gRPC job stream at `listen`.
+
+    `cert` and `key` are PEM files for TLS, or "". `file` is the job index, or None for a temporary one. `look_s` is the
+    interval between checks of the open jobs. `closed` is called when the service closes.
+    """
 
     listen: Address
     cert: str = ""
@@ -44,7 +47,7 @@ class ValidatorOptions(NamedTuple):
 
 
 def _stream_class() -> type[JobStream]:
-    """gRPC is part of an extra and costs memory, so only a validator with an address imports it."""
+    """Import and return `JobStream`. gRPC is optional and costs memory, so only a validator that listens imports it."""
     try:
         from finality.api.stream.service import JobStream
     except ModuleNotFoundError as error:
@@ -109,7 +112,7 @@ def _alerting(shared: Shared, clock: Clock, on_failure: ExitStack) -> Alerting:
 
 
 def build(launch: Launch) -> Validator:
-    """The validator, with the gRPC job stream if `launch.listen` is set."""
+    """Build the validator, with the gRPC job stream if `launch.listen` is set."""
     if launch.listen:
         return _with_stream(launch, LOOK_S)
     shared, clock = launch.shared, SystemClock()
@@ -143,5 +146,5 @@ def _with_stream(launch: Launch, look_s: float) -> ValidatorService:
 def validator_of(
     context: Context, site: str, listen: str, cert: str, key: str, file: Path | None, look_s: float = LOOK_S
 ) -> ValidatorService:
-    """The validator and its stream without a host. `file` holds its job index."""
+    """Build a standalone validator with its gRPC job stream. `file` holds its job index."""
     return _with_stream(Launch(Shared(context, site, file), listen=listen, cert=cert, key=key), look_s)

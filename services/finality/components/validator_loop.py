@@ -1,10 +1,10 @@
-"""The validator: its loop follows the job index, and runs the tasks in `validator_tasks.py`.
+"""The validator's main loop, which updates the job index and runs the tasks in `validator_tasks.py`.
 
-No task can delay a notification. One thread delivers the job alerts. Another follows the index and reads the new
-outcomes in place of the loop while that is stuck in a task.
+No task can delay a notification. One thread delivers the job alerts. Another updates the index and reads new outcomes
+while the main loop is stuck in a task.
 
-One validator of each site holds that site's lease. Only the holder at the active site sends job alerts, and the others
-read from the notes what was sent.
+One validator of each site holds that site's lease. Only the lease holder at the active site sends job alerts. The other
+validators read what was sent from the notes topic.
 """
 
 from __future__ import annotations
@@ -51,7 +51,7 @@ _IDLE_GAUGES = ("finality_drifting_jobs", "finality_at_risk_jobs", "finality_fai
 
 
 class _Inbox(Subscriber):
-    """Keeps what the index reports until the validator's own thread takes it."""
+    """Queues the job index's notifications until the validator's main thread processes them."""
 
     def __init__(self) -> None:
         self.starts = 0
@@ -75,9 +75,10 @@ class _Inbox(Subscriber):
 
 
 class Validator:
-    """A `Loop`. It checks open jobs every `look_s` seconds. `pool` runs probes and slow reads.
+    """The validator service, which evaluates alerts and schedules. It checks open jobs every `look_s` seconds.
 
-    `notes` must not be those of `alerting`, because another thread writes to those. Both are closed along with this.
+    `pool` runs probes and slow reads. `notes` must not be the instance that `alerting` uses, because another thread
+    writes to that. Closing the validator closes both.
     """
 
     def __init__(
@@ -131,11 +132,14 @@ class Validator:
 
     @property
     def minds(self) -> bool:
-        """Whether a finding about expected runs has not been written yet."""
+        """Whether the schedule checker has results about expected runs that are not written yet."""
         return self._tasks is not None and self._tasks.schedules.is_behind
 
     def step(self) -> int:
-        """Raises `DependencyError` while the index cannot advance. Alerts that are open are still delivered then."""
+        """Update the job index, and run the tasks that are due.
+
+        Raises `DependencyError` while the index cannot advance. Open alerts are still delivered then.
+        """
         for thread in self._threads:
             thread.require_alive()
         if self._check_lease():
@@ -197,7 +201,7 @@ class Validator:
             thread.close()
 
     def _check_lease(self) -> bool:
-        """Return whether the lease is held. While it is only in doubt, the tasks pause and keep their state."""
+        """Return whether the lease is held. While its state is uncertain, the tasks pause but keep their state."""
         is_held = self._lease.is_held()
         if not self._lease.is_owner:
             self._stand_by()

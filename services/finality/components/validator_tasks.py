@@ -57,7 +57,10 @@ _PATIENCE_S = 5.0  # for the first read of the contracts
 
 
 class ActiveTasks:
-    """One thread runs them all, and periodic ones run every `every_s`. `notes` must not be those of `alerting`."""
+    """The tasks that the validator runs on one thread while its site is active. Periodic ones run every `every_s`.
+
+    `notes` must not be the instance that `alerting` uses.
+    """
 
     def __init__(
         self,
@@ -157,7 +160,7 @@ class ActiveTasks:
         return self._table.step()
 
     def read_outcomes(self) -> int:
-        """Pass the next entries to the outbox, and return their number. Any thread may call this."""
+        """Pass the next certified entries to the alert outbox, and return their number. Any thread may call this."""
         with self._alerting.lock:
             return self._problems.step()
 
@@ -209,14 +212,20 @@ class ActiveTasks:
         close_removed(contract_history(self._site), self._alerting)
 
     def _with_contracts(self, use: Callable[[list[Contract]], Iterator[None] | None]) -> Iterator[None] | None:
-        """Before the first read, an empty list would look as if every contract had been removed."""
+        """Call `use` with the contracts, unless they are not loaded yet.
+
+        An empty list would look as if all had been removed.
+        """
         return None if self._contracts is None else use(self._contracts)
 
     def _watch_schedules(self, contracts: list[Contract]) -> None:
         self.schedules.watch(contracts, self._history)
 
     def _check_drift(self, drift: Drift, every_s: float) -> Iterator[None]:
-        """Drift counts checks, so they keep their interval, and pause while Finality itself is what keeps jobs open."""
+        """Check open jobs for drift, at most once per interval, because drift is measured by counting checks.
+
+        The checks pause while a fault in Finality itself keeps jobs open.
+        """
         now = self._clock.wall_ns()
         monitors = [row for row in PRESENCES.all(self._notes.notes, now).values() if row.site == self._site.name]
         findings = [one for row in monitors if row.is_alive(now // 10**6) for one in row.findings]
@@ -237,7 +246,7 @@ class ActiveTasks:
         publish_names(self._index.jobs, self._context.alerts.receivers, self._notes.notes, self._clock.wall_ns())
 
     def _now(self) -> int:
-        """The wall clock, or log time where that follows the events."""
+        """Return the wall-clock time in ns, or the log time at a site where events drive log time."""
         has_ticks = self._site.genesis.parameters.log_time == "ticks"
         return self._clock.wall_ns() if has_ticks else self._index.jobs.newest_second() * 10**9
 
@@ -245,7 +254,7 @@ class ActiveTasks:
         return [row.contract for row in applied_contracts(self._site).values()]
 
     def _read_with_history(self) -> list[Contract]:
-        """The history is read second, so that it is never older than the contracts."""
+        """Read the applied contracts, and then their history if they changed, so that the history is never older."""
         applied = applied_contracts(self._site).values()
         commands = [(row.epoch, row.number) for row in applied]
         if commands != self._history_of:

@@ -32,7 +32,7 @@ Readable = Path | DocumentFile
 
 
 def content_of(file: Readable | str, limit: int) -> bytes:
-    """The first `limit` bytes. Raises `OSError`."""
+    """Return the first `limit` bytes of a local or submitted file. Raises `OSError`."""
     if isinstance(file, DocumentFile):
         return file.content[:limit]
     with Path(file).open("rb") as opened:
@@ -40,7 +40,7 @@ def content_of(file: Readable | str, limit: int) -> bytes:
 
 
 def read_files(paths: Iterable[Path], expected: str = "a file or folder that exists") -> list[DocumentFile]:
-    """Raises `DependencyError` for a file that cannot be read."""
+    """Read files into `DocumentFile`s. Raises `DependencyError` for a file that cannot be read."""
     found = []
     for path in paths:
         try:
@@ -51,7 +51,10 @@ def read_files(paths: Iterable[Path], expected: str = "a file or folder that exi
 
 
 def folder_files(paths: Sequence[Path]) -> list[DocumentFile]:
-    """These files, and the YAML and JSON files in these folders. Raises `UsageError` for none or too many."""
+    """Read the given files, and the YAML and JSON files in the given folders.
+
+    Raises `UsageError` for none or too many.
+    """
     files = list(dict.fromkeys(_files_of(paths)))
     if not files or len(files) > _MOST_FILES:
         raise UsageError(
@@ -61,7 +64,9 @@ def folder_files(paths: Sequence[Path]) -> list[DocumentFile]:
 
 
 def _files_of(paths: Sequence[Path]) -> Iterator[Path]:
-    """Hidden files and folders, such as `.github`, are left out."""
+    """Yield the given files, and the YAML and JSON files in the given folders, except in hidden paths such as
+    `.github`.
+    """
     for path in paths:
         if not path.is_dir():
             yield path

@@ -12,6 +12,6 @@ __all__ = ["verdict_of"]
 
 
 def verdict_of(outcome: str, contract: str, marks: Collection[str] = ()) -> Achieved | None:
-    """What one outcome adds to the share, or None if it adds nothing."""
+    """Return one outcome's contribution to the counts of met and missed contracts, or None if it does not count."""
     found = Achieved(int(outcome == "SATISFIED"), int(bool(miss_cause(outcome, "", contract, marks))))
     return found if found.all and contract not in ("", BUILT_IN) else None

@@ -66,7 +66,7 @@ class _ListedNotes(NoteStore):
 
 
 def alert_routes(access: Access, listing: Listing, notes: Gate | None = None) -> Router:
-    """The routes for the job alerts and silences of a listing, or for those of a gate, which can also change them."""
+    """Return the routes for job alerts and silences: read-only from `listing`, or writable if `notes` is given."""
     backend = Backend(lambda: Context(sites={}))
     backend.notes = _ListedNotes(listing) if notes is None else notes.notes
     return job_alert_routes(backend, access, is_read_only=notes is None)

@@ -17,13 +17,13 @@ __all__ = ["FollowedIndex", "Heard"]
 
 
 class Heard:
-    """Receives what the index reads."""
+    """A listener that the job index notifies of changed jobs and other log entries."""
 
     def changed(self, changes: Sequence[Change]) -> None:
-        """These jobs changed, and the index holds them."""
+        """Called with the changed jobs, after the index has stored them."""
 
     def other(self, partition: int, entry: CertifiedEntry) -> None:
-        """An entry that does not describe the state of a job."""
+        """Called with each log entry that does not describe the state of a job."""
 
 
 class _Feed(ChangeFeed):

@@ -68,7 +68,7 @@ class _Parts(NamedTuple):
 
 
 class Given(ServedBackend):
-    """It takes the fields of `_Parts`, and has them as attributes. It never opens a site."""
+    """A backend built from the callbacks in `_Parts`, which are also its attributes. It never opens a site."""
 
     _fields = _Parts._fields
 
@@ -92,7 +92,7 @@ class Given(ServedBackend):
         return Given(*self._parts._replace(**changes))
 
     def opened(self) -> OpenSite:
-        """Raise `UsageError`."""
+        """Raise `UsageError`, because this backend has no site to open."""
         read_only()
 
     def has_receivers(self) -> bool:
@@ -125,7 +125,7 @@ class _Contracts(ContractStore):
         self._parts = parts
 
     def __call__(self) -> list[Applied]:
-        """`Given.contracts` was a function."""
+        """Return the applied contracts. In earlier releases, `Given.contracts` was a function."""
         return self._parts.contracts()
 
     def applied(self, freshness: Freshness = Freshness.RECENT, patience_s: float = PATIENCE_S) -> list[Applied]:
@@ -185,7 +185,10 @@ class _Status(StatusStore):
     def dead_letters(
         self, freshness: Freshness = Freshness.RECENT, partition: int | None = None
     ) -> tuple[Iterable[Letter], DeadLetterTopics]:
-        """Each letter comes with the name of its source, which becomes the ID and the name of its topic."""
+        """Return the dead letters from the `letters` callback.
+
+        Each one's source name serves as its topic's ID and name.
+        """
         rows = [row for row in self._parts.letters() if partition in (None, row[0].partition)]
         letters = [letter._replace(origin=SourceOffset(source, 0, 0)) for letter, source in rows]
         return letters, DeadLetterTopics({source: source for _, source in rows})

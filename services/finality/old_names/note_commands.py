@@ -1,4 +1,4 @@
-"""Direct access to the notes as earlier releases offered it. The commands now use `finality.api.operations`."""
+"""Direct access to alerts, silences and action requests, as in earlier releases. Commands now use `api.operations`."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""`finality.api.noted` of earlier releases. Its class is now the backend's store of the notes."""
+"""Keeps `finality.api.noted` of earlier releases importable. Its class is now `NoteStore`."""
 
 from finality.api.backend.notes import NoteStore as Noted
 from finality.features.actions.request_history import ORDER

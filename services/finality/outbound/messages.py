@@ -11,7 +11,7 @@ _LONGEST_RETRY_AFTER_S = 86_400.0
 
 
 class Request(NamedTuple):
-    """Header names are case-insensitive; of two equal names the later one is sent."""
+    """An outbound HTTP request. Header names are case-insensitive, and of two equal names the later one is sent."""
 
     method: str
     url: str
@@ -20,7 +20,10 @@ class Request(NamedTuple):
 
 
 class Response(NamedTuple):
-    """headers: by lower-case name. body: cut at the size limit. body_error: why the body ended early, or ""."""
+    """An HTTP response. `headers` has lower-case names, and `body` is truncated at the size limit.
+
+    `body_error` is why the body ended early, or "".
+    """
 
     status: int
     headers: Mapping[str, str]

@@ -19,9 +19,14 @@ _LOOPBACK = ("127.0.0.1", "localhost", "::1")
 
 
 class Route(NamedTuple):
-    """proxy: `DIRECT`, `ENVIRONMENT` or a URL. ca_file: a PEM file with CAs to trust. allowed: URL prefixes that may be
-    requested; None allows all. system_cas: whether the system's CAs are trusted in addition to those in ca_file.
-    cert_file, key_file: a client certificate and its key, as PEM files."""
+    """The proxy, TLS settings and allow-list of outbound requests.
+
+    - `proxy`: `DIRECT`, `ENVIRONMENT` or a URL.
+    - `ca_file`: a PEM file with CAs to trust.
+    - `allowed`: the URL prefixes that may be requested. None allows all.
+    - `system_cas`: whether the system's CAs are trusted in addition to those in `ca_file`.
+    - `cert_file`, `key_file`: a client certificate and its key, as PEM files.
+    """
 
     proxy: str = DIRECT
     ca_file: str = ""
@@ -55,7 +60,10 @@ class Route(NamedTuple):
         return proxy if "://" in proxy else f"http://{proxy}"
 
     def tls_context(self) -> SSLContext:
-        """Reads the CAs each time, so that a rotated file needs no restart. Raises `OSError` for an unusable file."""
+        """Build a TLS context. It reads the CAs each time, so a rotation needs no restart.
+
+        Raises `OSError` for an unusable file.
+        """
         import ssl
 
         context = ssl.create_default_context(cafile=None if self.system_cas else self.ca_file or None)
@@ -70,7 +78,8 @@ class Route(NamedTuple):
         return context
 
     def checked(self, section: str) -> Route:
-        """This route, or a `UsageError` if its CA file is unusable. section: the configuration table that set it.
+        """Return this route, or raise `UsageError` if its CA file is unusable. `section` is the configuration table
+        that set it.
 
         A service calls this when it starts. The loader does not, since other machines need not have the file.
         """

@@ -63,7 +63,7 @@ class ActionRequest:
 
 
 class Plugin:
-    """The life cycle of every plugin. `settings` is the table `plugins.NAME.settings`."""
+    """The base class of all plugins, with their life cycle methods. `settings` is the table `plugins.NAME.settings`."""
 
     def __init__(self, settings: Mapping[str, Any]) -> None:
         self.settings = settings
@@ -102,5 +102,8 @@ class ReceiverPlugin(Plugin):
     """Delivers job alerts."""
 
     def send(self, alert: Mapping[str, Any]) -> None:
-        """Deliver the document of a webhook, with an `id` that is the same in retries. Raises `Reject` or `Retry`."""
+        """Deliver an alert in the webhook payload format.
+
+        Its `id` is the same in retries. Raises `Reject` or `Retry`.
+        """
         raise NotImplementedError

@@ -78,7 +78,7 @@ class _Child:
         self._plugin.send(alert)
 
     def _metrics(self) -> dict[str, float]:
-        """A mistake in the metrics must not turn a finished action into a failed one."""
+        """Return the plugin's metrics, or {} on any error, which must not turn a finished action into a failed one."""
         try:
             found = islice(self._plugin.metrics().items(), _MOST_METRICS) if self._is_started else ()
             return {str(name)[:64]: float(value) for name, value in found if math.isfinite(value)}

@@ -169,7 +169,10 @@ class ManagedPlugin:
         self._report("plugin_failed", text, "error", plugin=self.name)
 
     def _masked(self, reply: Reply) -> Reply:
-        """Exceptions often quote their input, and these texts reach dead letters, API clients and the status."""
+        """Mask secrets in a reply's error text.
+
+        Exceptions often quote their input, and the text reaches dead letters and clients.
+        """
         if reply.result == "ok":
             return reply
         text = re.sub(r"://[^/@\s]+@", "://***@", reply.text)

@@ -21,9 +21,10 @@ _STACK_LINES = 12
 
 
 class Reply(NamedTuple):
-    """result: ok, rejected, retry, failed (it raised or crashed), hung, or skipped (the plugin did not get the call).
+    """The result of one plugin call.
 
-    text: the reason for any other result than ok. stack: where a call hung.
+    `result` is ok, rejected, retry, failed (the plugin raised or crashed), hung, or skipped (it did not get the call).
+    `text` is the reason for any result other than ok. `stack` shows where a call hung.
     """
 
     result: str
@@ -98,7 +99,10 @@ class PluginProcess:
         return Reply("hung", f"{name}() did not return within {timeout_s:g} s", stack=stack)
 
     def _exchange(self, request: bytes, timeout_s: float, end: bytes) -> bytes:
-        """Time is counted in slices, so that a pause of the whole machine does not use it up."""
+        """Write a request to the child process, and read until `end` or the timeout.
+
+        Time is counted in short slices, so that a pause of the whole machine does not use up the timeout.
+        """
         writer, reader = (pipe.fileno() for pipe in self._pipes)
         waiting = select.poll()
         waiting.register(reader, select.POLLIN)

@@ -66,7 +66,10 @@ class Plugins:
         return reply
 
     def _map(self, name: str, **arguments: Any) -> Reply:
-        """While a reload is on trial, the previous plugin maps what the new one cannot."""
+        """Map a record with a source plugin.
+
+        During a reload's trial period, fall back to the previous plugin if the new one fails.
+        """
         reply = self.call(name, "source", "map", **arguments)
         plugin = self.current.get(name)
         if reply.result == "ok" or plugin is None or not plugin.options.enabled:

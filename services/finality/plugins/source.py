@@ -22,7 +22,7 @@ _CODES = {"rejected": "PLUGIN_REJECTED", "failed": "PLUGIN_FAILED"}
 
 
 class PluginSource:
-    """`call` passes one record to the plugin."""
+    """Adapts a source plugin to the `Source` interface. `call` passes one record to the plugin."""
 
     takes = order = identity = "defined by the plugin"
 
@@ -32,7 +32,7 @@ class PluginSource:
         self._keys = Keys(settings, name, ("run",))
 
     def looks_like(self, value: bytes, headers: Headers) -> bool:
-        """A plugin gets only the records of its own topics."""
+        """Return False. A plugin is never auto-detected, and gets only the records of its own topics."""
         return False
 
     def map(self, value: bytes, headers: Headers) -> Mapped:

@@ -39,7 +39,7 @@ At = Annotated[
 
 
 def scaling_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
-    """`/api/v1/achievement`, `/api/v1/fleets` and `/api/v1/decisions`."""
+    """Return the routes `/api/v1/achievement`, `/api/v1/fleets` and `/api/v1/decisions`."""
 
     @get("/achievement", summary="Get contract achievement", responses=may_answer(), sync_to_thread=True)
     def achievement(
@@ -116,7 +116,10 @@ def _row(kind: JobKind, found: Achieved) -> AchievedRow:
 
 
 def _sees(backend: ServedBackend, visitor: Visitor, name: str) -> bool:
-    """A fleet reveals data about all its jobs, so a caller sees it only with access to all of the fleet's tenants."""
+    """Whether the caller may see a fleet.
+
+    That needs access to all of its tenants, because it reveals data about all its jobs.
+    """
     if visitor.tenants is None:
         return True
     options = backend.settings.fleets.get(name.rpartition("/")[2])

@@ -121,7 +121,9 @@ def _zone(name: str) -> ZoneInfo:
 
 
 def _days(backend: ServedBackend, row: SeriesRuns, zone: ZoneInfo, now: int) -> list[SeriesDay]:
-    """Twelve weeks that start on a Monday and normally end today."""
+    """Return the series' calendar: run counts per day, for twelve weeks that start on a Monday and normally
+    end today.
+    """
     latest, today = (datetime.fromtimestamp(at // 10**9, zone).date() for at in (row.runs[0].began, now))
     last = max(latest, min(today, latest + timedelta(days=_IDLE_DAYS)))
     first = last - timedelta(weeks=_WEEKS - 1, days=last.weekday())

@@ -26,7 +26,7 @@ Ask = Request[Any, Any, Any]
 
 
 def site_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
-    """Return these routes, whose paths are below `/api/v1`."""
+    """Return the routes for sites, partitions, system alerts, failovers and dead letters."""
 
     @get("/partitions", summary="List partitions", responses=may_answer(), sync_to_thread=True)
     def partitions() -> list[Partition]:

@@ -40,7 +40,7 @@ _EVENTS = ResponseSpec(StreamEvent, generate_examples=False, description="Events
 
 
 def stream_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
-    """`/api/v1/events/stream`."""
+    """Return the route `/api/v1/events/stream`, which streams job changes as server-sent events."""
 
     missed = MissedJobs(backend.runs.index)
 

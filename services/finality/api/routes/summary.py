@@ -33,7 +33,7 @@ _WithBroken = Annotated[bool, Parameter(description="If false, the field `broken
 
 
 def summary_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
-    """`/api/v1/summary`."""
+    """Return the route `/api/v1/summary`, which serves the dashboard's overview."""
 
     @get("/summary", summary="Get a summary", responses=may_answer(), sync_to_thread=True)
     def summary(request: Request[Any, Any, Any], broken: _WithBroken = True) -> Summary:
@@ -69,7 +69,7 @@ def _newest(row: BrokenContract) -> datetime:
 
 
 def _time(job: Job) -> datetime:
-    """Times with and without a fraction do not sort as text."""
+    """Parse a job's time for sorting. Timestamps with and without a fraction do not sort correctly as text."""
     return datetime.fromisoformat(job.time or "1970-01-01T00:00:00Z")
 
 

@@ -34,12 +34,12 @@ class Layer:
         return len(self.content) * 8
 
     def holds(self, places: list[int]) -> bool:
-        """Whether all of these bits are set."""
+        """Whether the bits at all of a key's hash positions are set."""
         content, size = self.content, self.size
         return all(content[(place % size) >> 3] >> (place % size & 7) & 1 for place in places)
 
     def put(self, places: list[int]) -> None:
-        """Set these bits."""
+        """Add a key by setting the bits at its hash positions."""
         self.jobs += 1
         for place in places:
             bit = place % self.size

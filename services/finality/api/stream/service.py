@@ -29,7 +29,9 @@ _said = msgspec.json.Decoder(Run)
 
 
 class _FilteredFeed(ChangeFeed):
-    """Adds each outcome to the filter before any stream receives the job, so that no client can miss one."""
+    """A change feed that adds each outcome to the Bloom filter before streams receive the job, so no client can miss
+    one.
+    """
 
     def __init__(self, jobs: IndexReader, retention_s: float, redacted: Callable[[], frozenset[str]]) -> None:
         super().__init__(redacted)

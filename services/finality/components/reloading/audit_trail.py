@@ -46,9 +46,10 @@ def difference(before: Flat, after: Flat) -> tuple[dict[str, Any], dict[str, Any
 
 
 class Trail:
-    """Entries wait in memory until `flush` has written them. One thread at a time may use it.
+    """Queues audit trail entries about settings until `flush` writes them. One thread at a time may use it.
 
-    `notes` opens the notes, or is None if this process may not write them. `role` is the service with its replica.
+    `notes` opens the notes topic, or is None if this process may not write to it. `role` is the service with its
+    replica.
     """
 
     def __init__(self, notes: Callable[[], Followed] | None, site: str, role: str) -> None:
@@ -58,7 +59,9 @@ class Trail:
         self._waiting: deque[Callable[[Notes], None]] = deque(maxlen=_MOST)
 
     def started(self, settings: Flat) -> None:
-        """Compare the settings with those that this service used last."""
+        """Queue an audit entry for the case that the settings at startup differ from those that this service
+        used last.
+        """
 
         def write(notes: Notes) -> None:
             known, now = _IN_USE.get(notes, self._name, time.time_ns()), _shared(settings)
@@ -69,7 +72,7 @@ class Trail:
         self._waiting.append(write)
 
     def record(self, action: str, before: Flat, after: Flat, reason: str) -> None:
-        """Add a reload. Settings that were rolled back or rejected are shown as the change that was attempted."""
+        """Queue an audit entry for a reload. A rejected or rolled-back reload shows the change that was attempted."""
 
         def write(notes: Notes) -> None:
             comment = f"{action}: {reason}" if reason else action
@@ -80,7 +83,7 @@ class Trail:
         self._waiting.append(write)
 
     def flush(self) -> None:
-        """Write what is waiting. The shared consumer retries what Kafka does not accept at once."""
+        """Write the queued audit entries. The shared notes client retries any that Kafka does not accept at once."""
         if self._waiting and self._notes is not None:
             with suppress(FinalityError), closing(self._notes()) as followed:
                 while self._waiting:

@@ -1,4 +1,4 @@
-"""A host with reloading, plugins and reports, as `finality run` and `finality serve` use it."""
+"""Runs the process of `finality run` or `finality serve`, with settings reloads, plugins and status reports."""
 
 from __future__ import annotations
 
@@ -50,7 +50,10 @@ class Logging:
 
 
 class Origin(NamedTuple):
-    """load: reads the settings again. select: the components that this process runs with them."""
+    """The source of a process's settings.
+
+    `load` reads them again, and `select` returns the components to run with them.
+    """
 
     load: Callable[[], Context]
     select: Callable[[Context], Sequence[str]]
@@ -95,7 +98,10 @@ def run_process(host: Host, main: Runner, launch: Launch, logging: Logging, orig
 
 
 def _writes_notes(context: Context, selected: Sequence[str]) -> bool:
-    """The notes also hold the API's tokens, so the engine's services have no permission to write them."""
+    """Whether a selected component may write the notes topic.
+
+    The engine's services may not, because it holds API tokens.
+    """
     names = Names.of(context.namespace)
     rights = [right for name in selected for part in COMPONENTS[name].permissions for right in rights_of(part, names)]
     return bool(context.sites) and any((right.name, right.operation) == (names.notes, "WRITE") for right in rights)

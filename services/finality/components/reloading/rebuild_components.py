@@ -23,13 +23,15 @@ class Stopping(Exception):
 
 
 def component_of(runner: Runner) -> str:
-    """A runner's row in the table of components. The voter of `finality serve` changes its label with the role."""
+    """Return a runner's name in `COMPONENTS`. Under `finality serve`, the label `standby` means the reconciler."""
     name = runner.labels["service"]
     return "reconciler" if name == "standby" and not runner.policy.is_main else name
 
 
 class Swap:
-    """One reload of the components named in `readers`, and of the supervisor if there is one."""
+    """Drains, rebuilds and health-checks the components in `readers`, and the supervisor if any, for one settings
+    reload.
+    """
 
     def __init__(self, host: Host, readers: Collection[str]) -> None:
         self._host = host
@@ -118,7 +120,10 @@ class Swap:
         return _failure(runners, receivers, plugins, is_final=True)
 
     def accept(self) -> None:
-        """End the trial. A component that failed in its last moment is built once more, and its error counts then."""
+        """End the trial period of the new settings.
+
+        A component that failed just before is rebuilt, and a further error is then handled normally.
+        """
         self._host.is_on_trial = False
         for runner in self._host.runners():
             runner.is_on_trial = False
@@ -140,7 +145,10 @@ def _hindrance(runner: Runner) -> str:
 def _failure(
     runners: Sequence[Runner], receivers: Collection[str], plugins: Mapping[str, ManagedPlugin], is_final: bool
 ) -> str:
-    """What has gone wrong so far. Errors that a later success would excuse count only at the end."""
+    """Return the first failure seen with the new settings, or "".
+
+    Errors that a later success can clear count only if `is_final`.
+    """
     for runner in runners:
         if runner.trial_error:
             return f"{runner.name}: {runner.trial_error}"

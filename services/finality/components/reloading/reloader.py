@@ -44,9 +44,11 @@ _NAMED = 8
 
 
 class Hooks(NamedTuple):
-    """load: reads the settings. select: the components for them. open_log: applies the log level, and masks secrets.
+    """The callbacks of a `Reloader`.
 
-    record: adds the action, the settings before and after, and a reason to the audit trail. flush: writes it.
+    `load` reads the settings, and `select` returns the components for them. `open_log` applies the log level and masks
+    secrets. `record` queues an audit entry with the action, the settings before and after, and a reason. `flush` writes
+    the queued entries.
     """
 
     load: Callable[[], Context]
@@ -59,7 +61,10 @@ class Hooks(NamedTuple):
 
 
 class Revision(NamedTuple):
-    """One state of the settings. usable: as the components get them. flat: with a hash of each file that they name."""
+    """One version of the settings.
+
+    `usable` is the form that the components receive. `flat` is the flattened form, with a hash of each referenced file.
+    """
 
     context: Context
     usable: Context
@@ -81,11 +86,14 @@ class _Files:
 
 
 class _Later(FinalityError):
-    """The same files may work later, because the cause is outside of them."""
+    """A reload failed for a reason outside the settings files, so it is retried later."""
 
 
 class Reloader:
-    """`good` holds the last good settings. `error` says why the files are not in use, or is ""."""
+    """Watches the settings files, and reloads them.
+
+    `good` holds the last good settings. `error` is why the current files are not in use, or "".
+    """
 
     def __init__(self, host: Host, shared: Shared, hooks: Hooks) -> None:
         """Validate the first settings and apply them. Raises `UsageError`."""
@@ -251,7 +259,10 @@ class Reloader:
         return self._seen == seen != self._tried
 
     def _signature(self) -> list[object]:
-        """`stat` follows links, so this also notices that Kubernetes has pointed a volume to a new folder."""
+        """Return the `stat` data of the watched files.
+
+        It follows links, so it also changes when Kubernetes updates a volume.
+        """
         found: list[object] = []
         for file in (self._path, *self._tls.values(), *self._files.all()):
             try:
@@ -272,7 +283,7 @@ def needed_plugins(revision: Revision) -> dict[str, ManagedPlugin]:
 
 
 def _changed_receivers(new: Revision, keys: list[Key], plugins: Mapping[str, ManagedPlugin]) -> list[str]:
-    """A list of allowed destinations does not change how a receiver is reached, so it puts none on trial."""
+    """Return the receivers to health-check after a reload. A change of only their `allow` list needs no check."""
     named = {key[2] for key in keys if key[:2] == ("alerts", "receivers") and key[3:4] != ("allow",)}
     is_route = any(key[:2] in (("alerts", "proxy"), ("alerts", "ca_file")) for key in keys)
     receivers = new.usable.alerts.receivers

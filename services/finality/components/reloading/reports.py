@@ -33,7 +33,10 @@ _TEXT = 400
 
 
 class Reports:
-    """`role` is the service, with its replica if it has one."""
+    """Publishes this process's status to the `processes` topic.
+
+    `role` is the service, with its replica if it has one.
+    """
 
     def __init__(self, reloader: Reloader, shared: Shared, role: str) -> None:
         self._reloader = reloader
@@ -68,7 +71,7 @@ class Reports:
             self._send(msgspec.structs.replace(self.report(), has_stopped=True), _LAST_S)
 
     def report(self) -> ProcessReport:
-        """The current state."""
+        """Return this process's current status report."""
         reloader = self._reloader
         good, fingerprint, sections = self._fingerprints()
         return ProcessReport(
@@ -108,7 +111,7 @@ class Reports:
         return hashed
 
     def _send(self, report: ProcessReport, wait_s: float = 0.0) -> str:
-        """Returns the error of this or an earlier report, or ""."""
+        """Publish a report, and return the delivery error of this or an earlier report, or ""."""
         good = self._reloader.good
         with self._lock, suppress(FinalityError):
             if self._stop.is_set() and not report.has_stopped:

@@ -85,9 +85,9 @@ def require_rules(context: Context) -> None:
 
 
 def usable(context: Context, components: Collection[str]) -> Context:
-    """The settings as the components get them. Raises `UsageError`.
+    """Return the settings in the form that the components receive. Raises `UsageError`.
 
-    Receivers hold their keys, so that the last good settings do not depend on a key file that is overwritten later.
+    Receivers' key files are read in, so that the last good settings do not depend on a file that is overwritten later.
     A receiver whose plugin is turned off is left out.
     """
     if "validator" not in components:

@@ -32,7 +32,7 @@ _TIMEOUT_S = 30.0
 
 
 def prepare_site(context: Context, name: str, partitions: int, log_time: str) -> OpenSite:
-    """The site, with its topics. `partitions` and `log_time` apply to a new installation only.
+    """Create the site's missing topics, and open it. `partitions` and `log_time` apply to a new installation only.
 
     Raises `DependencyError` while a needed site is unreachable, and `UsageError` if an installation has lost topics.
     """
@@ -51,7 +51,7 @@ def prepare_site(context: Context, name: str, partitions: int, log_time: str) ->
 
 
 def require_permissions(site: OpenSite, sections: Iterable[str]) -> None:
-    """Raise `UsageError` if the Kafka user lacks a permission that one of these sections of the list grants."""
+    """Raise `UsageError` if the Kafka user lacks a permission from these sections of `kafka-rights.toml`."""
     wanted = dict.fromkeys(right for section in sections for right in required_rights(section, site.names))
     refuse_missing(site.kafka, list(dict.fromkeys(missing_rights(site.kafka, wanted))))
 
@@ -66,7 +66,9 @@ def _missing(site: OpenSite, there: set[str]) -> list[str]:
 
 
 def _lacks_genesis(site: OpenSite) -> bool:
-    """Writing the genesis to the input of the first site is the last step of a setup."""
+    """Whether setup was interrupted before its last step, which writes the genesis record to the first site's input
+    topic.
+    """
     is_first = site.home == (site.genesis.site, site.genesis.generation)
     return is_first and not all(end_offsets(site.kafka, site.names.topic("input")).values())
 

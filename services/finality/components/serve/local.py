@@ -59,7 +59,7 @@ def _try_lock(file: IO[bytes]) -> bool:
 
 
 def _await_cleanup(guarded: IO[bytes], progress: Callable[[str], None]) -> None:
-    """The guard of a killed process holds this lock until it has stopped that process's stack."""
+    """Wait until the guard process of a killed server has stopped that server's stack, and released this lock."""
     if _try_lock(guarded):
         return
     progress("waiting until the Kafka and Redis of the previous run have stopped")

@@ -17,7 +17,7 @@ VOTER = ("reconciler", "standby")  # One loop has both names, so it keeps its st
 
 
 class Task(NamedTuple):
-    """One running component. A change of any field restarts it. generations: of the topics that it is bound to."""
+    """One component to run. A change of any field restarts it. `generations` are the topic generations that it uses."""
 
     component: str
     origin: str = ""
@@ -61,7 +61,7 @@ def choose_replica(context: Context, site: str, replica: str, selected: Collecti
 
 
 def tasks_of(role: Role, selected: Sequence[str], others: Sequence[str]) -> list[Task]:
-    """What runs in a role. `others` are the other sites of the configuration."""
+    """Return the components to run at a site with this role. `others` are the other configured sites."""
     tasks: list[Task] = []
     own = (role.generation,)
     for name in selected:

@@ -29,8 +29,11 @@ class Kind(StrEnum):
 
 
 class Role(NamedTuple):
-    """generation: of the site's own topics. copies: the site to replicate from, if any. reason: why the role is not
-    settled, for the log."""
+    """A site's role in an epoch, such as active or standby.
+
+    `generation` is that of the site's own topics. `copies` is the site to replicate from, if any. `reason` explains a
+    transitional role, for the log.
+    """
 
     kind: Kind
     generation: int
@@ -45,7 +48,7 @@ class Role(NamedTuple):
 
     @property
     def is_named_active(self) -> bool:
-        """Whether the newest epoch names this site."""
+        """Whether the newest epoch makes this site the active one, even if the failover is still in progress."""
         return self.kind in (Kind.ACTIVE, Kind.TAKING_OVER)
 
 
@@ -61,7 +64,7 @@ def role_of(site: OpenSite, epoch: Epoch | None) -> Role:
 
 
 def _named(site: OpenSite, epoch: Epoch) -> Role:
-    """Return the role of the site that the epoch names.
+    """Return the role of the site that the epoch makes active.
 
     In a switchover, the copier must keep running, because it delivers the entry that hands the log over.
     """
@@ -73,9 +76,10 @@ def _named(site: OpenSite, epoch: Epoch) -> Role:
 
 
 def _other(site: OpenSite, epoch: Epoch) -> Role:
-    """Return the role of a site that the epoch does not name.
+    """Return the role of a site that is not the active one in this epoch.
 
-    Its copier must not start before the new site has all that this one wrote, or it would report the rest as lost.
+    Its copier must not start before the new site has every record that this one wrote, or it would report the rest as
+    lost.
     """
     active = epoch.active
     role = Role(Kind.STANDBY, site.home.generation, active.epoch, Home(active.site, active.generation))

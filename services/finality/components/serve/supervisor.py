@@ -1,4 +1,4 @@
-"""Keeps the running components in line with the role of the site. It is a component itself."""
+"""Starts and stops components to match the role of the site. The supervisor is a component itself."""
 
 from __future__ import annotations
 
@@ -25,10 +25,11 @@ _RESTART_S = 1.0  # A component can learn of a role change before the supervisor
 
 
 class Supervisor:
-    """A `Loop`. `launch` holds the options for all components, and `addresses` where each one listens.
+    """The loop that starts and stops components as the site's role changes.
 
-    `start` hands a component to the host, which also stops it at the end. `before` is the supervisor that was closed
-    for a reload, whose components this one takes over.
+    `launch` holds the options for all components, and `addresses` where each one listens. `start` hands a component to
+    the host, which also stops it at the end. `before` is the supervisor that was closed for a reload, whose components
+    this one takes over.
     """
 
     def __init__(
@@ -69,7 +70,7 @@ class Supervisor:
         return 0
 
     def figures(self) -> list[Figure]:
-        """The role of the site."""
+        """Return the metric that shows the site's role."""
         role = self._role
         return [Figure("finality_site_role", int(role.kind is kind), (kind.value,)) for kind in Kind] if role else []
 
