@@ -1,4 +1,4 @@
-"""Reads and writes Finality's Kafka topics: start positions, saved state, commands, notes and alerts.
+"""Reads and writes Finality's Kafka topics: resume offsets, saved state, commands, shared state (notes) and alerts.
 
 `client/` wraps librdkafka, and `setup/` creates a site's topics.
 """

@@ -53,7 +53,7 @@ class KafkaAlerts:
                 self._said[key] = told.alert
 
     def show(self, opened: Sequence[Alert], sure: Collection[int]) -> None:
-        """See `Alerts.show`."""
+        """Publish the alerts that are new or changed, and resolve those that have ended. See `Alerts.show`."""
         self._look_after_lost_ones()
         now = {alert.key: alert for alert in opened}
         for key, alert in now.items():
@@ -72,7 +72,9 @@ class KafkaAlerts:
                 del self._said[key]
 
     def close(self) -> None:
-        """See `Alerts.close`. A voter that was replaced has no next process that could resolve its alerts."""
+        """Resolve this replica's transient alerts and close the producer, because a replaced voter never restarts to do
+        so.
+        """
         for alert in self._said.values():
             if alert.name in PASSING:
                 self._tell(alert, False)

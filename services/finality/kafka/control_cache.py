@@ -22,7 +22,10 @@ _MAX_TOPICS = 16
 
 
 class ControlSnapshot(NamedTuple):
-    """A control topic from the offset `start` up to `newest`. `records` are those of `log.commands`, in their order."""
+    """A cached copy of a control topic, from offset `start` to the record `newest`.
+
+    `records` has the Kafka record of each command in `log.commands`, in the same order.
+    """
 
     log: ControlLog
     records: tuple[Record, ...] = ()
@@ -34,7 +37,7 @@ _snapshots: dict[tuple[object, ...], ControlSnapshot] = {}
 
 
 def follow_control(settings: KafkaSettings, topic: str, recheck: bool = True) -> ControlSnapshot:
-    """The topic up to its current end. Other callers share the result, so do not change it.
+    """Read a control topic to its current end through the process's cache. The result is shared, so do not change it.
 
     Without `recheck`, a topic whose end has not moved counts as unchanged. That saves fetching one record, but misses a
     replacement of exactly the same length. Raises as `read_to_end` does.
@@ -54,7 +57,7 @@ def follow_control(settings: KafkaSettings, topic: str, recheck: bool = True) ->
 
 
 def _continued(settings: KafkaSettings, topic: str, known: ControlSnapshot, end: int) -> ControlSnapshot | None:
-    """None if the topic is no longer the one that `known` was read from."""
+    """Extend a cached snapshot up to offset `end`. Return None if the topic has been replaced since it was cached."""
     if known.newest is not None and known.newest.offset < end:
         with suppress(IntegrityFault):
             records = list(read_to_end(settings, topic, 0, known.newest.offset, upto=end))

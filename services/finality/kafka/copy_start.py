@@ -68,10 +68,10 @@ def resume_copy(
 
 
 def _behind_copy_of(source: KafkaSettings, topic: str, partition: int, tail: Tail, since: CopyMark | None) -> int:
-    """Return the source offset after the first record that was copied to the source with the tail's position.
+    """Return the offset at which replication resumes when the target was the active site before.
 
-    `since` is an earlier position and its source offset. It bounds the search, because each position takes at least one
-    record.
+    That is the source offset after the first replica of the target's last record (`tail.place`). `since` is an earlier
+    position and its source offset. It bounds the search, because each position takes at least one record.
     """
     first, place = start_offsets(source, topic, (partition,))[partition], tail.place
     since = since or _first_place(source, topic, partition, first)

@@ -16,10 +16,11 @@ __all__ = ["EventWriter"]
 
 
 class EventWriter:
-    """`connect` returns a producer and the topic's number of partitions. `written` counts the acknowledged records.
+    """Writes events to a source topic, and counts in `written` the records that Kafka has acknowledged.
 
-    After a `DependencyError`, the caller must write everything since its last `flush` again. The writer then uses a new
-    producer, so that late reports about the failed attempt cannot fail the next one.
+    `connect` returns a producer and the topic's number of partitions. After a `DependencyError`, the caller must write
+    everything since its last `flush` again. The writer then uses a new producer, so that late reports about the failed
+    attempt cannot fail the next one.
     """
 
     def __init__(self, topic: str, connect: Callable[[], tuple[Appender, int]], timeout_s: float) -> None:
@@ -38,7 +39,7 @@ class EventWriter:
         return cls(topic, connect, timeout_s)
 
     def open(self) -> Appender:
-        """Connect, unless it is connected."""
+        """Return the producer, connecting first if necessary."""
         if self._appender is None:
             self._appender, self._partitions = self._connect()
         return self._appender

@@ -46,7 +46,10 @@ class IntakeBeat:
         self._is_in_flight = self._is_closed = False
 
     def beat(self) -> None:
-        """Only one beat is in flight at a time, because queued beats would later hide an outage of Kafka."""
+        """Write a heartbeat if one is due.
+
+        Only one is in flight at a time, because queued ones would hide a Kafka outage.
+        """
         with self._lock, suppress(FinalityError):
             if self._is_closed or time.monotonic() < self._retry_at:
                 return
@@ -71,7 +74,7 @@ class IntakeBeat:
 
 
 class BeatReader:
-    """Reads the times of the beats."""
+    """Reads the timestamps of a service's heartbeats from Kafka."""
 
     def __init__(self, settings: KafkaSettings, topic: str, key: bytes = _API) -> None:
         self._settings, self._topic, self._key = settings, topic, key
@@ -79,7 +82,10 @@ class BeatReader:
         self._next = 0
 
     def read(self, since: int) -> Iterator[int]:
-        """The new beats up to the topic's current end, in ns UTC. The first call starts at `since`."""
+        """Yield the time of each new heartbeat, in ns UTC, up to the topic's current end.
+
+        The first call starts at `since`.
+        """
         end = end_offsets(self._settings, self._topic, (0,), timeout_s=_CALL_S)[0]
         if self._consumer is None:
             self._next = offsets_at(self._settings, self._topic, (0,), max(0, since // 10**6))[0]
@@ -98,9 +104,10 @@ class BeatReader:
 
 
 class IntakeWatch:
-    """Finds the gaps between beats. At a site without an API, a gap is a period in which Kafka did not respond.
+    """Detects periods in which the API could not accept reports, from the gaps between its heartbeats.
 
-    Reading blocks, so a thread does it, unless the watch `is_inline`.
+    At a site without an API, a gap is a period in which Kafka did not respond. Reading blocks, so a thread does it
+    unless `is_inline` is set.
     """
 
     def __init__(self, read: Callable[[int], Iterator[int]], clock: Clock, is_inline: bool = False) -> None:
@@ -111,7 +118,10 @@ class IntakeWatch:
         self._has_failed = self._lacks_topic = False
 
     def gaps(self, log_time: int, down_since: int) -> IntakeGaps | None:
-        """Return the known gaps, or None briefly while they are out of date. `down_since` is the value from the log."""
+        """Return the known gaps in the API's heartbeat, or None briefly while that information is out of date.
+
+        `down_since` is the start of the current outage as recorded in the log.
+        """
         now = self._clock.wall_ns()
         if self._since is None:
             self._since = log_time - _LOOK_BACK

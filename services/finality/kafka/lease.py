@@ -147,7 +147,7 @@ class Lease:
 
 
 def open_lease(settings: KafkaSettings, topic: str, name: str, clock: Clock) -> Lease:
-    """The lease of that name. Raises `DependencyError`, or `UsageError` if the topic is missing."""
+    """Open the lease `name` in a topic. Raises `DependencyError`, or `UsageError` if the topic is missing."""
     return Lease(
         f"lease/{name}".encode(),
         lambda: KafkaReader(settings, topic, {0: "beginning"}, clock),

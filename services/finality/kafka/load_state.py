@@ -126,7 +126,10 @@ def stranded_partitions(
 
 
 def _after_loss(stranded: Stranded) -> Start:
-    """Raises RETENTION_OVERTOOK, with the command that helps, unless the loss was accepted."""
+    """Return where a replica resumes after retention deleted input, provided that an operator has accepted the loss.
+
+    Otherwise raises RETENTION_OVERTOOK, with the command to run.
+    """
     control, home = read_control(stranded.settings, stranded.names), stranded.home
     loss = control.input_loss(home, stranded.partition)
     if loss is not None and stranded.is_accepted_by(loss):
@@ -144,9 +147,9 @@ def _after_loss(stranded: Stranded) -> Start:
 
 
 class Accepted(NamedTuple):
-    """The acceptance state of both logs at a saved state, and the next offsets to read.
+    """The validated hash-chain positions of the input log and the certified log at a checkpoint, and the next offsets.
 
-    `log_records` counts the accepted log records before that point.
+    `log_records` counts the valid records of the certified log before that point.
     """
 
     input: InputTip
@@ -203,7 +206,7 @@ def verified_state(settings: KafkaSettings, names: Names, genesis: bytes, home: 
 def certified_state(
     settings: KafkaSettings, names: Names, genesis: bytes, home: Home, partition: int
 ) -> Verified | str:
-    """As `verified_state`, for readers of the certified log, who do not need the input that follows the state."""
+    """Verify a site's saved state like `verified_state`, but do not require the input log to reach back to it."""
     contents = Contents()
     site = _Site(settings, names, genesis, home, (partition,))
     site.needs_input = False
@@ -261,9 +264,9 @@ class _Site:
         return end_offsets(self._settings, self._names.topic("state"), partitions, "read_committed")
 
     def read_ahead(self) -> Iterator[tuple[int, Contents, int]]:
-        """Each partition, its contents, and up to where those were read, or -1 if they are still empty.
+        """Yield each partition, its saved state, and the offset up to which that was read (-1 if not read yet).
 
-        A thread fetches a large state while the caller restores the one before it.
+        A thread fetches a large state while the caller restores the previous one.
         """
         ahead: Future[tuple[int, Contents, int]] | None = None
         with ThreadPoolExecutor(1, "state") as thread:
@@ -280,9 +283,9 @@ class _Site:
         return partition, contents, self._read(partition, contents, -1)
 
     def start(self, partition: int, contents: Contents, read: int = -1) -> tuple[CommitRecord, Start] | str:
-        """Return the starting point, or the reason why the state is unusable.
+        """Read and verify a partition's saved state. Return where the replica resumes, or why the state is unusable.
 
-        `contents` is already read up to `read`.
+        `contents` already holds the records up to offset `read`.
         """
         checked = -1
         reason = "NO_FLUSH"
@@ -327,7 +330,10 @@ class _Site:
         return self._firsts["input"][partition]
 
     def stranded(self, partition: int, contents: Contents, reason: str) -> Stranded | None:
-        """What is left to continue from, if `start` failed for `reason` only because input is missing."""
+        """Describe the loss if a saved state is unusable only because retention deleted input. Otherwise return None.
+
+        `reason` is the failure that `start` returned.
+        """
         first = self.first_input(partition)
         found = Stranded(self._settings, self._names, self._genesis, self._home, partition, None, 0, first)
         if reason == "NO_FLUSH":
@@ -388,7 +394,7 @@ class _Site:
         return next(iter(read_to_end(self._settings, topic, partition, offset, upto=offset + 1)), None)
 
     def require_beginning(self, partition: int, reason: str, remedy: str = _RESTORE) -> None:
-        """Raise RETENTION_OVERTOOK unless input and log are there from their first record on."""
+        """Raise RETENTION_OVERTOOK unless the input log and the certified log still have their first records."""
         if reason == "NO_FLUSH" and begins_with_seed(self._settings, self._names, partition):
             raise DependencyError(
                 f"partition {partition} at {self._settings.servers} is being initialised from a verified state; wait "

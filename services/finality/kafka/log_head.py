@@ -1,7 +1,7 @@
-"""Finds where acceptance can start in a certified log whose first records were deleted.
+"""Finds where a reader can start validating a certified log whose first records were deleted.
 
-The saved state names a certified block. The hash chain leads backwards from there to the oldest retained block, and
-what was passed on the way gives the acceptance state before that block. This reads the whole retained log once.
+The saved state names a certified block. The hash chain leads backwards from there to the oldest retained block, and the
+blocks on the way give the validation state (`LogTip`) before that block. This reads the whole retained log once.
 """
 
 from __future__ import annotations
@@ -31,7 +31,11 @@ __all__ = ["LogHead", "log_head"]
 
 
 class LogHead(NamedTuple):
-    """tip: the acceptance state before the record at `offset`. log_records: how many records were accepted by then."""
+    """The oldest point from which a certified log can be read and validated.
+
+    `tip` is the hash-chain position before the record at `offset`, and `log_records` counts the valid records before
+    it.
+    """
 
     tip: LogTip
     log_records: int
@@ -39,7 +43,7 @@ class LogHead(NamedTuple):
 
 
 def log_head(settings: KafkaSettings, names: Names, genesis: bytes, home: Home, partition: int) -> LogHead:
-    """The oldest point from which the retained log can be read with the acceptance rules. Raises as `last_state`."""
+    """Return the oldest point from which the retained certified log can be validated. Raises as `last_state` does."""
     topic, document = names.topic("log"), decode_genesis(genesis)
     if not start_offsets(settings, topic, (partition,))[partition]:
         return LogHead(first_tip(genesis, document, partition), 0, 0)
@@ -69,7 +73,10 @@ def log_head(settings: KafkaSettings, names: Names, genesis: bytes, home: Home, 
 def _tips_before(
     record: Record, known: LogTip, change: tuple[int, int] | None, genesis: Genesis, control: ControlLog
 ) -> Iterator[LogTip]:
-    """The possible acceptance states before a block, the most likely first. `known` is a later state."""
+    """Yield the candidate validation states before the block in `record`, most likely first.
+
+    `known` is a later state.
+    """
     block = decode_log_record(record.value)
     assert isinstance(block, Block)
     commands = [command for row in control.commands if (command := decode_command(row.value)) is not None]

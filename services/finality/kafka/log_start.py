@@ -55,10 +55,11 @@ def last_state(
 def resume_log(
     settings: KafkaSettings, names: Names, genesis: bytes, home: Home, partition: int, held: Collection[int]
 ) -> LogStart | None:
-    """Return the starting point for targets that are complete up to the indexes in `held` (0 = empty).
+    """Return where to start reading the certified log, so that each derived store gets the entries that it is missing.
 
-    None means the first record. If that is gone, an empty target gets the entries from the saved state on. Raises as
-    `last_state` does, and RETENTION_OVERTOOK if the log has lost entries that a target needs.
+    `held` has the last index in each store (0 = empty). None means the first record. If that is gone, an empty store
+    gets the entries from the saved state on. Raises as `last_state` does, and RETENTION_OVERTOOK if the log has lost
+    entries that a store needs.
     """
     topic = names.topic("log")
     is_whole = not start_offsets(settings, topic, (partition,))[partition]

@@ -36,7 +36,7 @@ class MirrorReader(KafkaReader):
         self._wanted = dict.fromkeys(self._places, 0)
 
     def poll(self, limit: int, timeout_s: float) -> list[Record]:
-        """See `RecordReader`."""
+        """Return up to `limit` mirrored records, converted to the copier's format."""
         records = [self._places[record.partition].read(record) for record in super().poll(limit, timeout_s)]
         return [record for record in records if record.offset >= self._wanted[record.partition]]
 

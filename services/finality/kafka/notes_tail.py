@@ -1,4 +1,4 @@
-"""Reads one kind of note, with the guarantee that everything written before the call is included."""
+"""Reads one kind of record from the notes topic (a compacted topic of shared state), including all earlier writes."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ _TIMEOUT_S = 10.0
 
 
 class NotesTail:
-    """The notes of one kind at the given sites. It never writes."""
+    """A read-only view of one kind of shared state record (note), merged from the notes topics of the given sites."""
 
     def __init__(self, sites: Mapping[str, KafkaSettings], names: Names, kind: str) -> None:
         self.notes = Notes()

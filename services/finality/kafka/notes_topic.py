@@ -1,7 +1,7 @@
-"""Reads the notes topics of all sites, and writes each note to the sites that are missing it. See `core/notes.py`.
+"""Reads and replicates the notes topic, a compacted topic of state that all sites share. See `core/notes.py`.
 
 A command reads every reachable site and brings all of them up to date. A service follows all sites but updates only its
-own, so that its site has every note if the others are lost.
+own, so that its site has every note if the other sites are lost.
 """
 
 from __future__ import annotations
@@ -40,7 +40,7 @@ class NotesAbsent(UsageError):
 
 
 def read_notes(sites: Mapping[str, KafkaSettings], names: Names) -> tuple[Notes, dict[str, FinalityError]]:
-    """Return the notes of all sites, and the error of each unreadable site. Raises the first error if all fail."""
+    """Read the shared state (notes) of all sites. Return it with each unreadable site's error, or raise if all fail."""
     notes = Notes()
     away: dict[str, FinalityError] = {}
     for site, settings in sites.items():
@@ -55,7 +55,10 @@ def read_notes(sites: Mapping[str, KafkaSettings], names: Names) -> tuple[Notes,
 
 
 def write_notes(sites: Mapping[str, KafkaSettings], names: Names, notes: Notes) -> None:
-    """Write the missing notes to these sites, and confirm them by reading back. Raises `DependencyError`."""
+    """Write to each site the shared state records (notes) that it is missing, and confirm them by reading back.
+
+    Raises `DependencyError`.
+    """
     for site, settings in sites.items():
         deadline = monotonic() + _TIMEOUT_S
         appender = KafkaAppender(settings, names.notes, message_timeout_s=_TIMEOUT_S)
@@ -88,14 +91,17 @@ def _read_all(notes: Notes, site: str, settings: KafkaSettings, names: Names) ->
 
 
 class SharedNotes:
-    """The notes of all sites, for use by a command.
+    """Gives a CLI command read and write access to the state that all sites share in their notes topics.
 
     `away` has the error of each unreadable site. Such a site gets this command's writes later, once a service there
-    that follows notes can reach one of the other sites.
+    that follows the notes topics can reach one of the other sites.
     """
 
     def __init__(self, sites: Mapping[str, KafkaSettings], names: Names) -> None:
-        """Raises `UsageError` or `DependencyError` if no site can be read."""
+        """Read the notes topic of every reachable site.
+
+        Raises `UsageError` or `DependencyError` if none can be read.
+        """
         self.notes, self.away = read_notes(sites, names)
         self._names = names
         self._reached = {name: row for name, row in sites.items() if name not in self.away}
@@ -147,7 +153,7 @@ class _KafkaLink:
 
 
 class FollowedNotes:
-    """Follows the notes of all sites, and keeps the site `home` up to date.
+    """Consumes the shared state (notes topics) of all sites, and copies missing records to the local site, `home`.
 
     `trouble` is the current write error, or "".
     """
@@ -180,7 +186,7 @@ class FollowedNotes:
 
     @property
     def position(self) -> int:
-        """See `Followed`."""
+        """The offset of the next record to read from the local site's notes topic."""
         return self._link.position
 
     def follow(self) -> None:

@@ -39,11 +39,11 @@ class KafkaOtherSites:
         self._followed = [_Followed(self._open(settings), ControlLog()) for settings in sites.values()]
 
     def newest(self) -> ActiveSite | None:
-        """See `OtherSites`."""
+        """Return the active site with the highest epoch that any other site's control topic names, or None."""
         return max(filter(None, (log.leads for log in self.logs())), default=None)
 
     def logs(self) -> list[ControlLog]:
-        """What has been read of each control topic so far."""
+        """Return the commands read so far from each other site's control topic. Never blocks."""
         now = self._clock.monotonic_ns()
         if now - self._looked_at >= _LOOK_NS:
             self._looked_at = now

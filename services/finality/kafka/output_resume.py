@@ -27,7 +27,7 @@ __all__ = ["Emptied", "InputRecords", "emptied_outputs", "plain_tail", "resume_p
 
 
 class Emptied(NamedTuple):
-    """An output partition that retention has emptied. end: its end offset. report: the projector's last one."""
+    """An output partition that retention has emptied, with its end offset and the projector's last progress report."""
 
     kind: str
     topic: str
@@ -37,7 +37,7 @@ class Emptied(NamedTuple):
 
     @property
     def is_exact(self) -> bool:
-        """Whether nothing was written after the report."""
+        """Whether nothing was written to the partition after the projector's last progress report."""
         return self.report is not None and self.report.end == self.end
 
     def resume_after(self) -> int:
@@ -99,10 +99,10 @@ def plain_tail(settings: KafkaSettings, topic: str, partition: int, names: Names
 def resume_plain(
     settings: KafkaSettings, topic: str, partition: int, transactional_id: str, mark: Out, timeout_s: float = 60.0
 ) -> None:
-    """Write a mark to an empty output partition, so that the projector resumes after the mark's index.
+    """Write a resume marker to an empty output partition, so that the projector continues after the marker's index.
 
-    This fences any current writer. Raises `UsageError` if the partition is not empty, and `DependencyError` if the mark
-    was not written in time, in which case it can be run again.
+    This fences any current writer. Raises `UsageError` if the partition is not empty, and `DependencyError` if the
+    marker was not written in time, in which case it can be run again.
     """
 
     def emptied() -> int:

@@ -24,7 +24,7 @@ def blocks_before(
 ) -> Iterator[list[CertifiedEntry]]:
     """Yield the entries of each certified block before an offset, newest block first.
 
-    `tip` is the tip at that offset.
+    `tip` is the log's hash-chain position at that offset.
     """
     first = start_offsets(settings, topic, (partition,))[partition]
     index, chain, count = tip.index, tip.chain, 100

@@ -36,9 +36,9 @@ def read_control(settings: KafkaSettings, names: Names) -> ControlLog:
 def copy_control(
     source: KafkaSettings, target: KafkaSettings, names: Names, upto: tuple[int, int] | None = None
 ) -> None:
-    """Give a control topic the genesis and the commands that it lacks, with their headers and timestamps.
+    """Copy to the target's control topic the genesis and the commands that it is missing, with headers and timestamps.
 
-    upto: the (epoch, number) of the last command to copy. Safe to repeat. Raises `DependencyError`.
+    `upto` is the (epoch, number) of the last command to copy. This is safe to repeat. Raises `DependencyError`.
     """
     known, read = read_control(target, names), ControlLog()
     appender = KafkaAppender(target, names.control, message_timeout_s=_TIMEOUT_S)
@@ -111,7 +111,7 @@ def append_commands(
 
 
 def _batch(builds: Sequence[Build], epoch: int, last: int) -> list[bytes]:
-    """The values of the first commands, numbered after `last`, until they reach the size of a batch."""
+    """Encode as many commands as fit in one batch, numbering them from `last` + 1."""
     values, size = [], 0
     for number, build in enumerate(builds, last + 1):
         values.append(encode(build(epoch, number)))

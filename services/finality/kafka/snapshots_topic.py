@@ -37,7 +37,10 @@ _REREADS = 5
 
 
 def why_unavailable(settings: KafkaSettings, names: Names) -> str:
-    """Why this user cannot use the topic, as on a site that an earlier release set up. Empty if it can."""
+    """Return why this Kafka user cannot use the snapshots topic, or "" if it can.
+
+    An older site may not have the topic.
+    """
     try:
         describe(settings, names.snapshots)
     except UsageError:
@@ -107,7 +110,9 @@ def stored_snapshots(settings: KafkaSettings, names: Names, partition: int) -> I
 
 
 def continued_snapshots(settings: KafkaSettings, names: Names, partition: int) -> Iterator[Snapshot]:
-    """The readable snapshots whose block and whose later input are retained, oldest first, and then the checkpoint."""
+    """Yield the snapshots from which the retained logs can be replayed, oldest first, and then the current
+    checkpoint.
+    """
     first = {kind: start_offsets(settings, names.topic(kind), (partition,))[partition] for kind in ("input", "log")}
 
     def candidates() -> Iterator[Snapshot | Unreadable | None]:

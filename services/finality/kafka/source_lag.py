@@ -90,10 +90,10 @@ class Unread(NamedTuple):
 
 
 class KafkaLagWatch:
-    """A `LagWatch` for consumer group `group` over the topics that start with `prefix` and pass `select`.
+    """Measures how far ingest's consumer group is behind the source topics, to decide whether log time must pause.
 
-    `bound_s` is `max_source_lag`. Pass `silence_holds=False` for a site that may be lost, so that its silence does not
-    pause log time.
+    It covers the topics that start with `prefix` and pass `select`. `bound_s` is `max_source_lag`. Pass
+    `silence_holds=False` for a site that may be lost, so that its silence does not pause log time.
     """
 
     def __init__(
@@ -209,7 +209,7 @@ class _Round:
         self._seen: dict[_Place, tuple[int, int]] = {}  # the first unread offset, and since when it has been that
 
     def unread(self) -> list[Unread]:
-        """The first unread record of each partition, unless it is sure to be young. Raises `DependencyError`."""
+        """Return each partition's first unread record, skipping those known to be recent. Raises `DependencyError`."""
         try:
             topics = self._consumer.list_topics(timeout=_CALL_S).topics
             places = [

@@ -183,7 +183,9 @@ class KafkaAppender:
         return self._producer
 
     def _fail(self, error: BaseException) -> None:
-        """Record that the producer has failed permanently."""
+        """Record that the producer has failed permanently, so that every unacknowledged append is reported as
+        failed.
+        """
         chain = (error, error.__cause__, error.__context__)
         known = next((one for one in chain if isinstance(one, KafkaException)), None)
         self._failure = "_FATAL" if known is None else error_of(known).name()

@@ -22,9 +22,10 @@ _MAX_THREADS = 8  # Each may need a consumer at each site.
 
 
 def map_concurrently(work: Callable[[_Item], _Result], items: Iterable[_Item]) -> list[_Result]:
-    """The results, in the order of the items. After an error, no further item starts.
+    """Call `work` on each item, using threads if that is slow, and return the results in the order of the items.
 
-    Raises the error of the first item that has failed, once those that are under way have ended.
+    After an error, no further item starts. The error of the first failed item is raised once the running calls have
+    ended.
     """
     listed = list(items)
     if len(listed) < 2:

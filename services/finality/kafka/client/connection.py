@@ -111,7 +111,7 @@ class KafkaSettings(msgspec.Struct, frozen=True, repr_omit_defaults=True):
 
     @property
     def servers(self) -> str:
-        """The addresses that were given, for messages."""
+        """The configured `bootstrap.servers`, for use in messages."""
         return self.options[SERVERS]
 
     def __repr__(self) -> str:
@@ -192,7 +192,7 @@ def open_producer(settings: KafkaSettings, client: str, own: Mapping[str, Any]) 
 
 
 class Admin(AdminClient):
-    """An admin client with the lookup that replaces its `list_offsets`."""
+    """A Kafka admin client that looks up offsets through `offsets`, because `list_offsets` can crash (ADR 37)."""
 
     offsets: OffsetLookup
 
@@ -212,7 +212,7 @@ def open_admin(settings: KafkaSettings, client: str, *, keep_metadata: bool = Fa
 
 
 def _open_offset_consumer(settings: KafkaSettings, topic: str, isolation: str) -> Consumer:
-    """The consumer never joins its group, and it works without any permission on that group."""
+    """Open a consumer for offset lookups. It never joins its group, and needs no permission on that group."""
     return open_consumer(settings, f"{topic}.offsets", {**_OFFSETS, "isolation.level": isolation})[0]
 
 

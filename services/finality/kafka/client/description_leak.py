@@ -19,7 +19,10 @@ _release = ctypes.PYFUNCTYPE(None, ctypes.py_object)(("Py_DecRef", ctypes.python
 
 
 def without_leak(described: Future[Any]) -> Future[Any]:
-    """The same answer, in a new future. No other code may use `described`, because it would add references."""
+    """Return a future with the same topic description, after releasing the reference that the library leaks.
+
+    No other code may use `described`, because it would add references.
+    """
     repaired: Future[Any] = Future()
     repaired.set_running_or_notify_cancel()
     described.add_done_callback(partial(_pass_on, repaired))

@@ -31,7 +31,10 @@ def visible_topics(settings: KafkaSettings) -> list[str]:
 
 
 def standing_of(place: SourcePartition, committed: int, first: int, floor: Floor, stood: Stood) -> int:
-    """Where a group resumes. A result below `first` means that retention deleted unread records."""
+    """Return the offset at which the group resumes.
+
+    A result below `first` means that retention deleted unread records.
+    """
     resume = floor(place, max(committed, 0))
     if committed >= 0 or resume >= first:
         return resume
@@ -63,7 +66,7 @@ class ExistingTopicReader(KafkaGroupReader):
             self.rejoin()
 
     def poll(self, limit: int, timeout_s: float) -> list[RawRecord]:
-        """See `GroupReader`."""
+        """Return up to `limit` records, and commit the starting offset of each newly assigned partition."""
         if not self._wanted and not self._is_member:
             sleep(timeout_s)
             return []
@@ -76,7 +79,7 @@ class ExistingTopicReader(KafkaGroupReader):
         return records
 
     def commit(self, offsets: Sequence[tuple[SourcePartition, int]]) -> None:
-        """See `GroupReader`."""
+        """Commit the offset at which each partition resumes."""
         super().commit(offsets)
         for place, _ in offsets:
             self._uncommitted.pop(place, None)

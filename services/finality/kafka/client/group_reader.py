@@ -85,7 +85,7 @@ class KafkaGroupReader:
         stood: Stood = lambda topic, partition: None,
         owed: Callable[[], Mapping[tuple[str, int], int]] = dict,
     ) -> None:
-        """Raises `UsageError` for a topic that does not exist."""
+        """Create the consumer without joining the group yet. Raises `UsageError` for a topic that does not exist."""
         self._settings = settings
         self._prefix = prefix
         self._over_gaps = over_gaps
@@ -167,7 +167,7 @@ class KafkaGroupReader:
         return messages
 
     def opened(self) -> list[tuple[SourcePartition, int]]:
-        """Sessions opened since the last call."""
+        """Return the partitions that were assigned since the last call, each with its resume offset."""
         opened, self._opened = self._opened, []
         return opened
 
@@ -191,11 +191,11 @@ class KafkaGroupReader:
         return {place: max(ends[place] - self._next.get(key, 0), 0) for key, place in held.items() if place in ends}
 
     def topic_ids(self) -> Mapping[str, str]:
-        """See `SourceWatch`."""
+        """Return the latest known ID of each assigned topic, without blocking."""
         return self._ids.watch({topic for topic, _ in self._held})
 
     def rejoin(self) -> None:
-        """See `SourceWatch`."""
+        """Release all partitions and subscribe again, so that each one resumes at its committed offset."""
         self._closed += self._held.values()
         self._held.clear()
         self._opened.clear()
@@ -325,7 +325,10 @@ class KafkaGroupReader:
         return _standing(committed, first, place.topic_id, place.partition, self._stood)
 
     def _require_same_topic(self, place: SourcePartition, end: int) -> None:
-        """Without topic ids, the fold would drop the records of a recreated topic as duplicates."""
+        """Raise TOPIC_RECREATED if a partition ends before the offset that ingest had already read.
+
+        On a cluster without topic IDs, the fold would otherwise drop the records of a recreated topic as duplicates.
+        """
         known = self._stood(place.topic_id, place.partition)
         if known is not None and known > end:
             raise IntegrityFault(

@@ -41,7 +41,7 @@ class _Idle(NamedTuple):
 
 
 class _Pool:
-    """A consumer is either in the pool or with one caller, so any thread may use the pool."""
+    """A thread-safe pool of idle consumers. Each consumer is either in the pool or lent to one caller."""
 
     def __init__(self) -> None:
         self._lock = threading.Lock()
@@ -105,7 +105,10 @@ def _lent(row: _Idle) -> Iterator[Consumer]:
 
 @contextmanager
 def borrowed(settings: KafkaSettings, topic: str, isolation: Isolation) -> Iterator[Consumer]:
-    """An idle or a new consumer without partitions. After an exception it is closed instead of being used again."""
+    """Lend an idle or new consumer that has no assigned partitions.
+
+    After an exception, it is closed instead of reused.
+    """
     row = _POOL.take(settings, isolation)
     if row is None:
         consumer, _ = open_consumer(settings, f"{topic}.tail", {**_SHORT_READS, "isolation.level": isolation})

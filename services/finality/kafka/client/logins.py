@@ -21,7 +21,7 @@ class LoginRefused(Retry):
 
 
 def login_key(options: Mapping[str, str]) -> LoginKey:
-    """What identifies a cluster together with the credentials for it."""
+    """Return a hashable key that identifies a cluster together with its credentials."""
     return tuple(sorted(options.items()))
 
 
@@ -35,7 +35,11 @@ class Logins:
 
     @property
     def retries(self) -> bool:
-        """Whether to retry an authentication error whose cluster is unknown. Every first login names its cluster."""
+        """Whether to retry an authentication error that is not tied to a cluster.
+
+        That is safe in a service once any login has worked, because first logins are checked separately for each
+        cluster.
+        """
         return self.is_service and bool(self._accepted)
 
     def note_connection(self, key: LoginKey) -> None:
@@ -57,7 +61,10 @@ class Logins:
         return self._refusals.get(key, "")
 
     def error(self, key: LoginKey, text: str) -> FinalityError:
-        """The error for a login that a broker has refused."""
+        """Return the exception for a rejected login.
+
+        It is retriable only in a service whose credentials have worked.
+        """
         return LoginRefused(text) if self.is_service and key in self._accepted else AccessDenied(text)
 
 

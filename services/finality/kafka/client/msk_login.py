@@ -22,7 +22,10 @@ _HOST = re.compile(r"\bkafka(?:-serverless)?\.([a-z0-9-]+)\.amazonaws\.com")
 
 
 def with_msk_login(options: Mapping[str, str]) -> dict[str, Any]:
-    """The options for Kafka's client. Raises `UsageError` without the signer or a region."""
+    """Return the client options with MSK IAM translated to OAUTHBEARER.
+
+    Raises `UsageError` without signer or region.
+    """
     if options.get("sasl.mechanism") != MSK_IAM:
         return dict(options)
     try:

@@ -31,7 +31,10 @@ _Open = Callable[[str, str], Consumer]  # The arguments are a topic and an isola
 
 
 class Leaders(dict[_Place, int | None]):
-    """The last known leader of each partition. It only groups requests, so a stale entry cannot falsify an answer."""
+    """Caches each partition's leader.
+
+    It is used only to group requests, so a stale entry cannot cause a wrong offset.
+    """
 
     has_timed_out = False  # whether the last request for a description got no answer
 

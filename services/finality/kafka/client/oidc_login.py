@@ -49,7 +49,7 @@ class _Claims(msgspec.Struct):
 
 
 def with_oidc_login(options: Mapping[str, str]) -> dict[str, Any]:
-    """The options for Kafka's client. They are unchanged unless this module can fetch the token."""
+    """Return the client options with OIDC replaced by a shared token callback, or unchanged if that is unsupported."""
     own = {name.removeprefix(_PREFIX): value for name, value in options.items() if name.startswith(_PREFIX)}
     pairs = [pair for pair in own.get("extensions", "").split(",") if pair]
     if not (_is_supported(options, own) and all(map(_EXTENSION.fullmatch, pairs))):

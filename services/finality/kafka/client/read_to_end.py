@@ -123,7 +123,7 @@ def messages_to_end(
     upto: int | None = None,
     silence_s: float = 30.0,
 ) -> Iterator[list[Message]]:
-    """As `read_to_end`, but it gives the client's own messages, in batches."""
+    """Read a partition like `read_to_end`, but yield batches of raw librdkafka messages."""
     end = end_offsets(settings, topic, (partition,), isolation)[partition] if upto is None else upto
     first = start_offsets(settings, topic, (partition,))[partition] if start == "beginning" else int(start)
     if first >= end:
@@ -211,7 +211,10 @@ def last_records(
 def _read_short(
     settings: KafkaSettings, topic: str, partition: int, first: int, end: int, isolation: Isolation
 ) -> list[list[Message]] | None:
-    """The messages of a short range, or None after any error or if they are too large."""
+    """Read a short offset range with a pooled consumer.
+
+    Return None after any error, or if the messages are too large.
+    """
     with suppress(FinalityError, KafkaException), borrowed(settings, topic, isolation) as consumer:
         consumer.list_topics(
             topic, timeout=_SHORT_S

@@ -177,7 +177,10 @@ class KafkaReader:
         return -1
 
     def _replace_consumer(self) -> None:
-        """The old client is closed on another thread, because a stuck one may never finish that."""
+        """Replace a stalled consumer.
+
+        The old one is closed on another thread, because closing it may block for ever.
+        """
         stuck = self._consumer
         with suppress(FinalityError):  # The next stall tries again.
             self._consumer, self.events = self._open_consumer()

@@ -23,7 +23,10 @@ _recent: dict[_Key, tuple[float, AdminClient]] = {}  # keeps a client open betwe
 
 
 def shared_admin(settings: KafkaSettings) -> AdminClient:
-    """The cluster's client. Any thread may call this; two that race get one client each, which does no harm."""
+    """Return the process's admin client for a cluster.
+
+    Two racing threads may get one client each, which is harmless.
+    """
     key, now = tuple(sorted(settings.options.items())), monotonic()
     for known, (used_at, _) in list(_recent.items()):
         if now - used_at > _KEEP_S:

@@ -16,14 +16,20 @@ Ask = Callable[[Sequence[Any]], Mapping[Any, "Future[Any]"]]
 
 
 class Round(NamedTuple):
-    """One request, with a future for each subject. `asked_at` is in ns of `time.monotonic_ns`."""
+    """One broker request that several topic watches share, with a future for each topic or partition.
+
+    `asked_at` is in ns of `time.monotonic_ns`.
+    """
 
     asked_at: int
     answers: Mapping[Any, Future[Any]]
 
 
 class SharedRounds:
-    """The requests of one kind to one cluster. A subject is a topic or a partition. Any thread may use it."""
+    """Merges the periodic requests of one kind that topic watches send to one cluster. It is thread-safe.
+
+    A subject is a topic or a partition, and a round is one merged request.
+    """
 
     def __init__(self) -> None:
         self._lock = threading.Lock()
@@ -31,9 +37,9 @@ class SharedRounds:
         self._latest = Round(0, {})
 
     def take(self, subjects: Collection[Hashable], since: int, is_due: bool, ask: Ask) -> Round | None:
-        """Return a round that started after `since`.
+        """Return a shared request that covers `subjects` and was sent after `since`.
 
-        If there is none and the caller is due, start one for all watches.
+        If there is none, send one for all topic watches when `is_due` is true, and otherwise return None.
         """
         with self._lock:
             now = monotonic_ns()
@@ -50,7 +56,9 @@ class SharedRounds:
         return latest
 
     def leave(self, subjects: Collection[Hashable]) -> None:
-        """Leave these subjects out, because a request can fail as a whole for one of them."""
+        """Exclude topics or partitions from later shared requests, because one of them can make a whole
+        request fail.
+        """
         with self._lock:
             for subject in subjects:
                 self._wanted_at.pop(subject, None)
@@ -60,5 +68,5 @@ _rounds: WeakKeyDictionary[object, dict[str, SharedRounds]] = WeakKeyDictionary(
 
 
 def rounds_of(client: object, kind: str) -> SharedRounds:
-    """The rounds of a client for one kind of request."""
+    """Return the object that merges a Kafka client's requests of one kind."""
     return _rounds.setdefault(client, {}).setdefault(kind, SharedRounds())

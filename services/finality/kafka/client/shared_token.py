@@ -68,7 +68,9 @@ class SharedToken:
                 raise self._error()
 
     def __call__(self, config: str) -> tuple[Any, ...]:
-        """The newest token, even an expired one. librdkafka would hide an exception, and pause for ten seconds."""
+        """Return the newest token to librdkafka, even if expired, because it would hide an exception and pause for 10
+        s.
+        """
         if not self._token.value:
             self.require()
         with self._changed:
@@ -79,7 +81,7 @@ class SharedToken:
         return (token.value, expires_s, "", self._extensions) if self._extensions else (token.value, expires_s)
 
     def distrust(self) -> None:
-        """A broker has refused the token, so the next caller renews it."""
+        """Make the next caller renew the token, because a broker has rejected it."""
         with self._changed:
             if not self._failure:
                 self._renew_at_s = 0.0
@@ -139,6 +141,6 @@ def shared_token(
 
 
 def distrust_token(key: LoginKey) -> None:
-    """A broker has refused these credentials. If they use a shared token, the next client gets a new one."""
+    """Mark the shared token of rejected credentials for renewal, if they use one."""
     if (token := _tokens.get(key)) is not None:
         token.distrust()

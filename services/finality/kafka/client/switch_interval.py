@@ -20,7 +20,7 @@ _USUAL_S = 0.005
 
 
 class SwitchInterval:
-    """The interval belongs to the whole process, so the first client with a token decides for all loops."""
+    """Sets Python's thread switch interval for the process. It stays long once any Kafka client uses OAuth tokens."""
 
     def __init__(self) -> None:
         self._has_tokens = False

@@ -22,7 +22,10 @@ _Client = TypeVar("_Client")
 
 
 def open_with_token(kind: type[_Client], config: Mapping[str, Any], logger: object) -> _Client:
-    """The client. Raises what its constructor raises, or the reason why there is no token."""
+    """Create a Kafka client that uses a shared OAuth token.
+
+    Raises the constructor's error, or that of the token fetch.
+    """
     token: SharedToken = config["oauth_cb"]
     token.require()
     SWITCH_INTERVAL.expect_token_threads()

@@ -25,7 +25,7 @@ class TrailingMarkers:
             self._empty[place] = range(next_offset, end)
 
     def committed(self, offsets: Iterable[tuple[SourcePartition, int]]) -> None:
-        """All records before these offsets have been processed."""
+        """Record the committed offset of each partition."""
         self._committed.update(offsets)
 
     def due(self, held: Iterable[SourcePartition]) -> list[tuple[SourcePartition, int]]:

@@ -111,7 +111,7 @@ def ask_offsets(
 
 
 def describe_topic(admin: AdminClient, topic: str, timeout_s: float) -> Future[Any]:
-    """Ask for a topic's description. After a request has timed out, the next call blocks briefly."""
+    """Request a topic's description. If the previous request timed out, this blocks briefly to refresh the metadata."""
     return _describe_topics(admin, [topic], timeout_s)[topic]
 
 
@@ -172,7 +172,10 @@ def _list_places(
 def _list_with_foreign_client(
     admin: AdminClient, places: Sequence[tuple[str, int]], edge: Edge | int, isolation: str, timeout_s: float
 ) -> dict[tuple[str, int], Future[Any]]:
-    """Serve a program that passes its own client, whose settings are unknown. Finality never does this (ADR 37)."""
+    """List offsets with an admin client that an external program passed in.
+
+    Finality itself never does this (ADR 37).
+    """
     if isinstance(edge, int):
         spec = OffsetSpec.for_timestamp(edge)
     else:
@@ -265,7 +268,9 @@ class TopicWatch:
         return fault
 
     def _join_end_round(self, positions: Mapping[int, int], now: int) -> None:
-        """An end can be compared only with a position from before the request."""
+        """Request the end offsets, and save the reader's positions from before the request, the only ones safe to
+        compare.
+        """
         if self._asked_ends is not None:
             return
         since, before = self._before_ends = self._before_ends or (monotonic_ns(), dict(positions))
@@ -293,7 +298,10 @@ class TopicWatch:
         return _describe_topics(self._admin, topics, _ID_REQUEST_S)
 
     def _ask_alone(self) -> bool:
-        """After an error, leave the shared rounds or stay away for longer. Returns whether the answer was shared."""
+        """After an error, send offset requests separately from other watches for a while.
+
+        Return True if the failed request was a shared one.
+        """
         self._alone_until = self._clock.monotonic_ns() + _ALONE_NS
         if self._shared_rounds is not None:
             return False

@@ -19,9 +19,9 @@ _BATCH_S = 2.0
 def watermarks_of(
     settings: KafkaSettings, consumer: Consumer, rows: Sequence[TopicPartition], timeout_s: float
 ) -> list[tuple[int, int]]:
-    """Return the first and end offsets of each row, for a `read_committed` consumer. Raises `KafkaException`.
+    """Return each partition's first and end offsets, for a `read_committed` consumer. Raises `KafkaException`.
 
-    The consumer queries each partition that the batch has left out, and its error gives the reason.
+    Partitions that the batched request missed are queried one by one through `consumer`, whose error gives the reason.
     """
     places = [(row.topic, row.partition) for row in rows]
     starts: dict[tuple[str, int], int] = {}

@@ -87,7 +87,10 @@ class InputRecords:
         return _named(record, digest)
 
     def _search(self, partition: int, position: int, digest: str) -> Record | None:
-        """None if retention has deleted the record."""
+        """Scan the input log for the record at `position` with the hash `digest`.
+
+        Return None if retention has deleted it.
+        """
         offset = position - 1 + self._least[partition]
         first = start_offsets(self._settings, self._topic, (partition,))[partition]
         loss = self._loss_of(partition) if first else None

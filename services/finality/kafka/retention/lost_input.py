@@ -27,9 +27,9 @@ __all__ = ["Stranded"]
 
 
 class Stranded(NamedTuple):
-    """A partition whose input no longer continues its saved state.
+    """A partition that cannot resume, because retention deleted input that its saved state does not cover.
 
-    saved: that state, or None if none was ever saved. since, upto: the input offsets that are gone.
+    `saved` is that state, or None if none was ever saved. The input offsets from `since` up to `upto` are gone.
     """
 
     settings: KafkaSettings
@@ -42,12 +42,12 @@ class Stranded(NamedTuple):
     upto: int
 
     def loss(self) -> InputLoss:
-        """The loss as it is now."""
+        """Describe the deleted input offsets, together with the current end of the certified log."""
         block = self._last_block(None)
         return InputLoss(self.home, self.partition, self.since, self.upto, block.tip.index, block.tip.position)
 
     def is_accepted_by(self, loss: InputLoss | None) -> bool:
-        """Whether a command covers everything that is gone."""
+        """Whether the loss that an operator accepted covers exactly the deleted offsets."""
         return loss is not None and (loss.since, loss.upto) == (self.since, self.upto)
 
     def resume(self, loss: InputLoss, control: ControlLog) -> Start:
@@ -81,7 +81,7 @@ class Stranded(NamedTuple):
             tip, count = answer, count + 1
 
     def _last_block(self, last: int | None) -> AcceptedBlock:
-        """If nothing was ever certified, this is an empty block before the log's first record."""
+        """Return the last valid block up to index `last`, or an empty placeholder if nothing was ever certified."""
         tip = first_tip(self.genesis, decode_genesis(self.genesis), self.partition)
         first = accept_input(None, self.genesis, ((KIND, GENESIS),), InputTip(), tip.active)
         assert not isinstance(first, str)

@@ -25,7 +25,10 @@ _TIMEOUT_S = 15.0
 
 
 class Published(msgspec.Struct, frozen=True):
-    """Everything up to `index` was published. end: the partition's end offset at that moment, or -1 if unknown."""
+    """A projector's progress in one output partition: all entries up to `index` were published.
+
+    `end` is the partition's end offset at that moment, or -1 if unknown.
+    """
 
     index: int
     end: int = -1

@@ -38,7 +38,7 @@ class Cluster(NamedTuple):
 
 
 def reader_warnings(here: Cluster) -> list[str]:
-    """One line for each reader of the active site that is at risk: ingest, the saved state and the projector."""
+    """Return a warning for each of ingest, the saved state and the projector that retention will soon overtake."""
     found: list[str] = []
     for topic, partition, first, _ in behind(here.settings, here.names.group("ingest"), here.names.raw("")):
         if not found and first < _old_before(here, topic, [partition]).get(partition, 0):
@@ -53,7 +53,10 @@ def reader_warnings(here: Cluster) -> list[str]:
 
 
 def copy_warnings(source: Cluster, target: Cluster) -> list[str]:
-    """A line if the copier of a standby is at risk. One that has not started yet begins with a saved state."""
+    """Return a warning if retention will soon overtake a standby's copier.
+
+    A copier that has not started yet is not at risk, because it begins with a saved state.
+    """
     topic = source.names.topic("input")
     for partition, offset in _old_before(source, topic, range(describe(source.settings, topic)[1])).items():
         copied = last_records(target.settings, target.names.topic("input"), partition, 1)
@@ -113,7 +116,7 @@ def _is_unpublished(here: Cluster, partition: int) -> bool:
 
 
 class RetentionWatch:
-    """Runs `look` on a thread while its result is in use: every ten minutes, or each minute after a warning."""
+    """Runs the retention check `look` on a thread while in use: every ten minutes, or each minute after a warning."""
 
     def __init__(self, look: Callable[[], Sequence[str]], first_s: float = _FIRST_S) -> None:
         self._look = look
