@@ -83,7 +83,7 @@ def _run(job: Recurring, back: int, start: int, chance: Random) -> Iterator[Even
 
 
 def _tasks(parent: str, start: int, took: int) -> Iterator[Event]:
-    """Children without names, so that they add no series."""
+    """Yield three example tasks of a parent run. They have no names, so that they add no series."""
     for number, task in enumerate(("extract_orders", "validate", "load_invoices")):
         first, last = (str(start + part * took // 3) for part in (number, number + 1))
         phase, message = ("FAILED", ERROR) if task == "load_invoices" else ("SUCCEEDED", "")

@@ -61,7 +61,7 @@ class RedisReadModel:
         self._script = Script.of(files("finality.redis").joinpath("extend.lua").read_text("utf-8"))
 
     def exchange(self, writes: Sequence[Extension], partitions: Iterable[int]) -> dict[int, bytes] | None:
-        """See `ReadModelStore.exchange`."""
+        """Apply writes to the job table, and return each partition's checkpoint, or None if Redis does not respond."""
         wanted = list(partitions)
         reads = self._server.pack([("HGET", self._key(partition), "mark") for partition in wanted])
         if not self._server.begin([self._call(write) for write in writes], reads):

@@ -99,7 +99,10 @@ class RedisVoteStore:
     def exchange(
         self, writes: Sequence[Write], reads: Mapping[int, Collection[str]]
     ) -> dict[int, PartitionView] | None:
-        """See `VoteStore.exchange`. It blocks for at most one timeout to connect and another for the response."""
+        """Send leases, proposals and votes to every Redis server, and return the merged view of each partition.
+
+        Return None if no server responds. This blocks for at most one timeout to connect and another for the response.
+        """
         calls = [self._call(write) for write in writes]
         wanted = [(partition, tuple(voters)) for partition, voters in reads.items()]
         packs = [self._reads.get(row) or self._pack(row) for row in wanted]
@@ -189,7 +192,7 @@ class RedisVoteStore:
         return PartitionView(lease, proposal, rows)
 
     def _row(self, place: int, partition: int, voter: str, text: bytes | None) -> VoterState | None:
-        """Parse a row. Rows are read far more often than they change, so the last result is cached with its text."""
+        """Parse a voter's stored votes. They are read far more often than they change, so the last result is cached."""
         if text is None:
             return None
         key = (place, partition, voter)

@@ -42,7 +42,7 @@ _proposals = msgspec.json.Decoder(_Proposal, strict=False)
 
 
 def vote_args(vote: Vote) -> tuple[str, ...]:
-    """A vote as arguments of the attest script; it stores the row's boot id with each."""
+    """Encode a vote as arguments for `attest.lua`, which stores it together with the voter's boot ID."""
     return (str(vote.index), vote.chain.hex(), str(vote.position), vote.input_chain.hex(), vote.signature.hex())
 
 
@@ -83,9 +83,9 @@ def read_proposal(text: bytes | None) -> Proposal | None:
 
 
 def read_row(text: bytes | None, replica: str) -> VoterState | None:
-    """Parse a stored row, or return None if it is absent or invalid.
+    """Parse a voter's stored votes, or return None if they are absent or invalid.
 
-    `replica` comes from the key, which the ACL protects.
+    `replica` comes from the Redis key, which the ACL protects.
     """
     if text is None:
         return None

@@ -62,7 +62,7 @@ _GATHER_S = 0.01  # Input arrives in bursts, and each block has a fixed cost, so
 
 
 def slot_of(slot: str, partitions: int) -> list[int]:
-    """Partitions of slot `k/n`: those with partition mod n = k. Raises `UsageError`."""
+    """Return the partitions of slot `k/n`, which are those with partition mod n = k. Raises `UsageError`."""
     first, _, count = slot.partition("/")
     if not (first.isdigit() and count.isdigit() and 0 <= int(first) < int(count)):
         raise UsageError(f"slot {slot!r}: write k/n with 0 <= k < n, such as 0/1")
@@ -148,9 +148,7 @@ def _recovered(site: OpenSite, partitions: list[int]) -> dict[int, LoadedReplica
 
 
 def require_copy(site: OpenSite, partitions: list[int]) -> None:
-    """Raise `DependencyError` until the copier has started a standby's partitions from their first record or
-    a state.
-    """
+    """Raise `DependencyError` if the copier has not yet initialized these partitions of a standby site."""
     if site.home == (site.genesis.site, site.genesis.generation):
         return
     for partition, end in end_offsets(site.kafka, site.names.topic("input"), partitions).items():

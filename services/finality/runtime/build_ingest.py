@@ -127,7 +127,7 @@ def options_of(site: OpenSite, roles: Roles | None = None) -> IngestOptions:
 
 
 def input_appender(site: OpenSite) -> KafkaAppender:
-    """The producer of one ingest loop."""
+    """Create the producer with which an ingest loop writes to the input log."""
     return KafkaAppender(
         site.kafka, site.names.topic("input"), gapless=True, linger_ms=5, max_bytes=write_limit("input")
     )
@@ -165,9 +165,9 @@ def chooser(
 
 
 def _over_gaps_of(origin: OpenSite, here: OverGaps) -> OverGaps:
-    """Return a function that skips closed gaps, including those closed at the formerly active site.
+    """Return a function that moves a source offset past data losses that an operator has accepted (`close-gap`).
 
-    That site's control topic is read once, on first use.
+    It includes those accepted at the formerly active site, whose control topic is read once, on first use.
     """
 
     @cache

@@ -25,7 +25,7 @@ _SPARE_S = 60.0  # The maximum age of an answer is this much more than `fresh_s`
 
 @dataclass(frozen=True)
 class Answer(Generic[T]):
-    """A value and the time since it was read."""
+    """A cached value and its age in seconds."""
 
     value: T
     age_s: float = 0.0
@@ -33,7 +33,7 @@ class Answer(Generic[T]):
 
 
 class KeptAnswer(Generic[T]):
-    """The result of `ask`, which is reused for `fresh_s` seconds. `what` names it in an error message."""
+    """Caches the result of the slow function `ask` for `fresh_s` seconds. `what` names it in error messages."""
 
     def __init__(
         self, what: str, ask: Callable[[], T], pool: Executor, fresh_s: float, clock: Clock | None = None
@@ -57,7 +57,7 @@ class KeptAnswer(Generic[T]):
         return self._read(patience_s, self._fresh_s + _SPARE_S).value
 
     def read(self, patience_s: float = PATIENCE_S) -> Answer[T]:
-        """Return the last answer, however old it is. Raises like a call only if there has never been one."""
+        """Return the cached value, however old it is. Raises the fetch's error only if no value was ever fetched."""
         return self._read(patience_s, float("inf"))
 
     def renew(self) -> T:
@@ -65,7 +65,7 @@ class KeptAnswer(Generic[T]):
         return self._renew(self._generation)
 
     def renew_if_older(self, age_s: float) -> None:
-        """Start a renewal in the background if the answer has reached this age, or was expired."""
+        """Start a background refresh if the cached value is at least `age_s` old, or was expired."""
         with self._lock:
             now_s = self._now_s()
             is_due = self._is_suspect or not self._known or now_s - self._known_at_s >= age_s
@@ -73,7 +73,7 @@ class KeptAnswer(Generic[T]):
                 self._start_renewal()
 
     def expire(self) -> None:
-        """Make the next caller wait for a new answer. A renewal that has already started does not count."""
+        """Make the next caller wait for a fresh value. The result of a refresh that has already started is ignored."""
         with self._lock:
             self._renewal = None
             self._renew_at_s = 0.0
@@ -81,7 +81,7 @@ class KeptAnswer(Generic[T]):
             self._generation += 1
 
     def forget(self) -> None:
-        """Like `expire`, and the old answer is never returned again."""
+        """Discard the cached value, so that it is never returned again, even if the next refresh fails."""
         self.expire()
         self._known = []
 

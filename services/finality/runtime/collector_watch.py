@@ -1,4 +1,4 @@
-"""Tells a leader which collectors are behind, so that their jobs do not expire while an ending is unread."""
+"""Detects which collectors are behind, so that the leader does not expire runs whose endings are still unread."""
 
 from __future__ import annotations
 
@@ -29,7 +29,10 @@ _PATIENCE_MS = 6 * 3_600_000  # for an item that fails while others can be read
 
 
 class Expected(NamedTuple):
-    """What is expected of a collector, in ms. ingest: how long its records may wait in a source topic unnoticed."""
+    """The timing limits of one collector, in ms, beyond which the deadlines of its runs are paused.
+
+    `ingest` is how long its records may wait in a source topic unnoticed.
+    """
 
     scope: str
     interval: int
@@ -39,7 +42,7 @@ class Expected(NamedTuple):
 
 
 def expected_collectors(context: Context) -> dict[str, Expected]:
-    """The configured collectors, by the names of their positions."""
+    """Return the timing limits of each configured collector, by the name under which it saves its progress."""
     ingest, found = int(2_000 * context.max_source_lag_s), {}
     for name, row in context.collectors.items():
         tenant = row.tenant or context.sources.get(row.kind, SourceOptions()).tenant
@@ -52,9 +55,11 @@ def expected_collectors(context: Context) -> dict[str, Expected]:
 
 
 class CollectorHolds:
-    """Holds a source from when its collector misses a poll until it has read past that time and ingest has followed.
+    """Decides for which collectors the deadlines of runs are paused.
 
-    The age of a position is not enough to decide this, because a slow collector would then hold its jobs for ever.
+    A pause starts when a collector misses a poll, and ends when it has read past that time and ingest has caught up.
+    The age of the collector's position is not enough to decide this, because a slow collector would then pause
+    deadlines for ever.
     """
 
     def __init__(self) -> None:
@@ -62,7 +67,7 @@ class CollectorHolds:
         self._released: dict[str, int] = {}
 
     def scopes(self, collectors: Mapping[str, Expected], notes: Notes, now_ns: int) -> list[str]:
-        """The scopes that are behind. A collector that has never run has no jobs to hold."""
+        """Return the scope (tenant and source) of each collector that is behind. One that has never run is omitted."""
         positions = {name: position_in(notes, name, now_ns) for name in collectors}
         return [
             collectors[name].scope
@@ -87,7 +92,10 @@ class CollectorHolds:
 
 
 class CollectorWatch:
-    """Reads the collectors' positions on a thread, only while a leader needs them. `context` returns the settings."""
+    """Reads the collectors' saved progress on a thread, while a partition leader needs it for its clock ticks.
+
+    `context` returns the current configuration.
+    """
 
     def __init__(self, site: OpenSite, context: Callable[[], Context], clock: Clock) -> None:
         self._site, self._context, self._clock = site, context, clock
@@ -97,7 +105,10 @@ class CollectorWatch:
         self._thread: threading.Thread | None = None
 
     def behind(self) -> list[str]:
-        """The scopes for a tick. While the positions are unknown, every collector is behind. It never waits."""
+        """Return the scope (tenant and source) of each collector that is behind, without blocking.
+
+        While their progress is unknown, all collectors count as behind.
+        """
         if not (collectors := expected_collectors(self._context())):
             return []
         if self._thread is None or not self._thread.is_alive():

@@ -25,7 +25,11 @@ def report_item(item: str, error: Exception) -> None:
 
 
 class SetAside:
-    """The failed items of one kind, each with its own backoff. In messages, `kind` precedes an item's key."""
+    """Tracks items, such as alerts or contracts, whose processing raised an error, and retries each with its own
+    backoff.
+
+    In messages, `kind` precedes an item's key.
+    """
 
     def __init__(self, kind: str, clock: Clock | None = None) -> None:
         self._kind = kind
@@ -45,9 +49,10 @@ class SetAside:
 
     @contextmanager
     def guard(self, key: str, resolves: bool = True) -> Iterator[None]:
-        """Set the item aside if the block raises, and otherwise end its alert if `resolves` is true.
+        """Catch an error in processing one item, raise a system alert, and delay the item's retry.
 
-        An unavailable dependency is not the item's fault, so that error is passed on like the fatal ones.
+        If the block succeeds and `resolves` is true, the item's alert ends. An unavailable dependency is not the item's
+        fault, so that error is passed on like the fatal ones.
         """
         try:
             yield

@@ -18,9 +18,10 @@ __all__ = ["is_certified", "learner_starts", "restored_state"]
 
 
 def learner_starts(site: OpenSite, partitions: list[int]) -> dict[int, LearnerStart]:
-    """The oldest certified state that the retained input continues, for each partition that has lost records.
+    """Return a learner's starting state for each partition that has lost records to retention.
 
-    Raises `DependencyError` while a partition has none, because the next checkpoint will be one.
+    That is the oldest certified snapshot whose later input is still retained. Raises `DependencyError` while a
+    partition has none, because the next checkpoint will be one.
     """
     if site.is_mirrored:
         return {}

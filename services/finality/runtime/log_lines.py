@@ -110,7 +110,7 @@ class _Warnings(logging.Handler):
         self._event = event
 
     def emit(self, record: logging.LogRecord) -> None:
-        """See `logging.Handler`."""
+        """Write a log record as a warning."""
         self._log.event(self._event, record.getMessage(), "warning")
 
 
@@ -126,5 +126,5 @@ class LibraryLines(logging.Handler):
         self._state = state
 
     def emit(self, record: logging.LogRecord) -> None:
-        """See `logging.Handler`."""
+        """Forward a log record at debug level, with rate limiting."""
         self._log.begins(self._state, record.getMessage(), calm_s=_LIBRARY_CALM_S, level="debug")

@@ -59,14 +59,14 @@ class LoginWatch:
 
     @property
     def lockout(self) -> str:
-        """As `refusal`, but only once that has lasted for five minutes. Another cluster never counts."""
+        """An error message if the local site's Kafka has rejected the login for five minutes, and otherwise ""."""
         outage = self._outages.get(self._own)
         if outage is None or not outage.reason or self._clock() - outage.since_s < LOCKOUT_S:
             return ""
         return f"no login to Kafka has succeeded for more than {LOCKOUT_S / 60:g} minutes: {outage.reason}"
 
     def step(self, clusters: Mapping[str, Mapping[str, Any]], site: str) -> None:
-        """Try the logins that are due. clusters: the tables of the current configuration, by their names."""
+        """Retry the failed Kafka logins that are due. `clusters` has the current `kafka` settings by their names."""
         self._own = f"sites.{site}.kafka"
         current = _settings_of(clusters)
         for name, outage in list(self._outages.items()):

@@ -68,7 +68,7 @@ class LagEverywhere:
         self._others = others
 
     def held(self) -> str:
-        """See `LagWatch`."""
+        """Return why log time is paused, or "" if it may advance."""
         reason = self._own.held()
         newest = self._others.newest()
         if reason or newest is None or newest.epoch < 2:
@@ -81,7 +81,7 @@ class LagEverywhere:
 
 
 def retention_watch_of(site: OpenSite) -> RetentionWatch:
-    """Watches the readers of an active site, including the copiers of the other sites."""
+    """Build the check that warns when retention is about to overtake a reader of the active site or a copier."""
 
     def look() -> list[str]:
         here = Cluster(site.name, site.kafka, site.names)
@@ -109,7 +109,7 @@ def is_open_at(site: OpenSite) -> Callable[[int], bool]:
 
 
 def reads_packs_at(site: OpenSite) -> Callable[[], bool]:
-    """Return a check of whether every partition has certified under a fold version that supports packs.
+    """Return a check of whether every partition uses a fold version that reads packs (several events in one record).
 
     All later input is then folded by that version. A failed query gives False, because packs are optional.
     """
@@ -159,7 +159,7 @@ def owed_by(origin: OpenSite, site: OpenSite) -> Callable[[], dict[tuple[str, in
 
 
 def _not_copied(old: OpenSite, site: OpenSite, left: Takeover, number: int) -> dict[tuple[str, int], int]:
-    """The least source offsets in the records of one input partition that only the old site has."""
+    """Return the lowest source offsets among the records of one input partition that were not replicated from `old`."""
     with (
         closing(KafkaPartition(site.kafka, site.names.topic("log"), number)) as log,
         closing(KafkaPartition(site.kafka, site.names.topic("input"), number)) as inputs,

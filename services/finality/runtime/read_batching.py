@@ -20,10 +20,10 @@ def gathering(
     now: Callable[[], float] = time.monotonic,
     sleep: Callable[[float], None] = time.sleep,
 ) -> _Reader:
-    """The reader, limited to one partly filled batch for each interval on average.
+    """Wrap a reader so that it returns at most one partly filled batch for each interval, on average.
 
-    Neither occasional records nor a backlog wait. No poll takes longer than its time-out. The records wait inside the
-    reader, so its positions and its lag stay true.
+    Neither occasional records nor a backlog are delayed. No poll takes longer than its timeout. The records wait inside
+    the reader, so its positions and its lag stay true.
     """
     return cast(_Reader, _Gathering(reader, interval_s, now, sleep))
 

@@ -24,7 +24,10 @@ _RETRY_S = 600.0
 
 
 class ProgressReports:
-    """A `Loop` on the projector's thread. A failure is logged and never stops the projector."""
+    """Periodically saves the projector's position, on the projector's thread.
+
+    A failure is logged and never stops it.
+    """
 
     def __init__(self, site: OpenSite, projector: Projector) -> None:
         self._site = site
@@ -34,7 +37,7 @@ class ProgressReports:
         self._due = monotonic() + _WAIT_S
 
     def step(self) -> int:
-        """Report if it is time and something has changed."""
+        """Save the projector's position if a report is due and the position has changed."""
         if monotonic() >= self._due:
             self._due = monotonic() + _EVERY_S
             self._report()
@@ -50,7 +53,7 @@ class ProgressReports:
             self._appender.flush(_DRAIN_S)
 
     def figures(self) -> list[Figure]:
-        """It has no metrics of its own."""
+        """Return an empty list, because this loop has no metrics."""
         return []
 
     def close(self) -> None:

@@ -100,7 +100,7 @@ class ServiceLog:
             return {name: state.text for (name, _), state in self._states.items() if state.level != "debug"}
 
     def event(self, event: str, text: str, level: Level = "info", **values: object) -> None:
-        """See `Log.event`."""
+        """Log a one-time event."""
         with self._lock:
             self._say(level, event, text, values)
 
@@ -113,12 +113,12 @@ class ServiceLog:
         level: Level = "warning",
         **values: object,
     ) -> None:
-        """See `Log.begins`."""
+        """Report that an ongoing problem has begun or still lasts. Repeated reports are not logged again each time."""
         with self._lock:
             self._note((state, about), text, calm_s, level, values)
 
     def ends(self, state: str, text: str = "", about: str = "", **values: object) -> None:
-        """See `Log.ends`."""
+        """Log that an ongoing problem has ended."""
         with self._lock:
             if (state, about) in self._states:
                 self._over((state, about), text, self._clock())
@@ -226,19 +226,19 @@ class ProcessLog(ServiceLog):
         return getattr(self._local, "log", self)
 
     def event(self, *args: Any, **values: Any) -> None:
-        """See `Log.event`."""
+        """Log a one-time event in the log of the calling thread's component."""
         ServiceLog.event(self.routed(), *args, **values)
 
     def begins(self, *args: Any, **values: Any) -> None:
-        """See `Log.begins`."""
+        """Report an ongoing problem in the log of the calling thread's component."""
         ServiceLog.begins(self.routed(), *args, **values)
 
     def ends(self, *args: Any, **values: Any) -> None:
-        """See `Log.ends`."""
+        """Report the end of an ongoing problem in the log of the calling thread's component."""
         ServiceLog.ends(self.routed(), *args, **values)
 
     def asks(self, *args: Any, **values: Any) -> None:
-        """See `ServiceLog.asks`."""
+        """Register a periodic check with the log of the calling thread's component. See `ServiceLog.asks`."""
         ServiceLog.asks(self.routed(), *args, **values)
 
 

@@ -39,7 +39,7 @@ def keep_snapshot(site: OpenSite, partition: int, interval_s: float = 0.0) -> fl
 
 
 class SnapshotKeeper:
-    """A `StepHook` for a reconciler."""
+    """A reconciler's step hook that copies a newly saved checkpoint to the snapshots topic when a snapshot is due."""
 
     def __init__(self, site: OpenSite) -> None:
         self._site = site

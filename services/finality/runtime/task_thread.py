@@ -25,7 +25,7 @@ def repeat(work: Callable[[], None], every_s: float, name: str) -> threading.Eve
 
 
 class TaskThread:
-    """The thread starts at once, and writes to the log of the component that creates it."""
+    """Runs a `TaskTable` on its own thread, which starts at once and logs as the component that creates it."""
 
     def __init__(self, table: TaskTable, every_s: float, name: str) -> None:
         self.table = table

@@ -21,7 +21,7 @@ _PATIENCE_S = 30.0  # A dependency may be unavailable for this long before the t
 
 @dataclass
 class Task:
-    """With `every_s` = 0, the task runs in every step.
+    """A named task that runs every `every_s` seconds, or in every step if that is 0.
 
     `run` may return the number of records that it processed. A long task is a generator instead, which yields after
     each small piece of work, so that the table can leave the rest for later steps.
@@ -38,7 +38,7 @@ class Task:
 
 
 class TaskTable:
-    """The tasks run in the order of the table. `owner` names their component in messages."""
+    """Runs a list of periodic tasks in order, and backs off each one that fails. `owner` names their component."""
 
     def __init__(self, owner: str, tasks: Iterable[Task], clock: Clock) -> None:
         self._owner = owner
@@ -64,14 +64,14 @@ class TaskTable:
         return count
 
     def run_within(self, seconds: float) -> None:
-        """Bring the next run of the periodic tasks forward."""
+        """Make every periodic task run again within `seconds` at the latest."""
         latest = self._now() + seconds
         for task in self._tasks:
             if task.every_s:
                 task.due_s = min(task.due_s, latest)
 
     def figures(self) -> list[Figure]:
-        """When each task last succeeded."""
+        """Return a metric with the time at which each task last succeeded."""
         name = "finality_task_last_success_timestamp_seconds"
         return [Figure(name, task.succeeded_ns / 1e9, (task.name,)) for task in self._tasks]
 
@@ -81,7 +81,10 @@ class TaskTable:
             self._resolve(task)
 
     def _run(self, task: Task, now: float) -> int:
-        """A generator that is not finished counts as one record, so that its caller does not rest."""
+        """Run a task for one step, and return the number of records that it processed.
+
+        An unfinished generator counts as one record, so that the caller does not sleep.
+        """
         work = task.unfinished or task.run()
         if task.unfinished is None:
             task.due_s = now + task.every_s

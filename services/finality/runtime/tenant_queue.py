@@ -12,7 +12,7 @@ _Item = TypeVar("_Item")
 
 
 def in_turns(items: Iterable[_Item], tenant_of: Callable[[_Item], str]) -> list[_Item]:
-    """The first item of each tenant, then the second of each, and so on."""
+    """Order items round-robin by tenant: the first item of each tenant, then the second of each, and so on."""
     counts: Counter[str] = Counter()
 
     def turn(item: _Item) -> int:
@@ -24,7 +24,10 @@ def in_turns(items: Iterable[_Item], tenant_of: Callable[[_Item], str]) -> list[
 
 
 class TenantQueue:
-    """Each key starts with `TENANT/` and is in it at most once. A tenant's keys leave in the order of their arrival."""
+    """A queue of unique keys that serves tenants round-robin, and each tenant's keys in order of arrival.
+
+    Each key starts with `TENANT/`.
+    """
 
     def __init__(self) -> None:
         self._tenants: OrderedDict[str, OrderedDict[str, None]] = OrderedDict()
@@ -47,7 +50,7 @@ class TenantQueue:
         return next(iter(next(iter(self._tenants.values()))))
 
     def advance(self) -> None:
-        """Remove that key, and give the next tenant its turn."""
+        """Remove the key that `peek` returns, and move on to the next tenant."""
         tenant, keys = self._tenants.popitem(last=False)
         keys.popitem(last=False)
         self._count -= 1

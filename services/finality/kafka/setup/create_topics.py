@@ -68,7 +68,10 @@ class GenesisRecord(NamedTuple):
 
 
 class Applied(NamedTuple):
-    """What `apply` did. created: topics by site. written: partitions that a genesis was appended to, by topic."""
+    """The result of `setup apply`: the genesis, the topics `created` at each site, and the partitions `written`.
+
+    `written` lists, by topic, the partitions to which a genesis was appended.
+    """
 
     record: GenesisRecord
     created: dict[str, list[str]]
@@ -245,9 +248,9 @@ def _settle(
     written: dict[str, list[int]],
     timeout_s: float,
 ) -> GenesisRecord:
-    """Agree on one genesis, and write it to every control topic.
+    """Choose one genesis, and write it to every site's control topic.
 
-    It is that of any existing control topic, or else the first one written to the arbiter's.
+    An existing genesis wins. Otherwise, the first one written to the alphabetically first site's control topic wins.
     """
     found: GenesisRecord | None = None
     for name in order:

@@ -58,7 +58,7 @@ def rights_of(service: str, names: Names) -> list[Right]:
 
 
 def required_rights(service: str, names: Names) -> list[Right]:
-    """The permissions without which a service does not start."""
+    """Return the Kafka permissions without which a service does not start."""
     optional = (*names.optional, names.notes) if service in ("ingest", "archive") else names.optional
     return [right for right in rights_of(service, names) if right.name not in optional]
 

@@ -49,10 +49,11 @@ class Refill:
             )
 
     def append(self, kind: str, partition: int, records: Iterable[Record], first: int = 0) -> int:
-        """Write those of the records that an earlier run has not written. Returns the offset of the first one.
+        """Append restored records to a partition, skipping those that an interrupted restore already wrote.
 
-        first: 0 if the records start with the first one that the topic ever had. Otherwise two seed records precede
-        them, as in `seed_site.py`, and the topic is made to start at this offset, which is 1 or 2.
+        Return the offset of the first record. `first` is 0 if the records start with the first one that the topic ever
+        had. Otherwise two seed records precede them, as in `seed_site.py`, and the topic is made to start at offset
+        `first`, which is 1 or 2.
         """
         topic = self.names.control if kind == "control" else self.names.topic(kind)
         where = f"topic {topic} at {self.settings.servers}, partition {partition}"
@@ -69,7 +70,10 @@ class Refill:
         return len(seeds)
 
     def write_state(self, partition: int, marker: CommitRecord, snapshot: Snapshot) -> None:
-        """Write a snapshot as the checkpoint, and keep it for verification. `marker` has this site's offsets."""
+        """Write a snapshot as the partition's checkpoint, and also to the snapshots topic for verification.
+
+        `marker` is the checkpoint's commit record, with this site's offsets.
+        """
         write_snapshot(self.settings, self.names, partition, snapshot_of(marker, islice(snapshot.items(), 1, None)))
         rows = (row for item in islice(snapshot.items(), 1, None) for row in records_of(item))
         items = (Record(partition, 0, key, b"%d %b" % (marker.position, value), ()) for key, value in rows)
@@ -77,7 +81,7 @@ class Refill:
         self._write("state", self.names.topic("state"), partition, chain(items, [commit]))
 
     def write_notes(self, notes: Mapping[bytes, bytes | None]) -> None:
-        """Write the records of notes, by key."""
+        """Write shared state records, given by key, to the notes topic."""
         self._write("notes", self.names.notes, 0, (Record(0, 0, key, value, ()) for key, value in notes.items()))
 
     def _write(self, kind: str, topic: str, partition: int, records: Iterable[Record]) -> None:

@@ -37,7 +37,7 @@ def warn(text: str) -> None:
 
 
 def without_refused(plans: Sequence[TopicPlan], accepts: Accepts) -> list[TopicPlan]:
-    """The plans with every setting that the cluster accepts. A topic that it refuses in any form is left out.
+    """Return the topic plans without the settings that the cluster rejects, omitting any topic that it always rejects.
 
     A policy may also demand a setting, so the search starts from the largest subset that is likely to be accepted.
     """
@@ -65,7 +65,7 @@ def _accepted(trials: Sequence[TopicPlan], accepts: Accepts) -> dict[str, TopicP
 
 
 def report_dropped(servers: str, plan: TopicPlan, dropped: Iterable[str], actual: Mapping[str, str]) -> None:
-    """Warn of each setting that a new topic lacks. actual: the topic's settings, as far as the cluster reports them."""
+    """Warn about each setting that was omitted from a new topic. `actual` has the settings that the cluster reports."""
     own = plan._replace(foreign=False)
     unsafe = {row.setting for row in compare(own, plan.partitions, plan.replication, actual)}
     for name in dropped:
@@ -81,7 +81,7 @@ def report_dropped(servers: str, plan: TopicPlan, dropped: Iterable[str], actual
 
 
 def describe_differences(differences: Iterable[Difference]) -> str:
-    """One example for each setting, with the number of topics and the risk."""
+    """Summarize differences from the topic plan: for each setting, one example, the number of topics and the risk."""
     by_setting: dict[str, list[Difference]] = {}
     for row in differences:
         by_setting.setdefault(row.setting, []).append(row)

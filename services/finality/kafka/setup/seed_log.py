@@ -38,7 +38,10 @@ class Side(NamedTuple):
 
 
 class LogCopy:
-    """One partition's copy, from `head` to `block`. report: takes the share that is done, every ten seconds."""
+    """Copies one partition of the certified log to a new site, from its oldest readable point (`head`) up to `block`.
+
+    `report` is called every ten seconds with the fraction that is done.
+    """
 
     def __init__(
         self,

@@ -54,7 +54,10 @@ _WRITE_S = 600.0  # a state may have millions of items
 
 
 class Seeder:
-    """Seeds the target site from the source. `open_state` opens the sink of a target's `state` partition."""
+    """Initializes (seeds) an empty standby site from the source site's verified checkpoint.
+
+    `open_state` opens the transactional writer of a partition of the target's `state` topic.
+    """
 
     def __init__(
         self,
@@ -218,7 +221,7 @@ def _flush(marker: CommitRecord, rows: Iterable[tuple[bytes, bytes]]) -> Iterato
 
 
 def _seeds(partition: int, end: int) -> list[Record]:
-    """The records with which a partition begins, unless it has them already."""
+    """Return the two `seed` marker records that start a seeded partition, or none if the partition already has them."""
     return [Record(partition, -1, None, None, ((KIND, SEED),))] * (2 if end < 2 else 0)
 
 

@@ -30,7 +30,7 @@ class ModelOtherSites:
         self._read = 0
 
     def newest(self) -> ActiveSite | None:
-        """See `OtherSites`."""
+        """Return the active site according to the other site's control topic, as far as that could be read."""
         if not self._link.is_cut:
             for record in self._records.records[self._read :]:
                 self._log.read(record)
@@ -87,7 +87,9 @@ def copier_of(
 
 
 def _resume(cluster: ModelCluster, topic: str, partition: int, tail: Tail) -> tuple[int, int]:
-    """Advance the tail to the end of the target partition, and return the next offsets at the source and the target."""
+    """Validate the target partition to its end with `tail`, and return the next offsets at the source and the
+    target.
+    """
     records = cluster.topics[topic][partition].records
     start = 0
     for record in records:

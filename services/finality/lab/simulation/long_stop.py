@@ -64,14 +64,15 @@ def stop_and_start(site: SimulatedSite, work: Work) -> set[str]:
 
 
 def check_forgotten(site: SimulatedSite, finished: set[str]) -> list[Finding]:
-    """No voter may still remember a job that finished before the stop."""
+    """Return a finding if any voter still remembers a job that finished before the long stop."""
     states = [seat.replica.fold.state for loop in _reconcilers(site) for seat in loop.seats.values()]
     kept = sorted({key for state in states for key in state.tombstones} & finished)
     return [Finding("NOT_FORGOTTEN", key, f"with {len(kept) - 1} others") for key in kept[:1]]
 
 
 def _await_milestone(site: SimulatedSite) -> None:
-    """Wait until every finished job is dated by a milestone. An undated job would correctly outlive the stop.
+    """Wait until the fold has recorded a log time (a milestone) for every finished job, which it needs to forget the
+    job.
 
     This can take a while, because log time may have paused after a fault.
     """
@@ -88,7 +89,7 @@ def _is_dated(state: State) -> bool:
 
 
 def _await_leaders(site: SimulatedSite) -> None:
-    """Only a leader can save the state at shutdown, and a fault may have left a partition without one for a while."""
+    """Wait until every partition has a leader, because only a leader can save the state at shutdown."""
     for _ in range(_ELECTION_S):
         seats = [seat for loop in _reconcilers(site) for seat in loop.seats.items()]
         is_led = {number for number, seat in seats if seat.role is Role.LEADER} == {number for number, _ in seats}

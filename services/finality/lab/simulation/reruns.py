@@ -34,7 +34,10 @@ _ENDINGS = {True: ("FAILED", "VIOLATED"), False: ("SUCCEEDED", "SATISFIED")}
 
 
 class Chains:
-    """Adds its jobs to `work`. The contract selects the reruns too, so a rerun that requested an action would show."""
+    """Simulates jobs that fail and are rerun, and adds them to the workload `work`.
+
+    The contract selects the reruns too, so the checks would notice a rerun that requested an action.
+    """
 
     def __init__(self, site: SimulatedSite, work: Work, load: int) -> None:
         self._site, self._work = site, work
@@ -47,7 +50,9 @@ class Chains:
         self._poll()
 
     def findings(self) -> list[Finding]:
-        """No job had more reruns than its budget, and none had more or fewer than it needed unless input was lost."""
+        """Check that no job exceeded its rerun budget, and that each had the reruns that it needed unless input was
+        lost.
+        """
         found = []
         for job, started in self._started.items():
             allowed = _BUDGET if job in self._failures else 0

@@ -304,7 +304,7 @@ class SimulatedSite:
         return all(tip.fold > 1 and tip.active == place.home for tip in self.tips(place))
 
     def tips(self, place: Place) -> Iterator[LogTip]:
-        """Yield the tip of each partition of a site's log, as a reader would accept it."""
+        """Yield the validated hash-chain position at the end of each partition of a site's certified log."""
         for partition in range(PARTITIONS):
             view = LogView(self.genesis, partition, place.home)
             for record in place.cluster.topics["log"][partition].records:

@@ -59,7 +59,7 @@ def open_traces(bound: Mapping[str, str], log: Log) -> Traces | None:
 
 
 class Traces:
-    """Writes spans."""
+    """Writes one OpenTelemetry span for each batch of events."""
 
     def __init__(self, tracer: Tracer) -> None:
         self._tracer = tracer
@@ -116,7 +116,7 @@ class TracedSources:
         return getattr(self._inner, name)
 
     def poll(self, limit: int, timeout_s: float) -> list[RawRecord]:
-        """See `GroupReader.poll`."""
+        """Return the next source records, and remember their trace contexts."""
         batch = self._inner.poll(limit, timeout_s)
         if batch:
             self._began, self._records = time.time_ns(), len(batch)
@@ -124,7 +124,7 @@ class TracedSources:
         return batch
 
     def commit(self, offsets: Sequence[Any]) -> None:
-        """See `GroupReader.commit`."""
+        """Commit the source offsets, and end the batch's ingest span."""
         self._inner.commit(offsets)
         if self._found:
             parents = list(self._found)[:_MOST_LINKS]
@@ -159,7 +159,10 @@ class TracedInput:
         return getattr(self._inner, name)
 
     def poll(self, limit: int, timeout_s: float) -> list[Record]:
-        """See `RecordReader.poll`. The records from the previous call have been processed by now."""
+        """Return the next input records, and remember those that carry a trace context.
+
+        The records from the previous call have been processed by now.
+        """
         self._keep()
         batch = self._inner.poll(limit, timeout_s)
         self._read_at = time.time_ns()
@@ -169,7 +172,7 @@ class TracedInput:
         return batch
 
     def at(self, step: str, partition: int) -> None:
-        """See `StepHook.at`."""
+        """End the spans of the batches that a new block has certified, and pass the step on to the wrapped hook."""
         if step == "block.landed":
             self._keep()
             self._land(partition)

@@ -135,11 +135,11 @@ class ModelGroupReader:
         return {}
 
     def topic_ids(self) -> dict[str, str]:
-        """See `SourceWatch`."""
+        """Return the current ID of each source topic, or the last known one while the link is down."""
         return {place.topic: place.topic_id for place in (self._held if self._link.is_cut else self._group.places)}
 
     def rejoin(self) -> None:
-        """See `SourceWatch`."""
+        """Release all partitions, so that each is assigned again at its committed offset."""
         self._closed += self._held
         self._held, self._opened = {}, []
 

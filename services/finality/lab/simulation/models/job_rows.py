@@ -71,7 +71,9 @@ class ModelRowStore:
         self._dice = world.dice(f"rows/{link.name}")
 
     def exchange(self, writes: Sequence[Extension], partitions: Iterable[int]) -> dict[int, bytes] | None:
-        """See `ReadModelStore.exchange`."""
+        """Apply writes to the modelled job table, and return each partition's checkpoint, or None if the link
+        is down.
+        """
         if self._link.is_cut:
             if self._dice.random() < 0.5:  # The request arrived, but its response was lost.
                 self._world.after(int(self._dice.random() * _TIMEOUT), lambda: self._rows.write(writes))

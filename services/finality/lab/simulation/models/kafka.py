@@ -298,7 +298,7 @@ class ModelAppender:
         self._reports = []
 
     def close(self) -> None:
-        """The same as `reset`."""
+        """Discard the producer. Records in flight may still be written."""
         self.reset()
 
     def _land(self, producer: _Producer, ticket: int, record: tuple[int, bytes | None, bytes | None, Headers]) -> None:

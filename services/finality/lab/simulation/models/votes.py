@@ -145,7 +145,9 @@ class ModelVoteStore:
     def exchange(
         self, writes: Sequence[Write], reads: Mapping[int, Collection[str]]
     ) -> dict[int, PartitionView] | None:
-        """See `VoteStore.exchange`."""
+        """Apply writes to the modelled vote store, and return a view of each partition, or None if the response is
+        lost.
+        """
         store, world = self._store, self._world
         if self._link.is_cut or self._dice.random() < store.lost:
             # The request arrived, but its response was lost or the server executes it after a stall.
