@@ -151,12 +151,12 @@ def _threads(installation):
 
     return {
         "api.analysis.pool:WorkerPool": lambda *_: InProcess(),
-        "api.access.keeper:repeat": repeat,
+        "api.access.token_refresher:repeat": repeat,
         "kafka.client.concurrent_calls:map_concurrently": lambda work, items: list(map(work, items)),
         "features.scripts.background:keep_trying": lambda *given: installation.spawn(retries(*given)),
         "runtime.task_thread:repeat": repeat,
         "features.scripts.background:Background": background,
-        "features.alerts.postman:SenderThread": _Postman,
+        "features.alerts.sender_thread:SenderThread": _Postman,
         "features.topics.registry.watch:SchemaWatch": lambda *_: None,  # It only warns about changed schemas.
     }
 

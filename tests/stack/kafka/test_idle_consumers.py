@@ -34,7 +34,7 @@ def values(kafka, topic, *start):
 def test_a_series_of_short_reads_and_questions_opens_each_kind_of_client_once(kafka, opened, monkeypatch):
     for patience in (
         "client.read_to_end._SHORT_S",
-        "client.greet._ANSWER_S",
+        "client.connection_check._ANSWER_S",
         "client.offset_lookup._BUSY_S",
         "client.shared_admin._KEEP_S",
         "setup.generations._QUICK_S",

@@ -197,7 +197,7 @@ def test_the_command_says_what_to_start_and_how_far_it_came(
     (tmp_path / "site.toml").write_text('[sites.primary]\nkafka = {"bootstrap.servers" = "127.0.0.1:1"}\n')
     monkeypatch.chdir(tmp_path)
     world = World(forced=True)
-    monkeypatch.setattr(site_failback, "WayBack", lambda *words, **more: world)
+    monkeypatch.setattr(site_failback, "FailbackSteps", lambda *words, **more: world)
     world.there["finality.input.g2"] = 4
     words = ["--config", "site.toml", "site", "failback", "--dry-run", "--json"]
     command_line("site")(words, standalone_mode=False)

@@ -238,7 +238,13 @@ def test_every_receiver_gets_the_name_the_error_the_link_and_the_attempt(site, k
 
 
 @pytest.mark.parametrize(
-    "place", ["rules.problems.problem_of", "outbox.machine.describe_alert", "line.news_of", "postman.http_post"]
+    "place",
+    [
+        "rules.problems.problem_of",
+        "outbox.machine.describe_alert",
+        "receiver_delivery.news_of",
+        "sender_thread.http_post",
+    ],
 )
 def test_an_error_in_one_alert_delays_only_that_alert(site, place, monkeypatch, failures):
     original, made = resolve_name(f"finality.features.alerts.{place}"), site()

@@ -49,7 +49,7 @@ class Receiver:
 @pytest.fixture
 def case(monkeypatch):
     receiver = Receiver()
-    monkeypatch.setattr(sender, "Postman", lambda *_: receiver)
+    monkeypatch.setattr(sender, "SenderThread", lambda *_: receiver)
     senders = Senders()
 
     def channel(options=OPTIONS, process=senders):
