@@ -48,11 +48,11 @@ class ApiLink:
 
     @property
     def is_busy(self) -> bool:
-        """Whether `reply` has yet to return the result of the last request."""
+        """Whether a request is in progress, or its result has not been fetched with `reply` yet."""
         return self._sending is not None
 
     def send(self, report: AgentReport) -> None:
-        """Start a request."""
+        """Start sending a report in the background."""
         self._reply = Reply([], "the request failed unexpectedly")
         self._sending = Background(lambda: setattr(self, "_reply", self._post(report)))
 
@@ -64,7 +64,7 @@ class ApiLink:
         return self._reply
 
     def _post(self, report: AgentReport) -> Reply:
-        """Try each site, beginning with the one that responded last."""
+        """Post the report to each site's API until one handles it, starting with the one that responded last."""
         for _ in range(len(self._endpoints)):
             reply = self._post_to(self._endpoints[0], report)
             if not reply.trouble or reply.is_rejected:

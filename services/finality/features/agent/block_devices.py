@@ -15,7 +15,10 @@ _DEVICES = "/sys/dev/block"
 
 
 def traffic(counts: Mapping[str, int]) -> int:
-    """The total of bytes by MAJOR:MINOR. A device adds only what exceeds the traffic of the devices on top of it."""
+    """Return the total bytes over all devices in `counts`, which is keyed by MAJOR:MINOR.
+
+    To avoid double counting, a device adds only what exceeds the traffic of the devices stacked on top of it.
+    """
     used = {device: count for device, count in counts.items() if count}
     passed_down: Counter[str] = Counter()
     for device, count in used.items() if len(used) > 1 else ():

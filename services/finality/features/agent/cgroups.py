@@ -58,12 +58,12 @@ def field(content: bytes | None, name: bytes) -> int | None:
 
 
 def stall_us(content: bytes | None) -> int | None:
-    """From a pressure file, the microseconds in which at least one task has waited."""
+    """Parse a pressure (PSI) file, and return the total microseconds in which at least one task was stalled."""
     return number(content.partition(b"\n")[0].rpartition(b"total=")[2]) if content else None
 
 
 def cores_in(content: bytes | None) -> set[int]:
-    """The numbers in a list such as 0-3,8."""
+    """Parse a CPU list such as `0-3,8` into a set of core numbers."""
     ranges = [part.partition(b"-") for part in (content or b"").strip().split(b",") if part]
     return {core for first, _, last in ranges for core in range(int(first), int(last or first) + 1)}
 
@@ -84,7 +84,7 @@ def walk(folder: str) -> Iterator[str]:
 
 
 class Cgroup:
-    """One cgroup path in several hierarchies. folders: by v1 controller, and by `V2`."""
+    """One cgroup across several hierarchies. `folders` maps each v1 controller, and `V2`, to its directory."""
 
     __slots__ = ("folders",)
 
@@ -106,7 +106,7 @@ class Cgroup:
         return f"{self.folders[V2]}/{v2_name}" if v2_name and V2 in self.folders else ""
 
     def read(self, controller: str, v1_name: str, v2_name: str) -> bytes | None:
-        """The content of that file."""
+        """Read one of the cgroup's files, by its v1 or v2 name. Return None if it cannot be read."""
         return read(path) if (path := self.file(controller, v1_name, v2_name)) else None
 
     @property
@@ -115,7 +115,7 @@ class Cgroup:
         return self.folders.get(V2) or next(iter(self.folders.values()), "")
 
     def members(self, name: str = "cgroup.procs") -> list[int]:
-        """The IDs of its processes and of those in its descendants. Other PID namespaces are left out."""
+        """Return the process IDs in this cgroup and its descendants. Processes of other PID namespaces are left out."""
         found: list[int] = []
         for folder in walk(self.main) if self.main else ():
             try:
@@ -132,17 +132,17 @@ class Cgroup:
         return [line for line in lines if len(line) > 36]
 
     def is_populated(self) -> bool:
-        """Whether it or a descendant has a process, in any PID namespace on version 2."""
+        """Whether this cgroup or a descendant has a process. On cgroup v2, this covers all PID namespaces."""
         if V2 in self.folders:
             return bool(field(read(f"{self.main}/cgroup.events"), b"populated"))
         return bool(self.members())
 
     def memory_limit(self) -> int | None:
-        """The hard limit on its memory in bytes."""
+        """Return the cgroup's hard memory limit in bytes, or None if it has none."""
         return number(self.read("memory", "memory.limit_in_bytes", "memory.max"))
 
     def memory_used(self) -> int | None:
-        """Its memory in bytes, including the page cache."""
+        """Return the cgroup's memory use in bytes, including the page cache."""
         return number(self.read("memory", "memory.usage_in_bytes", "memory.current"))
 
     def memory_stat(self, v1_name: bytes, v2_name: bytes) -> int | None:

@@ -26,7 +26,7 @@ _DEEPEST = 4
 
 
 def is_foreign_job(path: str) -> bool:
-    """Whether a cgroup path lies within a Pod or a Slurm job."""
+    """Whether a cgroup path is inside a Pod or a Slurm job."""
     return any(_POD.fullmatch(part) or _SLURM.fullmatch(part) for part in path.split("/"))
 
 
@@ -38,7 +38,7 @@ class Discovery:
         self.parents: dict[str, str] = {}  # The values are the directories that list their children.
 
     def find_parents(self) -> None:
-        """Look for new parents, in the first hierarchy that has each."""
+        """Update `parents` with the cgroups that can contain jobs, each from the first hierarchy that has it."""
         found: dict[str, str] = {}
         for role in ("memory", "cpuacct", "freezer", "unified"):
             level = [""] if (top := self.top.folders.get(role)) else []
@@ -50,7 +50,7 @@ class Discovery:
         self.parents = found
 
     def children(self) -> set[str]:
-        """The relative paths of everything in the parents that looks like a job."""
+        """Return the relative paths of the child cgroups of `parents` whose names look like a Pod or a Slurm job."""
         return {
             f"{path}/{name}"
             for path, folder in self.parents.items()

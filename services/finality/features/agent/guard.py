@@ -1,4 +1,6 @@
-"""The interference guard: CPU limits by contract, and a breaker that freezes jobs while memory is short."""
+"""Protects important jobs from interference: applies the CPU limits of contracts, and freezes jobs while memory is
+short.
+"""
 
 from __future__ import annotations
 
@@ -28,7 +30,7 @@ class Guard:
         self._tree, self._record, self._can_thaw = tree, record, can_thaw
         self._advises, self._max_freeze_s = settings.guard == "advise", settings.max_freeze_s
         self._short_since: float | None = None
-        self._runner: WatchedJob | None = None  # the one job that may run although its class is frozen
+        self._runner: WatchedJob | None = None  # The one job that may run although its priority class is frozen.
         self._is_overdue = False  # The runner has been frozen for the longest time allowed.
 
     def step(self, jobs: Sequence[WatchedJob], shortage: str, now: float) -> None:
@@ -68,7 +70,7 @@ class Guard:
         self._record(job, "limit", f"The contract sets {', '.join(parts)}.{failure}", advises)
 
     def release(self, job: WatchedJob, reason: str, now: float) -> None:
-        """Thaw a job and remove its limits. reason: "" if the job has ended, which needs no record."""
+        """Thaw a job and remove its limits. `reason` is recorded, and is "" if the job has ended."""
         if job.frozen_at is not None:
             self._thaw(job, reason or "The job has ended.", now)
         if job.unit is None and replace(job.applied, hang_seconds=0) != _NO_LIMITS:
@@ -93,7 +95,7 @@ class Guard:
         return [job for job in classes["batch"] + (classes["normal"] if escalates else []) if job.unit is None]
 
     def _choose_runner(self, victims: list[WatchedJob], jobs: Sequence[WatchedJob], now: float) -> WatchedJob | None:
-        """Choose the one victim that may keep running, if any.
+        """Choose the one job among those to be frozen that may keep running, if any.
 
         Frozen jobs keep their memory, so one runs if no more important job does, or if it has been frozen for too long.
         """

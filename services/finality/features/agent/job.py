@@ -59,7 +59,10 @@ class WatchedJob:
         return self.cgroup.is_populated() if self.unit is None else bool(self.unit.members(self.cgroup))
 
     def sample(self, now: float, writes: Mapping[int, int], is_final: bool = False) -> bool:
-        """Read its files, and return whether it has used any CPU time. writes: its counts from the eBPF program."""
+        """Update the job's usage from its cgroup files and from `writes`, its eBPF counts.
+
+        Return whether it used any CPU time.
+        """
         io_before = self.usage.io_bytes
         cpu_s = self.usage.sample(is_final)
         if self.usage.is_active(cpu_s, now - self.sampled_at, bool(self.cgroup_id)) or self.usage.io_bytes > io_before:
@@ -83,7 +86,10 @@ class WatchedJob:
         return _metrics(found | ({"write_errors": self.write_errors} if self.write_errors else {}))
 
     def summary(self, now: float) -> dict[str, str]:
-        """All metrics. Zero failed writes are reported only if the eBPF program has seen the whole job."""
+        """Return all usage metrics of the job.
+
+        Zero failed writes are reported only if the eBPF program has seen the whole job.
+        """
         found = dict(self.usage.values)
         found["last_active_at"] = time.time() - (now - self.active_at)
         if self.is_probed_fully or self.write_errors:

@@ -40,7 +40,7 @@ class NestedCounter:
         return sorted(self._known.keys() - {self._top}, key=len, reverse=True)
 
     def _parent(self, part: str) -> str:
-        """The nearest cgroup above it that has the counter."""
+        """Return the nearest ancestor of the cgroup `part` that has the counter."""
         while (part := part.rpartition("/")[0]) != self._top and part not in self._known:
             pass
         return part

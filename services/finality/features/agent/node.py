@@ -44,7 +44,10 @@ class Node:
         self._troubled_at = 0.0
 
     def sample(self, now: float, wall: int) -> None:
-        """Call this twice a second. now: monotonic seconds. wall: seconds since the Unix epoch."""
+        """Sample the node's CPU, memory and pressure. Call this twice a second.
+
+        `now` is in monotonic seconds, and `wall` in Unix seconds.
+        """
         content = read(f"{self._proc}/meminfo", 256)
         total, available = field(content, b"MemTotal:"), field(content, b"MemAvailable:")
         free = available / total if total and available is not None else None
@@ -61,7 +64,7 @@ class Node:
         self.history.note(wall, self._boot, self._strain or (self.shortage and "memory was short"))
 
     def pressure(self, samples: int) -> Pressure:
-        """The mean over this many of the latest intervals."""
+        """Return the mean CPU, memory and I/O pressure over the last `samples` sampling intervals."""
         first, last = self._span(samples)
         shares = [
             None if old is None or new is None else _share((new - old) / 1e6, last.at - first.at)

@@ -20,7 +20,9 @@ def numa_nodes(folder: Path = Path("/sys/devices/system/node")) -> dict[int, set
 
 
 def local_share(cgroup: Cgroup, nodes: dict[int, set[int]]) -> float | None:
-    """The share of its anonymous memory that is local, or None if that is unknown or the job has little memory."""
+    """Return the share of a cgroup's anonymous memory on the NUMA nodes where it runs, or None if unknown or
+    too small.
+    """
     name, unit = (b"hierarchical_anon=", os.sysconf("SC_PAGE_SIZE")) if "memory" in cgroup.folders else (b"anon ", 1)
     lines = (cgroup.read("memory", "memory.numa_stat", "memory.numa_stat") or b"").splitlines()
     line = next((line for line in lines if line.startswith(name)), b"")

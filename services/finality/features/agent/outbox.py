@@ -52,12 +52,12 @@ class Entry(msgspec.Struct, eq=False):
     gone_at: float = 0.0
 
     def set_metrics(self, metrics: dict[str, str], wall: float) -> None:
-        """Replace the summary with a newer one."""
+        """Replace the job's usage metrics with newer ones, and mark the report as due."""
         self.metrics, self.number = metrics, max(self.number + 1, int(wall * 1000))
         self.changes, self.due = self.changes + 1, 0.0
 
     def add_decision(self, decision: Intervention) -> None:
-        """Append a decision."""
+        """Add an intervention to the job's report, and mark the report as due."""
         self.decisions, self.has_new_decisions = (*self.decisions, decision)[-MAX_DECISIONS:], True
         self.changes, self.due = self.changes + 1, 0.0
 
@@ -87,7 +87,7 @@ class Outbox:
         return sum(entry.changes != entry.sent for entry in list(self.ended))
 
     def retire(self, entry: Entry, wall: float) -> None:
-        """Keep the entry of a job that has gone until the API has answered about it."""
+        """Stop tracking a job that has ended, but keep its entry queued until the API has responded to its report."""
         self.watched.discard(entry)
         if entry.changes == entry.sent and (entry.key or not entry.script):
             return
@@ -133,7 +133,9 @@ class Outbox:
         self._asked = []
 
     def rejected(self, wall: float) -> None:
-        """The API will never accept the last request, so its reports must not block the others."""
+        """Drop the reports of the last request, which the API rejected permanently, so that they do not block
+        others.
+        """
         for entry, changes in self._asked:
             self.dropped += entry.sent != changes
             entry.sent, entry.has_new_decisions, entry.due = changes, False, wall + _REFRESH_S

@@ -108,7 +108,7 @@ class OwnTree:
         return [what for what in wanted if wanted[what] and not is_set[what]]
 
     def freeze(self, name: str, is_frozen: bool) -> bool:
-        """Freeze or thaw a job, and return whether the kernel accepted that."""
+        """Freeze or thaw a job, and return whether the kernel accepted the change."""
         cgroup = self.cgroup(name)
         value = ("FROZEN" if is_frozen else "THAWED") if "freezer" in cgroup.folders else int(is_frozen)
         return write(cgroup.file("freezer", "freezer.state", "cgroup.freeze"), value)
@@ -121,7 +121,7 @@ class OwnTree:
         signal_all(cgroup.members, number)
 
     def undo(self) -> None:
-        """Thaw every job, and remove every limit."""
+        """Thaw every job, and remove all CPU limits."""
         names = self.names()
         for name in names:
             self.freeze(name, False)

@@ -45,7 +45,7 @@ def signal_all(find: Callable[[], Collection[int]], number: signal.Signals) -> N
 
 
 def _handle_of(pid: int) -> int | None:
-    """A descriptor that stays with this process when its ID is reused, or None if there is none.
+    """Open a pidfd, which keeps referring to this process even if its ID is reused. Return None if that fails.
 
     Linux before 5.3 lacks the call, and so does a Python that was built for old kernels, such as conda-forge's.
     """

@@ -1,4 +1,4 @@
-"""The agent's loop. One thread samples, guards and serves `finality exec`; only HTTP runs beside it."""
+"""The node agent's main loop. One thread samples jobs, limits them and serves `finality exec`. HTTP runs on another."""
 
 from __future__ import annotations
 
@@ -78,7 +78,7 @@ class Agent:
             self._opened = self._opened.pop_all()
 
     def step(self) -> None:
-        """Serve callers until the next half second, and then do what is due."""
+        """Handle socket and cgroup events until the next half-second tick, and then run the periodic work."""
         for descriptor, _ in self._poller.poll(max(self._tick_at - time.monotonic(), 0)):
             if self._socket is None or not self._socket.handle(descriptor):
                 self._jobs.notified(descriptor)
@@ -113,7 +113,9 @@ class Agent:
         ]
 
     def close(self) -> None:
-        """Undo everything, send what is left, and save the rest for the next start."""
+        """Thaw all jobs and remove their limits, send the pending reports, and save any unsent ones for the
+        next start.
+        """
         with self._opened:
             if self._guard is not None:
                 for job in self._jobs.own.values():
@@ -264,7 +266,7 @@ class Agent:
         return reply
 
     def _finish(self, job: WatchedJob) -> None:
-        """Processes that outlive the command are no longer limited or frozen."""
+        """Mark a job's command as ended, so that any processes that outlive it are no longer limited or frozen."""
         job.is_over = True
         if self._guard is not None:
             self._guard.release(job, "", time.monotonic())

@@ -31,7 +31,7 @@ class History(msgspec.Struct):
     disturbance: str = ""
 
     def note(self, now: int, boot: str, disturbance: str) -> None:
-        """Record one sample. disturbance: why the node is not stable, or ""."""
+        """Update the stable periods with one sample. `disturbance` is why the node is not stable, or ""."""
         if self.boot and boot != self.boot:
             self._end_period("the node restarted")
         elif self.seen and abs(now - self.seen) > _GAP_S:
@@ -43,11 +43,11 @@ class History(msgspec.Struct):
             self.since = now
 
     def add(self, point: Point) -> None:
-        """Add the means of one minute."""
+        """Add one minute's mean CPU, memory and pressure values."""
         self.points = [*self.recent(point.at), point][-MAX_POINTS:]
 
     def recent(self, now: int) -> list[Point]:
-        """The points of the last hour."""
+        """Return the per-minute measurements of the last hour."""
         return [point for point in self.points if 0 <= now - point.at < 60 * MAX_POINTS]
 
     def cpu_drift(self, now: int) -> float | None:

@@ -69,7 +69,7 @@ class StateFile:
             return State()
 
     def save(self, state: State) -> None:
-        """Replace the file. A full disk must not stop the agent."""
+        """Replace the state file atomically. Errors are only logged, because a full disk must not stop the agent."""
         try:
             (fresh := self._path.with_suffix(".new")).write_bytes(msgspec.json.encode(state))
             fresh.replace(self._path)

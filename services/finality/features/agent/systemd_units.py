@@ -1,4 +1,4 @@
-"""Commands that run in a systemd unit. The agent leaves them there, and never changes the unit's cgroup."""
+"""Tracks commands that run in a systemd unit. The agent leaves them there, and never changes the unit's cgroup."""
 
 from __future__ import annotations
 
@@ -19,10 +19,12 @@ _HOSTS = re.compile(r"(?:cron|crond|cronie|anacron|atd)\.service|(?:init|session
 
 
 class UnitRun(msgspec.Struct):
-    """A command that is watched in the cgroup of its unit.
+    """A `finality exec` command that the agent watches inside its systemd unit's cgroup.
 
-    wrapper, born: the ID and start time of `finality exec`. is_alone: the unit had no other process. family: the start
-    times of the command's known processes, by ID. before: the unit's counters when the command started.
+    - `wrapper`, `born`: the process ID and start time of `finality exec`.
+    - `is_alone`: the unit had no other process.
+    - `family`: the start times of the command's known processes, by ID.
+    - `before`: the unit's counters when the command started.
     """
 
     path: str
@@ -49,14 +51,18 @@ class UnitRun(msgspec.Struct):
 
 
 def must_stay(path: str, pid: int) -> bool:
-    """Whether a process in this cgroup is subject to the settings of a unit, and has not asked to leave it."""
+    """Whether a process must stay in its systemd unit's cgroup, whose settings apply to it unless
+    `FINALITY_AGENT_MOVE=1`.
+    """
     if not (unit := unit_in(path)) or _HOSTS.fullmatch(unit):
         return False
     return os.fsencode(f"{MOVE}=1") not in (read(f"/proc/{pid}/environ", 1 << 21) or b"").split(b"\0")
 
 
 def run_in(path: str, cgroup: Cgroup, pid: int) -> UnitRun | None:
-    """The run of a new command, or None if its cgroup holds a process that is not one of the command's ancestors."""
+    """Return a `UnitRun` for a new command, or None if the unit's cgroup has a process that is not the command's
+    ancestor.
+    """
     others, line = {one for one in cgroup.members() if process_of(one)}, []
     while pid in others and (found := process_of(pid)) is not None:
         others.remove(pid)

@@ -39,7 +39,7 @@ class Usage:
         self.before: dict[str, float] = {}
 
     def start_now(self) -> None:
-        """Leave out everything that the cgroup has used so far."""
+        """Set the baseline to the cgroup's current counters, so that earlier usage is not counted."""
         self.sample(is_final=True)
         self.before, self.values = {name: value for name, value in self.values.items() if name not in _LEVELS}, {}
 
@@ -52,7 +52,10 @@ class Usage:
         return None if found is None else found / unit - self.before.get("cpu_seconds", 0)
 
     def sample(self, is_final: bool = False) -> float | None:
-        """Read the files, and return the CPU seconds since the last sample. Without any, only one file is read."""
+        """Update the usage from the cgroup's files, and return the CPU seconds used since the last sample.
+
+        If no CPU time was used, only the CPU file is read.
+        """
         before, now = self.values.get("cpu_seconds"), self.cpu_seconds()
         if now is not None:
             self.values["cpu_seconds"] = max(now, before or 0)
@@ -70,7 +73,10 @@ class Usage:
         return self.values.get("read_bytes", 0) + self.values.get("written_bytes", 0)
 
     def is_active(self, cpu_s: float | None, elapsed_s: float, has_probe: bool) -> bool:
-        """Whether CPU time or writes show progress since the last sample. If that is unknown, it is assumed."""
+        """Whether CPU time or writes show progress since the last sample.
+
+        If that is unknown, the job counts as active.
+        """
         if cpu_s is None or cpu_s >= _BUSY * elapsed_s:
             self._written = None
             return True
@@ -114,7 +120,10 @@ class Usage:
             self._sample_limit(peak)
 
     def _sample_limit(self, peak: int) -> None:
-        """The page cache fills any limit without harm, so only anonymous and swapped memory counts as above it."""
+        """Record the memory limit, and whether the job exceeded it.
+
+        Only anonymous and swapped memory counts, because the page cache fills any limit without harm.
+        """
         cgroup = self._cgroup
         hard, soft = cgroup.memory_limit(), number(cgroup.read("memory", "memory.soft_limit_in_bytes", "memory.high"))
         limit = min(filter(None, (hard, soft)), default=None)

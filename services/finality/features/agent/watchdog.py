@@ -24,7 +24,7 @@ class Watchdog:
         self._tree, self._grace_s, self._record, self._sample = tree, grace_s, record, sample
 
     def check(self, job: WatchedJob, now: float) -> None:
-        """Take the next step if it is due. The caller skips frozen jobs."""
+        """Warn about, terminate or kill an idle job when the next step is due. The caller skips frozen jobs."""
         if job.terminated_at is not None:
             self._kill(job, now - job.terminated_at)
             return
@@ -51,7 +51,10 @@ class Watchdog:
             self._record(job, "terminate", reason, False)
 
     def _kill(self, job: WatchedJob, waited_s: float) -> None:
-        """This repeats while processes are left, because one may have forked during the last attempt."""
+        """Send SIGKILL after the grace period.
+
+        It is repeated while processes are left, because one may have forked meanwhile.
+        """
         if waited_s >= self._grace_s and job.has_processes():
             self._signal(job, signal.SIGKILL)
             if all(decision.action != "kill" for decision in job.entry.decisions):

@@ -1,4 +1,4 @@
-"""All jobs on the node: it adds them when they appear, samples them, and reports them when they end."""
+"""Tracks all jobs on the node: adds them when they appear, samples them, and reports them when they end."""
 
 from __future__ import annotations
 
@@ -30,7 +30,8 @@ _NEW_S = 5.0  # A short job may have no processes left in the next round.
 class WatchedJobs:
     """The jobs that the agent watches.
 
-    `own` and `foreign` are keyed by cgroup name or path. `totals` counts the OOM kills and failed writes of all jobs.
+    `own` has the jobs of `finality exec` by cgroup name, and `foreign` the Pods and Slurm jobs by cgroup path. `totals`
+    counts the OOM kills and failed writes of all jobs.
     """
 
     def __init__(
@@ -59,7 +60,7 @@ class WatchedJobs:
         return False
 
     def watch_writes(self, parent: Cgroup) -> bool:
-        """Let the eBPF program count the writes below a cgroup, and return whether it starts only now."""
+        """Make the eBPF program count the writes below a cgroup. Return True if it was not doing so before."""
         ident = _id_of(parent)
         if self._probe is None or not ident or self._probed.get(parent.main) == ident or not self._probe.watch(ident):
             return False
@@ -67,7 +68,10 @@ class WatchedJobs:
         return True
 
     def add_own(self, name: str, is_new: bool, entry: Entry | None = None) -> WatchedJob:
-        """Watch a job in the agent's tree. is_new: its command has not started yet."""
+        """Watch a `finality exec` job in the agent's cgroup tree.
+
+        `is_new` means that its command has not started yet.
+        """
         job = self._add_script(name, self._tree.cgroup(name), entry)
         self._begin(job, is_new)
         return job
@@ -139,7 +143,10 @@ class WatchedJobs:
         self._sample(job, time.monotonic(), self._counts(), is_final)
 
     def notified(self, descriptor: int) -> None:
-        """A cgroup has become empty or populated. Its owner may remove it at any moment, so it is read at once."""
+        """Handle a `cgroup.events` notification.
+
+        An empty cgroup is sampled at once, because its owner may remove it.
+        """
         if (job := self._events.get(descriptor)) is None:
             return
         try:
@@ -200,7 +207,7 @@ class WatchedJobs:
             self._sample(job, time.monotonic(), {})
 
     def _complete(self, job: WatchedJob) -> None:
-        """A job's cgroups, its processes and its Pod's name appear one after another, so look again while it is new."""
+        """Fill in a new job's missing cgroups and Pod name, which appear one after another."""
         entry = job.entry
         if entry.key or (time.time() - entry.seen > 60 and (entry.reference.name or entry.reference.kind != "pod")):
             return
@@ -278,7 +285,7 @@ class WatchedJobs:
 
 
 def _id_of(cgroup: Cgroup) -> int:
-    """The ID of a v2 cgroup is the inode number of its folder."""
+    """Return the ID of a v2 cgroup, which is the inode number of its folder, or 0."""
     with suppress(OSError, KeyError):
         return os.stat(cgroup.folders[V2]).st_ino
     return 0

@@ -17,10 +17,10 @@ _BATCH = 5_000
 
 
 class Followed:
-    """Tracks what the active site still has to process.
+    """Tracks the work that the active site still has to process during a drill.
 
     `missing` has the jobs that lack their expected outcome. `unread` has the last offset of each source partition that
-    is not fully ingested. Neither decides the verdict, which comes from the raw records.
+    is not fully ingested. Neither decides the verdict, which comes from the saved records.
     """
 
     def __init__(

@@ -51,9 +51,10 @@ class Chain:
 
 
 class Counted(NamedTuple):
-    """An accepted input record.
+    """One valid record of the input log, as a drill's metrics see it.
 
-    `epoch` is the epoch before it. `sources` has the source positions of its events, and is empty if it has no source.
+    `epoch` is the epoch before it, and `at` its timestamp. `sources` has the source positions of its events, and is
+    empty if it has no source.
     """
 
     epoch: int
@@ -69,7 +70,7 @@ class Led(NamedTuple):
 
 
 class InputHistory:
-    """The accepted input records of one partition, and the number of events written in each second since `began`."""
+    """The valid input records of one partition, and the number of events written in each second since `began`."""
 
     def __init__(self, home: Home, records: Iterable[Record], began: int, since: Since | None = None) -> None:
         self.rows: list[Counted] = []

@@ -105,7 +105,10 @@ def _ground(
 
 
 def _clean(ground: DrillServers, real: Context | None, journal: Journal) -> None:
-    """Remove what the drill created, and record what remains. A local stack is removed as a whole instead."""
+    """Remove the drill's topics and Redis keys, and record what remains.
+
+    A local stack is removed as a whole instead.
+    """
     if real is None:
         return
     context = ground.place.context

@@ -232,7 +232,7 @@ def _takeover(
 
 
 def _missed(order: Ordered, sites: _Sites) -> tuple[int | None, int | None]:
-    """Return how much was never replicated from the old site to the new one, in records and in time."""
+    """Return how much was never replicated from the old site to the new one, in records and in ms."""
     old, new = sites.inputs(order.old), sites.inputs(order.new)
     if not old or not new:
         return None, None
@@ -294,7 +294,10 @@ def _is_of(inputs: Sequence[InputHistory], logs: Sequence[LogHistory]) -> bool:
 
 
 def _replicas(raw: Raw, journal: Sequence[Mapping[str, Any]], genesis: bytes, lead: Home) -> list[Replica]:
-    """Return replicas at the start of the active site's records, or none if the report lacks the state there."""
+    """Return one replica per partition, positioned at the start of the active site's saved records.
+
+    Returns none if the report lacks the checkpoint for that position.
+    """
     for row in journal:
         if row["do"] == "since" and row["site"] == lead.site:
             return replicas_from(raw.rows(lead.site, STATE_FILE), genesis, lead, row["partitions"])

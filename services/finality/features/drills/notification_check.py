@@ -79,7 +79,7 @@ class _Handler(BaseHTTPRequestHandler):
 
 
 class Witness:
-    """The test receiver, action and jobs. `truth` has the expected phase and outcome of each job."""
+    """The drill's test receiver, action and jobs. `truth` has the expected phase and outcome of each test job."""
 
     def __init__(self, place: Place, journal: Journal) -> None:
         self._place, self._journal, self._site = place, journal, place.first
@@ -95,7 +95,10 @@ class Witness:
         return bool(self._awaited or self._unsent)
 
     def open(self) -> Path:
-        """Start listening, and make this the only receiver and action of both sites. Returns the contract's file."""
+        """Start the test server, and configure it as the only receiver and action of both sites.
+
+        Return the test contract's file.
+        """
         server = self._server = _Server()
         threading.Thread(target=server.serve_forever, name="witness", daemon=True).start()
         url = f"http://127.0.0.1:{server.server_port}{server.root}"
@@ -130,7 +133,7 @@ class Witness:
         self._report(healthy, "SUCCEEDED", "SATISFIED")
 
     def step(self) -> None:
-        """Record what has arrived, and send the reports that are due."""
+        """Journal the notifications and reruns that have arrived, and send the test jobs' pending events."""
         self._record()
         if not self._unsent or time.monotonic() < self._retry_at:
             return
@@ -145,7 +148,9 @@ class Witness:
 
     @contextmanager
     def unattended(self) -> Iterator[None]:
-        """Keep stepping while the drill waits for a server, so that this wait does not count as Finality's."""
+        """Call `step` in the background while the drill waits for a server, so that the wait is not measured as
+        Finality's delay.
+        """
         done = threading.Event()
 
         def run() -> None:

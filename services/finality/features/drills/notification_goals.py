@@ -13,7 +13,7 @@ _NOTIFIED_S = 120
 
 
 def witness_goals(scenario: Scenario, journal: Sequence[Mapping[str, Any]]) -> list[tuple[str, int, int | None]]:
-    """The name, the target and the result of each goal. Without a takeover, the results are unknown."""
+    """Return the name, target and result of each notification goal. Without a failover, the results are unknown."""
 
     def lines(kind: str) -> list[Mapping[str, Any]]:
         return [row for row in journal if row["do"] == kind]

@@ -89,17 +89,17 @@ def hashes_of(folder: Path) -> dict[str, str]:
 
 
 class Raw:
-    """The raw files of a report's folder."""
+    """Reads the topic dumps and other files in a report's `raw/` folder."""
 
     def __init__(self, folder: Path) -> None:
         self._folder = folder / "raw"
 
     def sites(self) -> list[str]:
-        """The sites whose records were kept."""
+        """Return the sites whose records were saved."""
         return sorted(path.name for path in self._folder.iterdir() if path.is_dir())
 
     def topics(self, site: str, kind: str) -> list[str]:
-        """Topics of a kind at a site, by name."""
+        """Return the sorted names of a site's saved topics of one kind, such as `input` or `log`."""
         found = (path.name.removesuffix(".ndjson.gz") for path in (self._folder / site).glob("*.ndjson.gz"))
         return sorted(name for name in found if name.partition(".")[0] == kind)
 

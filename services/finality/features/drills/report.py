@@ -64,9 +64,10 @@ def report_of(
     truth: Mapping[str, tuple[str, str]] | None,
     key: str,
 ) -> dict[str, Any]:
-    """Build the report; see `schemas/drill-report.json`.
+    """Build the report document; see `schemas/drill-report.json`.
 
-    `ground` becomes the section of that name. `truth` has the expected outcomes, or is None if they are unknown.
+    `ground` describes the servers that the drill ran on. `truth` has the expected outcomes, or is None if they are
+    unknown.
     """
     began, ended = int(journal[0]["at"]), int(journal[-1]["at"])
     trouble = str(journal[-1].get("trouble", ""))

@@ -46,10 +46,10 @@ class Seen(NamedTuple):
 
 
 class Drill:
-    """One run of a scenario.
+    """One execution of a drill scenario.
 
-    `folder` is the report's. `show` is called often with the progress. `truth` has the expected outcome of each job,
-    and is None unless that was saved.
+    `folder` is the report's folder. `show` is called often with the progress. `truth` has the expected outcome of each
+    job, and is None unless that was saved.
     """
 
     def __init__(

@@ -20,7 +20,9 @@ STATE_FILE = "state.ndjson.gz"
 
 
 def state_rows(snapshots: Sequence[Snapshot]) -> Iterator[Any]:
-    """The file's rows: for each partition its index and chain value, and then its items."""
+    """Yield the rows of the checkpoint file: for each partition its entry index and chain hash, and then its state
+    items.
+    """
     for partition, snapshot in enumerate(snapshots):
         yield partition, snapshot.marker.index, snapshot.marker.chain.hex()
         for item in snapshot.items():
@@ -28,7 +30,7 @@ def state_rows(snapshots: Sequence[Snapshot]) -> Iterator[Any]:
 
 
 def replicas_from(rows: Iterable[Any], genesis: bytes, home: Home, since: Sequence[Mapping[str, Any]]) -> list[Replica]:
-    """A replica for each partition that continues at the start of the kept records. since: the journal's rows."""
+    """Restore one replica per partition from the saved checkpoint. `since` has the start positions from the journal."""
     replicas, places = [], since_of(since, genesis)
     for partition, group in groupby(rows, itemgetter(0)):
         (_, index, chain), *items = group

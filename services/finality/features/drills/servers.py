@@ -48,7 +48,10 @@ class Place(NamedTuple):
 
 
 class DrillServers(Protocol):
-    """The servers of a drill, with fault injection. `killed` says what is killed along with a site."""
+    """The servers of a drill, with fault injection.
+
+    `killed` is whether killing a site kills its brokers or only services.
+    """
 
     servers: Literal["stack", "clusters"]
     killed: Literal["brokers", "services"]

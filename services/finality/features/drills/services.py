@@ -21,7 +21,7 @@ _AGAIN_S, _LONGEST_S = 3.0, 60.0  # between two starts of a service that fails
 
 
 def _environment() -> dict[str, str]:
-    """The image sets FINALITY_HTTP, but only one process can serve its metrics at that port."""
+    """Return the environment without FINALITY_HTTP. The image sets it, but only one process can listen at that port."""
     return {name: value for name, value in os.environ.items() if name != "FINALITY_HTTP"}
 
 
@@ -116,7 +116,7 @@ class Services:
             process.stop()
 
     def is_down(self, site: str) -> bool:
-        """The site was killed and not started since."""
+        """Whether the site was killed and has not been started since."""
         return site in self._down
 
     def _launch(self, kept: _Kept) -> None:

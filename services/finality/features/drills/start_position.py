@@ -1,7 +1,7 @@
-"""The position in a partition from which a report keeps records, if the full history is too long or has expired.
+"""The position in a partition from which a report saves records, if the full history is too long or has expired.
 
 It is the site's last checkpoint, whose proof the log and the input still hold (`kafka/load_state.py`). The journal
-stores the acceptance state at that position, so that a verifier can continue from there.
+stores the hash-chain positions of both topics there, so that a verifier can continue from them.
 """
 
 from __future__ import annotations
@@ -20,16 +20,16 @@ __all__ = ["Since", "row_of", "since_of"]
 
 
 class Since(NamedTuple):
-    """The acceptance state of the input and the log at the starting position."""
+    """The hash-chain positions of the input log and the certified log at which a report's records start."""
 
     input: InputTip
     log: LogTip
 
 
 def row_of(input_tip: InputTip, log: LogTip, log_records: int) -> dict[str, Any]:
-    """Return a partition's row for the journal's `since` line.
+    """Serialise a partition's start position for the journal's `since` line.
 
-    `log_records` is the number of records accepted up to there, which determines the position of replicated records.
+    `log_records` is the number of valid log records up to there, which determines the position of replicated records.
     """
     return {
         "input": {

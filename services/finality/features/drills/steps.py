@@ -179,7 +179,9 @@ class Operator:
         self._led_by(to)
 
     def _turn_around(self, old: str, new: str) -> None:
-        """After a switchover, the services whose role has ended are not started again, and replication is reversed."""
+        """After a switchover, stop the old site's ingest and the new site's copier, and start replicating in
+        reverse.
+        """
         self._services.stop(f"{old}.ingest")
         self._services.stop(f"{new}.copier")
         self._services.run(old, "copier", "--from", new)
@@ -198,7 +200,10 @@ class Operator:
             self._services.run(site, "ingest", "--from", source)
 
     def _end_jobs(self) -> None:
-        """Let the witness's jobs end, once for each takeover. A switchover loses the old site at this moment."""
+        """End the test jobs of the notification check, once for each takeover.
+
+        In a switchover, the old site counts as lost from this moment.
+        """
         trial, self._trial, self._fault_at = self._trial, None, 0
         if trial is not None and self._witness is not None:
             site, lost_at = trial

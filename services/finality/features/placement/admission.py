@@ -1,5 +1,7 @@
-"""Decides whether policies may be stored: together with their contracts and the capacity, they must be
-satisfiable. This runs in the API and in the CLI, never while a job is being placed."""
+"""Validates placement policies: together with their contracts and the capacity, they must be satisfiable.
+
+This runs in the API and in the CLI, never while a job is being placed.
+"""
 
 from __future__ import annotations
 
@@ -22,14 +24,14 @@ LIMIT_S = 10.0
 
 
 class Capacity(NamedTuple):
-    """What the placer last reported: the classes of nodes, and what they delivered, by tenant, series and class."""
+    """The node classes that the placer last reported, and their measured performance by tenant, series and class."""
 
     classes: Mapping[str, NodeClass] = {}
     delivered: Mapping[str, Delivered] = {}
 
 
 class _Jobs(NamedTuple):
-    """Some jobs of a tenant. Each field is "" where they may have any value."""
+    """A selection of a tenant's jobs. An empty field matches any value."""
 
     namespace: str = ""
     series: str = ""
@@ -37,7 +39,7 @@ class _Jobs(NamedTuple):
 
 
 def capacity_in(notes: Notes, now: int) -> Capacity:
-    """The capacity according to the notes."""
+    """Return the node classes and their performance, as the placer last wrote them to the notes topic."""
     status = status_in(notes, now)
     return Capacity(status.classes if status else {}, DELIVERED.all(notes, now))
 
@@ -72,9 +74,10 @@ def admit_policies(
     changed: Collection[str] | None = None,
     limit_s: float = LIMIT_S,
 ) -> list[str]:
-    """Check all policies and contracts of one tenant, and return warnings. Raises `UsageError` to reject them.
+    """Check that one tenant's policies and contracts can be satisfied together, and return warnings.
 
-    changed: if given, only the combinations that include a policy with one of these names are checked.
+    Raises `UsageError` to reject them. If `changed` is given, only the combinations that include a policy with one of
+    those names are checked.
     """
     tenant = policies[0].key[0]
     if len(policies) > MAX_POLICIES:

@@ -22,7 +22,10 @@ _REMEMBERED = 100_000  # nodes, including those that are gone
 
 
 class Claim(msgspec.Struct, frozen=True, omit_defaults=True, gc=False):
-    """Capacity on one node. cpu: millicores. memory: bytes. expires: milliseconds since the Unix epoch."""
+    """CPU and memory reserved on one node.
+
+    `cpu` is in millicores, `memory` in bytes, and `expires` in Unix milliseconds.
+    """
 
     tenant: str
     id: str
@@ -35,7 +38,7 @@ class Claim(msgspec.Struct, frozen=True, omit_defaults=True, gc=False):
 
     @property
     def key(self) -> str:
-        """What identifies it."""
+        """The claim's unique key, `TENANT/ID`."""
         return f"{self.tenant}/{self.id}"
 
 
@@ -73,7 +76,7 @@ class CapacityLedger:
         return self._quotas[zone]
 
     def capacities(self) -> dict[ZoneId, int]:
-        """The CPU that each zone can commit: that of its open nodes, up to its quota."""
+        """Return the CPU that each zone can commit: that of its schedulable nodes, up to its quota."""
         if self._capacities is None:
             sums: defaultdict[ZoneId, int] = defaultdict(int)
             for node in self.every_node():
@@ -88,13 +91,16 @@ class CapacityLedger:
         return self._classes[key]
 
     def label_shares(self, labels: tuple[str, ...]) -> dict[str, float]:
-        """The share of these labels that each node has, by name."""
+        """Return, by node name, the fraction of `labels` that each node has."""
         if labels not in self._shares:
             self._shares[labels] = {n.name: sum(map(n.has_label, labels)) / len(labels) for n in self.every_node()}
         return self._shares[labels]
 
     def set_node(self, node: Node) -> None:
-        """Add or replace a node, whose size is its allocatable capacity. The zone's ratio is applied here."""
+        """Add or replace a node, whose size is its allocatable capacity.
+
+        The zone's overcommit ratio is applied here.
+        """
         ratio = self._zone_options((node.cluster, node.zone)).ratio
         cpu, memory = (int(round(size * ratio, 6)) for size in (node.cpu, node.memory))
         node = msgspec.structs.replace(node, cpu=cpu, memory=memory, use=self._uses[node.cluster, node.name])
@@ -108,7 +114,7 @@ class CapacityLedger:
             self.located = {one.name: (one.cluster, one.kind) for one in self.every_node()}
 
     def remove_node(self, cluster: str, name: str) -> None:
-        """Forget a node. What is committed on it counts again if it returns."""
+        """Remove a node. Its claims and Pods count against its zone again if it returns."""
         self._classes, self._shares, self._capacities = {}, {}, None
         if (node := self.nodes[cluster].pop(name, None)) is not None:
             self.zones[cluster, node.zone].add(-node.use.cpu, -node.use.memory)
@@ -134,7 +140,10 @@ class CapacityLedger:
         return list(self._pods[cluster])
 
     def set_pod(self, cluster: str, uid: str, pod: Claim | None) -> str:
-        """Count a bound Pod, or stop with None. Returns the key of the claim that a removed Pod had covered, or ""."""
+        """Add or update the usage of a bound Pod, or remove it if `pod` is None.
+
+        Returns the key of a claim whose usage the removed Pod had replaced, or "".
+        """
         before = self._pods[cluster].pop(uid, None)
         if pod is not None:
             self._pods[cluster][uid] = pod
@@ -146,7 +155,11 @@ class CapacityLedger:
         return before.key if self._cover(before, -1) else ""
 
     def _cover(self, pod: Claim, step: int) -> bool:
-        """Returns whether a claim has started or stopped counting."""
+        """Record that a claim's Pod appeared on (`step` = 1) or left (-1) its node.
+
+        While the Pod is there, its usage replaces the claim's. Return True if the claim has stopped or started counting
+        as a result.
+        """
         place = _place(pod)
         before = self._covers.pop(place, 0)
         if before + step:

@@ -1,4 +1,4 @@
-"""Checks the constraints of policies against what each class of node has delivered or declares."""
+"""Checks the constraints of policies against the measured or declared performance of each node class."""
 
 from __future__ import annotations
 
@@ -19,10 +19,10 @@ def best_of(abilities: Mapping[str, Ability], metric: str) -> float | None:
 def class_objections(
     policies: Sequence[Policy], classes: Mapping[str, NodeClass], view: SeriesView, stale_before: float
 ) -> tuple[dict[str, str], list[str]]:
-    """Why each excluded class is excluded, and remarks for the explanation.
+    """Return the node classes that the policies exclude, each with its reason, and remarks for the explanation.
 
-    A class whose values are unknown is admitted only while no class is known to meet the constraints, because it
-    could otherwise never gather evidence. For the same reason, results from before `stale_before` then stop counting.
+    A class whose values are unknown is admitted only while no class is known to meet the constraints, because it could
+    otherwise never gather evidence. For the same reason, results from before `stale_before` then stop counting.
     """
     abilities = {name: view.delivered.get(name, Ability()).over(row.declared) for name, row in classes.items()}
     broken, unknown = _judged(policies, abilities)

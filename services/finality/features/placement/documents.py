@@ -135,7 +135,7 @@ DELIVERED = Collection(
 
 
 def iso_time(seconds: float) -> str:
-    """A time since the Unix epoch in ISO 8601, to the millisecond."""
+    """Format Unix seconds as ISO 8601, to the millisecond."""
     return rfc3339(round(seconds * 10**6) * 1000, "milliseconds")
 
 

@@ -1,4 +1,4 @@
-"""The placement logic that both front ends share. It does no I/O, and its caller serialises all calls.
+"""Chooses nodes for the scheduler extender and the claims API. It does no I/O, and its caller serialises all calls.
 
 kube-scheduler binds a Pod some time after it has filtered, and binds it itself if an ignorable extender refuses. The
 engine therefore *holds* a Pod's request on every node that passed the filter, until the Pod is bound. A request that
@@ -39,10 +39,10 @@ class _Hold(NamedTuple):
 
 
 class Engine:
-    """The placement engine. Times are in seconds since the Unix epoch.
+    """Filters and scores nodes for requests, and commits capacity on them. Times are in Unix seconds.
 
-    `policies` is keyed by tenant. `objectives` has the target share, by tenant and contract. `uncounted` says why a
-    cluster's use is unknown, by cluster.
+    `policies` is keyed by tenant. `objectives` has the target share of met runs, by tenant and contract. `uncounted`
+    maps each cluster whose resource use is unknown to the reason.
     """
 
     def __init__(self, options: PlacementOptions) -> None:
@@ -84,23 +84,32 @@ class Engine:
         return ranking
 
     def hold(self, ranking: Ranking) -> None:
-        """Keep room for the request on all remaining nodes, until it is granted or withdrawn."""
+        """Temporarily reserve the request's CPU and memory on all remaining candidate nodes, until it is granted or
+        withdrawn.
+        """
         zones = frozenset((node.cluster, node.zone) for node in ranking.nodes)
         self._holds[ranking.request.key] = _Hold(
             ranking.request, frozenset(ranking.scores), zones, ranking.at + _HOLD_S
         )
 
     def is_binding(self, now: float) -> bool:
-        """Whether a Pod has just passed the filter, so that its hold is about to end."""
+        """Whether a Pod passed the filter in the last two seconds, so that the capacity held for it will soon be
+        released.
+        """
         return any(not row.since and row.until - now > _HOLD_S - 2 for row in self._holds.values())
 
     def withdraw(self, key: str) -> None:
-        """Forget a request that has ended or has found a node."""
+        """Release the held capacity of a request that has ended or has found a node, and stop counting it as
+        waiting.
+        """
         self._holds.pop(key, None)
         self.sharing.served(key)
 
     def lacks_room(self, request: Request, node: Node, now: float) -> str:
-        """Why the node or its zone cannot take the request, or "". A request with a hold there needs no other check."""
+        """Return why the node or its zone lacks capacity for the request, or "".
+
+        Capacity held for other requests is ignored if this request has its own hold on the node.
+        """
         own = self._holds.get(request.key)
         is_held = own is not None and own.until > now and node.name in own.nodes
         others = [row for row in self._holds.values() if row is not own and row.until > now and not row.since]
@@ -132,7 +141,7 @@ class Engine:
         return ranking
 
     def _require(self, ranking: Ranking, policies: Sequence[Policy], view: SeriesView, waited: float) -> None:
-        """Apply the rules that no node may break."""
+        """Filter out the nodes that violate a hard constraint: required stability, or a policy."""
         stability = ranking.request.stability
         if stability.is_required:
             objection, report = stability.objection, self._reports.get
@@ -151,7 +160,10 @@ class Engine:
             ranking.drop([(node, reason) for node in ranking.nodes if node.is_preemptible])
 
     def _fit(self, ranking: Ranking, since: float) -> None:
-        """Apply the tenant's quota and the commitments. Only the reservations of older requests count."""
+        """Filter out the nodes without free capacity, or all nodes if the tenant's quota forbids the request.
+
+        Reservations count only if they belong to older requests.
+        """
         request, held = ranking.request, Counter[str]()
         holds = [row for row in self._holds.values() if row.since < since]
         for hold in holds:
@@ -187,7 +199,10 @@ class Engine:
         return objection
 
     def _prefer(self, ranking: Ranking, policies: Sequence[Policy], view: SeriesView) -> dict[str, float]:
-        """Apply the rules that give way if no node would remain, and return the nodes' outcome scores below 1."""
+        """Apply the soft constraints, which are ignored if no node would remain.
+
+        Return the outcome scores that are below 1.
+        """
         tenant, series, now = ranking.request.tenant, ranking.request.series, ranking.at
         missed = {name: row for name, row in view.nodes.items() if row.misses}
         trials = {name for name, row in missed.items() if self.evidence.is_on_trial(tenant, series, name, row, now)}
@@ -216,7 +231,9 @@ class Engine:
         return scores
 
     def _choose_cluster(self, ranking: Ranking, view: SeriesView, objective: float) -> None:
-        """Stay in the cluster of the last run, unless it has no room or the objective is at risk there."""
+        """Keep only one cluster's nodes: that of the series' last run, unless it is full or the objective is at risk
+        there.
+        """
         order, offered = ranking.request.clusters, {node.cluster for node in ranking.nodes}
         risks = {name: m / runs for name, (m, runs) in view.clusters.items() if m >= 2 and m / runs > 1 - objective}
         chosen = min(offered, key=lambda n: (risks.get(n, 0.0), n != view.cluster, order.index(n)), default="")
@@ -228,7 +245,10 @@ class Engine:
         ranking.drop([(node, reasons[node.cluster]) for node in ranking.nodes if node.cluster in reasons])
 
     def _reserve(self, ranking: Ranking, since: float, now: float) -> None:
-        """Reserve the roomiest node for a starving request. Each tenant has one reservation, for its oldest request."""
+        """Reserve the node with the most free CPU for a starving request.
+
+        Each tenant has one reservation, for its oldest request.
+        """
         request = ranking.request
         if now - since < _STARVING_S or not self.sharing.is_entitled(request):
             return

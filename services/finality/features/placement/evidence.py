@@ -1,4 +1,4 @@
-"""What recent outcomes say about nodes, classes of nodes and clusters. Times are in seconds."""
+"""Derives the performance of nodes, node classes and clusters from recent outcomes. Times are in seconds."""
 
 from __future__ import annotations
 
@@ -40,8 +40,8 @@ class Run(NamedTuple):
 class NodeRecord(NamedTuple):
     """How a series performed on one node.
 
-    `runs` and `misses` are weighted. `streak` is the number of latest consecutive misses. `trial_at` is when a node
-    with such misses gets another chance, or None until enough runs have ended elsewhere.
+    `runs` and `misses` are weighted by recency. `streak` is the number of latest consecutive misses. `trial_at` is when
+    a node with such misses is tried again, or None until enough runs have ended elsewhere.
     """
 
     runs: float
@@ -55,10 +55,10 @@ _CLEAN = [NodeRecord((1 - _FADE**runs) / (1 - _FADE), 0.0, 0, None, False) for r
 
 
 class SeriesView(NamedTuple):
-    """The summary of a series.
+    """A series' recent performance by node, node class and cluster.
 
-    `delivered` and `tested_at` are keyed by class. `clusters` has the number of misses and runs among the latest in
-    each cluster, and `cluster` is that of the last run.
+    `delivered` has the measured performance of each class, and `tested_at` the time of its latest run. `clusters` has
+    the number of misses and runs among the latest in each cluster, and `cluster` is that of the last run.
     """
 
     nodes: Mapping[str, NodeRecord] = {}
@@ -78,7 +78,10 @@ class _Series:
 
 
 class Evidence:
-    """The latest runs of the most recently active series. retry_s: the shortest time for which a node is avoided."""
+    """Stores the latest runs of the most recently active series.
+
+    `retry_s` is the shortest time for which a node is avoided.
+    """
 
     def __init__(self, retry_s: float) -> None:
         self.retry_s = retry_s
@@ -89,7 +92,7 @@ class Evidence:
         self._penalties: tuple[float, dict[str, float]] = (0.0, {})
 
     def add(self, tenant: str, series: str, contract: str, run: Run) -> None:
-        """Count a run. A second outcome of the same job replaces the first."""
+        """Record a finished run. A second outcome of the same job replaces the first."""
         known = self._series.pop((tenant, series), None)
         own = self._series[tenant, series] = known or _Series()
         earlier = own.runs.get(run.job)
@@ -106,7 +109,7 @@ class Evidence:
             self._count -= len(self._series.popitem(last=False)[1].runs)
 
     def knows(self, tenant: str, series: str) -> bool:
-        """Whether a run of the series has been counted."""
+        """Whether any run of the series is recorded."""
         return (tenant, series) in self._series
 
     def recent(self) -> list[tuple[str, str]]:
@@ -118,7 +121,9 @@ class Evidence:
         return own.contract if (own := self._series.get((tenant, series))) else ""
 
     def penalties(self, now: float) -> dict[str, float]:
-        """For each node that misses more often than its series do elsewhere, that excess as a share of its runs."""
+        """Return a penalty for each node on which series miss more often than usual: the excess misses as a share of
+        its runs.
+        """
         if 0 <= now - self._penalties[0] < _PENALTIES_S:
             return self._penalties[1]
         found = {}
@@ -130,18 +135,20 @@ class Evidence:
         return found
 
     def is_on_trial(self, tenant: str, series: str, node: str, record: NodeRecord, now: float) -> bool:
-        """Whether a node that has missed gets another chance now. It gets one run at a time."""
+        """Whether a node on which the series missed may now be tried again. It gets one trial run at a time."""
         if record.trial_at is None or now < record.trial_at:
             return False
         return now >= self._series[tenant, series].trials.get(node, 0.0) + self.retry_s
 
     def placed(self, tenant: str, series: str, node: str, now: float) -> None:
-        """Note that a run of the series was placed on a node, which uses up any trial."""
+        """Record that a run of the series was placed on a node, which starts the wait before that node's next trial
+        run.
+        """
         if (own := self._series.get((tenant, series))) and own.view and node in own.view[2].nodes:
             own.trials[node] = now
 
     def view(self, tenant: str, series: str, located: Located, now: float) -> SeriesView:
-        """The summary of a series. It is computed again after each new run, each new node and each minute."""
+        """Return a series' performance summary. It is cached for a minute, or until a run or a node is added."""
         own = self._series.get((tenant, series))
         if own is None or not series:
             return SeriesView()
@@ -185,7 +192,10 @@ def _records(runs: list[Run], retry_s: float) -> dict[str, NodeRecord]:
 
 
 def _by_class(runs: list[Run], located: Located) -> tuple[dict[str, Ability], dict[str, float]]:
-    """The 90th percentile of the latency and the median of each metric, where a class has at least three values."""
+    """Return each node class's p90 latency and median metrics, and the time of its latest run.
+
+    A statistic needs at least three values.
+    """
     groups: dict[str, list[Run]] = {}
     for run in runs:
         if run.node in located and len(group := groups.setdefault(located[run.node][1], [])) < _CLASS_RUNS:

@@ -25,7 +25,10 @@ class Untranslatable(Exception):
 
 
 def formula_of(source: str, terms: Any) -> Any:
-    """The formula of a valid predicate. terms: see `solver.Terms`. Raises `Untranslatable`."""
+    """Translate a valid CEL predicate into a Z3 formula, built with `terms` (`solver.Terms`).
+
+    Raises `Untranslatable`.
+    """
     parser = _Parser(source, terms)
     formula = parser.choice()
     parser.expect("")

@@ -1,4 +1,4 @@
-"""A node as placement sees it, and the classes into which nodes fall."""
+"""Defines the node model that placement uses, and groups nodes into classes."""
 
 from __future__ import annotations
 
@@ -35,9 +35,9 @@ class Use(msgspec.Struct, gc=False):
 
 
 class Node(msgspec.Struct, kw_only=True, gc=False):
-    """A node.
+    """A node on which jobs can be placed.
 
-    `cpu` and `memory` are what may be committed. `kind` is its class. `closed` is why it takes no claims, or "".
+    `cpu` and `memory` are what may be committed. `kind` is its class. `closed` is why it accepts no claims, or "".
     """
 
     cluster: str
@@ -53,7 +53,7 @@ class Node(msgspec.Struct, kw_only=True, gc=False):
     use: Use = msgspec.field(default_factory=Use)
 
     def has_label(self, wanted: str) -> bool:
-        """Whether it has a label, given as KEY or KEY=VALUE. A KEY with the value `false` does not count."""
+        """Whether the node has a label, given as KEY or KEY=VALUE. A KEY with the value `false` does not count."""
         key, _, value = wanted.partition("=")
         return self.labels.get(key) == value if value else self.labels.get(key, "false") != "false"
 
@@ -65,7 +65,7 @@ class Ability(msgspec.Struct, frozen=True, omit_defaults=True):
     metrics: dict[str, float] = {}
 
     def over(self, declared: Ability) -> Ability:
-        """These values, with the declared ones where they are unknown."""
+        """Return these measured values, with the missing ones filled in from `declared`."""
         return Ability(declared.delay_ms if self.delay_ms is None else self.delay_ms, declared.metrics | self.metrics)
 
 
@@ -79,7 +79,7 @@ class NodeClass(msgspec.Struct, frozen=True):
 
 
 def node_of(cluster: str, name: str, zone: str, size: Use, labels: Mapping[str, str], class_label: str = "") -> Node:
-    """A node with this allocatable size."""
+    """Create a `Node` with this allocatable size. Its labels determine its class and whether it is preemptible."""
     return Node(
         cluster=cluster,
         name=name,
@@ -93,7 +93,10 @@ def node_of(cluster: str, name: str, zone: str, size: Use, labels: Mapping[str, 
 
 
 def classes_of(nodes: Iterable[Node]) -> dict[str, NodeClass]:
-    """The classes by name. Where the nodes of a class declare different values, the worst one counts."""
+    """Group nodes into classes, by class name.
+
+    If the nodes of a class declare different values, the worst one counts.
+    """
     members: dict[str, list[Node]] = {}
     for node in nodes:
         members.setdefault(node.kind, []).append(node)

@@ -1,4 +1,6 @@
-"""Placement policies: their document, how they are read from YAML, and how the notes store them."""
+"""Defines placement policies: their document, how they are read from YAML, and how they are stored in the
+notes topic.
+"""
 
 from __future__ import annotations
 
@@ -102,11 +104,11 @@ class Policy(msgspec.Struct, frozen=True, forbid_unknown_fields=True, rename="ca
 
     @property
     def fallback_s(self) -> float | None:
-        """How long a job waits before it may use a preemptible node, or None if the policy does not say."""
+        """How long a job waits before it may use a preemptible node, or None if the policy sets no such fallback."""
         return max((row.timeout_sec for row in self.spec.actions if isinstance(row, PreemptibleFallback)), default=None)
 
     def covers(self, namespace: str, series: str, contract: str) -> bool:
-        """Whether it applies to a job of its tenant."""
+        """Whether the policy's scope includes a job with this namespace, series and contract."""
         for entry in self.spec.scope:
             kind, _, value = entry.partition(":")
             if kind == "tenant" or value == {"namespace": namespace, "contract": contract}.get(kind):
@@ -135,12 +137,12 @@ def series_matches(pattern: str, series: str) -> bool:
 
 
 def policy_of(tenant: str, name: str, spec: PolicySpec) -> Policy:
-    """The document with these parts."""
+    """Build a `Policy` document from its tenant, name and spec."""
     return Policy("finality.dev/v1alpha1", "Policy", _Metadata(name, tenant), spec)
 
 
 def scope_fault(policy: Policy, tenant_of: Callable[[str], str]) -> str:
-    """Why the scope is invalid, or "". A policy never reaches into another tenant."""
+    """Return why a policy's scope is invalid, or "". A scope must not refer to another tenant."""
     tenant = policy.metadata.tenant
     for entry in policy.spec.scope:
         kind, _, value = entry.partition(":")
@@ -155,7 +157,7 @@ def scope_fault(policy: Policy, tenant_of: Callable[[str], str]) -> str:
 
 
 def policies_in(notes: Notes, now: int) -> dict[tuple[str, str], Policy]:
-    """The current policies by tenant and name. now: nanoseconds since the Unix epoch."""
+    """Return the stored policies by tenant and name. `now` is in Unix nanoseconds."""
     return {policy.key: policy for _, policy in sorted(POLICIES.all(notes, now).items())}
 
 

@@ -19,7 +19,7 @@ _SMALLEST_MOVE = 1e-6
 
 
 class Move(NamedTuple):
-    """A share of the whole capacity that one rebalancing moved."""
+    """A transfer of quota from one tenant to another in a rebalancing. `share` is a fraction of the whole capacity."""
 
     giver: str
     taker: str
@@ -41,20 +41,20 @@ class Quotas:
         self._samples: dict[str, deque[tuple[bool, float | None]]] = {}
 
     def risk(self, tenant: str) -> float:
-        """The risk of missing the objective."""
+        """Return the tenant's risk of missing its objective: its share of missed contracts, but at least 0.1."""
         return max(_LEAST_RISK, 1 - self.met.get(tenant, 1.0))
 
     def weight(self, tenant: str) -> float:
-        """The base of the tenant's class, raised by its risk."""
+        """Return the tenant's weight for quotas: the base weight of its SLA class, increased by its risk."""
         return _BASES[self.classes[tenant]] * (1 + 0.5 * self.risk(tenant))
 
     def targets(self) -> dict[str, float]:
-        """The shares that the current weights call for."""
+        """Return each tenant's target share of the capacity, in proportion to its weight."""
         total = sum(map(self.weight, self.classes))
         return {tenant: self.weight(tenant) / total for tenant in self.classes}
 
     def join(self, tenant: str) -> None:
-        """Add a Bronze tenant. All others give up the same part of their quotas."""
+        """Add a tenant with the SLA class Bronze. All other quotas shrink by the same proportion."""
         self.classes[tenant] = "bronze"
         share = self.targets()[tenant]
         self.shares = {name: own * (1 - share) for name, own in self.shares.items()} | {tenant: share}
@@ -69,7 +69,10 @@ class Quotas:
     def sample(
         self, capacity: float, use: Mapping[str, float], met: Mapping[str, float], fragmentation: float = 0.0
     ) -> list[Move]:
-        """Take one sample, and rebalance if it calls for that."""
+        """Record the tenants' use and met contracts.
+
+        Rebalance the quotas on sustained load or fragmentation, and return the moves.
+        """
         self.met, cause = met, ""
         for tenant, share in self.shares.items():
             samples = self._samples.setdefault(tenant, deque(maxlen=_HOT_SAMPLES))
@@ -83,7 +86,10 @@ class Quotas:
         return self._rebalance(cause) if cause else []
 
     def _rebalance(self, cause: str) -> list[Move]:
-        """Move toward the targets, within the caps. The tenant that is furthest below its target is served first."""
+        """Move the quotas toward their targets, by a capped amount.
+
+        The tenant that is furthest below its target is served first.
+        """
         gaps = {tenant: target - self.shares[tenant] for tenant, target in self.targets().items()}
         moves = []
         for giver in sorted(gaps, key=gaps.__getitem__):
@@ -101,7 +107,10 @@ class Quotas:
 
 
 def divide(total: int, wanted: Mapping[str, int], shares: Mapping[str, float]) -> dict[str, int]:
-    """Divide whole units in proportion to the shares, and lend what is not wanted. Each name gets one unit first."""
+    """Divide `total` whole units in proportion to `shares`, giving no name more than it wants.
+
+    Each name gets one unit first, and unwanted units go to the other names.
+    """
     given = dict.fromkeys(wanted, 0)
     for _ in range(min(total, sum(wanted.values()))):
         short = (name for name in given if given[name] < wanted[name])

@@ -20,7 +20,7 @@ _Parts = tuple[float, float, float | None, float, float | None]
 
 
 def health_of(report: NodeReport) -> float | None:
-    """From 1 for a calm node to 0 for a disturbed one, or None if the report has no measurements."""
+    """Return a node's health score, from 1 (no pressure) to 0 (unstable), or None if the report has no measurements."""
     if report.stable_seconds == 0 or report.is_short_of_memory:
         return 0.0
     pressure = report.pressure
@@ -66,7 +66,10 @@ class Ranking:
     def score(
         self, outcomes: Mapping[str, float], health: Mapping[str, float | None], topology: Mapping[str, float] | None
     ) -> None:
-        """Score the remaining nodes. All parts are by name. Preferred labels decide half of the total."""
+        """Score the remaining nodes by outcomes, health and free capacity. The mappings are keyed by node name.
+
+        If `topology` is given, the preferred labels decide half of the total.
+        """
         cpu, memory, scores = self.request.cpu, self.request.memory, self.scores
         for node in self.nodes:
             name, use = node.name, node.use
@@ -91,7 +94,7 @@ class Ranking:
         return "; ".join(parts) or "the clusters have no such nodes"
 
     def explained(self, result: Any, node: Node | None, bind_ms: float | None = None, bound_to: str = "") -> Placement:
-        """The record of the decision."""
+        """Return the decision as a `Placement` record, with its filters and scores."""
         request = self.request
         names = nlargest(_SCORED, self.scores, key=lambda name: self.scores[name][0])
         names += [node.name] if node is not None and node.name in self.scores and node.name not in names else []

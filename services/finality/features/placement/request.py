@@ -1,4 +1,4 @@
-"""A request for capacity, from a Pod or from the claims API, and the stability that it asks for."""
+"""Defines a request for capacity, from a Pod or from the claims API, and its requirements on node stability."""
 
 from __future__ import annotations
 
@@ -22,7 +22,10 @@ _REQUIRE, _LIFETIME, _DRIFT = (
 
 
 class Stability(NamedTuple):
-    """The values of the three annotations. The two limits count only if `is_required`."""
+    """A request's requirements on node stability, from its annotations.
+
+    `hours` and `drift` apply only if `is_required`.
+    """
 
     is_required: bool = False
     hours: float | None = None
@@ -74,7 +77,10 @@ class Request(msgspec.Struct, frozen=True, kw_only=True):
 
 
 def stability_of(annotations: Mapping[str, str]) -> Stability:
-    """Read the annotations; those under `finality.dev/` win. Raises `UsageError` for an invalid value."""
+    """Parse the stability annotations.
+
+    Those under `finality.dev/` take precedence. Raises `UsageError` for an invalid value.
+    """
 
     def text_of(name: str) -> str | None:
         return next((annotations[prefix + name] for prefix in _PREFIXES if prefix + name in annotations), None)

@@ -1,4 +1,4 @@
-"""Shares the CPU of all clusters among tenants: quotas, loans, and the requests that are waiting."""
+"""Shares the CPU of all clusters among tenants: enforces quotas, lends idle capacity, and tracks waiting requests."""
 
 from __future__ import annotations
 
@@ -65,7 +65,7 @@ class Sharing:
         return use.cpu if (use := self._book.tenants.get(tenant)) else 0
 
     def asked(self, request: Request, now: float) -> float:
-        """Note a request, and return when it began to wait."""
+        """Register a request and its tenant, and return when the request started to wait."""
         if self._listed and request.tenant not in self._listed and len(self._active) < _TENANTS:
             if request.tenant not in self._active:
                 self.quotas.join(request.tenant)
@@ -76,7 +76,10 @@ class Sharing:
         return request.since or (waiter.since if waiter else now)
 
     def waits(self, key: str, tenant: str, cpu: int, since: float, until: float = inf) -> None:
-        """Note that a request has no node. A pending Pod has no `until`, because the watch reports its end."""
+        """Record that a request is waiting for a node.
+
+        A pending Pod has no `until`, because the watch reports its end.
+        """
         before = self._waiters.get(key)
         if before is not None and before.until == inf:
             return
@@ -86,14 +89,14 @@ class Sharing:
             self.demand[tenant] += cpu
 
     def served(self, key: str) -> None:
-        """Note that a request no longer waits."""
+        """Remove a request from the waiting requests."""
         if (waiter := self._waiters.pop(key, None)) is not None:
             self.demand[waiter.tenant] -= waiter.cpu
             if not self.demand[waiter.tenant]:
                 del self.demand[waiter.tenant]
 
     def forget(self, now: float) -> None:
-        """Drop the requests that were not repeated in time."""
+        """Drop the waiting requests that were not repeated in time."""
         for key in [key for key, row in self._waiters.items() if row.until < now]:
             self.served(key)
 
@@ -103,7 +106,10 @@ class Sharing:
         return not self._listed or not used or used + request.cpu <= share * self.capacity()
 
     def objection(self, request: Request, held: Mapping[str, int]) -> str:
-        """Why the request may not borrow, or "". held: the millicores of each tenant that are about to be bound."""
+        """Return why the request may not borrow capacity beyond its tenant's quota, or "".
+
+        `held` has each tenant's millicores that are about to be bound.
+        """
         if not request.cpu or self.is_entitled(request, held.get(request.tenant, 0)):
             return ""
         capacity, shares = self.capacity(), self.quotas.shares
@@ -118,7 +124,10 @@ class Sharing:
         return ""
 
     def sample(self, met: Mapping[str, float], now: float) -> None:
-        """Measure use and fragmentation, and rebalance if necessary. met: each tenant's share of met contracts."""
+        """Measure use and fragmentation, and rebalance the quotas if necessary.
+
+        `met` has each tenant's share of met contracts.
+        """
         for tenant, at in list(self._active.items()):
             if self.used(tenant):
                 self._active[tenant] = now

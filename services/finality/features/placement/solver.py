@@ -1,6 +1,6 @@
-"""Asks Z3 whether any run could satisfy a contract, some policies and the classes of nodes together.
+"""Checks with Z3 whether any run could satisfy a contract, some policies and the node classes together.
 
-Every requirement is one statement with a sentence for people. If they cannot all hold, the result is a smallest set
+Every requirement is one statement with a readable description. If they cannot all hold, the result is a smallest set
 that conflicts. Importing this module needs the extra `placement`.
 """
 
@@ -60,7 +60,7 @@ class Terms:
         return z3.RealVal(format(Decimal(str(value)), "f"), self.context)
 
     def text(self, value: str) -> Any:
-        """A text."""
+        """A string constant."""
         return z3.StringVal(value, self.context)
 
     def all(self, parts: Sequence[Any]) -> Any:
@@ -88,7 +88,10 @@ def solve(
     delivered: Mapping[str, Ability] = {},
     deadline: float = 0.0,
 ) -> Finding:
-    """Check one combination. deadline: on the monotonic clock. Without classes, the capacity is not checked."""
+    """Check whether a run could satisfy the contract and the policies on one of the node classes.
+
+    `deadline` is on the monotonic clock. Without classes, the capacity is not checked.
+    """
     abilities = {name: delivered.get(name, Ability()).over(row.declared) for name, row in classes.items()}
     limits = [policy.spec.constraints for policy in policies]
     metrics = {row.precision_metric for row in limits if row.allowed_precision_drop_percent is not None}
@@ -129,7 +132,7 @@ def _holds(solver: Any, assumed: Sequence[Any], deadline: float) -> bool:
 
 
 def _smallest(terms: Terms, solver: Any, switches: Sequence[Any], deadline: float) -> list[int]:
-    """A conflict with the fewest statements.
+    """Return the indices of a smallest set of statements that conflict.
 
     Every conflict contains a statement from outside each satisfiable set. So this takes the smallest set that does so
     for the satisfiable sets found so far. If that set is satisfiable too, it is extended and the search repeats.

@@ -1,4 +1,7 @@
-"""The front end for other schedulers. The API has already authenticated the caller and checked the tenant."""
+"""Handles external schedulers' requests to reserve CPU and memory on a node (claims).
+
+The API has already authenticated the caller and checked the tenant.
+"""
 
 from __future__ import annotations
 
@@ -73,14 +76,17 @@ class ClaimsFront:
         journal.confirm(number)
 
     def listed(self, tenants: Collection[str] | None) -> list[ClaimGranted]:
-        """The first claims of these tenants by key. None stands for all tenants."""
+        """Return the first 1,000 claims of these tenants, ordered by key. None means all tenants."""
         with self._desk.lock:
             self._desk.writer()
             own = (row for row in self._desk.engine.book.claims.values() if tenants is None or row.tenant in tenants)
             return [self._shown(claim) for claim in nsmallest(_LISTED, own, key=lambda claim: claim.key)]
 
     def _keep(self, request: Request, running_on: str, lease_s: float) -> bool:
-        """Renew the claim, or take it over from before a failover. Returns False if it needs a new decision."""
+        """Renew an existing claim, or adopt one from before a failover.
+
+        Return False if the request needs a new placement.
+        """
         engine, now = self._desk.engine, time.time()
         if (known := engine.book.claims.get(request.key)) is not None:
             if (known.cpu, known.memory, known.job) != (request.cpu, request.memory, request.job):

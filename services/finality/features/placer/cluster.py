@@ -1,4 +1,4 @@
-"""Counts the nodes and Pods of one Kubernetes cluster, and keeps that count current."""
+"""Watches the nodes and Pods of one Kubernetes cluster, and keeps their capacity and use up to date in the ledger."""
 
 from __future__ import annotations
 
@@ -30,8 +30,11 @@ class _Pod(NamedTuple):
 
 
 class ClusterWatch:
-    """Lists and then watches on threads of its own. The cluster is uncounted until both lists are complete, and again
-    as soon as a watch fails. The owner then replaces this object, so that the cluster is listed anew."""
+    """Lists and then watches one cluster's nodes and Pods on background threads.
+
+    The cluster's use counts as unknown until both lists are complete, and again as soon as a watch fails. The owner
+    then replaces this object, so that the cluster is listed again.
+    """
 
     def __init__(self, desk: PlacerState, name: str, client: Client, tenant_of: Callable[[str], str]) -> None:
         self._desk, self._name, self._tenant_of = desk, name, tenant_of
@@ -50,7 +53,7 @@ class ClusterWatch:
 
     @property
     def trouble(self) -> str:
-        """Why the count is no longer maintained, or ""."""
+        """Why the watch has failed, or ""."""
         return self._error
 
     def close(self) -> None:
@@ -124,7 +127,7 @@ class ClusterWatch:
             self._set_pod(*self._listed_pods.popitem())
 
     def _set_pod(self, uid: str, pod: _Pod | None) -> None:
-        """None stands for a Pod that has ended or was deleted."""
+        """Update the ledger and the waiting requests for a Pod. `pod` is None if it has ended or was deleted."""
         desk, engine = self._desk, self._desk.engine
         if pod is not None and not pod.use.node:
             if pod.waits_since is not None:

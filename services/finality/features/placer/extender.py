@@ -1,4 +1,4 @@
-"""The front end for kube-scheduler: the verbs filter, prioritize and bind of its extender protocol.
+"""Implements kube-scheduler's extender protocol, with the verbs filter, prioritize and bind.
 
 The scheduler skips an ignorable extender that reports an error, and then binds the Pod itself. So `filter` is the only
 verb that can refuse a Pod, and an error in any verb means that the Pod is scheduled without the placer.
@@ -121,6 +121,9 @@ class Extender:
 
 
 def _names_in(asked: Box) -> list[str]:
-    """The scheduler sends names if the extender is `nodeCacheCapable`, and whole nodes otherwise."""
+    """Return the candidate node names of a request.
+
+    Unless the extender is `nodeCacheCapable`, the scheduler sends whole nodes.
+    """
     names = asked.get("NodeNames")
     return list(names) if names is not None else [node["metadata"]["name"] for node in asked["Nodes"]["items"]]

@@ -1,8 +1,8 @@
-"""The record of claims in Kafka, which has a single writer.
+"""Stores the placer's claims in a Kafka journal that has a single writer.
 
 A placer becomes the writer by appending a record with the sequence number 0. From there on, only that writer's records
-count, and only while their numbers are consecutive. A record is confirmed when its writer has read it back and it
-counted, so an earlier writer cannot confirm anything that its successor has not read.
+are valid, and only while their numbers are consecutive. A record is confirmed when its writer has read it back and
+found it valid, so an earlier writer cannot confirm anything that its successor has not read.
 
 Each renewal stores the whole claim, and no lease is longer than an hour. A new writer therefore needs no snapshot, and
 reads only the last two hours.
@@ -35,8 +35,10 @@ _START_S = 60.0
 
 
 class Entry(msgspec.Struct, frozen=True, omit_defaults=True):
-    """One record. Without a claim or a release, it is a heartbeat, which says in which epoch of the site the writer
-    works, and until when it grants no new claims (seconds since the Unix epoch)."""
+    """One record of the claims journal: a claim, a release, or else a heartbeat.
+
+    A heartbeat has the site's epoch, and the time (Unix seconds) until which the writer grants no new claims.
+    """
 
     writer: str
     number: int
@@ -63,7 +65,7 @@ class Replay:
         self.heartbeat = Entry("", 0)
 
     def read(self, entry: Entry) -> None:
-        """Apply the next record if it counts."""
+        """Apply the next journal record, unless it comes from a fenced writer or is out of sequence."""
         if entry.number == 0 and entry.writer not in self.numbers:
             self.writer = entry.writer
         elif (
@@ -81,7 +83,9 @@ class Replay:
 
 
 class Journal:
-    """Becomes the journal's writer. Raises `UsageError` if the topic is missing, or `DependencyError`.
+    """The claims journal. Creating it makes this placer the writer, and fences any earlier one.
+
+    Raises `UsageError` if the topic is missing, or `DependencyError`.
 
     - `replay`: the state when it became the writer.
     - `trouble`: why it is no longer usable. Only a new journal can find out whether its last records were stored.
@@ -124,7 +128,10 @@ class Journal:
             self._append(DECISIONS, placement.job.encode() or None, placement)
 
     def confirm(self, number: int) -> None:
-        """Wait until a record counts. Raises `Retry` if that is not known."""
+        """Wait until the record with this number has been read back as valid.
+
+        Raises `Retry` if the result is unknown.
+        """
         with self._changed:
             if not self._changed.wait_for(lambda: self._confirmed >= number or self.trouble, _CONFIRM_S):
                 self._fail(f"topic {self._topic} did not confirm a record within {_CONFIRM_S:g} s")

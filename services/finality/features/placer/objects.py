@@ -32,7 +32,7 @@ def _amount(box: Box) -> tuple[int, int]:
 
 
 def node_from(found: Box, cluster: str, class_label: str) -> Node:
-    """The node with its allocatable size."""
+    """Convert a Kubernetes Node object to a placement `Node` with its allocatable size."""
     labels, spec, status = object_at(found, "metadata", "labels"), object_at(found, "spec"), object_at(found, "status")
     size = Use(*_amount(object_at(status, "allocatable")))
     node = node_of(cluster, found["metadata"]["name"], labels.get(_ZONE, ""), size, labels, class_label)
@@ -64,7 +64,7 @@ def annotations_of(pod: Box) -> dict[str, str]:
 
 
 def claim_id_of(pod: Box) -> str:
-    """The claim that a Pod stands for: the one that another scheduler made for it, or else its own."""
+    """Return the ID of a Pod's claim: the one in its `finality.dev/claim` annotation, or else `pod:UID`."""
     return annotations_of(pod).get("finality.dev/claim") or f"pod:{pod['metadata']['uid']}"
 
 
@@ -75,14 +75,15 @@ def created_at(pod: Box) -> float:
 
 
 def is_unschedulable(pod: Box) -> bool:
-    """Whether a scheduler has looked for a node in vain."""
+    """Whether a scheduler has marked the Pod as unschedulable."""
     return conditions(object_at(pod, "status"), "False").get("PodScheduled", {}).get("reason") == "Unschedulable"
 
 
 def request_of(pod: Box, cluster: str, tenant: str, instance: str, knows: Callable[[str, str], bool]) -> Request:
-    """The request of a Pod, without its stability. knows: whether a tenant's series has any runs.
+    """Build the placement request of a Pod, without its stability requirements.
 
-    A Pod of a Job belongs to the Job's series. The Pod has only the Job's name, whose suffix may be generated.
+    `knows` returns whether a tenant's series has any runs. A Pod of a Job belongs to the Job's series. The Pod has only
+    the Job's name, whose suffix may be generated.
     """
     metadata, notes = pod["metadata"], annotations_of(pod)
     namespace, (cpu, memory) = metadata["namespace"], size_of(pod)

@@ -1,4 +1,4 @@
-"""Feeds outcomes from the job index into the evidence, and releases the claims of jobs that have ended."""
+"""Feeds outcomes from the job index into the nodes' performance records, and releases the claims of ended jobs."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ _Counted = tuple[str, str, str, NodeRun]
 
 
 class Outcomes(Subscriber):
-    """Counts the runs that have the label `node`, or whose claim the placer still knows."""
+    """Records the outcomes of runs whose node is known, from their `node` label or from their claim."""
 
     def __init__(self, desk: PlacerState, jobs: IndexReader) -> None:
         self._desk, self._jobs = desk, jobs
@@ -67,7 +67,7 @@ class Outcomes(Subscriber):
         return False
 
     def release_ended(self) -> None:
-        """Release the claims of the jobs that ended while there was no journal."""
+        """Release the claims of jobs that ended while this placer was not the journal's writer."""
         with self._desk.lock:
             jobs = [job for job in self._desk.jobs if job]
         for job in filter(self.has_ended, jobs):

@@ -1,4 +1,4 @@
-"""The placer's side of the notes: it reads policies and agent reports, and writes its status."""
+"""Reads policies and agent reports from the notes topic for the placer, and writes the placer's status there."""
 
 from __future__ import annotations
 
@@ -29,7 +29,10 @@ _SERIES, _TENANTS = 50, 100  # for which it reports what each class has delivere
 
 
 class Reporting:
-    """Reads and writes the placer's notes. Only the service's own thread uses it, except for `figures`."""
+    """Reads and writes the placer's records in the notes topic.
+
+    Only the service's own thread uses it, except for `figures`.
+    """
 
     def __init__(self, desk: PlacerState, notes: Followed, site: str) -> None:
         self._desk, self._notes, self._site = desk, notes, site
@@ -40,7 +43,7 @@ class Reporting:
         self._delivered: dict[str, Delivered] = {}
 
     def read(self) -> None:
-        """Take in the policies and the agents' reports."""
+        """Load the current policies and the agents' reports into the placement engine."""
         self._notes.follow()
         notes, desk = self._notes.notes, self._desk
         if POLICIES.changes(notes) != self._policies_seen:
@@ -62,7 +65,7 @@ class Reporting:
             self._desk.engine.sharing.restore(status, time.time())
 
     def write(self) -> None:
-        """Report the status, and now and then what the classes have delivered."""
+        """Write the placer's status when it is due, and once a minute the measured performance of each node class."""
         now = time.monotonic()
         if now - self._status_at >= _OFTEN_S:
             with self._desk.lock:

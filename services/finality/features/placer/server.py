@@ -1,6 +1,6 @@
-"""The placer's port, for kube-scheduler and for the API.
+"""The placer's HTTP server, for kube-scheduler and for the API.
 
-It knows no tokens and no tenants, so it listens on loopback, or accepts only clients with a certificate from its CA.
+It checks no tokens or tenants, so it listens on loopback, or accepts only clients with a certificate from its CA.
 """
 
 from __future__ import annotations
@@ -82,7 +82,10 @@ class _ServerV6(_Server):
 
 
 class PlacerServer:
-    """Serves on its own threads. Raises `UsageError` for an address or a certificate that it cannot or must not use."""
+    """The placer's HTTP server, which runs on its own threads.
+
+    Raises `UsageError` for an unusable or unsafe address or certificate.
+    """
 
     def __init__(self, address: Address, options: PlacementOptions, routes: Routes) -> None:
         if address.host not in _LOOPBACK and not options.cert_file:

@@ -1,4 +1,4 @@
-"""The placer as a component: it becomes the writer while its site is active, and does the periodic work."""
+"""The placer service. It becomes the writer of the claims journal while its site is active, and runs periodic tasks."""
 
 from __future__ import annotations
 
@@ -45,7 +45,7 @@ _MARGIN_S = 5.0  # for the former site to notice a switchover, and for its clock
 
 
 def logins_of(context: Context) -> dict[str, Login]:
-    """The logins of the Kubernetes clusters. Raises `UsageError`."""
+    """Return the credentials of each Kubernetes cluster. Raises `UsageError`."""
     clusters = context.placement.clusters
     if not clusters:
         return {"default": login_of(context.kubernetes.kubeconfig, context.kubernetes.context)}
@@ -53,7 +53,10 @@ def logins_of(context: Context) -> dict[str, Login]:
 
 
 def routes_of(claims: ClaimsFront, extender: Extender, clusters: list[str]) -> Routes:
-    """The paths of the placer's port. The short paths of the extender belong to the first Kubernetes cluster."""
+    """Return the placer's HTTP handlers by path.
+
+    Extender paths without a cluster name use the first Kubernetes cluster.
+    """
     routes: dict[str, Callable[[Any], object]] = {
         "/claims": lambda body: claims.claim(msgspec.convert(body, ClaimAsked)),
         "/claims/release": lambda body: claims.release(body["tenant"], body["id"]),
@@ -100,7 +103,10 @@ class PlacerService:
         SERVICE_LOG.event("listening", f"the placer listens at {server.address}", address=str(server.address))
 
     def step(self) -> int:
-        """Do what is due, and index a few records. Raises `DependencyError` while Kafka is unreachable."""
+        """Run the tasks that are due, and index a few log records.
+
+        Raises `DependencyError` while Kafka is unreachable.
+        """
         self._reporting.read()
         self._lead()
         if self._desk.journal is not None and not self._desk.trouble:
@@ -108,11 +114,11 @@ class PlacerService:
         return self._index.step()
 
     def lacks_readiness(self) -> str:
-        """Why it cannot grant every claim, or "". A placer at a standby site has nothing to be ready for."""
+        """Return why the placer cannot grant every claim, or "". At a standby site, it always counts as ready."""
         return (self._desk.trouble or "; ".join(list(self._desk.engine.uncounted.values()))) if self._is_active else ""
 
     def figures(self) -> list[Figure]:
-        """The metrics. Only the writer reports on quotas and zones."""
+        """Return the placer's metrics. Only the journal's writer reports quotas and zones."""
         found = [Figure("finality_placer_ready", float(not self.lacks_readiness())), *self._index.figures()]
         return found + ([] if self._desk.trouble else self._reporting.figures())
 
@@ -121,7 +127,7 @@ class PlacerService:
         self._opened.close()
 
     def _lead(self) -> None:
-        """Become the writer whenever this site is active and there is no usable journal."""
+        """Become the claims journal's writer whenever this site is active and there is no usable journal."""
         found, journal = self._active.epoch(), self._desk.journal
         epoch, self._is_active = found.active.epoch if found else 1, found is None or found.active.site == self._site
         if found is not None and not self._is_active:
@@ -134,7 +140,7 @@ class PlacerService:
             self._begin(epoch)
 
     def _begin(self, epoch: int) -> None:
-        """Become the writer.
+        """Become the claims journal's writer, and start watching the clusters.
 
         The former site's claims are not in this journal, so a new epoch starts by waiting for their leases to expire.
         """

@@ -22,10 +22,11 @@ _REPEAT_S = 60.0  # between two records of the same rejection
 
 
 class PlacerState:
-    """The placer's state. Hold `lock` for every call and every use of the engine, except while waiting for the journal.
+    """The placer's shared state. Hold `lock` for every call and every use of the engine, except while waiting for the
+    journal.
 
-    - `journal`: None while `absence` says why there is none.
-    - `closed_until`: the end of the wait after a failover.
+    - `journal`: the claims journal, or None, in which case `absence` has the reason.
+    - `closed_until`: until when no new claims are granted after a failover.
     - `pending`: the Pods that have passed the filter, by UID.
     - `jobs`: the keys of each job's claims.
     """
@@ -47,7 +48,7 @@ class PlacerState:
 
     @property
     def trouble(self) -> str:
-        """Why it can grant nothing, or ""."""
+        """Why the placer cannot grant any claim, or ""."""
         return self.absence if self.journal is None else self.journal.trouble
 
     def writer(self) -> Journal:
@@ -68,7 +69,10 @@ class PlacerState:
         self.journal = journal
 
     def rank(self, request: Request) -> Ranking:
-        """Rank the nodes. If Pods that are being bound hold all room, wait a moment for them. Raises `Retry`."""
+        """Rank the nodes. If all free capacity is held for Pods that are being bound, wait up to a second.
+
+        Raises `Retry`.
+        """
         deadline = time.monotonic() + _BINDING_S
         while True:
             self.writer()
@@ -82,14 +86,17 @@ class PlacerState:
                 return ranking
 
     def store(self, key: str) -> int:
-        """Write a claim that the book has, and return the number of its record."""
+        """Write a claim from the capacity ledger to the journal, and return the record's sequence number."""
         claim = self.engine.book.claims[key]
         self.jobs.setdefault(claim.job, set()).add(key)
         self.lock.notify_all()
         return self.writer().write(claim)
 
     def release(self, key: str, cause: str) -> None:
-        """Release a claim if it exists. Without a journal, the next one brings it back until it is released again."""
+        """Release a claim if it exists.
+
+        If no journal is open, the release is not stored, and the claim returns with the next journal.
+        """
         if (claim := self.engine.book.drop(key)) is None:
             return
         self.jobs[claim.job].discard(key)

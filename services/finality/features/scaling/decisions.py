@@ -1,4 +1,4 @@
-"""The scaling decisions and current state of each fleet. The notes keep decisions for seven days."""
+"""Defines each fleet's stored scaling decisions and current state. The notes topic keeps decisions for seven days."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Stores the size of each fleet, and seven days of decisions, in the notes that all sites share."""
+"""Stores the size of each fleet, and seven days of decisions, in the notes topic that all sites share."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ class FleetMemory:
         FLEETS.put(self._notes.notes, self._name(fleet), state, self._clock.wall_ns())
 
     def follow(self) -> None:
-        """Read the notes of other processes, and write this one's."""
+        """Read new records from the notes topic, and write this process's pending ones."""
         self._notes.follow()
 
     def keep(self, fleet: str, decision: Decision) -> bool:
@@ -55,7 +55,7 @@ class FleetMemory:
         return True
 
     def close(self) -> None:
-        """Write the pending notes, and close the connections."""
+        """Write the pending records to the notes topic, and close the connections."""
         self._notes.follow()
         self._notes.close()
 

@@ -1,4 +1,4 @@
-"""Builds a governor's observations from the job index: waiting jobs, running jobs and met contracts."""
+"""Builds the observations for scaling decisions from the job index: waiting jobs, running jobs and met contracts."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ _WAITING = ("PENDING", "RETRYING")
 
 
 def limits_of(options: FleetOptions) -> Limits:
-    """Convert a fleet's options to the governor's units."""
+    """Convert a fleet's options to the `Limits` that scaling decisions use, with durations in seconds."""
 
     def seconds(text: str) -> float:
         return parse_written_duration(text) / 1e9

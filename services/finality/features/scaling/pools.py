@@ -19,7 +19,8 @@ _CLASSES: tuple[SlaClass, ...] = ("gold", "silver", "bronze")
 
 
 class Pools:
-    """Limits each fleet's size to its share of a pool. A governor computes only what its fleet needs.
+    """Limits each fleet's size to its share of a worker pool. A fleet's `Governor` computes only how many workers it
+    needs.
 
     A fleet has the highest SLA class among its tenants, and is Bronze without any. `sizes` is keyed by fleet.
     """

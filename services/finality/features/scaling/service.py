@@ -160,7 +160,7 @@ class ScalingService:
         self._server = server
 
     def step(self) -> int:
-        """Index some records, and decide.
+        """Index some log records, and update the fleets' sizes.
 
         Raises `DependencyError` while Kafka is unreachable; sizes then stay the same.
         """
@@ -258,7 +258,7 @@ class ScalingService:
         return self._index.opened().genesis.parameters.log_time != "events"
 
     def _second(self) -> int:
-        """Return the second of log time before which all seconds are complete."""
+        """Return the exclusive end of the window for met contracts, in seconds of log time."""
         return self._clock.wall_ns() // 10**9 if self._is_ticking else self._index.jobs.newest_second() + 1
 
     def _say(self, name: str, decision: Decision) -> None:

@@ -82,7 +82,7 @@ def execute(arguments: Arguments) -> int:
 
 
 def flush(tenant: str) -> None:
-    """Send the spool. Raises `UsageError` without a URL, and `DependencyError` if reports are left."""
+    """Send the spooled reports. Raises `UsageError` without a URL, and `DependencyError` if reports are left."""
     from finality.features.scripts.delivery import Delivery
 
     url, token, usual = (os.environ.get(f"FINALITY_{name}", "").strip() for name in ("URL", "TOKEN", "TENANT"))

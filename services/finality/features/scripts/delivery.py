@@ -82,7 +82,10 @@ class Delivery:
         return True
 
     def _post(self, reports: Sequence[bytes]) -> tuple[int, str]:
-        """Try the sites in turn. A failed site may never respond, so the next request starts without waiting for it."""
+        """Post the reports to each site in turn until one handles them.
+
+        A failed site may never respond, so the next request starts after half a second without waiting for it.
+        """
         if len(self._urls) == 1:
             return self._post_to(self._urls[0], reports)
         if len(self._urls) > MAX_URLS:
@@ -108,7 +111,10 @@ class Delivery:
         return 0, "; ".join(dict.fromkeys(detail for _, detail in failures))
 
     def _post_to(self, url: str, reports: Sequence[bytes]) -> tuple[int, str]:
-        """Return the status, or 0 without a response, and a description that contains no credentials."""
+        """Post the reports to one URL.
+
+        Return the status, or 0 without a response, and a description without credentials.
+        """
         try:
             endpoint = ApiEndpoint(url, self._token, "finality-exec")
             status, detail, _ = endpoint.post(b"[" + b",".join(reports) + b"]", _TIMEOUT_S)

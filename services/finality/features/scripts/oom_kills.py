@@ -8,7 +8,7 @@ __all__ = ["oom_kills"]
 
 
 def oom_kills() -> int:
-    """The count so far, or 0 on a system without a memory cgroup."""
+    """Return the number of OOM kills in this process's cgroup so far, or 0 on a system without a memory cgroup."""
     with suppress(OSError, ValueError, LookupError):
         with open("/proc/self/cgroup") as file:
             paths = dict(line.rstrip("\n").split(":", 2)[1:] for line in file)

@@ -1,4 +1,4 @@
-"""One run of a script, and its two reports."""
+"""Represents one run of a script, and reports its start and its end."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ WAIT_S = 3.0  # for Finality, after the script has ended
 
 
 def check_name(name: str) -> str:
-    """Return a name that is valid in a ping URL too. Raises `UsageError`."""
+    """Validate and return a script's name, which must also be usable in a ping URL. Raises `UsageError`."""
     if not re.fullmatch(r"[A-Za-z0-9_][A-Za-z0-9_.-]{0,127}", name):
         raise UsageError(
             f"{name[:40]!r} is not a valid name; use at most 128 letters, digits, '_', '.' and '-', "
@@ -35,7 +35,7 @@ def check_name(name: str) -> str:
 
 
 def check_labels(labels: Mapping[str, str]) -> Mapping[str, str]:
-    """Return the labels that a script gives to its run. Raises `UsageError`."""
+    """Validate and return the labels that a script gives to its run. Raises `UsageError`."""
     if len(labels) > _MAX_LABELS:
         raise UsageError(f"a run has {len(labels)} labels; give it at most {_MAX_LABELS}")
     for name, value in labels.items():
@@ -99,7 +99,10 @@ class Run:
             self._metrics[name] = text
 
     def begin(self) -> None:
-        """Report the start, and what earlier calls could not send, without waiting. Retries last until `end`."""
+        """Send the run's start, and any reports that earlier runs left in the spool, in the background.
+
+        Retries last until `end`.
+        """
         if self._url:
             self._starting = Background(lambda: keep_trying(self._stored({"phase": "RUNNING"}).flush, self._ended))
 

@@ -35,7 +35,9 @@ sys.exit(main(sys.argv[1:]))
 
 @cache
 def single_file() -> bytes:
-    """The archive. It has no timestamps and no compression, so every installation of a release gives the same bytes."""
+    """Build the zip archive. It has no timestamps and no compression, so every installation of a release gives the same
+    bytes.
+    """
     root = files("finality")
     scripts = [file.name for file in (root / _SCRIPTS).iterdir() if file.name.endswith(".py")]
     modules = [*_CORE, *(f"{_SCRIPTS}/{name}" for name in scripts if name != "single_file.py")]

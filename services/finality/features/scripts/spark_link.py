@@ -76,7 +76,7 @@ def _mode_warning(settings: Mapping[str, str]) -> str:
 
 
 def _can_link(submission: Submission) -> bool:
-    """Whether the listener is on, and the command surely ends as the driver does."""
+    """Whether Spark's OpenLineage listener is enabled, and the command's exit code is certain to be the driver's."""
     settings = submission.settings
     has_listener = "OpenLineageSparkListener" in settings.get("spark.extraListeners", "")
     is_mode_known = settings.get("spark.submit.deployMode", "client") in ("client", "cluster")

@@ -26,7 +26,7 @@ _SET_BPF, _CLOSE_ON_EXEC = 0x40042408, 8
 
 
 class NoProbe(Exception):
-    """The machine does not allow the program. The message says why."""
+    """The eBPF program cannot be loaded on this machine. The message gives the reason."""
 
 
 class WriteProbe:
@@ -80,7 +80,7 @@ class WriteProbe:
         return found
 
     def forget_others(self, counts: dict[int, dict[int, int]], watched: Collection[int]) -> None:
-        """Remove the entries of cgroups that were not watched in this call and the previous one."""
+        """Delete the counts of cgroups that were not in `watched` in both this call and the previous one."""
         others = counts.keys() - watched
         for cgroup in others & self._unclaimed:
             for code in counts[cgroup]:
@@ -107,7 +107,10 @@ class WriteProbe:
             self._attach_raw(numbers[1])
 
     def _attach_raw(self, calls: Collection[int]) -> None:
-        """This needs no perf event, but it runs for every system call of the machine."""
+        """Attach to the raw tracepoints.
+
+        That needs no perf event, but runs the program for every system call on the machine.
+        """
         writing = self._map(b"finality_calls", 8, _ENTRIES)
         for name, code in (
             (b"sys_exit", exit_program(writing, self._counts)),

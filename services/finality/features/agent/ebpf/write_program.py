@@ -38,7 +38,10 @@ def program(watched: int, counts: int) -> bytes:
 
 
 def enter_program(watched: int, writing: int, calls: Iterable[int]) -> bytes:
-    """The half for `sys_enter`. writing: a map from threads to their jobs. calls: the numbers of the write calls."""
+    """Assemble the `sys_enter` program, which records the job of a thread that starts a write.
+
+    `writing` is the map from threads to their jobs, and `calls` are the numbers of the write system calls.
+    """
     return _assemble(
         [
             (_LOAD, 0, 1, 8, 0),
@@ -57,7 +60,7 @@ def enter_program(watched: int, writing: int, calls: Iterable[int]) -> bytes:
 
 
 def exit_program(writing: int, counts: int) -> bytes:
-    """The half for `sys_exit`."""
+    """Assemble the `sys_exit` program, which counts the result of a write that `enter_program` recorded."""
     return _assemble(
         [
             (_LOAD, _CODE, 1, 8, 0),

@@ -23,7 +23,7 @@ def share(part: float, whole: float) -> str:
 
 
 def label(text: str, x: object, y: float, anchor: str = "start", kind: str = "label") -> Element:
-    """A text in a drawing."""
+    """Return an SVG text element."""
     return element("text", text, x=x, y=y, text_anchor=anchor, kind=kind)
 
 

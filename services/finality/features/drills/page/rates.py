@@ -95,7 +95,7 @@ def _path(steps: Sequence[float], across: float, most: float, closed: bool = Fal
 
 
 def _round(most: float) -> int:
-    """The next round number, for the upper edge of the drawings."""
+    """Round a rate up to the next round number, for the top of the charts' y-axis."""
     whole = max(1, ceil(most))
     ten = 10 ** (len(str(whole)) - 1)
     return next(

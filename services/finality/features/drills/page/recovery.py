@@ -16,7 +16,7 @@ _PRODUCT = "Finality: from the command to the first certified entry"
 
 
 def takeover_name(number: int, takeover: Mapping[str, Any]) -> list[Part]:
-    """Such as `Takeover 1, forced: east → west`."""
+    """Return a takeover's heading, such as `Takeover 1, forced: east → west`."""
     sites: list[Part] = [users(takeover["from"]), " → ", users(takeover["to"])]
     return [f"Takeover {number}, {takeover['kind']}: ", *sites]
 

@@ -139,7 +139,7 @@ def _states(report: Mapping[str, Any], partition: int) -> Iterator[tuple[int, in
 
 
 def _steps(row: Mapping[str, Any], until: int) -> Iterator[tuple[int, int, str]]:
-    """Like `_states`, for one takeover and in ms since its command."""
+    """Yield the start, end and state of each period of a partition in one takeover, in ms since its command."""
     led = until if row["led_ms"] is None else min(max(row["led_ms"], 0), until)
     certified = until if row["certified_ms"] is None else min(max(row["certified_ms"], led), until)
     yield 0, led, "ordered"

@@ -42,7 +42,7 @@ def sentence(report: Mapping[str, Any]) -> list[Part]:
 
 
 def _miss(name: str, wanted: int, found: int | None) -> str:
-    """A missed goal in a few words."""
+    """Describe a missed goal in a few words."""
     if found is not None and name in _MISSED:
         return _MISSED[name].format(count(found))
     called = name_of(name)

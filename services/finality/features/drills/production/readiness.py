@@ -1,4 +1,6 @@
-"""Whether both production sites could notify and rerun, according to the reports of their running processes."""
+"""Checks from their processes' status reports whether both production sites could send notifications and run
+actions.
+"""
 
 from __future__ import annotations
 
@@ -10,7 +12,10 @@ __all__ = ["readiness_problems"]
 
 
 def readiness_problems(reports: Mapping[str, Sequence[ProcessReport]], receivers: Collection[str]) -> list[str]:
-    """One sentence for each problem. reports: by site. receivers: those in the drill's own configuration."""
+    """Return one sentence for each receiver or action that is missing or disabled at a site.
+
+    `reports` is keyed by site. `receivers` are those in the drill's own configuration.
+    """
     everyone = [report for rows in reports.values() for report in rows]
     receivers = {*receivers, *(name for report in everyone for name in report.receivers)}
     actions = {name for report in everyone for name in report.actions}

@@ -34,7 +34,7 @@ _KINDS = ("log", "input")
 _RECORD = 500  # a generous estimate of a record's compressed size in bytes
 _LEAST = 20_000_000  # bytes reserved for records that arrive during the drill
 
-Place = dict[int, Accepted]  # by partition: the acceptance state at the checkpoint, and the offsets after it
+Place = dict[int, Accepted]  # By partition: the hash-chain positions at the checkpoint, and the offsets after it.
 
 
 class Extent(NamedTuple):
@@ -54,7 +54,7 @@ class Extent(NamedTuple):
         return f"the records of both sites {what}, currently {self.records:,}{state}"
 
     def rows(self, site: str) -> list[dict[str, Any]]:
-        """The partitions of a site for the journal's line `since`."""
+        """Return a site's start position in each partition, for the journal's `since` line."""
         return [
             start_position.row_of(row.input, row.log, row.log_records) for _, row in sorted(self.places[site].items())
         ]

@@ -1,7 +1,7 @@
 """Saves what producers wrote during a production drill, and checks whether ingest has read it.
 
-A report says that nothing was lost if the active site's input refers to each of these records. Ingest silently skips
-records that contain no job event, so this module skips them too, with the same source adapters.
+The drill reports no loss if the active site's input refers to each of these records. Ingest silently skips records that
+contain no job event, so this module skips them too, with the same source adapters.
 """
 
 from __future__ import annotations

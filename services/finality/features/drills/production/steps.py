@@ -28,7 +28,7 @@ _NUMBER = re.compile(r"[0-9.]+")  # Numbers are ignored when messages are compar
 
 
 class Steps:
-    """Runs the moves of a plan.
+    """Runs the switchovers and failbacks of a production drill.
 
     `leads` is the last known active site. `ends` has the end offsets of each site's source topics, once `settle` has
     run.
@@ -42,7 +42,7 @@ class Steps:
         self.ends: dict[str, Places] = {}
 
     def run(self) -> None:
-        """Run all moves. Raises `Failed` if one does not finish in time."""
+        """Run all planned switchovers and failbacks. Raises `Failed` if one does not finish in time."""
         for move in self._plan.moves:
             self._ask_for(f"before {move.to} becomes active", f"ingest --from {self.leads} --site {move.to}")
             time.sleep(move.wait_s)
