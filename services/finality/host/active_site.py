@@ -28,8 +28,8 @@ _REMOTE_S = 3.0  # The timeout for each other site at the start.
 
 
 class Epoch(NamedTuple):
-    """The active site, whether a forced failover made it active, and the commands of a control topic that has this
-    epoch.
+    """The active site, whether a forced failover made it active, and the commands of a control topic with
+    that epoch.
     """
 
     active: ActiveSite
@@ -38,7 +38,10 @@ class Epoch(NamedTuple):
 
 
 class ActiveSiteCheck:
-    """Safe to use from any thread. Raises `DependencyError` if the own site's Kafka is unreachable at the start."""
+    """Reports which site is active, by following the control topics of all sites. It is thread-safe.
+
+    The constructor raises `DependencyError` if the local site's Kafka is unreachable.
+    """
 
     def __init__(self, context: Context, site: str) -> None:
         self._site = site

@@ -23,11 +23,11 @@ class HostPulse(Pulse):
         self._runners = runners
 
     def lacks_life(self) -> str:
-        """See `Pulse`."""
+        """Return why any component needs the process to be restarted, or "" if all are alive."""
         return _reasons((row, row.pulse.lacks_life()) for row in self._runners())
 
     def lacks_readiness(self) -> str:
-        """See `Pulse`."""
+        """Return why the process is not ready, or "" if it is."""
         runners = self._runners()
         if not runners:
             return "the process is starting or stopping"

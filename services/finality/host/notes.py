@@ -1,4 +1,4 @@
-"""Shares one consumer of the notes topics among all components of a process.
+"""Shares one consumer of the notes topics (compacted topics of shared state) among all components of a process.
 
 Each component gets a view with its own copy of the notes, because components read and change notes on their own threads
 without locking. A view exchanges changes with the shared consumer whenever its owner calls `follow` or `settle`, which
@@ -23,7 +23,7 @@ _BUSY_S = 0.1  # The longest that `follow` waits for another component that is w
 
 
 class _Journal(Notes):
-    """Notes that remember which keys changed."""
+    """A store of shared state records (notes) that also tracks which keys have changed."""
 
     def __init__(self) -> None:
         super().__init__()
@@ -31,13 +31,13 @@ class _Journal(Notes):
         self.dropped: tuple[int, list[bytes]] | None = None  # When expired notes were dropped, and their keys.
 
     def drop_ended(self, now: int, home: str | None = None) -> list[bytes]:
-        """See `Notes.drop_ended`."""
+        """Remove expired records from memory, and remember their keys so that the other copies can drop them too."""
         keys = super().drop_ended(now, home)
         self.dropped = None if home is None else (now, [*(self.dropped[1] if self.dropped else ()), *keys])
         return keys
 
     def read(self, place: str, key: bytes | None, value: bytes | None) -> None:
-        """See `Notes.read`."""
+        """Apply one record of the notes topic, and remember its key if it changed anything."""
         before = self.changes
         super().read(place, key, value)
         if self.changes != before and key is not None and value is not None:
@@ -50,7 +50,10 @@ class _Journal(Notes):
 
 
 class NotesHub:
-    """The shared consumer. `follow` creates it and must keep the notes in the object that it is given."""
+    """The process's single consumer of the notes topics, which distributes changes to each component's view.
+
+    `follow` creates the consumer, which must store the records in the `Notes` object that it is given.
+    """
 
     def __init__(self, follow: Callable[[Notes], Followed]) -> None:
         self._journal = _Journal()
@@ -61,7 +64,10 @@ class NotesHub:
         self._views: WeakSet[NotesView] = WeakSet()
 
     def view(self, closed: Callable[[], None] = lambda: None, kinds: Sequence[Collection[Any]] = ()) -> NotesView:
-        """A view that holds all current notes, or those of `kinds`. It calls `closed` when its owner closes it."""
+        """Create a component's own copy of the shared state (notes), limited to `kinds` if given.
+
+        The view calls `closed` when its owner closes it.
+        """
         view = NotesView(self, closed, kinds)
         with self.lock:
             self.distribute()
@@ -71,7 +77,7 @@ class NotesHub:
         return view
 
     def distribute(self) -> None:
-        """Offer new notes to every view. The caller holds the lock."""
+        """Queue the changed records of the notes topic for every component's view. The caller holds the lock."""
         if self._journal.dropped is not None:
             (self.dropped_at, keys), self._journal.dropped = self._journal.dropped, None
             for key in keys:
@@ -82,7 +88,7 @@ class NotesHub:
                 view.inbox.update(fresh)
 
     def remove(self, view: NotesView) -> None:
-        """Stop offering notes to a view. The caller holds the lock."""
+        """Stop sending changes to a component's view. The caller holds the lock."""
         self._views.discard(view)
 
     def close(self) -> None:
@@ -92,7 +98,10 @@ class NotesHub:
 
 
 class NotesView:
-    """A `Followed` for one component. Only one thread at a time may use it."""
+    """One component's copy of the shared state (notes), kept in sync through the process's single consumer.
+
+    Only one thread at a time may use it.
+    """
 
     def __init__(self, hub: NotesHub, closed: Callable[[], None], kinds: Sequence[Collection[Any]] = ()) -> None:
         self._prefixes = tuple(kind.prefix for kind in kinds) or (b"",)
@@ -105,20 +114,20 @@ class NotesView:
 
     @property
     def trouble(self) -> str:
-        """See `Followed`."""
+        """The shared consumer's current write error, or ""."""
         return self._hub.followed.trouble
 
     @property
     def position(self) -> int:
-        """See `Followed`."""
+        """The offset of the next record that the shared consumer reads from the local notes topic."""
         return self._hub.followed.position
 
     def follow(self) -> None:
-        """See `Followed`."""
+        """Send this view's changes to the shared consumer, and apply the changes that have arrived."""
         self._exchange(self._hub.followed.follow, _BUSY_S)
 
     def settle(self, timeout_s: float) -> None:
-        """See `Followed`."""
+        """Block until Kafka has stored this view's changes. Raises `DependencyError`."""
         if not self._exchange(lambda: self._hub.followed.settle(timeout_s), timeout_s):
             raise DependencyError("the notes topic is not accepting records; try again")
 
@@ -154,7 +163,7 @@ class NotesView:
         return True
 
     def receive(self, notes: dict[bytes, bytes]) -> None:
-        """Apply notes that the shared consumer already has."""
+        """Apply records from the shared consumer to this view, without queueing them to be written again."""
         for key, value in notes.items():
             if key.startswith(self._prefixes):
                 self._journal.read(_PLACE, key, value)

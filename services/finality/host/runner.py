@@ -66,10 +66,12 @@ class Policy(NamedTuple):
 
 
 class Runner:
-    """`labels` identify the component in log lines and metrics. `error` is the fatal error that ended it, if any.
+    """Runs one component on its own thread, and restarts, pauses or stops it on request.
 
-    While `is_on_trial` is set, an error pauses the component and is kept in `trial_error`. While `winds_down` is set, a
-    loop with a method `wind_down` runs that instead of `step`: it starts no new work, and returns whether it is idle.
+    `labels` identify the component in log lines and metrics. `error` is the fatal error that ended it, if any. While
+    `is_on_trial` is set (reloaded settings are being tested), an error pauses the component and is kept in
+    `trial_error`. While `winds_down` is set, a loop with a method `wind_down` runs that instead of `step`: it starts no
+    new work, and returns whether it is idle.
     """
 
     def __init__(self, labels: Mapping[str, str], build: Callable[[], Loop], policy: Policy) -> None:
@@ -151,7 +153,10 @@ class Runner:
             self._done.set()
 
     def _try_to_serve(self, wait_s: float) -> bool:
-        """Returns whether the component has failed or was interrupted by the watchdog, and must be restarted."""
+        """Build and run the component.
+
+        Return True if it failed or the watchdog interrupted it, so that it must restart.
+        """
         try:
             self._serve(wait_s)
         except Interrupted as interrupted:
@@ -260,7 +265,7 @@ def made_progress() -> None:
 
 
 def collect_closed() -> None:
-    """Collect a closed component. Running loops freeze the heap, which would otherwise keep its connections open."""
+    """Garbage-collect closed components. Running loops freeze the heap, which would otherwise keep connections open."""
     gc.unfreeze()
     gc.collect()
     gc.freeze()

@@ -98,7 +98,10 @@ class Shared:
             self._close_resources()
 
     def notes(self, kinds: Sequence[NoteCollection[Any]] = ()) -> Followed:
-        """A view of all notes or of some kinds, which the caller closes. Raises `UsageError` or `DependencyError`."""
+        """Open a view of the shared state in the notes topics, limited to `kinds` if given. The caller closes it.
+
+        Raises `UsageError` or `DependencyError`.
+        """
         with self._notes_lock:
             if self._notes is None:
                 clusters = {name: KafkaSettings.of(row.kafka) for name, row in self.context.sites.items()}

@@ -151,7 +151,10 @@ class Watchdog:
 
 
 def _limit_s(runner: Runner, timeout_s: float, interrupts: int) -> float:
-    """Each interruption doubles the limit, so that a step which is only slow eventually completes."""
+    """Return a step's time limit.
+
+    Each interruption doubles it, so that a step which is only slow eventually completes.
+    """
     limit_s = timeout_s * 2.0 ** min(interrupts, _MOST_DOUBLINGS)
     if runner.phase is Phase.CLOSING:
         return max(limit_s, _CLOSING_S)

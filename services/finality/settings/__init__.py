@@ -94,9 +94,10 @@ def local_context(config: str | None, stack: str) -> Context:
 
 
 def folder_context(stack: str, *, ignore_file: bool = False) -> tuple[Context, bool]:
-    """Like `local_context`, with the folder's `finality.toml`, followed by whether that exists. Raises `IgnoredFile`.
+    """Load the configuration of `finality serve --local` with the current folder's `finality.toml`.
 
-    The path of the result is that of the file even if there is none, so that the server notices when it appears.
+    Return it together with whether that file exists. The configuration's path is that of the file even if there is
+    none, so that the server notices when it appears. Raises `IgnoredFile`.
     """
     found = None if ignore_file else _read_folder_file()
     document, text = found or ({}, "")
@@ -136,7 +137,7 @@ def _read_folder_file() -> tuple[dict[str, Any], str] | None:
 
 
 def _with_all_topics(document: dict[str, Any]) -> dict[str, Any]:
-    """A local site lets every Source read every topic, unless its configuration has an allow-list."""
+    """Add the default that lets every Source of a local site read every topic, unless there is an allow-list."""
     topics = document.get("topics", {})
     return {**document, "topics": {"allow": {"*": ["*", "*:*"]}, **topics}} if isinstance(topics, dict) else document
 

@@ -84,7 +84,10 @@ def _check_value(alias: str, value: Any, field_type: Any, where: str) -> None:
 
 
 def _check_worker_range(table: Mapping[str, Any], where: str) -> None:
-    """Each limit may be given under either name, or be left at its default."""
+    """Raise `UsageError` if a fleet's minimum exceeds its maximum.
+
+    Each may be given under either name, or be omitted.
+    """
     defaults = FleetOptions()
     low_key, high_key = ("least" if "least" in table else "min_workers", "most" if "most" in table else "max_workers")
     low, high = table.get(low_key, defaults.least), table.get(high_key, defaults.most)

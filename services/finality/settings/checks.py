@@ -80,7 +80,7 @@ def check_context(context: Context) -> None:
 
 
 def _check_index(context: Context) -> None:
-    """The URL appears in messages and in the chart's values, so it must not hold a secret."""
+    """Validate `index.url`. It appears in messages and in the chart's values, so it must not hold a password."""
     url, where = context.index.url, f"{context.path}: index.url"
     if url and not re.fullmatch(r"postgres(ql)?://\S*", url):
         raise UsageError(f"{where} must look like postgresql://USER@HOST:5432/DATABASE")
@@ -205,7 +205,10 @@ def _check_topics(context: Context) -> None:
 
 
 def _check_outbound(context: Context) -> None:
-    """The messages never quote a proxy or a receiver's URL, because both can contain a secret."""
+    """Validate the proxies and the allow-lists of outbound URLs.
+
+    The messages never quote a proxy or a receiver's URL, because both can contain a secret.
+    """
     alerts, oidc = context.alerts, context.api.oidc
     for name, proxy in (
         ("alerts.proxy", alerts.proxy),

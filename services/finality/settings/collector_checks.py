@@ -25,7 +25,7 @@ _WATCHED = {
 
 
 def check_collectors(context: Context, is_protected: Callable[[str], bool]) -> None:
-    """Raise `UsageError` for the first invalid collector. is_protected: whether a URL may receive a secret."""
+    """Raise `UsageError` for the first invalid collector. `is_protected` checks whether a URL may receive a secret."""
     servers: dict[tuple[str, str, str], tuple[str, str]] = {}
     for name, row in context.collectors.items():
         wrong = _wrong_times(row) or _wrong_settings(row) or _wrong_connection(row, is_protected)

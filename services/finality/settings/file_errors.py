@@ -106,7 +106,7 @@ def _table_problems(table: Mapping[str, Any], kind: type[msgspec.Struct], keys: 
 
 
 def _unknown(key: str, kind: type[msgspec.Struct], keys: _Keys, known: set[str]) -> str:
-    """A setting that belongs one level further down means that the header of its table is missing."""
+    """Return the message for an unknown setting. If it belongs one level further down, a table header is missing."""
     header = ""
     if kind is Context and key in Site.__struct_fields__:
         header = "sites.primary"

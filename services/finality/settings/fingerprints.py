@@ -84,13 +84,13 @@ def sections_of(settings: Flat, components: Collection[str]) -> dict[str, str]:
 
 
 def _digest(settings: Flat) -> str:
-    """Defaults are left out, so that a release which adds a setting does not cause drift during an upgrade."""
+    """Hash the settings that differ from their defaults, so that a release which adds a setting causes no drift."""
     named = {name_of(key): value for key, value in settings.items() if value != _default(key)}
     return sha256(msgspec.json.encode(named, order="sorted")).hexdigest()[:12]
 
 
 def _default(key: Key) -> Any:
-    """The default of a setting. The first setting of a named table has none, so that the name always counts."""
+    """Return a setting's default. The first setting of a named table has none, so that the name is always hashed."""
     kind: Any = Context
     is_named = False
     for part in key:

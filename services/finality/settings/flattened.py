@@ -105,7 +105,7 @@ def changed(before: Flat, after: Flat) -> list[Key]:
 
 
 def files_of(context: Context) -> dict[Key, Path]:
-    """The files that the settings name, by the key for their contents. The Kubernetes component follows its own."""
+    """Return the files that the settings name, for change detection. Kubernetes files are watched by that component."""
     folder, found = Path(context.path).parent, {}
     for key, value in flatten(context).items():
         if value and isinstance(value, str) and _FILE.search(key[-1]) and key[0] not in ("kubernetes", "plugins"):

@@ -17,7 +17,7 @@ _RESOURCE = re.compile(r"[a-z0-9.-]+/[a-z0-9]+/[a-z0-9-]+")
 
 
 def check_kubernetes(context: Context, is_safe: Callable[[str], bool]) -> None:
-    """Raise `UsageError` for the first invalid setting. is_safe: whether a token may be sent to a URL."""
+    """Raise `UsageError` for the first invalid setting. `is_safe` checks whether a token may be sent to a URL."""
     options, place = context.kubernetes, f"{context.path}: kubernetes"
     for name in (*options.namespaces, *options.tenants, options.lease):
         if not _NAME.fullmatch(name):

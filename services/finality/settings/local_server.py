@@ -39,7 +39,10 @@ class LocalServer(msgspec.Struct, frozen=True):
 
 
 class Recorder:
-    """Writes the record. The reloader and the API call it from different threads."""
+    """Writes the file that describes the running local server.
+
+    The reloader and the API call it from different threads.
+    """
 
     def __init__(self) -> None:
         self._server = LocalServer()

@@ -77,7 +77,11 @@ class ClusterOptions(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class ZoneOptions(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """ratio: the share of each node's allocatable capacity that may be committed. cpu, memory: the zone's quota."""
+    """The capacity limits of one zone.
+
+    `ratio` is the share of each node's allocatable capacity that may be committed. `cpu` and `memory` are the zone's
+    quota.
+    """
 
     ratio: Annotated[float, msgspec.Meta(ge=0, le=10)] = 1.0
     cpu: _Quantity | None = None
@@ -92,7 +96,10 @@ class PoolOptions(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class PlacementOptions(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """url: where the API reaches the placer. cert_file, key_file, ca_file: for mutual TLS on the placer's port."""
+    """The settings of the placer, from the table `[placement]`.
+
+    `url` is where the API reaches the placer. `cert_file`, `key_file` and `ca_file` enable mutual TLS on its port.
+    """
 
     enabled: bool = False
     advise: bool = False
@@ -121,7 +128,7 @@ class PlacementOptions(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
         return replace(self, clusters=clusters, **files)
 
     def seconds(self, name: Literal["retry_after", "max_lease", "sample"]) -> float:
-        """One of the durations."""
+        """Return the duration setting `name` in seconds."""
         return parse_written_duration(getattr(self, name)) / 1e9
 
 

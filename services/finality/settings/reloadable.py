@@ -85,7 +85,9 @@ def _merged(old: Any, new: Any, key: Key) -> Any:
 
 
 def _login(old: Mapping[str, Any], new: Mapping[str, Any]) -> Mapping[str, Any]:
-    """Credentials belong to their server, so they stay as they are if the address changed too."""
+    """Return the new connection settings if only the credentials changed, and the old ones if the address
+    changed too.
+    """
 
     def address(table: Mapping[str, Any]) -> list[str]:
         urls = (table.get("bootstrap.servers", ""), table.get("url", ""), *table.get("urls", ()))

@@ -32,7 +32,7 @@ class _File(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class RuleResult(NamedTuple):
-    """message: why the rule is violated, or "". A rule that cannot be evaluated is violated."""
+    """The result of one policy rule. `message` is why it is violated, or "". A rule that cannot be evaluated fails."""
 
     name: str
     severity: str

@@ -57,7 +57,7 @@ def secret_scope() -> Iterator[None]:
 
 
 def remember_secret(secret: str) -> str:
-    """Return a secret that was read from a file or a variable; see `secret_scope`."""
+    """Register a secret from a file or a variable for masking within the current `secret_scope`, and return it."""
     if (scrubber := _scoped.get()) is not None and len(secret) >= _SHORTEST:
         _scoped.set(scrubber.knowing([secret, secret.removeprefix("Bearer ")]))
     return secret

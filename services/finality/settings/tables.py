@@ -114,7 +114,7 @@ class Context(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
     @property
     def fingerprint(self) -> str:
-        """Twelve hex digits over the settings without secrets."""
+        """A hash, as twelve hex digits, of the settings that affect a voter, without their secrets."""
         document = {name: msgspec.to_builtins(getattr(self, name)) for name in _FINGERPRINTED}
         for source in document["sources"].values():
             del source["redact"], source["url_template"]

@@ -28,7 +28,11 @@ Answers = Mapping[int, dict[str, Any]]
 
 
 class _Saved(NamedTuple):
-    """The block at `offset` certified a saved state that includes the command `reached`. `tip` is from before it."""
+    """The location of a partition's last checkpoint in the certified log.
+
+    The block at `offset` certified the checkpoint, and `tip` is the hash-chain position before that block. `reached` is
+    the (epoch, number) of the last command that the checkpoint includes.
+    """
 
     tip: LogTip
     offset: int
@@ -94,7 +98,10 @@ def _saved(site: OpenSite, partition: int, first: int, end: int) -> _Saved | Non
 
 
 def _by_commit(site: OpenSite, partition: int, first: int, end: int) -> _Saved | None:
-    """Read only the state's commit record, and trust it if the log has the entry that it names."""
+    """Locate the last checkpoint from its commit record alone.
+
+    Return None unless the log has the entry that it names.
+    """
     with suppress(UsageError, IntegrityFault):
         commit = last_commit(site.kafka, site.names, partition)
         if commit is None or commit.tip is None or not first <= commit.block_offset < end:

@@ -27,7 +27,7 @@ def source_gaps(site: OpenSite) -> list[dict[str, Any]]:
 
 
 def _gap_of(site: OpenSite, topic: str, partition: int) -> tuple[dict[str, Any], str]:
-    """The gap, which may be empty, and the topic's id."""
+    """Return the offsets of a source partition that retention deleted unread (possibly none), and the topic's ID."""
     stood = partial(offset_behind, site.kafka, site.names)
     standing = progress_of(site.kafka, site.names.group("ingest"), topic, partition, stood)
     closed = read_control(site.kafka, site.names)  # Ingest may not yet have passed a gap that is already closed.
@@ -46,7 +46,7 @@ def close_gap(site: OpenSite, source: str, partition: int) -> dict[str, Any]:
 
 
 def record_gap(site: OpenSite, gap: dict[str, Any], topic_id: str) -> dict[str, Any]:
-    """Append the command for a gap, unless it is empty."""
+    """Append the command that accepts the loss of a range of source offsets, unless the range is empty."""
     partition, since, upto = gap["partition"], gap["since"], gap["upto"]
     if since >= upto:
         return gap

@@ -1,4 +1,4 @@
-"""How far each collector has read. It writes these notes, and the validator and voters read them."""
+"""Stores how far each collector has read. Collectors write this to the notes topic for the validator and voters."""
 
 from __future__ import annotations
 
@@ -44,5 +44,5 @@ def position_in(notes: Notes, name: str, now_ns: int) -> Position | None:
 
 
 def save_position(notes: Notes, name: str, position: Position, now_ns: int) -> None:
-    """Replace the saved position. The owner of the notes writes it to Kafka."""
+    """Replace a collector's saved position in `notes`. The caller writes that change to Kafka."""
     POSITIONS.put(notes, name, position, now_ns)

@@ -40,6 +40,6 @@ def _compare(site: OpenSite, other: OpenSite, partition: int) -> dict[str, Any]:
 
 
 def _log_of(site: OpenSite, partition: int) -> tuple[LogTail, Iterator[Record]]:
-    """A log from its oldest retained block."""
+    """Return a validator and the records for one partition of a certified log, from its oldest retained block."""
     head = log_head(site.kafka, site.names, site.genesis_value, site.home, partition)
     return LogTail(site.home, head.tip, head.log_records), site.records("log", partition, head.offset)

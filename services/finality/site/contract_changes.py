@@ -9,7 +9,7 @@ __all__ = ["ContractChange", "ContractHistory"]
 
 
 class ContractChange(NamedTuple):
-    """`at` is in ns UTC. `document` is empty for a removal."""
+    """One change of a contract, with its time `at` in ns UTC. `document` is empty for a removal."""
 
     at: int
     document: bytes

@@ -54,7 +54,10 @@ class _Progress:
 
 
 def _contract_of(command: CommandRecord) -> tuple[str, str] | None:
-    """Only the name is parsed, because most documents have been superseded."""
+    """Return the tenant and name of the contract that a command applies or removes, or None for another command.
+
+    Only the name is parsed, because most documents have been superseded.
+    """
     if command.op != "contract":
         return (command.tenant, command.name) if command.op == "contract-delete" else None
     try:

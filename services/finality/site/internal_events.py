@@ -20,7 +20,10 @@ _PATIENCE_S = 10.0
 
 
 class OwnEvents:
-    """Connects when there is something to send. Leaves out the fields of fold version 3 until the site has switched."""
+    """Sends events that Finality itself generates, and connects only when there is something to send.
+
+    It leaves out the fields of fold version 3 until the site has switched to that version.
+    """
 
     def __init__(self, site: OpenSite, writer: EventWriter | None = None) -> None:
         self._writer = writer or EventWriter.to_kafka(site.kafka, site.names.raw(_SOURCE), _PATIENCE_S)

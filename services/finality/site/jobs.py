@@ -168,7 +168,7 @@ def _remembered(site: OpenSite, partition: int) -> tuple[Checkpoint | None, dict
 
 
 def details_of(state: State, key: str) -> dict[str, Any]:
-    """What a saved state knows about a job in addition to its `LatestEntry`, named as in a certified entry."""
+    """Return the fields that a saved state has for a job beyond its `LatestEntry`, named as in a certified entry."""
     job = state.jobs.get(key) or state.revive(key)
     assert job is not None
     contract = job.contract

@@ -36,7 +36,9 @@ __all__ = [
 
 
 class LogRecord(NamedTuple):
-    """A record of the log, the entries that it certifies (often none), and its partition's tip after it."""
+    """A record of the certified log, the entries that it certifies (often none), and the hash-chain position
+    after it.
+    """
 
     record: Record
     entries: list[CertifiedEntry]
@@ -67,19 +69,24 @@ def saved_state(site: OpenSite, partition: int, offset: int = 0) -> Verified | N
 
 
 def view_of(site: OpenSite, partition: int, start: LogStart | None = None) -> LogView:
-    """A view that accepts a partition's records from `start` on."""
+    """Return a reader that validates one partition's records and yields their certified entries, beginning at
+    `start`.
+    """
     return LogView(site.genesis_value, partition, site.home, start)
 
 
 def certify(views: Mapping[int, LogView], records: Iterable[Record]) -> Iterator[LogRecord]:
-    """Pass each record through its partition's view. A view advances only as the result is consumed."""
+    """Validate each log record with its partition's `LogView`, and yield it with its certified entries.
+
+    A `LogView` advances only as the result is consumed.
+    """
     for record in records:
         view = views[record.partition]
         yield LogRecord(record, view.read(record), view.tip)
 
 
 def open_log(site: OpenSite, starts: Mapping[int, LogStart | None]) -> tuple[dict[int, LogView], KafkaReader]:
-    """The views and the connection for a `LogReader`, both positioned at `starts`."""
+    """Open a validator for each partition of the certified log and one Kafka reader, all positioned at `starts`."""
     views = {partition: view_of(site, partition, start) for partition, start in starts.items()}
     offsets = {partition: _first_offset(start) for partition, start in starts.items()}
     records = site.reader("log", dict(offsets))
@@ -89,7 +96,10 @@ def open_log(site: OpenSite, starts: Mapping[int, LogStart | None]) -> tuple[dic
 
 
 class LogReader:
-    """Follows the partitions in `views`. The views and `records` must be at the same position."""
+    """Follows several partitions of the certified log as they grow, and validates each record.
+
+    The validators in `views` and the reader `records` must be at the same position.
+    """
 
     def __init__(self, views: Mapping[int, LogView], records: RecordReader) -> None:
         self.views = dict(views)
@@ -126,7 +136,10 @@ class LogReader:
 
 
 class PartitionScan:
-    """Reads one partition in passes. raw: use the topic's own offsets even at a site that a mirror feeds."""
+    """Reads one partition of the certified log up to its current end, and continues from there at the next call.
+
+    With `raw`, it uses the topic's own offsets even at a site that an external mirror feeds.
+    """
 
     def __init__(self, site: OpenSite, partition: int, start: LogStart | None = None, *, raw: bool = False) -> None:
         self._site = site

@@ -1,8 +1,8 @@
-"""Finds the tip of each partition's certified log from its last records.
+"""Finds the tip of each partition's certified log: its last index, hash, epoch and voters (`LogTip`).
 
 A process caches the tips, so a partition that has not grown costs no read, and one that has grown a little costs only
-its new records. Otherwise, a short tail is enough if its records form an unbroken chain. Only if they do not is the
-long tail evaluated. The result is not a proof; `finality verify` gives that.
+its new records. Otherwise, the last few records are enough if they form an unbroken hash chain. Only if they do not is
+a longer range evaluated. The result is not a proof; `finality verify` gives that.
 """
 
 from __future__ import annotations
@@ -33,7 +33,7 @@ _MAX_LOGS = 16
 
 
 class _Known(NamedTuple):
-    """The tip after the record at `offset`, whose value has the checksum `crc`."""
+    """A cached hash-chain position: `tip` follows the record at `offset`, whose value has the checksum `crc`."""
 
     tip: LogTip
     offset: int
@@ -44,7 +44,9 @@ _known: dict[tuple[object, ...], dict[int, _Known]] = {}
 
 
 def tips_of(site: OpenSite) -> dict[int, LogTip]:
-    """Return the tip of each partition's certified log, from its last records and the commands in effect."""
+    """Return the last index, hash, epoch and voters of each partition's certified log, derived from its last
+    records.
+    """
     log = _Log(site)
     ends = end_offsets(site.kafka, log.topic, range(site.genesis.partitions))
     before = _known.get(log.key, {})
@@ -58,13 +60,19 @@ def tips_of(site: OpenSite) -> dict[int, LogTip]:
 
 
 def tails_of(site: OpenSite) -> dict[int, tuple[LogTip, list[Record]]]:
-    """Each partition's tip with its long tail, for a caller that needs the records. This always reads them."""
+    """Return each partition's hash-chain position with the last records of its certified log.
+
+    This bypasses the cache.
+    """
     log = _Log(site)
     return dict(enumerate(map_concurrently(log.long_tail, range(site.genesis.partitions))))
 
 
 class _Log:
-    """One read of a site's log tips. `key` has everything besides the records that the tips depend on."""
+    """Reads the hash-chain position at the end of each partition of a site's certified log.
+
+    `key` is the cache key, and has everything besides the records that the result depends on.
+    """
 
     def __init__(self, site: OpenSite) -> None:
         self._site, self.topic = site, site.names.topic("log")
@@ -73,7 +81,9 @@ class _Log:
         self.key = (self.topic, site.genesis_value, site.home, *site.kafka.options.items(), *ruling)
 
     def follow(self, partition: int, known: _Known | None, end: int) -> _Known:
-        """The tip of a partition that ends at an offset."""
+        """Return the hash-chain position of a partition that ends at offset `end`, continuing from `known` if
+        possible.
+        """
         if known is not None and known.offset + 1 == end:
             return known
         is_short = end <= _TAIL  # Such a log is followed from its start, which leaves nothing to guess.
@@ -90,7 +100,9 @@ class _Log:
         return _known_at(*self.long_tail(partition))
 
     def long_tail(self, partition: int) -> tuple[LogTip, list[Record]]:
-        """Return the most likely tip, and the records from which it was derived."""
+        """Return the most likely hash-chain position at the partition's end, and the records from which it
+        was derived.
+        """
         site = self._site
         records = last_records(site.kafka, self.topic, partition, _TAIL)
         if records and records[0].offset:
@@ -98,13 +110,13 @@ class _Log:
         return tip_of_tail(first_tip(site.genesis_value, site.genesis, partition), site.home, records), records
 
     def _read(self, partition: int, start: int, end: int) -> list[Record]:
-        """No records if retention has deleted the first one."""
+        """Return the log records from `start` up to `end`, or none if retention has deleted the first one."""
         with suppress(IntegrityFault):
             return list(read_to_end(self._site.kafka, self.topic, partition, start, upto=end))
         return []
 
     def _assumed(self, partition: int) -> LogTip:
-        """The tip of an empty log, but with the newest voters and active site."""
+        """Return the validation state of an empty log, but with the newest voters and active site."""
         first = first_tip(self._site.genesis_value, self._site.genesis, partition)
         return msgspec.structs.replace(first, sites=self._rules[-1], active=self._homes[max(self._homes)])
 

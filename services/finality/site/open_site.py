@@ -75,7 +75,7 @@ class OpenSite:
         return (record for record in copies if record.offset >= start)
 
     def tail(self, kind: str, partition: int, home: Home | None = None) -> InputTail | LogTail:
-        """Return the acceptance state for the start of a partition of `input` or `log`."""
+        """Return a validator positioned at the start of a partition of the input log or the certified log."""
         home = home if home is not None else self.home
         if kind == "input":
             return InputTail(home)

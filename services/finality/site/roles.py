@@ -95,7 +95,10 @@ def _with_problems(document: dict[str, Any], site: OpenSite | None, active: Open
 
 
 def _stopped_components(context: Context, reports: Sequence[ProcessReport], now: int) -> list[str]:
-    """Only a validator or an API can raise the system alert, and neither may be running."""
+    """Return a message for each needed validator or executor that no process runs.
+
+    Only a validator or an API can raise the corresponding system alert, and neither may be running.
+    """
     needed = {"validator": bool(context.alerts.receivers), "executor": has_actions(context)}
     alerted = {row.subject for report in reports for row in report.failures if row.name == "COMPONENT_STOPPED"}
     has_started = any(now - report.since > _STARTING_MS for report in reports)

@@ -34,7 +34,7 @@ def idle_line(document: dict[str, Any]) -> str:
 
 
 def restart_line(process: dict[str, Any]) -> str:
-    """What a restart of this process would apply, or ""."""
+    """Return a message that lists the changed settings for which a process needs a restart, or ""."""
     names = process["restart_needed"]
     if not names:
         return ""

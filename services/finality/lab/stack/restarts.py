@@ -49,7 +49,7 @@ class _Watched:
                 self._schedule(f"could not be started: {error}")
 
     def _has_died(self) -> bool:
-        """Also check the process record, which shows a server that another command has started in the meantime."""
+        """Whether the server exited without being stopped, and no other command has started it again."""
         server = self._server
         return server.pid is None and any(row.name == server.name and row.pid is None for row in recorded(self._home))
 

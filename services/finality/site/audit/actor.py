@@ -39,7 +39,7 @@ def is_verified() -> bool:
 
 
 def actor_headers() -> tuple[tuple[str, bytes], ...]:
-    """The headers for a command."""
+    """Return the Kafka headers that record who sent a command, and whether that name was authenticated."""
     return (BY, actor().encode()), (VERIFIED, b"true" if is_verified() else b"false")
 
 

@@ -16,7 +16,7 @@ _LONGEST = 200  # characters of a path or a value
 
 
 class Difference(msgspec.Struct, frozen=True):
-    """One field. An empty value means that the field is absent."""
+    """One changed field of a document, with its old and new value. An empty value means that the field is absent."""
 
     path: str
     old: str
@@ -24,8 +24,12 @@ class Difference(msgspec.Struct, frozen=True):
 
 
 class Change(msgspec.Struct, frozen=True, kw_only=True):
-    """at: ms UTC. by: empty if an earlier release made the change. tenant: empty for what belongs to the whole site.
-    more: how many further fields differ. verified: whether the name was authenticated; null for earlier releases."""
+    """One entry of the audit trail: who created, changed or removed what, and which fields differ.
+
+    `at` is in ms UTC. `by` is empty if an earlier release made the change. `tenant` is empty for what belongs to the
+    whole site. `more` counts further fields that differ. `verified` is whether the name was authenticated, and is null
+    for earlier releases.
+    """
 
     id: str
     at: int
@@ -46,7 +50,7 @@ class Change(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def summary(self) -> str:
-        """One sentence."""
+        """One sentence that says who changed what."""
         who = f"{self.by} (unverified)" if self.verified is False else self.by or "An unknown user"
         text = f"{who} {self.action} {self.kind} {self.subject}"
         return f"{text}: {self.comment}" if self.comment else text
@@ -58,7 +62,7 @@ class Change(msgspec.Struct, frozen=True, kw_only=True):
         return [*found, f"and {self.more} more"] if self.more else found
 
     def scrubbed(self) -> Change:
-        """Without the secrets that were not recognized when it was stored."""
+        """Return a copy with secrets masked, including those that were not recognized when the change was stored."""
         rows = tuple(Difference(row.path, scrub(row.old), scrub(row.new)) for row in self.differences)
         return msgspec.structs.replace(self, differences=rows, comment=scrub(self.comment))
 

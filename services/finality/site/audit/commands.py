@@ -22,14 +22,14 @@ _Subject = tuple[str, str, str]  # kind, tenant and name
 
 
 class CommandChanges:
-    """Remembers the latest document of everything that commands set, to compare the next one with it."""
+    """Derives audit entries from commands, by comparing each contract or setting with its previous version."""
 
     def __init__(self) -> None:
         self._documents: dict[_Subject, Any] = {}
         self._repeatable: set[_Subject] = set()  # what a forced failover has not applied again yet
 
     def take(self, given: GivenCommand) -> Change | None:
-        """The change that the next command makes. One that repeats the current state makes none."""
+        """Return the audit entry for the next command, or None if the command changes nothing."""
         command = given.command
         found = _set_by(command)
         if found is None:
@@ -54,7 +54,10 @@ class CommandChanges:
 
 
 def requests_in(given: GivenCommand) -> list[Change]:
-    """The entries for a command that sets no document, one for each tenant. The fold may have rejected the command."""
+    """Return the audit entries, one per tenant, for a command such as a rerun that changes no contract or setting.
+
+    The fold may have rejected the command.
+    """
     command = given.command
     ident, fields = f"{command.epoch}.{command.number}", {"at": given.at, "by": given.by, "verified": given.verified}
     if command.op == "gap":

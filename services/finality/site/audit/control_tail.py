@@ -19,8 +19,10 @@ _decode = msgspec.json.Decoder(CommandRecord).decode
 
 
 class GivenCommand(NamedTuple):
-    """at: ms UTC. by: empty if it is not known. is_forced: it began a forced failover, after which all commands that
-    still apply are sent again."""
+    """A command from the control topic, with its time `at` in ms UTC and its sender `by` ("" if unknown).
+
+    `is_forced` is true if it began a forced failover, after which all commands that still apply are sent again.
+    """
 
     command: CommandRecord
     at: int
@@ -30,9 +32,10 @@ class GivenCommand(NamedTuple):
 
 
 class ControlTail:
-    """Used by one thread at a time. All tails of a process share one read of the topic.
+    """Reads the new commands of a control topic at each call. Only one thread at a time may use an instance.
 
-    `was_replaced` is true if the last `read` found another topic under the same name, and so returned all its commands.
+    All instances in a process share one read of the topic. `was_replaced` is true if the last `read` found another
+    topic under the same name, and so returned all its commands.
     """
 
     def __init__(self) -> None:

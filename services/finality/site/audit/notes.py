@@ -1,4 +1,4 @@
-"""The part of the audit trail that is kept in the notes: everything that is not a command."""
+"""Stores the audit entries for changes that are not commands, such as tokens and silences, in the notes topic."""
 
 from __future__ import annotations
 
@@ -46,14 +46,17 @@ def record_change(
     comment: str = "",
     via: Write | None = None,
 ) -> None:
-    """Record a change to something that is not a note. None means that a document does not exist."""
+    """Add an audit entry for a change to something outside the notes topic.
+
+    `before` or `after` is None if the document does not exist.
+    """
     now = time.time_ns()
     change = _change(before, after, now, by, kind=kind, tenant=tenant, name=name, comment=scrub(comment)[:300])
     AUDIT.put(notes, change.id, change, now, via=via)
 
 
 def noted_changes(notes: Notes, now: int) -> list[Change]:
-    """The changes that have not expired. now: ns UTC."""
+    """Return the unexpired audit entries from the notes topic. `now` is in ns UTC."""
     return list(AUDIT.all(notes, now).values())
 
 

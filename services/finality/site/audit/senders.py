@@ -1,6 +1,7 @@
 """Carries the authenticated sender of a source record from the API to ingest.
 
-Any Kafka producer can set a header, so the API signs this one. Its key is a note, which producers cannot read.
+Any Kafka producer can set a header, so the API signs this one. The signing key is in the notes topic, which producers
+cannot read.
 """
 
 from __future__ import annotations
@@ -53,7 +54,10 @@ def signer(notes: Notes, write: Write, source: str, sender: str) -> Callable[[by
 
 
 class SenderCheck:
-    """Checks the records of one site's source topics. It reads the notes only for a key that it does not know."""
+    """Verifies the sender signatures on a site's source records.
+
+    It rereads the signing keys only for an unknown key ID.
+    """
 
     def __init__(self, site: OpenSite, log: Log) -> None:
         self._site, self._log = site, log
@@ -93,6 +97,9 @@ class SenderCheck:
 
 
 def _signature(key: _Key, source: str, sender: bytes, value: bytes, headers: Headers) -> bytes:
-    """It covers the other headers, because they can decide the tenant and the job."""
+    """Return the HMAC of a record and its sender.
+
+    It covers the other headers, which can decide the tenant and the job.
+    """
     message = msgspec.msgpack.encode((source, sender, value, [(name, content or b"") for name, content in headers]))
     return hmac.new(key.secret.encode(), message, "sha256").hexdigest()[:32].encode()

@@ -1,4 +1,4 @@
-"""Joins the two parts of the audit trail."""
+"""Builds the audit trail from its two parts: the commands in the control topic and the entries in the notes topic."""
 
 from __future__ import annotations
 

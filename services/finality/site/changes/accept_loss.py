@@ -21,7 +21,10 @@ __all__ = ["Losses", "accept", "losses_of"]
 
 
 class Losses(NamedTuple):
-    """What keeps a site's services from starting. sources: see `source_gaps`."""
+    """The data that retention deleted and that keeps a site's services from starting.
+
+    For `sources`, see `source_gaps`.
+    """
 
     inputs: list[InputLoss]
     sources: list[dict[str, Any]]
@@ -47,7 +50,7 @@ class Losses(NamedTuple):
         ]
 
     def document(self) -> dict[str, Any]:
-        """See `schemas/cli/site-accept-loss.json`."""
+        """Return the losses as a JSON document; see `schemas/cli/site-accept-loss.json`."""
         return {
             "input": [
                 {"partition": row.partition, "since": row.since, "upto": row.upto, "index": row.last_index}
@@ -93,7 +96,10 @@ def accept(site: OpenSite, losses: Losses) -> None:
 
 
 def _require_no_voter(site: OpenSite, partitions: set[int]) -> None:
-    """A running voter has processed the deleted records, so it would disagree with one that starts without them."""
+    """Raise `Failed` if any voter is running.
+
+    A running voter has processed the deleted records, so it would disagree with one that starts without them.
+    """
     rule = tips_of(site)[0].voters_of(site.name)
     running = sorted(rows_of(site, rule.voters, [], partitions)[1]) if rule is not None else []
     if running:

@@ -15,7 +15,10 @@ _ASK_NS = 2_000_000_000
 
 
 class FoldSwitch:
-    """Polls the site at most once in `pause_ns`, and stops once it has switched, because it cannot switch back."""
+    """Detects when a site has switched to a fold version, by polling it at most once in `pause_ns`.
+
+    Polling stops after the switch, because a site cannot switch back.
+    """
 
     def __init__(
         self,

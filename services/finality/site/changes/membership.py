@@ -40,7 +40,10 @@ _TIMEOUT_S = 30.0
 
 
 class Change(NamedTuple):
-    """What was done. created: topics at the changed site. command: the change of members, if one was needed."""
+    """The result of adding, rebuilding or removing a site.
+
+    `created` lists the new topics at that site, and `command` is the membership command, if one was needed.
+    """
 
     active: OpenSite
     generation: int
@@ -122,7 +125,7 @@ def add_site(context: Context, name: str, sources: Sequence[str], *, creates: bo
 
 
 def _forget_job_table(active: OpenSite, name: str, generation: int) -> None:
-    """A Redis that outlived the site's cluster holds a table of jobs with the offsets of the old topics."""
+    """Delete the job table in a re-added site's Redis, because it may still hold offsets of the site's old topics."""
     names = vote_store_names(active)._replace(generation=generation)
     for url in active.context.site(name).redis.all[:1]:
         remove_keys(url, redis_options(active.context, name), names, name, active.genesis.partitions, ())

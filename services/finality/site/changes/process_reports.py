@@ -30,10 +30,11 @@ _RECORDS = 2_000
 
 
 class ProcessReport(msgspec.Struct, frozen=True):
-    """One process. at: when it reported; since: when it took these settings; both in ms UTC.
+    """A process's periodic report about its settings and failures.
 
-    sections: see `settings/fingerprints.py`. reload_error: why it cannot use the settings in its files, or "".
-    plugins: the last error of each plugin that is turned on, or "".
+    `at` is the time of the report and `since` the time at which these settings took effect, both in ms UTC. `sections`
+    has the fingerprints from `settings/fingerprints.py`. `reload_error` is why the process cannot use the settings in
+    its files, or "". `plugins` has the last error of each enabled plugin, or "".
     """
 
     process: str
@@ -106,7 +107,7 @@ def failure_alerts(reports: Iterable[ProcessReport]) -> list[dict[str, Any]]:
 
 
 def missing_components(reports: Sequence[ProcessReport]) -> list[str]:
-    """Which of the validator and the executor no process runs. Each is the only user of a section of the settings."""
+    """Return "validator" or "executor" if no process runs that component, judging by the settings that are in use."""
     used = {section for report in reports for section in report.sections}
     sections = {"validator": "alerts", "executor": "actions"}
     return [name for name, section in sections.items() if reports and section not in used]

@@ -18,7 +18,7 @@ __all__ = ["find_commands"]
 
 
 def find_commands(orphans: Iterable[Orphan], before: Sequence[Numbered], given: Sequence[Numbered]) -> None:
-    """Set the fate of the orphaned commands.
+    """Mark each command that only the old site has as resolved if the new site has repeated or superseded it.
 
     `before` has the commands of the old site's control topic, and `given` those of the new site since its epoch
     started.

@@ -58,7 +58,7 @@ class KafkaPartition:
         self._window_size = _FIRST_WINDOW
 
     def at(self, offset: int) -> Record:
-        """See `Partition`."""
+        """Return the record at an offset, fetching its neighbours too unless it is cached."""
         if offset not in self._window:
             self._fetch(max(self.start, offset - self._window_size // 2))
         if offset not in self._window:
@@ -69,7 +69,10 @@ class KafkaPartition:
         return self._window[offset]
 
     def read(self, first: int, upto: int) -> Iterator[Record]:
-        """See `Partition`. Raises `IntegrityFault` (RETENTION_OVERTOOK) for what is gone."""
+        """Yield the records from `first` up to `upto`.
+
+        Raises `IntegrityFault` (RETENTION_OVERTOOK) if they are deleted.
+        """
         upto = min(upto, self.end)
         for _ in range(_WINDOWS):  # Most callers stop early. A longer read pays for a connection of its own.
             if first < upto and first not in self._window:

@@ -35,7 +35,7 @@ Progress = Callable[[int, int], None]  # It receives the number of compared part
 
 
 class Takeover(NamedTuple):
-    """An epoch in which another site became active. `given` has the commands since then, starting with its own."""
+    """A switchover or failover: its epoch and its two sites. `given` has its epoch command and all later commands."""
 
     epoch: int
     sides: Sides

@@ -89,10 +89,10 @@ _job_decoder = msgspec.json.Decoder(_Job)
 def orphans_of(
     inputs: Partition, tail: InputTail, start: int, keep: Callable[[Orphan, Record], None]
 ) -> Iterator[Orphan]:
-    """Yield the old site's records from an offset on.
+    """Yield the input records that only the old site has (orphans), starting at offset `start`.
 
-    `tail` is the acceptance state at that offset, and `keep` receives each orphan with its record. Copies are skipped,
-    because they come from the new site. So are records without a kind, which no service writes.
+    `tail` is the validation state at that offset, and `keep` receives each orphan with its record. Replicated records
+    are skipped, because they come from the new site. So are records without a kind, which no service writes.
     """
     for whole in inputs.read(start, inputs.end):
         counted = not tail.take(whole)
@@ -141,11 +141,11 @@ def _source_of(headers: Headers) -> Source | None:
 
 
 class Beyond:
-    """Collects the orphans of one partition.
+    """Collects the input records of one partition that only the old site has (orphans).
 
     `listed` has the first `most` orphans, and every command. `counted` is the number that the old site accepted, and
     `last_at` the time of the last of those in ms. `sourced` is the number that came from a source. `fates` has the
-    totals once `settle` has been called.
+    totals by recovery status once `settle` has been called.
     """
 
     def __init__(self, inputs: Partition, most: int) -> None:
@@ -160,7 +160,7 @@ class Beyond:
         self._listed = -1  # The offset of the last orphan that is listed.
 
     def add(self, orphan: Orphan) -> None:
-        """Add the next orphan."""
+        """Add the next record that only the old site has."""
         self.counted += orphan.counted
         self.last_at = max(self.last_at, orphan.at if orphan.counted else -1)
         if orphan.source is not None:
@@ -176,10 +176,10 @@ class Beyond:
             self._rest = min(self._rest, orphan.offset)
 
     def find_fates(self, marks: Marks, inputs: Partition, tail: InputTail, start: int) -> None:
-        """Set the fates of the orphans that came from a source.
+        """Determine for each unreplicated source record whether the new site has recovered it or already had it.
 
-        `marks` has the new site's source marks at the point of divergence. `inputs`, `tail` and `start` locate the new
-        site's input after its epoch command, which is read only as far as needed.
+        `marks` has the new site's last ingested position in each source partition at the point of divergence. `inputs`,
+        `tail` and `start` locate the new site's input after its epoch command, which is read only as far as needed.
         """
         wanted: dict[Source, list[Orphan]] = {}
         for orphan in self.listed:
@@ -207,7 +207,10 @@ class Beyond:
         self._count_rest(marks, now)
 
     def _count_rest(self, before: Marks, now: Marks) -> None:
-        """Count the fates of the unlisted orphans. `before` and `now` are the new site's marks at the fork and now."""
+        """Count the unreplicated records that exceed the list's limit, by recovery status.
+
+        `before` and `now` are the new site's last ingested source positions at the point of divergence and at present.
+        """
         for record in single_records(self._inputs.read(self._rest, self._inputs.end)):
             headers = dict(record.headers)
             kind = headers.get(KIND)
@@ -222,7 +225,7 @@ class Beyond:
             self.fates["REPEAT" if had else "OFFERED" if has else "OPEN"] += 1
 
     def settle(self) -> None:
-        """Add the listed orphans to the totals in `fates`."""
+        """Add the listed unreplicated records to the totals by recovery status in `fates`."""
         self.fates.update([orphan.fate for orphan in self.listed])
 
 

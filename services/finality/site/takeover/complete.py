@@ -29,9 +29,10 @@ def replicate_commands(site: OpenSite, active: ActiveSite) -> None:
 
 
 def complete_takeover(site: OpenSite, target: ActiveSite, previous: str) -> bool:
-    """Do what the takeover command does last. Returns False while the site is not active in every partition.
+    """Perform the last step of a switchover or failover, which copies or reapplies the commands.
 
-    It is safe to repeat, and to run beside the command. Raises `DependencyError`.
+    Return False while the site is not yet active in every partition. This is safe to repeat, and to run at the same
+    time as the CLI command. Raises `DependencyError`.
     """
     if any(tip.epoch < target.epoch for tip in tips_of(site).values()):
         return False

@@ -27,7 +27,7 @@ _LOOK_S = 1.0
 
 
 class FailbackSteps:
-    """Implements `Return` for the target `site`, which defaults to the originally active one.
+    """Performs the queries and actions of a failback to `site`, which defaults to the originally active site.
 
     `wait_s` is how long to wait for operators and services. `take_over` performs the switchover. Without `creates`, an
     administrator must create the topics.
@@ -57,7 +57,7 @@ class FailbackSteps:
         self._owed: int | None = -1  # This means that it has not been queried yet.
 
     def look(self) -> View:
-        """See `Return`. Raises `DependencyError` if one of the sites is unreachable."""
+        """Query the state of both sites. Raises `DependencyError` if one of them is unreachable."""
         known, control = newest_control(self._context, self._sites)
         left = left_by(known.genesis_value, control.commands, self._site)
         leads, old = control.active, left.sides.old
@@ -84,17 +84,17 @@ class FailbackSteps:
         )
 
     def create(self, target: Home) -> list[str]:
-        """See `Return`."""
+        """Create the target's topics of a new generation, and return the names of those that were missing."""
         settings = self._sites.open(*target).kafka
         names = Names.of(self._context.namespace, target.generation)
         return create_generation(KafkaSite(settings, names, creates=self._creates), self._partitions)
 
     def take_over(self, target: Home) -> None:
-        """See `Return`."""
+        """Switch over to the target site, and return when it is active."""
         self._take_over(target)
 
     def wait(self) -> bool:
-        """See `Return`."""
+        """Pause briefly before the next query. Return False once the timeout has passed."""
         if monotonic() > self._deadline:
             return False
         sleep(_LOOK_S)

@@ -37,7 +37,7 @@ class Reached:
             self.at["passed"] = 0  # It happened before the records that were read.
 
     def look_back(self, records: Iterable[Record]) -> None:
-        """Take the times of the phases from the records that precede the tip."""
+        """Find the time of each takeover phase in log records that were written before tracking began."""
         if "passed" in self.at:
             for record in records:
                 self._note(record)

@@ -93,9 +93,10 @@ def is_opening_pending(site: OpenSite, epoch: int) -> bool:
 
 
 def _replicated(site: OpenSite, epoch: int, since_ms: int) -> dict[tuple[int, int], bytes]:
-    """The lasting commands that the control topic has of the old epoch, which may be ahead of the copied input.
+    """Return the old epoch's commands with a lasting effect, such as contracts, from the local control topic.
 
-    One from before `since_ms` is left out, because the saved state may hold a later change that was not replicated.
+    They may be ahead of the replicated input. One from before `since_ms` is left out, because the saved state may hold
+    a later change that was not replicated.
     """
     commands = [row.command for row in ControlTail().read(site) if row.command.epoch == epoch and row.at >= since_ms]
     return {(epoch, command.number): encode(command) for command in commands if command.op in LASTING}
@@ -106,7 +107,10 @@ class _Superseded(Exception):
 
 
 class _Sender:
-    """The command and the validator may both be sending, so each append checks what precedes it."""
+    """Reapplies commands after a failover, skipping any that a newer command has superseded.
+
+    The CLI and the validator may both be doing this, so each append first checks the commands that precede it.
+    """
 
     def __init__(self, site: OpenSite, epoch: int, wanted: list[CommandRecord]) -> None:
         self._site, self._epoch, self._wanted = site, epoch, wanted
@@ -114,7 +118,7 @@ class _Sender:
         self._newer: dict[object, CommandRecord] = {}
 
     def send(self, command: CommandRecord) -> bool:
-        """Returns whether the command was appended."""
+        """Append a command unless a newer one has superseded it. Return whether it was appended."""
         if is_superseded(command, self._wanted, self._newer):
             return False
         try:

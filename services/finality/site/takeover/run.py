@@ -70,7 +70,7 @@ def take_over(
 
 
 def _record_last_epoch(new: OpenSite, leads: ActiveSite) -> None:
-    """The fork report and the failback read from the control topic which site was active before."""
+    """Record the previously active site in the new site's control topic, for the fork report and the failback."""
     if read_control(new.kafka, new.names).last[0] < leads.epoch:
         order(new, leads)
 
