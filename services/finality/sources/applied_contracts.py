@@ -14,9 +14,10 @@ __all__ = ["AppliedContracts"]
 
 
 class AppliedContracts:
-    """Returns the current `Dependants` when it is called. `log` returns the control topic as far as it has been read.
+    """A callable that returns which series and labels the currently applied contracts depend on (`Dependants`).
 
-    Each command is parsed once, and only when a source needs it.
+    `log` returns the control topic as far as it has been read. Each command is parsed once, and only when a source
+    needs it.
     """
 
     def __init__(self, log: Callable[[], ControlLog]) -> None:
@@ -27,7 +28,7 @@ class AppliedContracts:
         self._dependants = Dependants()
 
     def __call__(self) -> Dependants:
-        """The contracts that are applied now."""
+        """Return the series and labels that the currently applied contracts depend on."""
         log = self._current_log()
         if log is self._log and self._read == len(log.commands):
             return self._dependants

@@ -71,7 +71,10 @@ class Keys:
     """Builds the job keys of one source instance. The result equals `job_key`, but is faster for simple IDs."""
 
     def __init__(self, settings: SourceSettings, source: str, kinds: tuple[str, ...]) -> None:
-        """`kinds` are the usual arguments of `of`. Raises `UsageError` if the settings allow no valid key."""
+        """Precompute the key prefix of each job kind in `kinds`.
+
+        Raises `UsageError` if the settings allow no valid key.
+        """
         self._where = (settings.tenant, source, settings.instance)
         try:
             self._begin = {kind: job_key(*self._where, kind, "x")[:-1] for kind in kinds}
@@ -114,7 +117,7 @@ class Source(Protocol):
     identity: str  # One line on its kinds, and the fields that form the ID.
 
     def __init__(self, settings: SourceSettings) -> None:
-        """Raises `UsageError` for a zone that does not exist."""
+        """Create the source adapter. Raises `UsageError` for a time zone that does not exist."""
 
     def looks_like(self, value: bytes, headers: Headers) -> bool:
         """Whether a record is probably of this source, judged cheaply by its headers or shape. This never raises."""

@@ -45,7 +45,10 @@ class Canonical:
     identity = "the field job: tenant/source/instance/kind/id"
 
     def __init__(self, settings: SourceSettings) -> None:
-        """The settings give the default tenant and instance of a job. Raises `UsageError` for an unknown zone."""
+        """Create the adapter with the default tenant and instance of its jobs.
+
+        Raises `UsageError` for an unknown zone.
+        """
         self._home = (settings.tenant, self.name, settings.instance, "job")
         self._zone = zone_of(settings.zone)
 

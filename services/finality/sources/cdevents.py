@@ -65,7 +65,7 @@ class CDEvents:
     identity = "the subject's name as kind, source#subject id as id"
 
     def __init__(self, settings: SourceSettings) -> None:
-        """Raises `UsageError` for an unknown zone."""
+        """Create the adapter. Raises `UsageError` for an unknown time zone."""
         self._keys = Keys(settings, self.name, tuple(sorted(_SUBJECTS)))
         self._zone = zone_of(settings.zone)
 

@@ -64,7 +64,7 @@ class CloudEvents:
     identity = "as the data's own source; never the envelope"
 
     def __init__(self, settings: SourceSettings) -> None:
-        """Raises `UsageError` for an unknown zone."""
+        """Create the adapters that read an envelope's data. Raises `UsageError` for an unknown time zone."""
         self._canonical = Canonical(settings)
         self._cdevents = CDEvents(settings)
         self._kubernetes = Kubernetes(settings)
@@ -81,7 +81,7 @@ class CloudEvents:
         return members(value).has("specversion", "type")
 
     def map(self, value: bytes, headers: Headers) -> Mapped:
-        """The events of the data. Raises `Rejected`."""
+        """Unwrap a CloudEvent, and return the job events in its data. Raises `Rejected`."""
         envelope = open_envelope(value, headers)
         kind = envelope.attributes["type"]
         if kind == EVENT_TYPE:
@@ -93,7 +93,7 @@ class CloudEvents:
         raise Rejected("UNKNOWN_TYPE", kind[:120])
 
     def _tekton(self, data: dict[str, Any]) -> Mapped:
-        """Tekton may leave out the object's kind, which the name of the member then gives."""
+        """Map the run in a Tekton event as a Kubernetes object. If its kind is missing, the member's name gives it."""
         for member, kind in _TEKTON_KINDS.items():
             if type(data.get(member)) is dict:
                 run = {"apiVersion": "tekton.dev/v1", "kind": kind} | data[member]
@@ -101,7 +101,7 @@ class CloudEvents:
         raise Rejected("NO_DATA", "the Tekton event has no pipelineRun, taskRun or customRun in its data")
 
     def read(self, path: Path) -> Iterator[Reading]:
-        """Structured events, as JSON lines or an array."""
+        """Read structured-mode CloudEvents from JSON lines or an array."""
         return read_json(path)
 
 

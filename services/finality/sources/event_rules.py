@@ -44,7 +44,10 @@ _TRIGGERS = ("scheduled", *UNSCHEDULED, *OTHER_CAUSES)
 
 
 class RuleSettings(NamedTuple):
-    """The configuration's tables `redact` and `sources`, and its secrets. dependants: the applied contracts."""
+    """The settings for redacting and limiting events: the tables `redact` and `sources`, and the configured secrets.
+
+    `dependants` returns the series and labels that the applied contracts need.
+    """
 
     redact: RedactOptions = RedactOptions()
     sources: Mapping[str, SourceOptions] = {}
@@ -53,7 +56,10 @@ class RuleSettings(NamedTuple):
 
 
 class EventRules:
-    """The rules for one source. Raises `UsageError` for an invalid pattern or template."""
+    """Applies redaction, the URL template and the size limits to one source's events.
+
+    The constructor raises `UsageError` for an invalid pattern or template.
+    """
 
     def __init__(self, source: str, settings: RuleSettings, has_urls: bool = True) -> None:
         own = settings.sources.get(source, SourceOptions())
@@ -75,7 +81,7 @@ class EventRules:
         self.is_configured = bool(self._drop or self._mask or self._template)  # They concern every event.
 
     def scrubbed(self, map_record: Callable[..., Mapped], *record: Any) -> Mapped:
-        """Map a record, and mask its secrets as they were before the source cut any text."""
+        """Map a record, and mask the secrets in its events. Secrets are matched in the full text, before truncation."""
         uncut: dict[str, str] = {}
         token = UNCUT.set(uncut)
         try:
@@ -89,12 +95,14 @@ class EventRules:
         return Mapped(tuple([self._without_secrets(event, uncut) for event in found.events]), found.unknown)
 
     def may_have_secrets(self, records: bytes) -> bool:
-        """False if `scrubbed` surely changes nothing in these JSON or CSV records."""
+        """Check raw JSON or CSV records quickly. False means that they certainly contain no secret to mask."""
         return self._suspects is None or self._suspects.search(records) is not None
 
     @cached_property
     def _suspects(self) -> Any:
-        """An escape in JSON can hide anything."""
+        """A pattern that matches raw bytes which may contain a secret, including any JSON escape, which could
+        hide one.
+        """
         known = ["".join(f"\\x{{{ord(letter):x}}}" for letter in text[:64]) for text in self._scrub.known]
         return compiled_pattern("|".join([f"(?i:{HINTS})", r"\\", *known]) if self._scrub.common_forms else r"\A\z")
 
@@ -123,11 +131,11 @@ class EventRules:
         return replace(event, labels=labels, message=message, url=scrub(event.url), word=word)
 
     def apply(self, event: Event) -> Event:
-        """The event as it may enter the input log."""
+        """Return the event with secrets masked and all other rules applied, ready for the input log."""
         return self.finish(self._without_secrets(event, {}))
 
     def finish(self, event: Event) -> Event:
-        """Like `apply`, for an event from `scrubbed`."""
+        """Apply the label rules, size limits and URL template to an event whose secrets are already masked."""
         if event.ends_children:
             return event
         labels = self._labels(event.labels) if self._drop or self._mask else event.labels
@@ -145,7 +153,10 @@ class EventRules:
         return "mask" if any(pattern.matches(label) for pattern in self._mask) else ""
 
     def _labels(self, labels: dict[str, str]) -> dict[str, str]:
-        """The known values of `trigger` always stay, because a backfill would otherwise count as a scheduled run."""
+        """Drop or mask labels as configured.
+
+        Known values of `trigger` are always kept, because a backfill would otherwise count as a scheduled run.
+        """
         kept = {}
         for name, value in labels.items():
             action = "" if name == ORDER_LABEL or (name == TRIGGER and value in _TRIGGERS) else self._action_for(name)
@@ -183,7 +194,10 @@ class Kernel(NamedTuple):
 
 
 class _Ruled:
-    """A source whose events follow the rules. kernel: set if the accelerator can map it, with these rules."""
+    """Wraps a source adapter so that its events are redacted and limited in size.
+
+    `kernel` is set if the native accelerator can map this source's records under these rules.
+    """
 
     def __init__(self, source: Source, rules: EventRules, has_reruns: bool = False) -> None:
         self._has_reruns = has_reruns
@@ -196,7 +210,7 @@ class _Ruled:
         self.kernel = kernel if is_known and not rules.is_configured else None
 
     def map(self, value: bytes, headers: Headers) -> Mapped:
-        """See `Source`."""
+        """Map a record, and apply the redaction, URL and size rules to its events."""
         found, rules = self._rules.scrubbed(self._map, value, headers), self._rules
         if self._has_reruns and any(map(has_mark, found.events)):
             found = Mapped(tuple(with_repairs(found.events, self.name)), found.unknown)
@@ -208,7 +222,7 @@ class _Ruled:
 
 
 def with_rules(source: Source, settings: RuleSettings, fold: int = 3) -> Source:
-    """The source as ingest maps it at a site with this fold version. Only `name` and `map` are available."""
+    """Wrap a source with ingest's redaction and limits for a fold version. The result has only `name` and `map`."""
     ruled = _ruled(source, settings, fold)
     if settings.dependants is not None and (former := getattr(source, "former", None)) is not None:
         return KeepingFormer(ruled, _ruled(former(), settings, fold), settings.dependants)  # type: ignore[return-value]

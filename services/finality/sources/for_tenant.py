@@ -23,7 +23,10 @@ def tenant_header(source: str, tenant: str) -> tuple[str, bytes]:
 
 
 class TenantSources:
-    """`get(name, tenant)` returns a source with its other settings unchanged, or None if either name is invalid."""
+    """Builds and caches source adapters for tenants other than the configured one.
+
+    `get(name, tenant)` returns the adapter with its other settings unchanged, or None if either name is invalid.
+    """
 
     def __init__(self, options: Mapping[str, SourceOptions]) -> None:
         self._options = options

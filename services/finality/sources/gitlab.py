@@ -130,7 +130,7 @@ class GitLab:
         return self._before_3.map(value, headers)
 
     def former(self) -> GitLab:
-        """This source with the API's `refs/merge-requests/…` as the ref of a polled merge request."""
+        """Return a copy of this source with legacy series names, which use `refs/merge-requests/…` as a polled ref."""
         former = copy(self)
         former._before_3 = copy(self._before_3)
         former._uses_branch = former._before_3._uses_branch = False

@@ -35,7 +35,7 @@ def labels_named_by(contract: Contract) -> Iterator[str]:
 
 
 def with_room_for(labels: dict[str, str], named: Collection[str]) -> dict[str, str]:
-    """The same labels if the limit would drop no named one, or else as many of them as the limit allows."""
+    """Drop enough other labels that the label limit will not drop any of those in `named`, which contracts refer to."""
     in_order = sorted(filter(is_plain_name, labels), key=lambda name: (name != TRIGGER, name))
     if not any(name in named or name == ORDER_LABEL for name in in_order[_ROOM:]):  # It links a rerun to its request.
         return labels

@@ -21,7 +21,7 @@ __all__ = ["Dependants", "KeepingFormer"]
 
 
 class Dependants:
-    """What the applied contracts need from the series and labels of jobs."""
+    """The series and labels that the applied contracts refer to, which ingest must therefore preserve."""
 
     def __init__(self, contracts: Iterable[Contract] = ()) -> None:
         selecting: dict[str, list[Contract]] = defaultdict(list)
@@ -42,7 +42,9 @@ class Dependants:
         return self._labels.get(tenant, ())
 
     def need(self, former: Event, corrected: Event) -> bool:
-        """Whether any contract finds the job by its former description and would lose it by the corrected one."""
+        """Whether a contract matches the job by its legacy series and labels, but would not match the
+        corrected ones.
+        """
         if (former.series, former.labels) == (corrected.series, corrected.labels):
             return False
         key = parse_job_key(former.job)
@@ -56,7 +58,7 @@ class Dependants:
 
 
 class KeepingFormer:
-    """A source that gives each event in its corrected form, unless a contract needs the former one."""
+    """Wraps a source so that an event keeps its legacy series and labels if a contract still depends on them."""
 
     def __init__(self, corrected: Source, former: Source, dependants: Callable[[], Dependants]) -> None:
         self._corrected, self._former, self._dependants = corrected, former, dependants
@@ -64,7 +66,7 @@ class KeepingFormer:
         self.name = corrected.name
 
     def map(self, value: bytes, headers: Headers) -> Mapped:
-        """See `Source`."""
+        """Map a record, and use an event's legacy form wherever a contract depends on it."""
         found, dependants = self._corrected.map(value, headers), self._dependants()
         if dependants.is_empty or not found.events or self._marker not in value:
             return found

@@ -34,7 +34,7 @@ class _Unrevised:
         self.name = source.name
 
     def map(self, value: bytes, headers: Headers) -> Mapped:
-        """See `Source`."""
+        """Map a record, and remove from its events what later fold versions added."""
         found = self._map(value, headers)
         events = [self._older(event) for event in found.events if not (event.ends_children or event.repairs)]
         return Mapped(tuple(events), found.unknown)

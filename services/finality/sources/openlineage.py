@@ -160,7 +160,7 @@ class OpenLineage:
     identity = "run: run.runId; task (Airflow): DAG run id/task id, [map index] behind it"
 
     def __init__(self, settings: SourceSettings) -> None:
-        """Raises `UsageError` for an unknown zone."""
+        """Create the adapter. Raises `UsageError` for an unknown time zone."""
         self._keys = Keys(settings, self.name, ("run", "task"))
         self._tenant = settings.tenant
         self._zone = zone_of(settings.zone)
@@ -304,9 +304,11 @@ class OpenLineage:
         )
 
     def _as_dag_run(self, event: Event, dag_run: dict[str, Any], clearings: int) -> Event:
-        """A DAG run whose tasks are cleared starts again under its ID. Each start is an attempt, and the latest counts.
+        """Set the attempt and revision of an Airflow DAG run, which restarts under the same ID when its tasks are
+        cleared.
 
-        Only Airflow 3, which has `run_after`, is known to put this facet into every event of a run.
+        Each start is an attempt, and the latest counts. Only Airflow 3, which has `run_after`, is known to put this
+        facet into every event of a run.
         """
         if not (event.at and text_at(dag_run, "run_after")):
             return replace(event, attempt=clearings + 1)
@@ -356,12 +358,12 @@ class OpenLineage:
 
 
 def _revision(rank: int, at: str) -> str:
-    """The revision of an ending. rank: see `_LAST_WORDS`."""
+    """Return a revision that orders a run's endings by precedence (`rank`, see `_LAST_WORDS`) and then by time."""
     return str(max(rank * 10**17 + int(at or 0) // 1000, 1))
 
 
 def _doubt_about_application(query: Event) -> Event:
-    """The ending of a Spark application whose query has failed. It wins over COMPLETE, but not over a reported FAIL."""
+    """Build an INCONCLUSIVE ending for a Spark application whose query failed. It overrides COMPLETE, but not FAIL."""
     message = f"A query failed, and Spark does not say whether the application survived it.\n{query.message}"
     return Event(
         at=query.at,
@@ -390,7 +392,7 @@ def _is_airflow(labels: dict[str, str], facets: dict[str, Any]) -> bool:
 
 
 def _name(event: dict[str, Any]) -> str:
-    """`namespace.name`, which is what selectors match."""
+    """Return the job's name in the form `namespace.name`, which is what contract selectors match."""
     namespace, name = text_at(event, "job", "namespace"), text_at(event, "job", "name")
     return clip(f"{namespace}.{name}" if namespace and name else namespace or name)
 

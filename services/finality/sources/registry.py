@@ -48,7 +48,7 @@ _plugins: Mapping[str, Callable[[SourceSettings], Source]] = {}
 
 
 def use_plugins(sources: Mapping[str, Callable[[SourceSettings], Source]]) -> None:
-    """Offer these sources after the built-in ones, in place of the plugins that were offered before."""
+    """Register the plugin sources, replacing any registered before. They are tried after the built-in sources."""
     global _plugins
     _plugins = sources
 

@@ -24,7 +24,10 @@ class _Ending(NamedTuple):
 
 
 class UnorderedEndings:
-    """Takes events in any order. An event with a revision is in order by that."""
+    """Finds jobs with two different terminal events whose order cannot be determined. Events may arrive in any order.
+
+    Events with a revision are ignored, because the revision orders them.
+    """
 
     def __init__(self) -> None:
         self._dated: dict[str, _Ending] = {}
@@ -43,7 +46,11 @@ class UnorderedEndings:
             self._undated.setdefault(event.job, set()).add(ending)
 
     def ties(self) -> Iterator[Event]:
-        """Each pair of such endings again, with one attempt and one time. Call it once, after the last event."""
+        """Yield each job's unordered terminal events again with one attempt and one time, so that they become a
+        conflict.
+
+        Call this once, after the last event.
+        """
         for job, undated in self._undated.items():
             dated = self._dated.get(job)
             endings = sorted({*undated, dated} if dated else undated)

@@ -19,7 +19,10 @@ _members = msgspec.json.Decoder(dict[str, msgspec.Raw]).decode  # Raw values kee
 
 
 def older_record(source: str, value: bytes) -> bytes | None:
-    """The record without those fields, or None if it only ends children. Any other record is returned unchanged."""
+    """Remove the fields of fold version 3 from a record in Finality's own format. Other records are unchanged.
+
+    Return None for an event whose only purpose is to end a run's children.
+    """
     try:
         if source == "canonical":
             return _older_event(value)

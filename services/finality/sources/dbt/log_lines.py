@@ -118,7 +118,9 @@ class Dbt:
         return self._state(json_object(value))
 
     def _error(self, line: dict[str, Any]) -> Mapped:
-        """A node's error text. A log of level info has it only in this line, which follows the results of all nodes."""
+        """Return an event with a node's error text, which a log at level info has only in this line, after
+        all results.
+        """
         invocation, node = text_at(line, "info", "invocation_id"), text_at(line, "data", "node_info", "unique_id")
         message = message_of("FAILED", text_at(line, "data", "msg"))
         if not (invocation and node and message):

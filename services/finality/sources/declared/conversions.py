@@ -125,7 +125,10 @@ def has_thousands_commas(text: str) -> bool:
 
 
 def _comma_advice(text: str, decimal: str) -> str:
-    """With decimal commas, `5,100` would silently become 5.1, so that setting is advised only where it is right."""
+    """Return a hint for a number with commas.
+
+    Decimal commas are advised only if `5,100` would not silently become 5.1.
+    """
     if has_thousands_commas(text):
         return "; its commas may separate thousands, so export the numbers without separators"
     if decimal == "," and "." in text and has_thousands_commas(text.partition(",")[0].replace(".", ",")):

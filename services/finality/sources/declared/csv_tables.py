@@ -124,7 +124,10 @@ class Table:
         return self._options.delimiter or max(_DELIMITERS, key=lambda one: len(_cells(line, one)))
 
     def _parse_titles(self, line: bytes) -> tuple[tuple[str, ...], str]:
-        """A title that differs from a path only in case or separators takes the path's spelling."""
+        """Parse a CSV header line into column names and the delimiter.
+
+        A title that differs from a mapping's path only in case or separators takes the path's spelling.
+        """
         if not line:
             return self._options.columns, self._options.delimiter or ","
         text = self._text(line).strip("\r\n")

@@ -15,7 +15,10 @@ __all__ = ["as_json"]
 
 
 def as_json(value: Any, depth: int = 0) -> Any:
-    """Times become ISO 8601 text, and bytes become text, or Base64 if they are not UTF-8. Raises `Rejected`."""
+    """Convert a decoded Avro or Protobuf value to JSON types. Raises `Rejected`.
+
+    Times become ISO 8601 text, and bytes become text, or Base64 if they are not UTF-8.
+    """
     if value is None or type(value) in (str, int, float, bool):
         return value
     if isinstance(value, Mapping | list | tuple):
@@ -37,7 +40,7 @@ def as_json(value: Any, depth: int = 0) -> Any:
 
 
 def _number(value: Decimal) -> int | float | str:
-    """A number where that loses no digit, and otherwise text."""
+    """Convert a decimal to an int or float if that loses no digit, and otherwise to text."""
     if not value.is_finite() or abs(value.adjusted()) > 40:
         return str(value)
     if value == int(value) and -(2**63) <= value < 2**63:

@@ -169,7 +169,7 @@ def source_schema() -> bytes:
 
 
 def _without_null(value: Any) -> Any:
-    """A key without a value is left out of a document, so the schema does not allow null."""
+    """Remove null from a JSON Schema, because a Source document omits a key that has no value."""
     if isinstance(value, list):
         return [_without_null(item) for item in value if item != {"type": "null"}]
     if isinstance(value, dict):

@@ -70,7 +70,10 @@ _MAX_COPIED = 64  # Entries that labelsFrom or metricsFrom copies.
 
 
 class EventCompiler:
-    """Compiles one record type. layers: the spec and then the type, each with its place; later fields win."""
+    """Compiles the field mappings of one record type into a function that builds events.
+
+    `layers` has the spec's fields and then the type's, each with its location in the document. Later fields win.
+    """
 
     def __init__(self, spec: Spec, keys: Keys, problems: Problems, layers: list[tuple[Place, Fields]]) -> None:
         self._zone, self._decimal = spec.zone or "", spec.csv.decimal or "."
@@ -286,7 +289,10 @@ _WORD = conversions.text(MAX_WORD)
 
 
 def _as_deletion(fields: dict[str, Any], unknown: list[str]) -> None:
-    """Deleting an open job cancels it. A deletion without a status loses its revision, so it cannot undo an ending."""
+    """Adjust the fields of a deletion event, so that it cancels an open job.
+
+    A deletion without a status loses its revision, so that it cannot undo an ending.
+    """
     phase = fields.get("phase", "")
     if not phase:
         fields["revision"] = fields["revision_epoch"] = ""

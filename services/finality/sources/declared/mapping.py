@@ -115,7 +115,9 @@ class Declared:
         return json_value(value)
 
     def _map_builtin(self, value: bytes | None, headers: Headers) -> Mapped:
-        """Finality's own events name their tenant, and a Source must not write the jobs of another one."""
+        """Map a record with the built-in adapter, and reject jobs of another tenant, which canonical events
+        could name.
+        """
         assert self._ruled_builtin is not None
         found = self._ruled_builtin.map(value, headers) if value else NOTHING
         own = f"{self.document.metadata.tenant}/"

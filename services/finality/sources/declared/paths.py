@@ -130,7 +130,10 @@ def _steps(text: str, path: str) -> list[Step]:
 
 
 def _follower(steps: list[Step], whole: str) -> Getter:
-    """whole: the path as one name, which is how a CSV column or a header with dots is titled."""
+    """Return a getter that follows parsed path steps.
+
+    `whole` is the full path, tried as one name such as a CSV title.
+    """
 
     def follow(item: Any, context: Context) -> Any:
         value = item

@@ -21,7 +21,7 @@ class SourceError(UsageError):
 
 
 class Problems:
-    """The faults found so far."""
+    """Collects the validation errors of a Source document while it is compiled."""
 
     def __init__(self) -> None:
         self.faults: list[Fault] = []

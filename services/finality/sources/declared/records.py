@@ -28,7 +28,7 @@ def _opened(get: Getter, envelope: Any, context: Context) -> Any:
 
 
 class RecordMapper:
-    """Maps parsed records. It is usable only if the constructor recorded no problem."""
+    """Maps parsed records to events as a Source document describes. It is usable only if the document had no errors."""
 
     def __init__(self, document: SourceDocument, problems: Problems) -> None:
         spec = document.spec

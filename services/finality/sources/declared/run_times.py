@@ -69,7 +69,10 @@ def apply_duration(fields: dict[str, Any], length: int, unknown: list[str]) -> N
 
 
 def ending_paths(at: Take, beginnings: Iterable[Value]) -> tuple[str, ...] | None:
-    """The listed paths of `at` without those of the run's start and creation, or None if it lists none of those."""
+    """Return the fallback paths of `at` for a terminal event, which exclude the run's start and creation times.
+
+    Return None if `at` lists none of those, so that its paths need no change.
+    """
     excluded = {as_take(value).from_ for value in beginnings}
     if not isinstance(at.from_, tuple) or excluded.isdisjoint(at.from_):
         return None

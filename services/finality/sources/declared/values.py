@@ -24,7 +24,7 @@ _IDS = ("id", "parent", "root")
 
 
 def as_take(value: Value) -> Take:
-    """Convert a value to its long form."""
+    """Expand the shorthand form of a field mapping, which is only a path or a list of paths, to a full `Take`."""
     return value if isinstance(value, Take) else Take(from_=value)
 
 

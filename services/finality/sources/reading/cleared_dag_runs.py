@@ -82,6 +82,6 @@ def _hash(date: str, name: str, clearings: int) -> str:
 
 
 def _with_hash(run_id: str, digest: str) -> str:
-    """The ID holds the first 76 bits of the hash, except for the two that mark the variant of a UUID."""
+    """Replace the hash bits of a version 7 UUID with the first 76 bits of `digest`, except for the two variant bits."""
     variant = int(digest[3], 16) & 3 | 8
     return f"{run_id[:15]}{digest[:3]}-{variant:x}{digest[4:7]}-{digest[7:19]}"

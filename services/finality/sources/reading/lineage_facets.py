@@ -62,7 +62,7 @@ WANTED = _only(
 
 
 def schedule_of(facets: dict[str, Any], started: str, zone: tzinfo | None) -> tuple[str, str]:
-    """The run's slot and trigger, or "" for each. started: the time of a START event, and "" for other events."""
+    """Return a run's scheduled time and trigger, each "" if unknown. `started` is the time of a START event, or ""."""
     is_airflow = "airflow" in facets or "airflowDagRun" in facets
     run = dag_run_of(facets) if is_airflow else {}
     if run and (kind := text_at(run, "run_type").rpartition(".")[2].lower()):
@@ -103,7 +103,10 @@ def shares_run_id(event: dict[str, Any]) -> bool:
 
 
 def is_presumed_failure(facets: dict[str, Any]) -> bool:
-    """After any failure, Dagster's integration fails each planned asset that its own process has not seen finish."""
+    """Whether Dagster only presumes that an asset failed.
+
+    After any failure, its integration fails each planned asset that its own process has not seen finish.
+    """
     return text_at(facets, "errorMessage", "message").startswith("asset planned for run")
 
 
