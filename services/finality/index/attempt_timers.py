@@ -47,7 +47,7 @@ def overdue_attempts(base: Database) -> list[Row]:
 
 
 def set_waiting(base: Database, job_id: int, is_waiting: bool) -> None:
-    """Record whether a job waits for an action."""
+    """Record whether a job is waiting for an action, such as a rerun."""
     set_fact(base, f"{_WAITING}{job_id}", "1" if is_waiting else "")
 
 

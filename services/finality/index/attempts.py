@@ -32,9 +32,9 @@ _DECIDED = 2
 
 
 class EarlierResult(msgspec.Struct, frozen=True, omit_defaults=True, gc=False):
-    """The result of a run according to an earlier entry. The fields from `outcome` on are those of that entry.
+    """The result of a run according to an earlier certified entry. The fields from `outcome` on are that entry's.
 
-    `cause` is the cause under which it alerts or would have alerted, and `missed_ns` is the time of that miss.
+    `cause` is the cause under which the result alerts or would have alerted, and `missed_ns` is the time of that miss.
     `was_miss` is false for a failure that was still waiting for its outcome or for an action.
     """
 
@@ -68,9 +68,9 @@ def is_reopened(run: Run) -> bool:
 
 
 def inherit_result(run: Run, earlier: Run) -> bool:
-    """Take the result of an earlier entry if the run has none of its own. Returns whether it did.
+    """Copy the result of an earlier entry to a run that has none of its own, and return whether it was copied.
 
-    Entries can be offered oldest first or newest first.
+    The earlier entries can be passed oldest first or newest first.
     """
     if _is_decided(run) or run.reuses_key_of(earlier):
         return False
@@ -107,7 +107,10 @@ def apply_earlier_result(run: Run) -> None:
 
 
 def overdue_time(run: Run, contract: Contract | None, certified_ns: int) -> int:
-    """When an open attempt for which the state machine has no timer becomes a miss, in ns, or 0 if it never does."""
+    """Return when an open retry or rerun becomes overdue, in ns, or 0 if it never does.
+
+    This covers only attempts for which the state machine has no timer of its own.
+    """
     earlier = run.earlier
     if earlier is None or earlier.was_miss or contract is None or run.phase in ENDED:
         return 0

@@ -28,7 +28,7 @@ _FETCH_RECORDS = 5_000
 
 
 class Backfill:
-    """Reads one partition backwards from `place`.
+    """Indexes one partition's older log entries by reading backwards from the checkpoint `place`.
 
     At the end, `finished` is called with the time of the oldest block in ms, or with 0.
     """

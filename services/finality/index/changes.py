@@ -46,7 +46,7 @@ class Change(NamedTuple):
 
     @property
     def run(self) -> Run:
-        """The run as this entry describes it. The field `said` keeps its name, because that has been released."""
+        """The run as this entry describes it. This is an alias of the field `said`, whose name was released."""
         return self.said
 
     @property
@@ -56,7 +56,7 @@ class Change(NamedTuple):
 
     @property
     def is_from_operator(self) -> bool:
-        """Whether an operator made that request, and not a compensation."""
+        """Whether an operator requested this action, rather than a contract's compensation."""
         return bool(_decode_request(self.entry).requested_by)
 
 

@@ -26,7 +26,7 @@ class IndexPending(Retry):
 
 
 class Rows(Protocol):
-    """The result of a query."""
+    """The rows that a query returns, as a database cursor."""
 
     def __iter__(self) -> Iterator[Any]: ...
 

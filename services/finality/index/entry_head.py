@@ -1,4 +1,4 @@
-"""The few fields that decide whether an entry must be written. Decoding them takes half as long as a whole `Run`."""
+"""Decodes only the fields that decide whether an entry must be written, in half the time of a whole `Run`."""
 
 from __future__ import annotations
 
@@ -59,7 +59,7 @@ class EntryHead(msgspec.Struct, gc=False):
         return self.phase in ENDED or b'"deadline"' in bytes(self.delta)
 
     def has_further_attempt(self) -> bool:
-        """Whether it has been retried, has reruns, or is a rerun."""
+        """Whether the run has been retried, has reruns, or is itself a rerun."""
         return (self.attempts or 0) > 1 or bool(self.reruns) or "RERUN" in self.marks
 
 

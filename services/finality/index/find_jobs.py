@@ -108,7 +108,7 @@ class _Search(NamedTuple):
 
 
 def _few_kinds(base: Database, query: JobQuery, where: Where) -> list[int] | None:
-    """The matching kinds, or None if they are too many to be worth listing."""
+    """Return the IDs of the rows in `kinds` (groups of similar jobs) that match, or None if there are too many."""
     is_filtered = query.tenant or query.source or query.contract or query.outcome or query.owing or query.unmet
     if query.tenants is None and not is_filtered:
         return None
@@ -127,9 +127,10 @@ def _tags(query: JobQuery) -> list[str]:
 
 
 def _conditions(base: Database, query: JobQuery) -> tuple[str, list[object]]:
-    """The conditions other than kind and series. Keys are ASCII, which is all that SQLite's `lower` handles.
+    """Return the SQL conditions and values for a query's time, text and label filters.
 
-    Filtering in Python would take the interpreter lock for each row, so concurrent searches would block each other.
+    Keys are ASCII, which is all that SQLite's `lower` handles. Filtering in Python would take the interpreter lock for
+    each row, so concurrent searches would block each other.
     """
     conditions = _UNGROUPED if query.ungrouped else ""
     values: list[object] = []

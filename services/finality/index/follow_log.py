@@ -72,23 +72,23 @@ class Destination(Protocol):
     rows: int
 
     def write(self, changes: list[Change], marks: Mapping[int, Mark], ended: Mapping[Ended, Achieved], /) -> None:
-        """See `IndexWriter`. Raises `NotYet` if the call must be repeated."""
+        """Write the changes and the log positions in one transaction. Raises `NotYet` if the call must be repeated."""
 
     def open_misses(self) -> list[str]:
-        """See `IndexWriter`."""
+        """Return the keys of the open runs that have been misses."""
 
     def mark_overdue(self, partitions: Collection[int], now_ns: int) -> None:
-        """See `IndexWriter`."""
+        """Mark as overdue the open attempts of these partitions whose timers have expired."""
 
     def prune(self, retention_ms: int, now_ms: int, limit: int) -> int:
-        """See `IndexWriter`."""
+        """Delete up to `limit` finished jobs that are older than the retention, and return their number."""
 
     def close(self) -> None:
-        """See `IndexWriter`."""
+        """Release the database connection."""
 
 
 class NotYet(Exception):
-    """The process that writes a batch has not done so yet."""
+    """The separate writer process has not stored a batch yet, so the write must be retried."""
 
 
 class LogFollower:
@@ -150,7 +150,9 @@ class LogFollower:
         return count or self._read_records
 
     def read(self, timeout_s: float = BEAT_S) -> Batch:
-        """The first half of `step`. It lets a caller learn the lag before the slower half."""
+        """Read the next batch without writing it, so that a caller can see the lag before the slower write in
+        `step`.
+        """
         if self._unwritten is None:
             if not self._schedule.has_due:
                 self._read(timeout_s)
@@ -289,7 +291,7 @@ def follow_partitions(
 
 
 def read_from(site: OpenSite, starts: Mapping[int, LogStart | None]) -> tuple[dict[int, LogView], RecordReader]:
-    """The views and the reader for a follower."""
+    """Open the validators and the batching Kafka reader with which the index follows the log from `starts`."""
     views, log = open_log(site, starts)
     return views, gathering(log, BEAT_S)
 

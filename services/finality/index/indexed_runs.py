@@ -13,7 +13,7 @@ __all__ = ["IndexedRuns"]
 
 
 class IndexedRuns:
-    """A `History` on the job index."""
+    """Looks up earlier runs in the job index, for contract terms that compare runs. It implements `History`."""
 
     def __init__(self, jobs: IndexReader) -> None:
         self._jobs = jobs
@@ -21,16 +21,16 @@ class IndexedRuns:
     def runs(
         self, tenant: str, series: str, span: tuple[int, int], limit: int, labels: Mapping[str, str] = {}
     ) -> Sequence[Run]:
-        """See `History`."""
+        """Return up to `limit` runs of a series with these labels, ordered from `span[0]` towards `span[1]`."""
         tags = tuple(f"{name}={value}" for name, value in labels.items())
         query = RunQuery(tenant, limit, series, "", min(span), max(span), tags, (), span[0] > span[1])
         return [row.run for row in self._jobs.runs(query)]
 
     def member_runs(self, tenant: str, series: str, member: Member, span: tuple[int, int], limit: int) -> Sequence[Run]:
-        """See `History`."""
+        """Return up to `limit` runs of one member of a series, ordered from `span[0]` towards `span[1]`."""
         query = RunQuery(tenant, limit, series, "", min(span), max(span), newest_first=span[0] > span[1], member=member)
         return [row.run for row in self._jobs.runs(query)]
 
     def has(self, job: str) -> bool:
-        """See `History`."""
+        """Whether the index has a job with this key."""
         return self._jobs.job(job) is not None

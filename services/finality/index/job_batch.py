@@ -107,12 +107,14 @@ class JobBatch:
         return job
 
     def keep_as_past(self, job: Job) -> None:
-        """Keep the job's present entry for reports."""
+        """Save the job's current entry in the table `past` before it is replaced, because reports need it."""
         run, entry = job.run, job.entry
         self._past.append((job.id, entry.number, period_time(run), job.place, entry.entry, run.encode_inherited()))
 
     def keep_as_undone(self, job: Job) -> None:
-        """Keep the job's present entry for alerting."""
+        """Save the job's current entry in the table `undone`, so that alerting still sees a miss that is
+        later cleared.
+        """
         self._undone.append((job.id, *job.entry, job.run.encode_inherited(), job.place))
 
     def add_rerun(self, key: str, original: Job) -> None:

@@ -34,7 +34,7 @@ class Tallies:
         self._tables: dict[str, dict[tuple[object, ...], int]] = {table: defaultdict(int) for table in _KEYS}
 
     def add(self, job: Tallied, count: int) -> None:
-        """Add a job with 1, or remove it with -1."""
+        """Add a job to the counts if `count` is 1, or remove it if `count` is -1."""
         self._kinds[job.kind_id] += count
         self._tables["days"][job.kind_id, job.counted // DAY, job.series or 0] += count
         if job.ended is not None and job.kind.contract != RERUNS:

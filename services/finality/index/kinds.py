@@ -18,7 +18,10 @@ _LATEST = 2**63 - 1
 
 
 class Kind(NamedTuple):
-    """A row of the table `kinds`. `flags` holds `DUE` and `MISS`. Only open jobs have a `phase` here."""
+    """A group of jobs with the same tenant, source, contract and outcome: one row of the table `kinds`.
+
+    `flags` holds `DUE` and `MISS`. Only open jobs have a `phase` here.
+    """
 
     tenant: str
     source: str

@@ -9,10 +9,12 @@ __all__ = ["is_launched", "is_left_to_launcher"]
 
 
 def is_launched(run: Run) -> bool:
-    """Whether a run of `finality exec` is its parent."""
+    """Whether a run is a Spark application or query whose parent is a run of `finality exec`."""
     return run.origin[1] == "openlineage" and is_job_key(run.parent) and parse_job_key(run.parent).source == "script"
 
 
 def is_left_to_launcher(run: Run) -> bool:
-    """Whether only the parent run alerts. A run with a contract of its own alerts as that contract says."""
+    """Whether a Spark run leaves alerting to the `finality exec` run that launched it, as it has no contract of its
+    own.
+    """
     return not run.contract[1] and is_launched(run)

@@ -63,7 +63,7 @@ class MemberRow(NamedTuple):
 
     @property
     def member(self) -> Member:
-        """Its instance and labels."""
+        """The instance and `splitBy` labels that identify this member of the series."""
         return Member.parse(self.key)
 
 
@@ -84,7 +84,10 @@ def bounded_time(run: Run, time: int, place: int) -> int:
 
 
 def miss_time(run: Run, at: int, place: int) -> int:
-    """Return the time after which a run must start to recover from this miss. The miss is ordered by `at`."""
+    """Return the time after which a successful run must start to count as a recovery from this miss.
+
+    `at` is the event time by which the missed run is ordered.
+    """
     if failure := run.standing_failure:
         return bounded_time(run, failure.missed_ns, place)
     has_end = run.outcome and run.end and run.reason != "NEVER_BEGAN"
@@ -158,7 +161,7 @@ def current_members(base: Database, series: int) -> list[MemberRow]:
 
 
 def current_members_of_each(base: Database, series: Sequence[int]) -> list[list[MemberRow]]:
-    """`current_members` for several series."""
+    """Return for each series the members (instances and label values) that make up its status, newest first."""
     return [_counting(base, *own) for own in zip(series, _members_of_each(base, series), strict=True)]
 
 

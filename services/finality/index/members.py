@@ -67,13 +67,13 @@ class Member(NamedTuple):
 
     @property
     def key(self) -> str:
-        """Its stored form."""
+        """The member as JSON text, which is how the index stores it."""
         return msgspec.json.encode(self).decode()
 
     @staticmethod
     @lru_cache(4_096)
     def parse(key: str) -> Member:
-        """The inverse of `key`."""
+        """Parse a member from the JSON text that `key` returns."""
         return msgspec.json.decode(key, type=Member)
 
 
@@ -115,7 +115,10 @@ def counts_until(starts: Sequence[int]) -> int:
 
 
 class Activity(NamedTuple):
-    """When a series last started a run, and the start of the third latest day on which it did (0 if there is none)."""
+    """How recently a series has run, which decides when its inactive members stop counting.
+
+    `newest` is its latest start. `third_day` is the start of the third latest day on which it ran, or 0.
+    """
 
     newest: int = 0
     third_day: int = 0
@@ -132,5 +135,8 @@ class Activity(NamedTuple):
         return cls(newest, start - start % DAY)
 
     def has_aged(self, last_start: int, until: int) -> bool:
-        """Whether a member has stopped counting. `until` is the result of `counts_until`."""
+        """Whether a member has been inactive for too long to affect its series' status.
+
+        `until` is from `counts_until`.
+        """
         return until <= self.newest and last_start < self.third_day

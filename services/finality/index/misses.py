@@ -15,7 +15,7 @@ MISS_CAUSES = ("VIOLATED", "EXPIRED", "UNPROVEN")
 
 
 def miss_cause(outcome: str, phase: str, contract: str, marks: Collection[str]) -> str:
-    """The cause under which a run alerts if it is a miss, or "" if it is not."""
+    """Return why a run is a miss (VIOLATED, EXPIRED or UNPROVEN), or "" if it is not one."""
     if outcome in ("", OPEN):
         return "EXPIRED" if OVERDUE in marks else ""
     if outcome == "CANCELLED":
@@ -26,10 +26,10 @@ def miss_cause(outcome: str, phase: str, contract: str, marks: Collection[str]) 
 
 
 def miss_of_entry(entry: Mapping[str, Any]) -> str:
-    """`miss_cause` for a decoded delta, outcome or amendment."""
+    """Return why a decoded delta, outcome or amendment is a miss, or "" if it is not one."""
     return miss_cause(entry.get("outcome", ""), entry.get("phase", ""), entry["contract"][0], entry.get("marks", ()))
 
 
 def miss_of_result(row: Mapping[str, Any]) -> str:
-    """`miss_cause` for a result of a dry run."""
+    """Return why a dry run's result is a miss, or "" if it is not one."""
     return miss_cause(row["outcome"], row["phase"], row["contract"], row.get("marks", ()))

@@ -61,7 +61,9 @@ def add_past_table(base: sqlite3.Connection) -> None:
 
 
 def write_past(base: Database, rows: Sequence[Sequence[object]]) -> None:
-    """Write whole rows of the table `past`, and mark their jobs as irregular."""
+    """Write rows of the table `past`, and flag their jobs so that reports decode them instead of using the
+    day counts.
+    """
     base.executemany(_WRITE, rows)
     base.executemany("update jobs set irregular = 1 where id = ? and irregular = 0", [row[:1] for row in rows])
 

@@ -119,7 +119,10 @@ class PendingPartition:
             self._replaceable[head.job] = kept
 
     def _remove(self, kept: _Kept, later_fields: int) -> tuple[bytes, ...]:
-        """Remove a kept change. Return those of its entries from which a later one with these fields still inherits."""
+        """Remove a pending entry that a newer one replaces. Return the entries that still have fields to inherit.
+
+        `later_fields` is the bit mask of the fields that the newer entry has.
+        """
         del self._entries[kept.number]
         self.size -= len(kept.packed)
         if not kept.all_fields & ~later_fields:

@@ -46,7 +46,10 @@ class JobEntries(NamedTuple):
 
 
 class PeriodJobs:
-    """The jobs that may count in `span`. `base` comes from `IndexReader.snapshot`, and `made` is the report's time."""
+    """Queries the jobs that may count in a compliance report for the period `span`.
+
+    `base` comes from `IndexReader.snapshot`, and `made` is the report's time.
+    """
 
     def __init__(self, base: Database, span: Span, made: int = 0) -> None:
         self._base = base
@@ -88,7 +91,10 @@ class PeriodJobs:
         return self._base.execute(sql, (*contract, *span)).fetchone() is not None
 
     def count_plain(self, contract: Place, span: Span, without: Collection[int]) -> list[tuple[int, str, int]]:
-        """Count the plain jobs by day and outcome. Each result has a time on that day, the outcome and the count."""
+        """Count by day and outcome the jobs whose outcome alone determines how they count, except the IDs in `without`.
+
+        Each result has a time on that day, the outcome and the count.
+        """
         base, (days, edges) = self._base, _split(span)
         counts: Counter[tuple[int, str]] = Counter()
         by_day = f"select counted / {DAY}, outcome,"
@@ -105,11 +111,11 @@ class PeriodJobs:
         return [(max(day * DAY, span[0]), outcome, count) for (day, outcome), count in sorted(counts.items()) if count]
 
     def plain(self, contract: Place) -> Iterator[JobEntries]:
-        """The plain jobs, newest first."""
+        """Yield the contract's jobs in the period whose outcome alone determines how they count, newest first."""
         return self._select(f"{_WITHIN} and {_PLAIN} order by counted desc, jobs.id desc", *contract, *self.span)
 
     def others(self, contract: Place) -> Iterator[JobEntries]:
-        """The other jobs that have any entry in the period."""
+        """Yield the contract's jobs in the period whose entries must be decoded, such as misses and amended runs."""
         sql = f"{_unusual('counted')} order by 2 desc, 1"
         current = [job for job, _ in self._base.execute(sql, (*contract, *self.span) * 2)]
         return map(self._entries, chain(current, self._moved[contract]))
@@ -191,7 +197,10 @@ def _with_timer(row: Row, is_overdue: bool) -> Row:
 
 
 def _unusual(column: str) -> str:
-    """The query for the ID and one more column of the jobs that are not plain. It takes a contract and a span twice."""
+    """Return SQL for the ID and `column` of the jobs whose entries a report must decode.
+
+    Its parameters are a contract and a span, twice.
+    """
     select = f"select jobs.id as id, {column}"
     return f"{select} {_WITHIN} and not {_PLAIN_KIND} union all {select} {_IRREGULAR}"
 

@@ -73,7 +73,10 @@ class SeriesRuns(NamedTuple):
 
 
 class EndedRuns:
-    """See `IndexReader.ended`. A contract is given by tenant and name."""
+    """Lists the runs that ended in a time span, from one snapshot of the index.
+
+    A contract is given by tenant and name.
+    """
 
     def __init__(self, base: Database, span: tuple[int, int]) -> None:
         self._base, self.span = base, span
@@ -162,7 +165,7 @@ class IndexReader:
             return [key for _, key in find_runs(base, query)]
 
     def outcomes_since(self, contract: tuple[str, str], starts: Sequence[int], until: int) -> list[Counter[Counted]]:
-        """See `count_since`."""
+        """Count a contract's runs by outcome, from each time in `starts` up to `until`."""
         with self._asking() as base:
             return count_since(base, contract, starts, until)
 

@@ -13,7 +13,10 @@ __all__ = ["RedactingReader"]
 
 
 class RedactingReader(IndexReader):
-    """Shares the connections and the state of another reader. `redacted` gives the keys of the jobs to hide."""
+    """An index reader that hides the free text of redacted jobs. It shares another reader's connections and state.
+
+    `redacted` returns the keys of the jobs to hide.
+    """
 
     def __init__(self, reader: IndexReader, redacted: Callable[[], frozenset[str]]) -> None:
         self._reader, self.redacted = reader, redacted
@@ -34,7 +37,7 @@ class RedactingReader(IndexReader):
         return rows, after
 
     def every(self, query: JobQuery, most_s: float, each: int = 500) -> Iterator[list[Row]]:
-        """See `IndexReader.every`."""
+        """Yield all jobs of a query in batches, except those that match only through redacted text."""
         for rows in super().every(query, most_s, each):
             if visible := self._visible(rows, query):
                 yield visible

@@ -45,14 +45,15 @@ def marked(found: Mapped, request: str) -> Mapped:
 
 
 def has_mark(event: Event) -> bool:
-    """A quick test whether `with_repairs` may have anything to do for an event."""
+    """Check cheaply whether an event may carry the marker of a rerun that Finality started."""
     return ORDER_LABEL in event.labels or _TAG in event.labels or event.name.startswith(MARK_PREFIX)
 
 
 def with_repairs(events: Iterable[Event], source: str) -> Iterator[Event]:
-    """Label the events of reruns. After each event for a whole rerun, also yield a copy with `repairs` set.
+    """Label each event of a rerun with its action request, and add a copy whose `repairs` links it to the original job.
 
-    A child or an element of a Slurm array is only a part of the rerun, so its success must not repair anything.
+    A child or an element of a Slurm array is only a part of the rerun and gets no copy, because its success must not
+    repair the original.
     """
     for given in events:
         request = _request(given.name if source == "slurm" else given.labels.get(_TAG, ""))

@@ -20,9 +20,10 @@ _LOST_TASK = re.compile(r"Job aborted due to stage failure: [^\n]{0,200}?Lost ta
 
 
 def puts_application_in_doubt(labels: Mapping[str, str], facets: dict[str, Any]) -> bool:
-    """Whether a FAIL is that of a Spark query as the listener sends it: with its error, or with the root of its family.
+    """Whether a FAIL event is a failed Spark query, which makes its application's result uncertain.
 
-    Listeners that report no applications use other types, and their queries have another system's run as the parent.
+    Spark's listener sends such an event with its error or its root run. Listeners that report no applications use other
+    types, and their queries have another system's run as the parent.
     """
     is_query = labels.get("integration") == "SPARK" and labels.get("type") in ("SQL_JOB", "RDD_JOB")
     return is_query and (

@@ -56,7 +56,7 @@ _QUALIFIER = re.compile("(id|key|num|number|no|index|seq|date|day|partition|shar
 
 
 class Guess:
-    """The mapping inferred from some samples. `id` and `status` are None if no column looks like them."""
+    """The field mapping inferred from sample records. `id` and `status` are None if no column looks like them."""
 
     def __init__(self, samples: Sequence[dict[str, Any]]) -> None:
         self._count = len(samples)
@@ -120,7 +120,7 @@ class Guess:
         self._free = [column for column in self._free if column.path not in taken]
 
     def _id_rank(self, column: Column) -> float:
-        """A run's id is in most samples. One that appears several times, as its status changes, ranks higher."""
+        """Score how likely a column is the run's ID. It should be in most samples, and repeat as the status changes."""
         whole = re.sub(r"[^a-z]", "", column.path.lower())
         name = next((name for name in _IDS[:-1] if whole.endswith(name)), column.name)
         if column.path == MEMBER_NAME:
@@ -231,7 +231,7 @@ class Guess:
         return lines
 
     def _duration(self) -> list[str]:
-        """A duration supplies the start or the end if the records have only the other one."""
+        """Return the YAML lines that map a duration, if the records have only a start or only an end time."""
         if ("startedAt" in self._clocks) == ("endedAt" in self._clocks):
             return []
         for column in self._free:
@@ -243,7 +243,10 @@ class Guess:
         return ["# CHECK: no field says when a run ended, so its run time is unknown. Add endedAt or duration."]
 
     def _attempt(self) -> list[str]:
-        """Only a number that every record has is safe, because an attempt outranks all records without one."""
+        """Return the YAML line that maps an attempt number, but only if every sample has one.
+
+        Otherwise the mapping is unsafe, because a record with an attempt outranks all records without one.
+        """
         for column in self._free:
             if column.name in _ATTEMPTS and all(re.fullmatch("[0-9]{1,5}", text) for text in column.texts):
                 if len(column.values) < self._count:

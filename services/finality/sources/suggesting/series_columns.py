@@ -21,7 +21,10 @@ _CONTEXT = re.compile("trigger|invoked|user|owner|creat|actor|author|host|node|w
 
 
 def _rank(column: Column) -> tuple[int, int] | None:
-    """Lower is better. Names come before ids, and a nested `name` of an unknown thing comes last."""
+    """Rank a column as the recurring job's name, lowest first, or return None if it is no candidate.
+
+    Names come before IDs, and a nested `name` of an unknown object comes last.
+    """
     whole = re.sub(r"[^a-z]", "", column.path.lower())
     if _CONTEXT.search(whole):
         return None
@@ -51,7 +54,7 @@ def name_column(columns: Sequence[Column]) -> Column | None:
 
 
 def series_columns(columns: Sequence[Column], ids: Sequence[Column]) -> list[Column]:
-    """The columns whose values stay the same within a run and repeat across runs. ids: those that identify a run."""
+    """Return the columns whose values stay the same within a run and repeat across runs. `ids` identify a run."""
     rows = {row: tuple(column.text(row) for column in ids) for row in ids[-1].values}
     runs = len(set(rows.values()))
 

@@ -70,7 +70,7 @@ class Status(NamedTuple):
         return self._replace(lines=[proposals.get(line, line) for line in self.lines])
 
     def open_without_status(self) -> list[str]:
-        """The lines for records in which a run that has not ended may lack a status."""
+        """Return the status mapping's YAML lines, changed so that a record without a status counts as RUNNING."""
         if "  map:" not in self.lines:
             return self.lines
         rows = {row for column in self.columns for row in column.values if self.is_blank(row)}

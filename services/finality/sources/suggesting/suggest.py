@@ -169,7 +169,10 @@ def _inferred(samples: list[dict[str, Any]], is_csv: bool) -> list[str]:
 
 
 def _are_ids(members: list[dict[str, Any]], samples: list[dict[str, Any]]) -> bool:
-    """Names that every record repeats, such as `old` and `new`, are fields and not the ids of runs."""
+    """Whether an object's keys look like run IDs.
+
+    Keys that every record repeats, such as `old` and `new`, are fields.
+    """
     names = {member[MEMBER_NAME] for member in members}
     return (
         len(names) * len(samples) > len(members)
