@@ -18,7 +18,7 @@ _TOTALS = {"count", "total", "bytes", "seconds", "ms", "written", "read", "affec
 
 
 def term_faults_alone(contract: Contract) -> list[Fault]:
-    """Unknown time zones, and percentages that were meant as a change from earlier runs."""
+    """Check a contract for unknown time zones, and for percentages that were meant as a change from earlier runs."""
     found = [fault for name, bound in contract.bounds.items() if (fault := _percent_fault(name, bound))]
     for number, term in enumerate(contract.terms.upstream if contract.terms else ()):
         try:

@@ -1,4 +1,4 @@
-"""Compares a run's duration or metric with the earlier runs of its member of the series."""
+"""Compares a run's duration or metric with earlier runs of the same series member, such as the same instance."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ MOST_SCANNED = 1_000  # earlier runs
 
 
 def relative_finding(run: Run, quantity: str, term: Relative, target: str, history: History) -> Finding:
-    """Return the finding for one quantity. `target` is the phase in which the runs of a baseline must have ended."""
+    """Check a run's duration or metric against the median of earlier runs that ended in the phase `target`."""
     value = _value(run, quantity)
     if value is None:
         return Finding("MISSING", "", "UNKNOWN")

@@ -1,4 +1,4 @@
-"""Finds the runs whose evidence another run can change."""
+"""Finds the runs whose cross-run terms must be evaluated again when another run changes."""
 
 from __future__ import annotations
 
@@ -41,7 +41,7 @@ class Dependents:
         self.named = frozenset(self.downstream.keys() | self._leading.keys() | self._elsewhere.keys())
 
     def of(self, changed: Sequence[Run]) -> Iterator[str]:
-        """The keys of the runs that have to be evaluated again. A key may appear more than once."""
+        """Yield the keys of the runs that depend on the `changed` runs. A key may appear more than once."""
         queries: dict[RunQuery, None] = {}
         earliest: dict[_Series, int] = {}
         for run in changed:

@@ -1,4 +1,4 @@
-"""Decides which evidence a run should have, and whether that differs from the evidence that it has."""
+"""Evaluates a run's cross-run terms, and decides whether new results must be written to the input log."""
 
 from __future__ import annotations
 
@@ -46,10 +46,11 @@ def decide(
     permitted: Container[str] | None = None,
     was_open: WasOpen | None = None,
 ) -> Decision:
-    """Evaluate all terms of an ended run. known: all events before this time have arrived.
+    """Evaluate all cross-run terms of an ended run, and return the evidence record to send, if any.
 
-    sent: evidence that is on its way to the fold. Evidence is sent once all terms are decided, or one is unmet.
-    permitted: the items whose series other tenants share with this one, or None in a dry run.
+    A record is sent once all terms are decided, or one is unmet. All events before the time `known` have arrived.
+    `sent` holds results that the fold has not processed yet. `permitted` lists the terms whose series another tenant
+    shares with the run's tenant, and is None in a dry run.
     """
     terms, target = contract.terms, contract.target_phase
     if terms is None or not run.basis:
@@ -59,9 +60,10 @@ def decide(
     before = last.items if last.basis == run.basis else {}
 
     def gaps_for(item: str) -> HasGap:
-        """Return the gap lookup for a term.
+        """Return the function that checks a period for ingest gaps when the term `item` is evaluated.
 
-        After a restart, only the latest gaps are known, so an earlier finding is taken as evidence of the older ones.
+        After a restart, only the latest gaps are known. An earlier `MAY_BE_LOST` result then counts as proof of an
+        older gap.
         """
         if item not in before or before[item].actual != MAY_BE_LOST:
             return has_gap

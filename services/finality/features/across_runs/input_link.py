@@ -46,7 +46,9 @@ class InputLink:
         self.has_ticks = site.genesis.parameters.log_time == "ticks"
 
     def contracts(self) -> list[Contract]:
-        """Every version with terms across runs that was ever applied, because jobs keep the one they started with."""
+        """Return every version with cross-run terms that was ever applied, because a job keeps the version it started
+        with.
+        """
         for row in read_control(self._site.kafka, self._site.names).commands:
             self._has_schedules = self._has_schedules or b'"expect":' in row.value
             if row.place not in self._compiled and any(field in row.value for field in _FIELDS):
@@ -82,12 +84,13 @@ class InputLink:
         return self._log_time
 
     def read_since(self, partitions: Collection[int], since: int) -> KafkaReader:
-        """A new reader of these partitions of the input log, from a time in ns. The caller closes it."""
+        """Open a reader of these input log partitions at the time `since` (ns). The caller must close it."""
         return self._site.reader("input", offsets_at(self._site.kafka, self._topic, sorted(partitions), since // 10**6))
 
     def known_until(self, contract: Contract, time: int) -> int:
-        """Cap `time` while any source of the contract's tenant lags, because the other run may come from that
-        source.
+        """Return the time, at most `time`, up to which all events of the contract's tenant have arrived.
+
+        Any lagging source of the tenant lowers it, because an upstream or follow-up run may come from that source.
         """
         return min(time, self._ticks.complete_until(contract.tenant, None)) if self.has_ticks else time
 
@@ -112,7 +115,7 @@ class InputLink:
         self._tickets[ticket] = record.job
 
     def failures(self) -> dict[str, str]:
-        """The error for each job whose record Kafka has rejected since the last call."""
+        """Return the error for each job whose record Kafka has rejected since the last call."""
         reports = self._appender.poll() if self._appender is not None else []
         jobs = [(self._tickets.pop(report.ticket, ""), report.error) for report in reports]
         return {job: error for job, error in jobs if job and error}

@@ -13,7 +13,7 @@ _MOST = 1_000  # runs and missed slots
 
 
 def preferred_member(run: Run, series: str, history: History) -> Member | None:
-    """Return the run's own instance if it was an active member of the other series when the run started."""
+    """Return the run's own instance if `series` was also running there when the run started, and otherwise None."""
     own = Member(run.member.instance)
     for limit in (PACE_RUNS, _MOST):
         runs = history.member_runs(run.tenant, series, own, (run.began, 0), limit) if own.instance else ()

@@ -1,6 +1,6 @@
-"""Evaluates `after` on a series of another tenant.
+"""Evaluates an `after` term that refers to a series of another tenant.
 
-A finding enters the certified log of the dependent job, so it has a fixed text and never the key of the other run.
+The result enters the certified log of the dependent job, so it has a fixed text and never the key of the upstream run.
 """
 
 from __future__ import annotations
@@ -22,7 +22,10 @@ _TEXTS = {"MET": "SATISFIED before this run", "UNMET": "not SATISFIED before thi
 def shared_finding(
     run: Run, term: After, zone: str, history: History, known: int, has_gap: HasGap, before: Finding | None
 ) -> Finding | int:
-    """Like `after_finding`, with only the verdict. `before` is the run's earlier finding."""
+    """Evaluate an `after` term on another tenant's series, and reveal only the verdict.
+
+    `before` is the term's earlier result. See `after_finding` for the other arguments and the return value.
+    """
     visitor = replace(run, job=f"{term.tenant}/{run.job.partition('/')[2]} ")  # No real key ends with a space.
     found = after_finding(visitor, term, zone, history, known, has_gap)
     if isinstance(found, int):

@@ -1,4 +1,4 @@
-"""Evaluates the terms across runs on a recording, as the validator does on the job index."""
+"""Evaluates cross-run terms on recorded events for a dry run, as the validator does on the job index."""
 
 from __future__ import annotations
 
@@ -22,7 +22,10 @@ _Place = tuple[str, ...]  # tenant and series, and optionally a label's name and
 
 
 class RecordedTerms:
-    """A `History` of the entries of a dry run. pending: the jobs that the recording ends too early to judge."""
+    """An in-memory `History` of a dry run's runs.
+
+    `pending` holds the jobs that the recording ends too early to judge.
+    """
 
     def __init__(self, contracts: Sequence[Contract]) -> None:
         self._contracts = {(one.tenant, one.name): one for one in contracts if one.terms is not None}
@@ -33,7 +36,7 @@ class RecordedTerms:
         self.pending: set[str] = set()
 
     def take(self, entry: Mapping[str, Any]) -> None:
-        """Note a delta, an outcome or an amendment."""
+        """Update a run's state from a delta, outcome or amendment entry."""
         if not self._contracts:
             return
         run = msgspec.convert(entry, Run)
@@ -44,7 +47,10 @@ class RecordedTerms:
         self._runs[run.job] = run
 
     def evidence(self) -> Iterator[EvidenceRecord]:
-        """The evidence for all runs, until none changes. Pass each record's entries to `take` before the next one."""
+        """Yield cross-run evidence records for all runs, until no result changes any more.
+
+        The caller must pass the entries that each record produces to `take` before it requests the next record.
+        """
         self._order()
         known = max([run.reported_end_ns or run.began for run in self._runs.values()], default=0)
         jobs = [key for _, key in sorted((run.began, key) for key, run in self._runs.items() if run.basis)]
@@ -63,20 +69,20 @@ class RecordedTerms:
     def runs(
         self, tenant: str, series: str, span: tuple[int, int], limit: int, labels: Mapping[str, str] = {}
     ) -> Sequence[Run]:
-        """See `History`."""
+        """Return up to `limit` runs of a series that started within `span` and have these labels; see `History`."""
         places: list[_Place] = [(tenant, series, *label) for label in labels.items()] or [(tenant, series)]
         rows = min((self._ordered.get(place, []) for place in places), key=len)
         runs = (self._runs[key] for _, key in _within(rows, span))
         return list(islice((run for run in runs if labels.items() <= run.labels.items()), limit))
 
     def member_runs(self, tenant: str, series: str, member: Member, span: tuple[int, int], limit: int) -> Sequence[Run]:
-        """See `History`."""
+        """Return up to `limit` runs of one member of a series that started within `span`; see `History`."""
         members = self._members.get((tenant, series), {})
         parts = [_within(rows, span) for other, rows in members.items() if member.overlaps(other)]
         return [self._runs[key] for _, key in islice(merge(*parts, reverse=span[0] > span[1]), limit)]
 
     def has(self, job: str) -> bool:
-        """See `History`."""
+        """Whether the recording contains the job."""
         return job in self._runs
 
     def _order(self) -> None:

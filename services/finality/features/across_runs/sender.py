@@ -40,28 +40,28 @@ __all__ = ["EvidenceSender", "Link"]
 _SECOND = 10**9
 _MARGIN = 5 * _SECOND  # for an event to get from the input log into the index
 _PAUSE = 10 * _SECOND  # after Kafka has rejected a record
-_REST = 60 * _SECOND  # without a job that waits for a time, before the ticks are no longer read
+_REST = 60 * _SECOND  # The sender stops reading ticks when no job has waited for a log time for this long.
 _AT_ONCE = 500
 _MOST = 200_000  # jobs in each queue; when one overflows, all recent jobs are compared again
 _RECENT, _LEAST = 100_000, 20  # finished runs that are compared after a start: in all, and at least of each contract
-_READ_EVERY = 2 * _SECOND  # the contracts, while they keep changing
+_READ_EVERY = 2 * _SECOND  # The minimum interval between two reads of the contracts.
 _UNDECIDED = ("", "UNPROVEN")
 _any_job_of = lru_cache(1_000)(default_contract)
 
 
 class Link(Protocol):
-    """See `InputLink`."""
+    """The evidence sender's access to contracts, log time and the input log. `InputLink` implements it on Kafka."""
 
     has_ticks: bool
 
     def contracts(self) -> list[Contract]:
-        """All versions with terms across runs."""
+        """Return all contract versions that have cross-run terms."""
 
     def log_time(self) -> int:
         """The time up to which all events are in the input log."""
 
     def rest(self) -> None:
-        """Log time is not needed for now."""
+        """Stop following log time until `log_time` is called again."""
 
     def send(self, partition: int, record: EvidenceRecord) -> None:
         """Append a record to the input log."""
@@ -123,11 +123,14 @@ class EvidenceSender:
         self._changes += 1
 
     def downstream(self, tenant: str, series: str) -> list[str]:
-        """The names of the contracts that have required this series to come first."""
+        """Return the names of the contracts that depend on this series through an `after` term."""
         return sorted(self._dependents.downstream.get((tenant, series), ()))
 
     def step(self, is_caught_up: bool = True) -> int:
-        """Evaluate some jobs and return their number. is_caught_up: the index is at the end of the certified log."""
+        """Evaluate a batch of queued jobs, and return how many.
+
+        `is_caught_up` means that the job index has reached the end of the certified log.
+        """
         self._follow_contracts()
         changed = [self._changed[number] for number in range(min(len(self._changed), _AT_ONCE))]
         self._due.extend([*(run.job for run in changed if run.basis), *self._dependents.of(changed)])

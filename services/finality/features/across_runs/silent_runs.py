@@ -24,7 +24,7 @@ OpenInput = Callable[[Collection[int], int], RecordReader]  # reads these partit
 _BATCH = 2_000
 _WATCH_NS = 86_400 * 10**9  # from the start of a dependant
 _SKEW_NS = 300 * 10**9
-_REWIND_NS = 20 * 10**9  # between two new starts of the reader
+_REWIND_NS = 20 * 10**9  # The minimum interval between two restarts of the reader.
 _NOT_OPEN = frozenset(("", "UNKNOWN", *ENDED))
 
 
@@ -45,7 +45,10 @@ class _Watch:
 
 
 class SilentRuns:
-    """Watches the input log for reports of silent runs. It reads only while a dependant waits, and stores nothing."""
+    """Watches the input log for reports that an upstream run is still open after an ingest gap.
+
+    It reads only while a dependent run is waiting for such a report, and persists nothing.
+    """
 
     def __init__(self, open_input: OpenInput, clock: Clock) -> None:
         self._open_input = open_input
@@ -58,7 +61,10 @@ class SilentRuns:
         self._expire_at = 0
 
     def was_open_after(self, job: str, partition: int, dependant: str, start: int) -> bool:
-        """Whether the job is known to have been open after the dependant's start. If not, it is watched."""
+        """Whether `job` reported an open phase after `start`, the dependent run's start.
+
+        If not, start watching the job.
+        """
         if start + _WATCH_NS < self._clock.wall_ns():
             return False
         watch = self._watches.setdefault(job, _Watch(partition))
@@ -73,7 +79,7 @@ class SilentRuns:
         self._watches.pop(job, None)
 
     def step(self) -> list[str]:
-        """Read a little, without waiting. Return the dependants that the reports decide."""
+        """Read one batch of the input log without blocking, and return the dependent runs that can now be evaluated."""
         self._expire()
         if self._needs_rewind and self._clock.monotonic_ns() >= self._rewind_at:
             self._rewind()

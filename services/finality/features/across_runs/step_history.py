@@ -25,18 +25,20 @@ class StepHistory:
         self._answers: dict[tuple[str, str, Member | None, int], Sequence[Run]] = {}
 
     def runs(self, tenant: str, series: str, span: _Span, limit: int, labels: Mapping[str, str] = {}) -> Sequence[Run]:
-        """See `History`."""
+        """Return up to `limit` runs of a series that started within `span`. Queries with labels bypass the cache."""
         if labels:
             return self._history.runs(tenant, series, span, limit, labels)
         return self._shared(tenant, series, None, span, limit, partial(self._history.runs, tenant, series))
 
     def member_runs(self, tenant: str, series: str, member: Member, span: _Span, limit: int) -> Sequence[Run]:
-        """See `History`."""
+        """Return up to `limit` runs of one member of a series that started within `span`, from the cache if
+        possible.
+        """
         search = partial(self._history.member_runs, tenant, series, member)
         return self._shared(tenant, series, member, span, limit, search)
 
     def has(self, job: str) -> bool:
-        """See `History`."""
+        """Whether the underlying history contains the job."""
         return self._history.has(job)
 
     def _shared(

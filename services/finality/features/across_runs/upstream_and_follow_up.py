@@ -45,7 +45,11 @@ def after_finding(
     has_gap: HasGap = no_gap,
     was_open: WasOpen | None = None,
 ) -> Finding | int:
-    """The finding on the newest upstream run of the period. known: all events before this time have arrived."""
+    """Evaluate an `after` term against the newest upstream run of the period.
+
+    All events before the time `known` have arrived. If the term cannot be decided yet, return the time to wait for, or
+    0 if only a change of the upstream run can decide it.
+    """
     if not (run.start or run.created):
         return Finding("the start of this run is unknown", "", "UNKNOWN")
     try:
@@ -81,8 +85,11 @@ def follow_up_finding(
     known: int,
     has_gap: HasGap = no_gap,
 ) -> Finding | int:
-    """The finding on the first run of the other series with the same labels. Without a condition, only a run that
-    ended in the phase `target` needs one."""
+    """Evaluate a `followedBy` term against the first later run of the other series that has the same labels.
+
+    Without a condition, only a run that ended in the phase `target` needs a follow-up. If the term cannot be decided
+    yet, return the time to wait for.
+    """
     applies = condition.judge(_facts(run)) if condition is not None else str(run.phase == target).lower()
     if applies == "false":
         return Finding("not required", "", "MET")
@@ -202,7 +209,10 @@ def period_start(run: Run, term: After, default_zone: str) -> int:
 
 
 def _same_period(run: Run, term: After, default_zone: str) -> Callable[[Run], bool]:
-    """Runs are compared by their scheduled times if both have one, so that a backfill finds its own upstream run."""
+    """Return a predicate that tests whether another run is in the period that the `after` term requires for `run`.
+
+    Runs are compared by their scheduled times if both have one, so that a backfill finds its own upstream run.
+    """
     zone, pattern, start = ZoneInfo(term.zone or default_zone), _PERIODS[term.period or "day"], run.began
 
     def is_in_period(other: Run) -> bool:

@@ -179,7 +179,7 @@ class LocalCommand(Level, frozen=True):
 
 
 class PluginCall(Level, frozen=True):
-    """A target plugin. idempotent: running the same request twice does no harm."""
+    """An action target that a plugin implements. `idempotent` means that running a request twice is harmless."""
 
     name: Annotated[str, Meta(pattern=r"^[a-z][a-z0-9-]*$", max_length=40)]
     arguments: dict[str, Any] = msgspec.field(default_factory=dict)
@@ -187,15 +187,18 @@ class PluginCall(Level, frozen=True):
 
 
 class NeededApproval(Level, frozen=True):
-    """A person must approve each request. expires: how long a request waits for that."""
+    """Requires a person to approve each request. `expires` is how long a request waits for approval."""
 
     expires: Duration
     second_person: bool = False  # The requester cannot approve it.
 
 
 class Spec(Level, frozen=True):
-    """Exactly one target. timeout: for each request, or for a command. rerun: whether the job that the action starts
-    is the next attempt of the job that missed its contract."""
+    """The settings of an action, which must specify exactly one target.
+
+    `timeout` applies to each HTTP request or command. `rerun` means that the job that the action starts is the next
+    attempt of the job that missed its contract.
+    """
 
     airflow: Airflow | None = None
     kubernetes: Kubernetes | None = None
@@ -213,7 +216,9 @@ class Spec(Level, frozen=True):
 
     @property
     def timeout_s(self) -> float:
-        """The timeout or its default. `dbt retry` does the work itself, whereas other targets only accept it."""
+        """The timeout in seconds. The default is 30 s, or 6 h for dbt, because `dbt retry` blocks until the work is
+        done.
+        """
         return parse_duration(self.timeout or ("6h" if self.dbt is not None else "30s")) / 1e9
 
 
@@ -273,7 +278,7 @@ class _WrittenSpec(Spec, frozen=True):
 
 
 class _Written(Action, frozen=True):
-    """Reading a file with the opposite default shows whether it states `rerun`."""
+    """An action whose `rerun` defaults to false. Parsing a file with both defaults shows whether it sets `rerun`."""
 
     spec: _WrittenSpec
 
@@ -291,7 +296,7 @@ def rerun_warning(action: Action, text: str, where: str) -> str:
 
 
 def read_actions(folder: Path, warn: Callable[[str], object] = str) -> dict[tuple[str, str], Action]:
-    """All actions in a folder, by tenant and name. Raises `UsageError` with the first fault."""
+    """Load all actions in a folder, keyed by tenant and name. Raises `UsageError` for the first invalid file."""
     found: dict[tuple[str, str], Action] = {}
     files = sorted(file for file in folder.rglob("*") if file.suffix in (".yaml", ".yml", ".json") and file.is_file())
     for file in files:

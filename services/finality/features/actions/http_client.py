@@ -106,9 +106,10 @@ class Http:
     def ask(
         self, method: str, url: str, headers: Mapping[str, str], body: Any = None, accepted: Sequence[int] = ()
     ) -> Answer:
-        """A request that changes nothing, such as a sign-in or a dry run. accepted: further statuses to return.
+        """Send a request that changes nothing, such as a sign-in or a dry run.
 
-        Raises `Away` and `Refused`.
+        `accepted` lists error statuses to return to the caller. Raises `Away` for a temporary failure and `Refused` for
+        a permanent one.
         """
         try:
             return self._send(method, url, headers, body, accepted)

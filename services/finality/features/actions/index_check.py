@@ -22,7 +22,7 @@ __all__ = ["IndexCheck"]
 
 _TIMEOUT_S = 2.0  # The caller's loop waits for Kafka this long at most.
 _RETRY_NS = 2 * 10**9
-_KEPT_NS = 60 * 10**9  # The executor replaces a question much sooner.
+_KEPT_NS = 60 * 10**9  # The executor replaces a pending query much sooner than this.
 
 
 class _Goal(NamedTuple):
@@ -33,7 +33,11 @@ class _Goal(NamedTuple):
 
 
 class IndexCheck:
-    """Compares the positions that the index has stored with the log, so it works the same on both engines."""
+    """Answers the executor's "is this action still needed?" queries from the job index.
+
+    It detects lag by comparing the index's stored offsets with the certified log, which works for both database
+    engines.
+    """
 
     def __init__(self, index: JobIndex, notes: Notes, clock: Clock) -> None:
         self._index, self._notes, self._clock = index, notes, clock
@@ -41,7 +45,10 @@ class IndexCheck:
         self._retry_at = 0
 
     def answer(self, question: Question) -> str | None:
-        """See `Question.answer`. A rerun gets `BEHIND` until the index holds all that the log held at its check."""
+        """Return why the action request must be withdrawn, or "" if it may run; see `Question.answer`.
+
+        For a rerun, return `BEHIND` until the index has every entry that the log had when the query was first checked.
+        """
         jobs = self._index.jobs
         if not question.is_rerun:
             return answer_from(jobs, self._notes, question)
@@ -56,9 +63,9 @@ class IndexCheck:
         return BEHIND if answer is None else answer
 
     def _has_reached_goal(self, question: Question) -> bool:
-        """Whether the index has reached the end offsets that the log had when the question was first checked.
+        """Whether the index has reached the end offsets that the certified log had when this query was first checked.
 
-        The offsets are fixed once, because an index never stays at the end of a busy log.
+        The offsets are fetched only once, because an index never stays at the end of a busy log.
         """
         site, key = self._index.opened(), (question.order.id, question.asked)
         if key not in self._goals:
@@ -70,7 +77,7 @@ class IndexCheck:
         return not missing_records(site, self._index.jobs, self._goals[key].ends)
 
     def _fetch_ends(self, site: OpenSite) -> dict[int, int]:
-        """Fetch the log's end offsets. Back off after a failure, so that not every question waits for Kafka."""
+        """Fetch the certified log's end offsets. Back off after a failure, so that not every query waits for Kafka."""
         try:
             partitions = range(site.genesis.partitions)
             return end_offsets(site.kafka, site.names.topic("log"), partitions, timeout_s=_TIMEOUT_S)

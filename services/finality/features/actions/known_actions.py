@@ -1,4 +1,4 @@
-"""The actions that the executor has loaded, which it publishes in the notes.
+"""The list of loaded actions, which the executor publishes in the notes topic (shared state).
 
 The API and the command line can then check the name of an action without access to the action files.
 """
@@ -40,7 +40,7 @@ class KnownActions(msgspec.Struct, frozen=True):
     tenants: dict[str, dict[str, KnownAction]]
 
     def lacks(self, tenant: str, action: str) -> tuple[str, str] | None:
-        """What is wrong with requesting this action for a tenant and what to do about it, or None."""
+        """Return an error message and advice if the tenant has no such action, and otherwise None."""
         own = self.tenants.get(tenant, {})
         if action in own:
             return None
@@ -53,12 +53,12 @@ ACTIONS = Collection("actions", KnownActions, key=LOADED, about="The actions tha
 
 
 def actions_in(notes: Notes, now: int) -> KnownActions | None:
-    """What the executor that started last has loaded, or None if none has ever run."""
+    """Return the actions that the most recently started executor loaded, or None if no executor has ever run."""
     return ACTIONS.get(notes, LOADED, now)
 
 
 def actions_at(site: OpenSite) -> KnownActions | None:
-    """Like `actions_in`, from a site's notes. Also None if the caller cannot read them."""
+    """Read the executor's loaded actions from a site's notes topic. Return None if they are absent or unreadable."""
     from finality.kafka.notes_topic import read_notes
 
     try:
@@ -68,7 +68,10 @@ def actions_at(site: OpenSite) -> KnownActions | None:
 
 
 def action_faults(contract: Contract, known: KnownActions | None) -> list[Fault]:
-    """Warnings about compensations that cannot work. They reject nothing, because the action may be deployed later."""
+    """Return warnings about a contract's compensations whose action is unknown or cannot be approved in time.
+
+    They are not errors, because the action may be deployed later.
+    """
     found = []
     for number, row in enumerate(contract.compensations if known is not None else ()):
         assert known is not None

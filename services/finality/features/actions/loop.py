@@ -162,7 +162,7 @@ class Executor:
         return count
 
     def wind_down(self) -> bool:
-        """A step that starts nothing new, before a reload. Returns whether all running requests have ended."""
+        """Collect and report results without starting requests, before a reload. Return True once none is running."""
         self._memory.follow()
         self._collect()
         if self._leads():
@@ -203,10 +203,10 @@ class Executor:
             order = read_order(raw.record.value)
             if order is not None and order.id not in self._tasks:
                 task = _Task(order, raw.place, raw.record.offset)
-                # One from another site, or from before a restore, may have run already.
+                # A request from another site, or from before a restore, may have run already.
                 if order.epoch == self._epoch() and not self._predates_restore(order):
                     task.published = raw.record.timestamp * 10**6
-                if earlier := latest.get(order.job):  # The fold has given up waiting for that one.
+                if earlier := latest.get(order.job):  # The fold no longer waits for the job's earlier request.
                     earlier.published = 0
                 latest[order.job] = task
                 if self._is_wanted(task):
@@ -215,7 +215,9 @@ class Executor:
         return len(records)
 
     def _starts_no_rerun(self, order: Order) -> bool:
-        """Whether a job waits for this request although no report will follow from it."""
+        """Whether a compensation requested an action with `rerun: false`, so that its job would wait for a rerun in
+        vain.
+        """
         action = self._actions.get((order.tenant, order.action))
         return action is not None and not action.spec.rerun and not order.requested_by
 
@@ -263,7 +265,7 @@ class Executor:
         return False
 
     def _begin(self) -> None:
-        """Send what is due, within the limits."""
+        """Start the action requests that are due, as far as the rate and concurrency limits allow."""
         now = self._clock.monotonic_ns()
         free = self._limits.at_once - sum(task.running is not None for task in self._tasks.values())
         chosen: list[tuple[_Task, Action]] = []
@@ -293,7 +295,7 @@ class Executor:
                 return False
             task.question = Question(task.order, action.spec.rerun, wall_ms)
         reason = "" if task.is_again else self._need.reason(task.question)
-        if reason == WAITING:  # The question is kept, so that waiting does not use up the rate limits.
+        if reason == WAITING:  # The query is kept, so that waiting does not use up the rate limits.
             task.has_waited = True
             task.due = now + _WAITING_NS
             return False
@@ -305,7 +307,7 @@ class Executor:
         return reason == ""
 
     def _action_to_run(self, task: _Task, asking: dict[str, Done]) -> Action | None:
-        """The request's action if it may run now. A request that can never run is ended."""
+        """Return the request's action if it may run now, or None. A request that can never run is finished here."""
         order, known = task.order, self._started(task.order.id)
         if known is not None and (known.is_over or not (task.is_ours or self._is_wanted(task))):
             del self._tasks[order.id]  # Another executor took it while it waited here.
@@ -380,7 +382,8 @@ class Executor:
             {ident: done.state == "done" for ident, done in ended.items()},
             {ident: done.job for ident, done in ended.items()},
         )
-        # After "ok", which resets the breaker, the job would wait for a rerun. "failed" ends that as an expiry does.
+        # An "ok" result resets the circuit breaker, but leaves the job waiting for a rerun. A following "failed" result
+        # ends that wait, as an expiry would.
         carried_out = [ident for ident, done in ended.items() if done.state == "done"]
         if final := {
             ident: ended[ident].job for ident in carried_out if self._starts_no_rerun(self._tasks[ident].order)

@@ -1,4 +1,4 @@
-"""Decides when the make-up run for an empty slot may start."""
+"""Decides when a make-up run, which replaces a scheduled run that never started, may start."""
 
 from __future__ import annotations
 
@@ -16,7 +16,10 @@ _GIVEN_UP = frozenset({"CLOSED", "STALE", "CASCADED"})  # A run with one of thes
 
 
 def make_up_obstacle(jobs: IndexReader, missed: Run) -> str:
-    """Why the request for this slot must be withdrawn, `WAITING` if it must wait, or "" if it may run."""
+    """Check whether a make-up run for the missed scheduled run `missed` may start.
+
+    Return "" if it may, `WAITING` if it must wait, or the reason to withdraw the request.
+    """
     if not missed.group:
         return ""
     latest = IndexedRuns(jobs).member_runs(missed.tenant, missed.group, missed.member, (MAX_TIME, 0), _MOST_RUNS)
@@ -34,7 +37,7 @@ def _recovers(run: Run, missed: Run) -> bool:
 
 
 def _is_latest_open(newest_first: list[Run]) -> bool:
-    """Whether the latest run of any member that still runs has reported no ending."""
+    """Whether any active member of the series has a latest run that has not ended, or that is being rerun."""
     started = [run for run in newest_first if not _is_empty_slot(run)]
     latest: list[Run] = []
     seen: set[Member] = set()
@@ -46,7 +49,10 @@ def _is_latest_open(newest_first: list[Run]) -> bool:
 
 
 def _is_queued_behind(missed: Run, others: list[Run]) -> bool:
-    """Whether an older empty slot must be made up first. This includes the time until its make-up run has reported."""
+    """Whether an older missed slot must be made up first.
+
+    That slot blocks `missed` until its make-up run has reported.
+    """
     slots = (run for run in others if _is_empty_slot(run) and run.contract[0] == missed.contract[0])
     return any(not run.outcome and (run.slot_ns, run.job) < (missed.slot_ns, missed.job) for run in slots)
 

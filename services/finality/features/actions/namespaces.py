@@ -12,7 +12,7 @@ __all__ = ["NamespaceOwners", "namespace_owners"]
 
 
 class NamespaceOwners(NamedTuple):
-    """`tenants` are those that are known to exist. A lookup returns "" for a namespace without an owner."""
+    """Maps namespaces to the tenants that own them, or to "" if there is no owner. `tenants` are the known tenants."""
 
     options: KubernetesOptions = KubernetesOptions()
     tenants: frozenset[str] = frozenset()
@@ -24,12 +24,15 @@ class NamespaceOwners(NamedTuple):
         return options.tenant_of(namespace) if is_watched or options.tenant else self.by_name(namespace)
 
     def by_name(self, namespace: str) -> str:
-        """The owner of a namespace that may be another system's. Many systems call theirs `default`."""
+        """Return the tenant that a namespace outside the watched cluster is named after or configured for, or "".
+
+        The name `default` alone identifies no tenant, because many systems use it.
+        """
         is_tenant = namespace in self.tenants and namespace != "default"
         return self.options.tenant_of(namespace) if is_tenant or namespace in self.options.tenants else ""
 
 
 def namespace_owners(context: Context, tenants: Iterable[str]) -> NamespaceOwners:
-    """The owners among these tenants and those that the configuration names."""
+    """Build the namespace owner lookup from `tenants` and the tenants in the configuration."""
     configured = (*context.tenants, *context.topics.allow, *context.kubernetes.tenants.values())
     return NamespaceOwners(context.kubernetes, frozenset((*tenants, *configured)))

@@ -31,7 +31,7 @@ _START_MS = 30_000  # A rerun appears at most this long after the target's answe
 
 
 def answer_from(jobs: IndexReader, notes: Notes, question: Question) -> str | None:
-    """`reason_to_withdraw` with the requests in the notes. An index that is unavailable gives no answer."""
+    """Return why an action request must be withdrawn, "" if it may run, or None if the job index cannot answer yet."""
     try:
         reason = _switched_off(jobs, Registry(notes, lambda: question.asked * 10**6), question)
         return reason or reason_to_withdraw(jobs, question, lambda: ORDERS.all(notes, question.asked * 10**6).values())
@@ -40,7 +40,7 @@ def answer_from(jobs: IndexReader, notes: Notes, question: Question) -> str | No
 
 
 def _switched_off(jobs: IndexReader, registry: Registry, question: Question) -> str:
-    """An excused or retired run needs no action, and Finality does not start a job that somebody has paused."""
+    """Return why the action must not run if its job is excused or retired, or if it would rerun a paused series."""
     if not registry.dismissals or (row := jobs.job(question.order.job)) is None:
         return ""
     period = registry.current_break(question.order.tenant, row.run.group, jobs) if question.is_rerun else None
@@ -48,7 +48,10 @@ def _switched_off(jobs: IndexReader, registry: Registry, question: Question) -> 
 
 
 def reason_to_withdraw(jobs: IndexReader, question: Question, sent: Callable[[], Iterable[Done]]) -> str | None:
-    """See `Question.answer`. It is None while the index lacks the request's job. sent: earlier requests."""
+    """Return why an action request is no longer needed, "" if it may run, or `WAITING` if it must wait.
+
+    Return None while the index does not have the request's job. `sent` returns the earlier action requests.
+    """
     order = question.order
     if jobs.catching_up or (row := jobs.job(order.job)) is None:
         return None
@@ -76,7 +79,7 @@ def reason_to_withdraw(jobs: IndexReader, question: Question, sent: Callable[[],
 
 
 def later_run(jobs: IndexReader, order: Order) -> str:
-    """The key of a run that makes the request pointless, or "".
+    """Return the key of a later run of the series that makes a request for a late-reported failure pointless, or "".
 
     A run in another instance, or with another value of a label such as `host`, does not count.
     """
@@ -92,7 +95,10 @@ def later_run(jobs: IndexReader, order: Order) -> str:
 
 
 def _has_lost_rerun(run: Run, order: Order, sent: Callable[[], Iterable[Done]]) -> bool:
-    """Whether the previous site started a rerun of which this one knows nothing. That rerun may have succeeded."""
+    """Whether the previously active site started a rerun whose reports this site lacks.
+
+    That rerun may have succeeded.
+    """
     if order.epoch <= 1:
         return False
     own = [done for done in sent() if (done.job, done.action) == (order.job, order.action) and done.state == "done"]
@@ -111,7 +117,10 @@ def _run_for_slot(jobs: IndexReader, missed: Run) -> str:
 
 
 def _slot_acted_on(jobs: IndexReader, run: Run, action: str, sent: Callable[[], Iterable[Done]]) -> str:
-    """The missed slot of a run that reported late, if the action was sent for it. The two share one budget."""
+    """Return the key of the missed slot that a late run belongs to if `action` was already sent for that slot, or "".
+
+    The slot and the run share one rerun budget.
+    """
     if not run.group or is_placeholder_key(run.job):
         return ""
     latest = IndexedRuns(jobs).member_runs(run.tenant, run.group, run.member, (MAX_TIME, 0), _MOST_RUNS)
@@ -145,7 +154,10 @@ def _was_sent(done: Done) -> bool:
 
 
 def _is_unmarked_rerun(jobs: IndexReader, run: Run, action: str, sent: Callable[[], Iterable[Done]]) -> bool:
-    """Whether the last runs of the series each began right after the action had been run for the one before."""
+    """Detect a rerun loop, in which each recent run of the series started right after `action` ran for its predecessor.
+
+    Such reruns lack the mark that links them to their request, so each would get a new budget.
+    """
     if not run.group:
         return False
     query = RunQuery(run.tenant, _MOST_CHAINS * _UNMARKED_RUNS + 1, run.group, "", 0, run.began, newest_first=True)

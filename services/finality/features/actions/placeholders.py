@@ -93,17 +93,19 @@ def unknown_names(texts: Iterable[str]) -> list[str]:
 
 
 def missing_names(texts: Iterable[str], values: Mapping[str, str]) -> list[str]:
-    """The placeholders for a name, series, slot or label that the job does not have."""
+    """Return the placeholders in `texts` that refer to a name, series, slot or label that the job does not have."""
     return sorted({name for name in _names(texts) if is_described(name) and not values.get(name)})
 
 
 def reported_names(texts: Iterable[str]) -> list[str]:
-    """The placeholders whose text a job's producer chooses."""
+    """Return the placeholders in `texts` whose values the job's producer controls, and which are therefore
+    untrusted.
+    """
     return sorted(set(_names(texts)).difference(_TRUSTED))
 
 
 def is_described(name: str) -> bool:
-    """Whether a placeholder comes from the job's description, which may lack it."""
+    """Whether a placeholder refers to an optional job attribute: its name, series, slot or a label."""
     return name in _DESCRIBED or (name.startswith("labels.") and name != "labels.")
 
 

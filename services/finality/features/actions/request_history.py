@@ -1,4 +1,4 @@
-"""The history of action requests: what was sent for a job, and the response. The notes keep it for 30 days."""
+"""The history of action requests and their responses, which the notes topic keeps for 30 days."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ State = Literal["begun", "done", "failed", "expired", "in doubt", "awaiting appr
 
 
 class Approval(msgspec.Struct, frozen=True):
-    """The approval that a request needs. expires, at: ms UTC. by, at and comment describe the decision."""
+    """The approval state of an action request. `by`, `at` and `comment` describe the decision. Times are in ms UTC."""
 
     expires: int
     decision: Literal["pending", "approved", "rejected"] = "pending"
@@ -78,17 +78,17 @@ class Done(msgspec.Struct, frozen=True, omit_defaults=True):
 
     @property
     def tenant(self) -> str:
-        """The tenant of its job."""
+        """The tenant of the job that the action was requested for."""
         return self.job.partition("/")[0]
 
     def is_waiting(self, now: int) -> bool:
-        """Whether a person can still approve or reject it. now: ms UTC."""
+        """Whether a person can still approve or reject the request at `now` (ms UTC)."""
         asked = self.approval if self.state == "awaiting approval" else None
         return asked is not None and asked.decision == "pending" and now < asked.expires
 
     @property
     def is_over(self) -> bool:
-        """Nothing is left to do."""
+        """Whether the request needs no more work: its result is in the input log, it has expired, or it is in doubt."""
         return self.told or self.state in ("expired", "in doubt")
 
 
@@ -110,13 +110,16 @@ def orders_in(notes: Notes, now: int, job: str = "") -> dict[str, Done]:
 
 
 def order_in(notes: Notes, ident: str, now: int) -> Done | None:
-    """One request, with the decision about it. now: ns UTC."""
+    """Return a stored action request with its approval decision, or None. `now` is in ns UTC."""
     done = ORDERS.get(notes, ident, now)
     return None if done is None else with_decisions(notes, {ident: done}, now)[ident]
 
 
 def with_decisions(notes: Notes, orders: dict[str, Done], now: int) -> dict[str, Done]:
-    """These requests as people see them: newest first, with new decisions, and without redacted text. now: ns UTC."""
+    """Prepare action requests for display: add new approval decisions, hide redacted text, and sort newest first.
+
+    `now` is in ns UTC.
+    """
     found = dict(orders)
     for ident, done in orders.items():
         if done.state == "awaiting approval" and (decided := APPROVALS.get(notes, ident, now)):
@@ -127,7 +130,10 @@ def with_decisions(notes: Notes, orders: dict[str, Done], now: int) -> dict[str,
 
 
 def decide(done: Done, is_approved: bool, by: str, comment: str, now: int, is_verified: bool = True) -> Approval:
-    """The note that approves or rejects a request. now: ms UTC. Raises `UsageError` if it cannot be decided."""
+    """Build the record that approves or rejects an action request at `now` (ms UTC).
+
+    Raises `UsageError` if the request is not awaiting approval, and `Forbidden` if it needs a second, verified person.
+    """
     asked = done.approval
     if asked is None:
         raise UsageError(f"this request needs no approval; its state is {done.state!r}")

@@ -1,4 +1,4 @@
-"""Stores the state of action requests and the global pause in the notes, which all sites share.
+"""Stores the state of action requests and the global pause in the notes topic, which all sites share.
 
 A request that was executed is therefore known to the other site after a failover, and to another process after a crash.
 """
@@ -54,7 +54,7 @@ class Memory:
         self.pause: Pause | None = None
 
     def follow(self) -> None:
-        """Read the notes that other processes have written."""
+        """Load the request states and the global pause that other processes have written."""
         self._notes.follow()
         self.pause = pause_of(self._notes.notes, self._clock.wall_ns())
 
@@ -73,7 +73,7 @@ class Memory:
         return APPROVALS.get(self._notes.notes, ident, self._clock.wall_ns())
 
     def publish(self, actions: KnownActions) -> None:
-        """Publish the list of loaded actions. The note is written in the background, because nothing depends on it."""
+        """Publish the list of loaded actions without waiting for the write, because nothing depends on it."""
         now = self._clock.wall_ns()
         if ACTIONS.get(self._notes.notes, LOADED, now) != actions:
             ACTIONS.put(self._notes.notes, LOADED, actions, now)

@@ -26,7 +26,10 @@ _REASONS = {
 
 
 def rerun_command(job: str, action: str, requester: str, known: KnownActions | None) -> CommandRecord:
-    """The command, not yet numbered. An empty `action` means the tenant's only one. Raises `UsageError`."""
+    """Build a `rerun` command, which has no sequence number yet.
+
+    An empty `action` selects the tenant's only action. Raises `UsageError` if the action is unknown or ambiguous.
+    """
     tenant = job.partition("/")[0]
     if known is None:
         raise UsageError("no executor has run at this site yet; configure [actions] and start it")
@@ -50,7 +53,9 @@ def rerun_job(site: OpenSite, command: CommandRecord, wait: float) -> None:
 
 
 def check_answers(answers: Answers, partitions: int) -> None:
-    """Raise an error unless one partition has made the request."""
+    """Check the partitions' responses to a `rerun` command, and raise an error unless one of them requested
+    the action.
+    """
     errors = _errors(answers)
     if "" in errors:
         return

@@ -37,15 +37,18 @@ __all__ = ["actions_of", "executor_of"]
 
 
 class _Answers(OwnEvents):
-    """See `Answers`."""
+    """Writes the results of action requests to the input log as events."""
 
     def tell(self, orders: Mapping[str, bool], jobs: Mapping[str, str]) -> None:
-        """See `Answers`."""
+        """Write one result event per request.
+
+        `orders` maps request IDs to success, and `jobs` maps them to job keys.
+        """
         self.send([{"job": jobs[ident], "answers": {"command": ident, "ok": ok}} for ident, ok in orders.items()])
 
 
 def actions_of(context: Context) -> dict[tuple[str, str], Action]:
-    """The actions that the configuration names. Raises `UsageError`."""
+    """Load the actions from the folder `actions.folder`. Raises `UsageError` if it is missing or a file is invalid."""
     folder = Path(context.path).parent / context.actions.folder
     if not folder.is_dir():
         raise UsageError(f"the action folder {folder} does not exist; create it, or set actions.folder")

@@ -59,9 +59,10 @@ _PRESENCE = Collection(
 
 
 class NeedCheck:
-    """The executor's side of the check.
+    """Checks for the executor whether an action request is still needed, just before it runs.
 
-    A series whose reruns are unmarked stays blocked for a day, or until this object is closed.
+    If a series' reruns lack the mark that links them to their request, the action is blocked for that series for a day,
+    or until this object is closed.
     """
 
     def __init__(self, answer: _Answer, clock: Clock) -> None:
@@ -69,10 +70,10 @@ class NeedCheck:
         self._blocked: dict[str, int] = {}
 
     def reason(self, question: Question) -> str | None:
-        """Return the answer; see `Question.answer`.
+        """Return why the action request must not run, "" if it may, `WAITING`, or None while the check is pending.
 
         If no answer arrives in time, the request may run. An operator's request may always run. No time limit applies
-        while the index is known to be behind.
+        while the job index is known to be behind.
         """
         order, now = question.order, self._clock.wall_ns() // 10**6
         if order.requested_by:
@@ -98,7 +99,10 @@ class NeedCheck:
 
 
 def ask_validator(notes: Notes, question: Question, now: int) -> str | None:
-    """Put a question into the notes, or read its answer. It is "" at once if no validator is running."""
+    """Query the validator, through the notes topic, whether an action is still needed, and return any answer so far.
+
+    Return "" (the action may run) at once if no validator is running.
+    """
     if (validator := _PRESENCE.get(notes, "validator", now)) is None:
         return ""
     known = _QUESTIONS.get(notes, question.order.id, now)
@@ -110,17 +114,17 @@ def ask_validator(notes: Notes, question: Question, now: int) -> str | None:
 
 
 class Answerer:
-    """The validator's side of the check, which answers the executors' queries."""
+    """Runs in the validator and answers the executors' "is this action still needed?" queries."""
 
     def __init__(self, answer: _Answer, notes: Notes, clock: Clock) -> None:
         self._answer, self._notes, self._clock = answer, notes, clock
         self._answered = -1
 
     def step(self, is_catching_up: bool = False) -> None:
-        """Answer the open questions.
+        """Answer the executors' pending "is this action still needed?" queries, and renew the validator's heartbeat.
 
-        An index that is catching up is announced before any query arrives, because its failures can delay the next
-        step.
+        The heartbeat reports an index that is catching up even before a query arrives, because index failures can delay
+        the next step.
         """
         now = self._clock.wall_ns()
         presence = _Presence(now // 10**6, self._answer_all(now) or is_catching_up)
@@ -129,7 +133,7 @@ class Answerer:
             _PRESENCE.put(self._notes, "validator", presence, now)
 
     def _answer_all(self, now: int) -> bool:
-        """Returns whether a question has to wait for the index."""
+        """Answer the pending "is this action still needed?" queries. Return True if any must wait for the job index."""
         if (changes := _QUESTIONS.changes(self._notes)) == self._answered:
             return False
         is_behind = False

@@ -21,7 +21,7 @@ class Acknowledgement(msgspec.Struct, frozen=True):
     tenant: str = ""
 
     def covers(self, opened: int) -> bool:
-        """Whether it applies to an alert that opened at this time. An alert that opens again needs a new one."""
+        """Whether the acknowledgement applies to an alert that opened at `opened`. A reopened alert needs a new one."""
         return opened == self.opened
 
 

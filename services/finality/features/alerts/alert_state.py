@@ -59,9 +59,10 @@ ANY_CONTRACT = "*"  # of a summary; no contract can have this name
 
 
 class BrokenJob(msgspec.Struct, frozen=True, omit_defaults=True):
-    """A job of an alert as printable text; see `Problem`.
+    """A job in an alert, with the fields of its `Problem` shortened for display.
 
-    `lacks` is the number of unmet requirements, of which the first five are stored.
+    `owed` and `got` hold the expected and actual values of up to five unmet requirements, and `lacks` counts all of
+    them.
     """
 
     job: str
@@ -84,23 +85,23 @@ class BrokenJob(msgspec.Struct, frozen=True, omit_defaults=True):
 
     @property
     def is_slot(self) -> bool:
-        """Whether it stands for a run that never started. Earlier releases stored no state."""
+        """Whether the job is a scheduled run that never started. Records of earlier releases have no `state`."""
         return self.state == "missed" or self.what.endswith(" UTC")
 
     @property
     def error(self) -> str:
-        """The error in its message. The message of a missed slot only repeats `what`."""
+        """The error line of the job's message, or "" for a missed slot, whose message only repeats `what`."""
         return "" if self.is_slot else error_line(self.message)
 
     @property
     def unmet(self) -> list[str]:
-        """Its unmet requirements in words, without those that only follow from the miss."""
+        """The job's unmet requirements as readable phrases, except those that are only consequences of the miss."""
         clauses = [] if self.is_slot else unmet_in_words(self.owed, self.got)
         return [self.miss, *clauses[1:]] if self.miss else clauses
 
     @property
     def reason(self) -> str:
-        """Why it missed: the error of a run that failed, and otherwise the value that missed with any error."""
+        """Why the job missed its contract: a failed run's error, or else the first unmet requirement and any error."""
         unmet = next(iter(self.unmet), "")
         if self.error and self.state in ("", "failed"):
             return self.error
@@ -108,7 +109,7 @@ class BrokenJob(msgspec.Struct, frozen=True, omit_defaults=True):
 
     @property
     def place(self) -> list[tuple[str, str]]:
-        """Where it ran. Each row is a label and users' text."""
+        """The job's host and instance as (label, value) rows. The values are user-supplied text."""
         return [row for row in (("Host", self.host), ("Instance", self.instance)) if row[1]]
 
     @property
@@ -117,7 +118,7 @@ class BrokenJob(msgspec.Struct, frozen=True, omit_defaults=True):
         return self.name or self.series or self.job
 
     def is_of(self, series: str) -> bool:
-        """Whether it is a run of this series. Its own field has only a short, printable form of the name."""
+        """Whether the job belongs to `series`. The name is truncated for the comparison, as the stored field is."""
         return self.series == _cut(series, _NAME)
 
 
@@ -147,7 +148,7 @@ class DeliveryState(msgspec.Struct, frozen=True, omit_defaults=True):
 
     @property
     def identity(self) -> tuple[bool, int, int]:
-        """Equal for all attempts at one message."""
+        """A key that is equal for all delivery attempts of the same message."""
         return self.open, self.turn, self.reminders
 
 
@@ -213,17 +214,17 @@ class StoredAlert(msgspec.Struct, omit_defaults=True):
 
     @property
     def title(self) -> str:
-        """How system alerts refer to it."""
+        """The name by which system alerts refer to this job alert."""
         return f"{self.cause} of {self.tenant}/{self.series or self.contract} ({self.id})"
 
     @property
     def shown_profile(self) -> Profile:
-        """Its profile as people see it, with the owner, runbook and description of its root."""
+        """The alert's profile for display, with the owner, runbook and description of the root-cause job."""
         return with_texts_of(self.root_profile, self.profile)
 
     @property
     def is_summary(self) -> bool:
-        """Whether it summarizes many series that failed together."""
+        """Whether the alert summarizes many series that failed together."""
         return self.contract == ANY_CONTRACT
 
     @property
@@ -233,12 +234,12 @@ class StoredAlert(msgspec.Struct, omit_defaults=True):
 
     @property
     def count(self) -> int:
-        """How many jobs are in it, or how many series in a summary."""
+        """The number of jobs in the alert, or the number of series if it is a summary."""
         return len(self.jobs) + self.more + len(self.members)
 
     @property
     def all_series(self) -> tuple[str, ...]:
-        """The series of all of its jobs, or nothing if the record does not name them all."""
+        """The series of all jobs in the alert, or () if the stored record does not list them all."""
         if self.series:
             return (self.series,)
         if self.has_misses or self.cause == "BUDGET":
@@ -333,14 +334,16 @@ class StoredAlert(msgspec.Struct, omit_defaults=True):
         return is_over
 
     def end(self, now: int, why: str, dismissal: str = "") -> None:
-        """End an open alert."""
+        """End the open alert for the reason `why`, and clear its jobs."""
         self.dismissal = dismissal
         self._forget(self.jobs)
         self.turn, self.ended, self.why = self.turn + 1, now, why
         self.jobs, self.worst, self.more, self.members = {}, (), 0, ()
 
     def open(self, new_id: str, now: int, quiet: int) -> None:
-        """Open it. It keeps its ID if it has returned soon, or if a receiver still waits for its last ending."""
+        """Open the alert. It keeps its old ID if it reopens within `quiet`, or if a receiver may still consider it
+        open.
+        """
         is_known = any(told.open or told.how == "doubtful" for told in self.told.values())
         self.returned = self.turn > 0 and (now - self.ended < quiet or is_known)
         if not self.returned:
@@ -369,12 +372,14 @@ ALERTS = Collection(
 
 @lru_cache(10_000)
 def ident_of(tenant: str, contract: str, cause: str, series: str = "", receivers: tuple[str, ...] = ()) -> str:
-    """The id of an alert's note."""
+    """Return the key under which an alert is stored in the notes topic."""
     return _hash("\0".join((tenant, contract, cause, *((series, *receivers) if series or receivers else ()))))
 
 
 def alert_id(alert: StoredAlert, job: str, occasion: int) -> str:
-    """Derive an alert's ID. With a miss's fingerprint, a validator that has lost the note derives the same ID again."""
+    """Derive an alert's ID. If `occasion` is a miss's fingerprint, the same ID results even after the stored alert is
+    lost.
+    """
     return _hash("\0".join((alert.tenant, alert.contract, alert.cause, job, str(occasion))))
 
 
@@ -389,7 +394,7 @@ def _hash(text: str) -> str:
 
 @lru_cache(10_000)
 def short_name(job: str) -> str:
-    """Return the short hash that represents a job in a note."""
+    """Return the short hash that represents a job key in a stored alert."""
     return urlsafe_b64encode(sha256(job.encode()).digest()[:6]).decode()
 
 
@@ -404,7 +409,7 @@ def _newest(row: BrokenJob) -> tuple[int, int, str]:
 
 
 def described(problem: Problem) -> BrokenJob:
-    """A problem as short, printable text."""
+    """Convert a problem to a `BrokenJob`, whose texts are shortened for display."""
     if problem.cause == "NOT_JUDGED":
         problem = problem._replace(text=readable_times(problem.text), message=readable_times(problem.message))
     kept = sorted(problem.owed, key=lambda name: name not in ("phase", "deadline"))[:_ITEMS]

@@ -24,9 +24,9 @@ def mismatch(
     route: Collection[str],
     profile: Profile | None = None,
 ) -> str:
-    """Why a receiver does not get such an alert, or "" if it does. An empty route stands for all receivers.
+    """Return why a receiver does not get an alert with these attributes, or "" if it does.
 
-    Without a profile, the filters by owner and label are not checked; see `route_for`.
+    An empty route means all receivers. Without a profile, the owner and label filters are not checked; see `route_for`.
     """
     if receiver.has_only_destinations:
         return "it sends only to the destinations that teams choose, and none is set; see 'finality series set --help'"
@@ -48,6 +48,8 @@ def mismatch(
 
 
 def route_for(receivers: Mapping[str, ReceiverOptions], route: tuple[str, ...], profile: Profile) -> tuple[str, ...]:
-    """A route without the receivers of other owners and labels, so that each audience gets its own alert."""
+    """Remove from a route the receivers whose owner or label filters do not match, so each audience gets its
+    own alert.
+    """
     others = {name for name, one in receivers.items() if not profile.matches(one.owners, one.labels)}
     return (tuple(sorted(set(route or receivers) - others)) or _NOBODY) if others else route

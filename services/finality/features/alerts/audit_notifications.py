@@ -1,7 +1,7 @@
 """Sends the entries of the audit trail to the receivers whose `causes` include CHANGE.
 
-Each receiver has a note with what it has accepted, so that a restart or a failover neither loses nor repeats a change.
-A change whose response was lost is sent again, with the same ID.
+The notes topic records which changes each receiver has accepted, so that a restart or a failover neither loses nor
+repeats one. A change whose response was lost is sent again, with the same ID.
 """
 
 from __future__ import annotations
@@ -29,7 +29,9 @@ from finality.site.audit.notes import AUDIT
 __all__ = ["ChangeSender", "news_of_change"]
 
 _CAUSE = "CHANGE"
-_REMEMBERED = 500  # IDs in a note. Clocks differ, so a change may appear with an earlier time than the last one sent.
+# The number of change IDs stored per receiver. Clocks differ, so a change may appear with an earlier time than the last
+# one sent.
+_REMEMBERED = 500
 _LOOK_MS = 60_000  # The trail is read again after this long, even without a sign of a change.
 
 
@@ -47,13 +49,13 @@ _SENT = Collection("audit-sent", _Sent, key="RECEIVER", about="The changes that 
 
 
 def news_of_change(change: Change) -> AlertNotification:
-    """A change as a message for any kind of receiver."""
+    """Convert an audit trail entry to a notification that any receiver type can send."""
     ident = f"change-{change.id}"
     return AlertNotification(ident, 1, True, change.tenant, change.name, _CAUSE, 0, (), change.at, 0, "", change=change)
 
 
 class _UnsentChanges:
-    """The changes that one receiver still has to accept. They stay here while the receiver is disabled."""
+    """The queue of audit changes that one receiver has not accepted yet. It is kept while the receiver is disabled."""
 
     def __init__(self, name: str, options: AlertOptions, notes: Notes, clock: Clock, senders: Senders) -> None:
         receiver = options.receivers[name]
@@ -68,14 +70,17 @@ class _UnsentChanges:
         self._retry_at_ms = 0
 
     def refill(self, changes: list[Change], now_ms: int) -> None:
-        """Compare the whole trail with what was sent. A new receiver gets no changes from before it was configured."""
+        """Rebuild the queue from the whole audit trail.
+
+        A new receiver gets no changes from before it was configured.
+        """
         sent = self._sent(now_ms)
         head = self.waiting[:1] if self.channel.is_sending else []
         rows = [row for row in changes if row.at >= sent.since and row.id not in sent.changes and row not in head]
         self.waiting = head + [row for row in rows if not self._tenants or row.tenant in self._tenants]
 
     def step(self, now_ms: int) -> None:
-        """Take the response to the last request, and send the next one when it is due."""
+        """Process the response to the last request, and send the next change when it is due."""
         if (answer := self.channel.answer()) is not None:
             self._take(answer, now_ms)
         self.channel.share_disabled_state(self._notes, now_ms * NS_PER_MS)
@@ -130,11 +135,11 @@ class ChangeSender:
         self._audit_revision = -1
 
     def commands_changed(self) -> None:
-        """The control topic has a new command."""
+        """Make the next step read the audit trail again, because the control topic has a new command."""
         self._look_at_ms = 0
 
     def step(self) -> None:
-        """Send what is due. It never waits for a receiver."""
+        """Send the audit changes that are due, without waiting for any receiver."""
         now_ms = self._clock.wall_ns() // NS_PER_MS
         if self._receivers and (now_ms >= self._look_at_ms or self._audit_revision != AUDIT.changes(self._notes)):
             changes = self._trail()

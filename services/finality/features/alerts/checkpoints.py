@@ -1,4 +1,4 @@
-"""The notes from which alerting resumes after a restart or a failover, apart from alerts and misses."""
+"""Stores alerting's cursors in the certified log and its disabled receivers, to resume after a restart or failover."""
 
 from __future__ import annotations
 
@@ -12,14 +12,18 @@ _INDEX_BITS = 40
 
 
 def position_of(epoch: int, index: int) -> int:
-    """An entry's position in its partition. A failover can reuse an index, so the epoch comes first."""
+    """Combine an entry's epoch and index into one sortable position.
+
+    A failover can reuse an index, so the epoch leads.
+    """
     return epoch << _INDEX_BITS | index
 
 
 class Mark(msgspec.Struct, frozen=True, omit_defaults=True):
-    """The cursor of a partition: the last processed entry, its chain hash, and when it was certified in ms UTC.
+    """Alerting's cursor in one partition of the certified log.
 
-    `retries` are the jobs before it that were set aside. Earlier releases store only `number`.
+    `number` is the position of the last processed entry, `chain` its chain hash, and `at` when it was certified, in ms
+    UTC. `retries` lists earlier jobs whose processing failed and must be retried. Earlier releases store only `number`.
     """
 
     number: int
@@ -39,9 +43,9 @@ class Mark(msgspec.Struct, frozen=True, omit_defaults=True):
 
 
 class Unwanted(msgspec.Struct, frozen=True):
-    """Records that a receiver is disabled because it wants no more alerts.
+    """Records that a receiver is disabled because it responded with 410 Gone.
 
-    `settings` is a hash of its settings then.
+    `settings` is a hash of the receiver's settings at that time.
     """
 
     settings: str

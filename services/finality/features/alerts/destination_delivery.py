@@ -23,7 +23,10 @@ _MAILBOX_FAULTS = ("450", "451", "452")  # A mail server can defer one address w
 
 
 class DestinationLines:
-    """The `Line` of each destination. `connect` creates one from the names of a receiver, tenant and destination."""
+    """Keeps one delivery queue (`Line`) for each team destination, such as a Slack channel or an email address.
+
+    `connect` creates a queue from the names of a receiver, a tenant and a destination.
+    """
 
     def __init__(self, receivers: Mapping[str, ReceiverOptions], connect: Callable[[str, str, str], Line]) -> None:
         self.problems: list[ReceiverHealth] = []  # Each tenant has at most one, so that it cannot flood the operators.
@@ -34,11 +37,13 @@ class DestinationLines:
 
     @property
     def lines(self) -> list[Line]:
-        """The lines that are in use."""
+        """The delivery queues that are in use."""
         return list(self._lines.values())
 
     def assign(self, outbox: Outbox, alerts: Mapping[str, StoredAlert]) -> list[tuple[Line, dict[str, StoredAlert]]]:
-        """Return each allowed destination's line with its alerts, and close the lines that are no longer needed."""
+        """Return each allowed destination's delivery queue with its alerts, and close the queues that are no longer
+        needed.
+        """
         grouped: dict[_Key, dict[str, StoredAlert]] = defaultdict(dict)
         for ident, alert in alerts.items() if outbox.choices.choices or self._has_lists() else ():
             wanted = outbox.backlogs.get(ident, ()) if alert.has_misses else outbox.choices.of_condition(alert)
@@ -53,10 +58,10 @@ class DestinationLines:
         return [(line, grouped.get(key, {})) for key, line in self._lines.items()]
 
     def count_results(self, own_lines: Mapping[str, Line]) -> None:
-        """Add the latest responses to their receivers' counts.
+        """Add the destinations' latest delivery results to the counters and health of the receivers that serve them.
 
-        A fault counts against a receiver only if it would affect all tenants. The results get a prefix, because a
-        reload is rolled back if a receiver's own requests fail.
+        A failure counts against a receiver only if it would affect all tenants. The counters get the prefix
+        `destination_`, because a configuration reload is rolled back if a receiver's own requests fail.
         """
         for key, line in self._lines.items():
             if line.sent:
@@ -93,7 +98,7 @@ class DestinationLines:
 
 
 def _failing_since(line: Line | None, told: DeliveryState | None) -> int:
-    """The time of the first failed request, or 0 if it is unknown. The alert may be far older than its destination."""
+    """Return when delivery to a destination first failed, or 0 if unknown. The alert may be far older than that."""
     if line is None:
         return 0
     return line.health.failing_since or (told.at if told is not None and told.how == "refused" else 0)

@@ -28,7 +28,10 @@ _State = Literal[
 
 
 class Notification(msgspec.Struct, kw_only=True):
-    """The state of a miss for one receiver, or for all if `receiver` is empty. `alert` and `silence` are IDs."""
+    """The notification state of a miss for one receiver, or for all if `receiver` is empty.
+
+    `alert` and `silence` are IDs.
+    """
 
     receiver: str = ""
     state: _State

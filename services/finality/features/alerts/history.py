@@ -1,7 +1,7 @@
 """Reconstructs the alerts that ended in the last seven days. Times are ms UTC.
 
-The note of an alert describes only its latest opening, so the earlier ones come from the records of their misses.
-Openings that follow each other within the quiet period have one ID, and count as one alert.
+A stored alert describes only its latest opening, so the earlier ones come from the records of their misses. Openings
+that follow each other within the quiet period have one ID, and count as one alert.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ MAX_ENDED = 500
 
 
 class _Ended(NamedTuple):
-    """An ended alert. `stored` is the alert's note if that still describes this ending."""
+    """An ended alert. `stored` is the alert's stored record, or None if that no longer describes this ending."""
 
     id: str
     ended: int
@@ -32,7 +32,10 @@ class _Ended(NamedTuple):
 
 
 def ended_alerts(notes: Notes, now: int, quiet: int, sees: Callable[[str], bool], ident: str = "") -> list[StoredAlert]:
-    """The latest `MAX_ENDED` alerts of the tenants that `sees` accepts, newest first. `ident` selects one ID."""
+    """Return up to `MAX_ENDED` alerts that ended in the last seven days, newest first.
+
+    `sees` selects the visible tenants, and `ident` optionally one alert ID.
+    """
     alerts = {key: alert for key, alert in ALERTS.all(notes, now * 10**6).items() if sees(alert.tenant)}
     misses = defaultdict[str, list[Miss]](list)
     for miss in MISSES.all(notes, now * 10**6).values():
@@ -60,7 +63,10 @@ def _endings(alert: StoredAlert | None, misses: list[Miss], quiet: int) -> Itera
 
 
 def _split(misses: list[Miss], quiet: int) -> Iterator[list[Miss]]:
-    """The misses of each alert, oldest first. Turns count from 1 again once the note of an alert has expired."""
+    """Group misses by the ended alert that they belonged to, oldest first.
+
+    An alert's `turn` counter alone is not enough, because it restarts at 1 once the stored alert has expired.
+    """
     group: list[Miss] = []
     ended = 0
     for miss in sorted(misses, key=lambda miss: miss.joined):
@@ -74,7 +80,7 @@ def _split(misses: list[Miss], quiet: int) -> Iterator[list[Miss]]:
 
 
 def _id_of(misses: list[Miss]) -> str:
-    """The ID that the receivers got, or else the one that the outbox derives from the first miss."""
+    """Return the ID of the alert that these misses belonged to: the one sent to receivers, or else a derived one."""
     receipts = (receipt for miss in misses if miss.carrier == miss.alert for receipt in miss.receipts.values())
     sent = next((receipt.detail for receipt in receipts if receipt.state == "sent"), "")
     first = misses[0]

@@ -54,12 +54,12 @@ class Answer(NamedTuple):
 
     @property
     def fault(self) -> str:
-        """What went wrong, if anything did. Slack reports its errors with the status 200."""
+        """The error text for a failed request. It omits the status 200, with which Slack reports its errors."""
         return self.text if self.status in (0, 200) else f"{self.status} {self.text}".strip()
 
 
 def receiver_route(options: AlertOptions) -> Route:
-    """How receivers are reached. Raises `UsageError` if the CA file is unusable."""
+    """Return the proxy, CA file and URL allowlist for requests to receivers. Raises `UsageError` for a bad CA file."""
     return Route(options.proxy, options.ca_file, options.targets or None).checked("alerts")
 
 

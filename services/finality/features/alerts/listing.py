@@ -1,4 +1,4 @@
-"""Alerts and silences as commands and the API list them, from the notes as they were read last."""
+"""Lists alerts and silences for the command line and the API, from the latest snapshot of the notes topic."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ _PROBES = Index(
 
 
 class Listed(NamedTuple):
-    """A listed alert. `silence` is the ID of its active silence, or "". `key` is its note's key, if it is open."""
+    """An alert in a list. `silence` is the ID of its active silence, or "". `key` is its storage key, if it is open."""
 
     alert: StoredAlert
     silence: str
@@ -38,19 +38,19 @@ class Listed(NamedTuple):
 
     @property
     def is_closable(self) -> bool:
-        """Whether a user can close it. An alert about an ongoing condition would reopen at once."""
+        """Whether a user can close the alert. An alert about an ongoing condition would reopen at once."""
         return self.alert.has_misses
 
 
 class Listing:
-    """A view of the alerts and silences in the notes. One thread updates it, and others may read concurrently."""
+    """Queries the alerts and silences in the notes topic. One thread updates it, and others may read concurrently."""
 
     def __init__(self) -> None:
         self._recoveries = Recoveries()
         self.take(Notes(), 0)
 
     def take(self, notes: Notes, now: int) -> None:
-        """Read from these notes, and treat those that end by `now`, in ns UTC, as expired."""
+        """Use `notes` for later queries, and treat records that expire by `now` (ns UTC) as gone."""
         _OPEN.attach(notes)
         _PROBES.attach(notes)
         MISSES_OF_JOB.attach(notes)
@@ -65,7 +65,7 @@ class Listing:
         return found[-1].worst[0].text if found else ""
 
     def profiles(self, tenant: str, series: str) -> list[Profile]:
-        """What the notes know of a series' owner and labels: its settings, and the profiles of its open alerts."""
+        """Return the known profiles (owner and labels) of a series, from its settings and from its open alerts."""
         alerts = [row for row in _OPEN.get(self._notes, True, self._now).values() if row.tenant == tenant]
         own, _ = Registry(self._notes, lambda: self._now).describe(tenant, series, None, {})
         return [own, *(row.profile for row in alerts if series and series in (row.series, *row.affected))]
@@ -88,7 +88,7 @@ class Listing:
         return self._recoveries.find(self._notes, row.key, row.alert, quiet_ms, self._now)
 
     def ended(self, now: int, quiet_ms: int, sees: Callable[[str], bool], ident: str = "") -> list[Listed]:
-        """The alerts that ended in the last seven days, as `ended_alerts` selects them. now: ms UTC."""
+        """Return the alerts that ended in the seven days before `now` (ms UTC), as `ended_alerts` selects them."""
         found = ended_alerts(self._notes, now, quiet_ms, sees, ident)
         return [Listed(redacted_alert(alert, self._notes, now), "") for alert in found]
 

@@ -28,7 +28,10 @@ class _Edit(NamedTuple):
 
 
 class MessageEditor:
-    """Makes the edits of one receiver, one at a time. It never waits. Times are ms UTC."""
+    """Edits one Slack bot receiver's messages when they are outdated, one at a time and without blocking.
+
+    Times are ms UTC.
+    """
 
     def __init__(self, name: str, options: ReceiverOptions, bot: SlackBot, channel: Channel, notes: Notes) -> None:
         self.channel = channel
@@ -52,7 +55,10 @@ class MessageEditor:
             self.channel.give(self._bot.edit(after.channel_id, after.ts, after.card, after.acknowledged_by), attempt)
 
     def stand_by(self) -> None:
-        """Drop a response, because another validator writes the notes now. Repeating an edit does no harm."""
+        """Discard any pending edit response, because another validator has taken over.
+
+        Repeating an edit is harmless.
+        """
         self.channel.answer()
         self._edit = None
         self._revision = -1

@@ -78,9 +78,10 @@ class AlertNotification(NamedTuple):
     former_root: str = ""  # The series of that root, once `for_people` has replaced it.
 
     def for_people(self) -> AlertNotification:
-        """Return the notification as people should see it.
+        """Return the notification for human readers, which leads with a job that is still failing.
 
-        Once the root has recovered, people need the run that still fails, and its owner. Programs still get the root.
+        Once the incident's root-cause job has recovered, people need the run that still fails, and its owner. Programs
+        still get the root.
         """
         root = self.root
         if root is None or not self.is_root_ok or self.is_summary:
@@ -98,7 +99,9 @@ class AlertNotification(NamedTuple):
         )
 
     def profile_of(self, job: BrokenJob) -> Profile:
-        """The profile of one of its jobs, or else its own."""
+        """Return the profile (owner, runbook, labels) of one of the notification's jobs, or else the alert's
+        profile.
+        """
         return next((own for one, own in zip(self.jobs, self.profiles, strict=False) if one is job), self.profile)
 
     @property
@@ -108,7 +111,7 @@ class AlertNotification(NamedTuple):
 
     @property
     def is_good(self) -> bool:
-        """Whether it says that the problem is over."""
+        """Whether the notification reports a recovery."""
         return self.is_held if self.is_open else self.why == "recovered"
 
     @property
@@ -117,24 +120,30 @@ class AlertNotification(NamedTuple):
         return self.is_open or self.is_late or bool(self.jobs and self.root)
 
     def severity(self, default: str) -> str:
-        """The severity of its series, if that is set. A forecast or a notice never becomes more urgent through it."""
+        """Return the series' configured severity, or `default`.
+
+        A forecast or a notice can only be lowered to `info`.
+        """
         is_advisory = self.cause in (*NOTICES, "AT_RISK") and self.profile.severity != "info"
         return default if is_advisory else self.profile.severity or default
 
     @property
     def runbook(self) -> str:
-        """The link to its series' runbook while there is something to do, or ""."""
+        """The URL of the series' runbook if the notification describes a failure, and otherwise ""."""
         return self.profile.runbook if self.describes_failure else ""
 
     @property
     def details(self) -> list[str]:
-        """Further lines below the title."""
+        """The lines of text that follow the title: the alert's facts and runbook, or an audit change's details."""
         rows = [*self.facts, ("Runbook", self.runbook)]
         return [f"{label}: {text}" for label, text in rows if text] if self.change is None else self.change.lines
 
     @property
     def facts(self) -> list[tuple[str, str]]:
-        """What it affects, and who is responsible. Each row is a label and users' text."""
+        """The (label, text) rows that say what the alert affects and who is responsible.
+
+        The texts are user-supplied.
+        """
         named = self.root if not self.is_summary and self.cause != "NOT_JUDGED" else None
         others = [name for name in self.affected if named is None or not named.is_of(name)]
         count = self.affected_count - (len(self.affected) - len(others))
@@ -150,7 +159,7 @@ class AlertNotification(NamedTuple):
 
     @property
     def is_summary(self) -> bool:
-        """Whether it is about several unrelated series."""
+        """Whether the notification covers several unrelated series."""
         return self.contract == ANY_CONTRACT and (self.number != 1 or self.root is None)
 
     @property
@@ -165,7 +174,10 @@ class AlertNotification(NamedTuple):
 
     @property
     def current_title(self) -> str:
-        """The title for a receiver whose other fields keep the root. It says so if the root has recovered."""
+        """The title for human readers, which says so if the root-cause job has recovered.
+
+        Receivers for programs use it, while their other fields still describe the root.
+        """
         return self.for_people().title
 
     @property
@@ -176,7 +188,7 @@ class AlertNotification(NamedTuple):
 
     @property
     def link(self) -> str:
-        """The dashboard's page for it, or "" if no address is configured."""
+        """The URL of the dashboard page for this alert, or "" if no dashboard URL is configured."""
         if self.mark:
             return self.base
         if not self.base or self.cause == "SYSTEM":
@@ -195,7 +207,7 @@ class AlertNotification(NamedTuple):
 
     @property
     def only_link(self) -> str:
-        """The one link of a chat message. Without a dashboard, it leads to the run in its own system."""
+        """The single link for a chat message: the dashboard page, or else the run's page in its source system."""
         return self.link or next((job.url for job in self.jobs), "")
 
     def link_of(self, job: str) -> str:
@@ -239,7 +251,7 @@ def _listed(names: Sequence[str], count: int) -> str:
 
 
 def brief_of(news: AlertNotification) -> list[tuple[str, str]]:
-    """The lines below a title on a phone. Each is a label and users' text."""
+    """Return the short (label, text) rows that follow the title in chat and email. The texts are user-supplied."""
     subject = news.subject
     if news.mark:
         return [("Note", "Someone has checked that alerts arrive here. You do not need to do anything.")]
@@ -272,7 +284,10 @@ def brief_of(news: AlertNotification) -> list[tuple[str, str]]:
 
 
 def _other_jobs(news: AlertNotification, subject: BrokenJob) -> list[BrokenJob]:
-    """One run of each other series or host. A dependant without an error of its own is only named as affected."""
+    """Return one job for each series or host other than that of `subject`, the job in the title.
+
+    A downstream job without an error of its own is left out, because it is only listed as affected.
+    """
     jobs = news.jobs
     if news.is_incident and any(job.job == subject.job for job in jobs):
         jobs = tuple(job for job in jobs if job.error)
@@ -283,7 +298,7 @@ def _other_jobs(news: AlertNotification, subject: BrokenJob) -> list[BrokenJob]:
 
 
 def _responsible(news: AlertNotification, job: BrokenJob) -> str:
-    """The owner and the runbook of another job, where they are not those of the message."""
+    """Return a suffix with a job's owner and runbook where they differ from the notification's, or ""."""
     own = news.profile_of(job)
     rows = (("owner", own.owner, news.profile.owner), ("runbook", own.runbook, news.runbook))
     text = ", ".join(f"{label}: {value}" for label, value, shown in rows if value and value != shown)

@@ -108,14 +108,14 @@ class Line:
 
     @is_gone.setter
     def is_gone(self, is_gone: bool) -> None:
-        """Disable the receiver if the value is true."""
+        """Disable the receiver if `is_gone` is true."""
         if is_gone:
             self.channel.disable()
 
     def step(
         self, alerts: Mapping[str, StoredAlert], now: int, silenced: Collection[str], acknowledged: Collection[str] = ()
     ) -> set[str]:
-        """Deliver alerts without an outbox. Return the keys of those that have changed."""
+        """Run one delivery step for alerts that have no outbox, and return the keys of the alerts that changed."""
         changed = self.take(alerts, now)
         changed |= self.prepare(alerts, now, lambda ident: self.backlog(alerts[ident], ident in silenced), acknowledged)
         self.dispatch()
@@ -128,17 +128,17 @@ class Line:
 
     @property
     def leaving(self) -> set[str]:
-        """The keys of the alerts that the outstanding request is about."""
+        """The keys of the alerts in the request that is being sent."""
         return {request.ident for request in self._requests}
 
     def wants(self, alert: StoredAlert) -> bool:
-        """Whether this receiver gets such alerts."""
+        """Whether the alert's route and this receiver's filters select the receiver for the alert."""
         if alert.is_summary:
             return self.name in alert.receivers
         return not mismatch(self.name, self._options, alert.tenant, alert.contract, alert.cause, alert.receivers)
 
     def backlog(self, alert: StoredAlert, is_silenced: bool) -> Backlog:
-        """See `condition_backlog`."""
+        """Return what this receiver has not been sent yet about an alert on a condition, such as DRIFT."""
         return condition_backlog(alert, self.name, self.wants(alert), is_silenced, self.renewed)
 
     def prepare(
@@ -173,7 +173,7 @@ class Line:
         now: int,
         complete: Callable[[str, AlertNotification], AlertNotification],
     ) -> None:
-        """Make the live messages of these alerts show what is failing now."""
+        """Update the Slack bot's messages for these open alerts, so that they show what is failing now."""
         if self._threads is None:
             return
         leaving = self.leaving
@@ -191,7 +191,7 @@ class Line:
         self._prepared = None
 
     def take(self, alerts: Mapping[str, StoredAlert], now: int, wait_s: float = 0) -> set[str]:
-        """Record the response, if it has arrived or arrives in time. Return the keys of the alerts that changed."""
+        """Record the receiver's response, waiting up to `wait_s` for it. Return the keys of the alerts that changed."""
         answer = self.channel.answer(wait_s)
         requests = self._requests
         if answer is None or not requests:
@@ -240,7 +240,10 @@ class Line:
     def _render(
         self, alerts: Mapping[str, StoredAlert], batch: list[tuple[_Request, AlertNotification]], now: int
     ) -> list[_Request]:
-        """Prepare the request, and return what it covers. A message that cannot be rendered is set aside."""
+        """Format a batch of notifications as one request, and return the messages that it contains.
+
+        A message that cannot be formatted is skipped and retried later.
+        """
         if len(batch) > 1:
             with suppress(Exception):  # The loop below reports the message that has caused it.
                 self._prepared = cast("BatchKind", self._kind).post_all([news for _, news in batch], now)
@@ -255,18 +258,21 @@ class Line:
         return [request for request, _ in rendered[-1:]]
 
     def _mark_as_leaving(self, alert: StoredAlert, request: _Request) -> bool:
-        """Record that the receiver may get the message, and return whether that has changed the alert."""
+        """Before sending, record in the alert that the message may have been delivered.
+
+        Return True if the alert changed.
+        """
         _, before, message, _ = request
         if not is_repeat(before, message):
             alert.told[self.name] = replace(message, how="doubtful")
             return True
         if before is not None and message.open and self._kind.rhythm.is_reopened:
-            alert.told[self.name] = replace(before, has_stray_request=True)  # The response can take this back.
+            alert.told[self.name] = replace(before, has_stray_request=True)  # The response can clear this flag again.
             return True
         return False
 
     def _apply(self, alert: StoredAlert, request: _Request, answer: Answer, verdict: Verdict, fault: str) -> bool:
-        """Record a response in an alert, and return whether that is worth a write."""
+        """Record a receiver's response in an alert. Return True if the alert has changed enough to be stored again."""
         known = _stored(alert, self.name)
         alert.faults = {name: text for name, text in {**alert.faults, self.name: fault}.items() if text}
         if verdict is Verdict.TAKEN:
@@ -286,7 +292,10 @@ class Line:
         backlog: Callable[[str], Backlog],
         acknowledged: Collection[str],
     ) -> list[_Request]:
-        """Choose the next message or batch. One that keeps failing or only repeats another must not delay the rest."""
+        """Choose the most urgent message or batch.
+
+        Messages that keep failing or are only repeats go after the others.
+        """
         due = []
         rhythm = self._kind.rhythm
         tick = self._tick()
@@ -310,13 +319,15 @@ class Line:
         return [request for _, _, request in nsmallest(size, (row for row in due if row[1] == size))]
 
     def _split(self, requests: list[_Request]) -> None:
-        """Halving the batch finds a message that the receiver rejects, and a size that it accepts."""
+        """Retry a rejected batch at half the size, to isolate a rejected message or find a size that the receiver
+        accepts.
+        """
         for request in requests:
             identity = request.message.identity
             self._pauses[request.ident] = _Pause(0, self._tick(), identity, True, (len(requests) + 1) // 2)
 
     def _with_stray_request(self, request: _Request) -> _Request:
-        """Remember from message to message that an earlier request may still arrive."""
+        """Carry `has_stray_request` over to the next message if an earlier, unanswered opening may still arrive."""
         before = request.before
         if before is None or not self._kind.rhythm.is_reopened:
             return request

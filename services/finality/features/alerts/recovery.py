@@ -25,18 +25,23 @@ class Recovery(NamedTuple):
 
 
 class Recoveries:
-    """Applies the outbox's rules to the notes. `attach` must be called for every `Notes` before `find`."""
+    """Finds open alerts whose jobs have all recovered, using the stored misses and the outbox's rules.
+
+    `attach` must be called for every `Notes` before `find`.
+    """
 
     def __init__(self) -> None:
         self._failing = Derived(_failing_misses, MISSES)
 
     def attach(self, notes: Notes) -> None:
-        """Have these notes maintain the indexes."""
+        """Register the miss indexes that `find` needs with `notes`."""
         _MISSES_OF_ALERT.attach(notes)
         _FAILING.attach(notes)
 
     def find(self, notes: Notes, key: str, alert: StoredAlert, quiet_ms: int, now_ns: int) -> Recovery | None:
-        """The recovery of the open alert with this note key, or None while anything that it names is failing."""
+        """Return when the open alert stored under `key` recovered and will close, or None while any of its jobs is
+        failing.
+        """
         if alert.is_summary:
             return self._of_summary(notes, alert, quiet_ms, now_ns)
         if not alert.has_misses:

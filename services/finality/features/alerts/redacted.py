@@ -14,7 +14,10 @@ __all__ = ["redacted_alert", "redacted_news"]
 
 
 def redacted_alert(alert: StoredAlert, notes: Notes, now: int) -> StoredAlert:
-    """The alert as it may be listed. Its labels come from its runs, so they are hidden too. now: ms UTC."""
+    """Return the alert with its redacted jobs' text hidden. `now` is in ms UTC.
+
+    The alert's labels come from its runs, so they are hidden too.
+    """
     if not any(job and REDACTIONS.get(notes, job.job, now * 10**6) for job in (alert.root, *alert.worst)):
         return alert
     alert = replace(alert, profile=replace(alert.profile, tags=()))
@@ -23,7 +26,10 @@ def redacted_alert(alert: StoredAlert, notes: Notes, now: int) -> StoredAlert:
 
 
 def redacted_news(news: AlertNotification, notes: Notes, now: int) -> AlertNotification:
-    """The notification as it may be sent. Its top cause could quote a hidden label."""
+    """Return the notification with its redacted jobs' text hidden.
+
+    The top cause is dropped, as it may quote a label.
+    """
     jobs = tuple(_shown(job, notes, now) for job in news.jobs)
     root = news.root and _shown(news.root, notes, now)
     top_cause = news.top_cause if (jobs, root) == (news.jobs, news.root) else ""

@@ -32,7 +32,9 @@ def closing_of(row: Listed, comment: str) -> Closing:
 
 
 def exactly(name: str) -> str:
-    """The pattern that matches only this name, so that a name such as `*` cannot reach other tenants."""
+    """Escape a name as a glob pattern that matches only itself, so that a name such as `*` cannot reach other
+    tenants.
+    """
     return re.sub(r"[*?[]", r"[\g<0>]", name)
 
 

@@ -57,9 +57,10 @@ _PRECISE_NS = 120 * 10**9  # A deadline that was missed by less is shown with it
 
 
 def unmet_in_words(expected: Mapping[str, str], actual: Mapping[str, str], deadline_ns: int = 0) -> list[str]:
-    """A clause for each unmet requirement, the most important first. Those that only follow from another are left out.
+    """Describe each unmet requirement as a readable clause, the most important first.
 
-    `deadline_ns` is when the run had to end, or 0 if that is unknown.
+    Requirements that are unmet only as a consequence of another are left out. `deadline_ns` is when the run had to end,
+    or 0 if that is unknown.
     """
     phase = actual.get("phase", "")
     has_ended = not phase or phase in ENDED or phase == "CONFLICT"
@@ -164,7 +165,7 @@ def _bound(item: str, expected: str) -> str:
 
 
 def _number(actual: str, expected: str) -> str:
-    """A value with thousands separators. It keeps three more digits than its limit, so that the two still differ."""
+    """Format a value with thousands separators, and with three more decimals than its limit so that the two differ."""
     found = _NUMBER.match(actual)
     if found is None:
         return actual

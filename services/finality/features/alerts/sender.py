@@ -41,7 +41,7 @@ def retry_pause_ms(attempt: int, answer: Answer) -> int:
 
 
 class Senders:
-    """The senders of one process. A sender lasts while it has an open channel."""
+    """Keeps one shared sender for each receiver in the process. A sender lasts while it has an open channel."""
 
     def __init__(self) -> None:
         self._lock = Lock()
@@ -50,9 +50,10 @@ class Senders:
     def channel(
         self, name: str, options: ReceiverOptions, kind: Kind, route: Route | None, clock: Clock, tenant: str = ""
     ) -> Channel:
-        """Open a channel to a receiver. Changed settings get a new sender, which is not disabled.
+        """Open a channel to a receiver. If its settings have changed, it gets a new sender, which is not disabled.
 
-        The channels of one `tenant` share a turn, so that its many destinations do not delay those of another.
+        The sender schedules requests round-robin by `tenant`, so that one tenant's many destinations do not delay
+        another's.
         """
         with self._lock:
             sender = self._senders.get(name)
@@ -67,7 +68,7 @@ class Channel:
 
     def __init__(self, sender: _Sender, tenant: str = "") -> None:
         self.tenant = tenant
-        self.is_sending = False  # A request has been given, and its response has not been taken yet.
+        self.is_sending = False  # A request has been submitted, and its response has not been collected yet.
         self._sender = sender
         self._is_closed = False
 
@@ -78,7 +79,7 @@ class Channel:
 
     @property
     def awaits_response(self) -> bool:
-        """Whether its request is in flight. One that waits for its turn or for a rate limit is not."""
+        """Whether the channel's request is in flight, as opposed to queued or held back by a rate limit."""
         return self.is_sending and not self._sender.is_queued(self)
 
     def disable(self) -> None:
@@ -86,31 +87,36 @@ class Channel:
         self._sender.is_disabled = True
 
     def is_ready(self) -> bool:
-        """Return whether a request may be given now."""
+        """Whether the channel can accept another request now."""
         return not self.is_sending and self._sender.accepts(self)
 
     def is_within_budget(self, count: int) -> bool:
-        """Return whether this many messages can be sent individually. Without a budget, they are always batched."""
+        """Whether the receiver's rate budget allows `count` separate requests now.
+
+        Without a budget, messages are batched.
+        """
         return self._sender.free_requests() >= count
 
     def recall(self, ages_ms: Iterable[int]) -> None:
-        """Count the requests that were sent this long ago by an earlier process, unless this one has sent any."""
+        """Initialize the rate budget from the ages of an earlier process's requests, unless this process has
+        sent any.
+        """
         self._sender.recall(ages_ms)
 
     def give(self, post: Post, attempt: int) -> None:
-        """Send a request when it is this channel's turn. `attempt` counts the requests for the same message."""
+        """Queue a request for sending. `attempt` counts the requests for the same message."""
         self.is_sending = True
         self._sender.enqueue(self, post, attempt)
 
     def answer(self, wait_s: float = 0.0) -> Answer | None:
-        """Return the response once, or None if there is none within this time."""
+        """Return the response to the channel's request exactly once, or None if it does not arrive within `wait_s`."""
         answer = self._sender.collect(self, wait_s if self.is_sending else 0.0)
         if answer is not None:
             self.is_sending = False
         return answer
 
     def share_disabled_state(self, notes: Notes, now_ns: int) -> None:
-        """Take the disabled state from the notes, or store it there, so that other processes obey it too."""
+        """Synchronize the receiver's disabled state with the notes topic, so that other processes observe it too."""
         sender = self._sender
         stored = UNWANTED.get(notes, sender.name, now_ns)
         if stored is None and not sender.is_disabled:
@@ -122,14 +128,17 @@ class Channel:
             UNWANTED.put(notes, sender.name, own, now_ns)
 
     def close(self) -> None:
-        """Drop a request that has not left yet. This never waits for the receiver."""
+        """Close the channel and drop any request that has not been sent yet. Does not wait for the receiver."""
         if not self._is_closed:
             self._is_closed = True
             self._sender.release(self)
 
 
 class _Sender:
-    """Sends the requests of its channels one at a time, taking the tenants in turn. Times are monotonic."""
+    """Sends the requests of all channels to one receiver, one at a time and round-robin by tenant.
+
+    Times are monotonic.
+    """
 
     def __init__(self, name: str, options: ReceiverOptions, kind: Kind, route: Route | None, clock: Clock) -> None:
         self.name = name

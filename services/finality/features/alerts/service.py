@@ -1,7 +1,7 @@
-"""Runs the outbox: it loads and stores the state in the notes, and delivers the messages that are due.
+"""Runs job alerting: it loads and stores the outbox's state in the notes topic, and delivers the due messages.
 
-Misses are stored before their alerts, and both before a request leaves. A cursor is stored some seconds later, so a
-crash cannot leave it ahead of them.
+Misses are stored before their alerts, and both before a request is sent. A log cursor is stored some seconds later, so
+a crash cannot leave it ahead of them.
 """
 
 from __future__ import annotations
@@ -104,7 +104,7 @@ class Alerting:
         self._route = receiver_route(options)
         self._top_cause = top_cause
         self._last_step = 0
-        # A destination's line is made later, when its receiver's key file may no longer be readable.
+        # A destination's delivery queue is created later, when its receiver's key file may no longer be readable.
         self._keyed = {
             name: replace(row, key=key_of(name, row), key_file="") for name, row in options.receivers.items()
         }
@@ -126,7 +126,9 @@ class Alerting:
 
     @property
     def outbox(self) -> Outbox:
-        """The state machine. It is loaded on first use, and again after another validator has written."""
+        """The alert state machine. It is loaded on first use, and again after another validator has changed
+        its state.
+        """
         if self._outbox is None or self._revision != self._notes_revision():
             self._store()
             now = self._clock.wall_ns()
@@ -142,16 +144,20 @@ class Alerting:
         return self._clock.wall_ns() // 10**6
 
     def retry_refused(self, renewed: Mapping[str, int]) -> None:
-        """Send again what each of these receivers refused before this time in ms UTC, when its settings changed.
+        """Resend the messages that receivers rejected before their settings changed.
 
-        What a team's destination has refused is not sent again, because no setting can correct that.
+        `renewed` maps each receiver to the time of that change, in ms UTC. Messages that a team's destination rejected
+        are not resent, because no setting can correct that.
         """
         for line in self._lines:
             line.renewed = renewed.get(line.name, 0)
 
     @_locked
     def routed(self, problem: Problem) -> Problem:
-        """Keep the receivers of its route that exist. If none does, the alert goes to all, so that it is not lost."""
+        """Remove unknown receivers from a problem's route.
+
+        If none is left, the alert goes to all, so that it is not lost.
+        """
         unknown = set(problem.receivers).difference(self._routable, self._unknown)
         for name in sorted(unknown):
             text = f"contract {problem.tenant}/{problem.contract} routes alerts to {name!r}, which is not configured"
@@ -183,7 +189,7 @@ class Alerting:
 
     @_locked
     def only(self, cause: str, jobs: Collection[str], unknown: Collection[tuple[str, str]] = ()) -> None:
-        """Clear this condition for all jobs except `jobs`.
+        """Clear the condition `cause`, such as DRIFT, for all jobs except `jobs`.
 
         The alerts of the contracts in `unknown` are left unchanged.
         """
@@ -195,34 +201,41 @@ class Alerting:
 
     @_locked
     def conditions(self, cause: str) -> dict[tuple[str, str], str]:
-        """One job of each tenant and contract that has this condition according to the open alerts."""
+        """Return one job key for each (tenant, contract) that has an open alert with this cause."""
         alerts = [one for one in self.outbox.alerts.values() if one.cause == cause and not one.is_summary]
         return {(one.tenant, one.contract): one.worst[0].job for one in alerts if one.worst}
 
     @_locked
     def set_affected(self, cause: str, job: str, series: Collection[str]) -> None:
-        """Record which series cause the condition that `job` represents."""
+        """Set the affected series of the open alerts with this cause that contain `job`."""
         name = short_name(job)
         self.outbox.clear_conditions(cause, lambda alert: name in alert.jobs and alert.set_affected(series))
 
     @_locked
     def close_contracts(self, until: Mapping[tuple[str, str], int], reason: str) -> None:
-        """Close the problems of each tenant and contract that were known by its time, in ms UTC."""
+        """Close contracts' misses and conditions. `until` maps each (tenant, contract) to a cutoff time in ms UTC."""
         self.outbox.close_contracts(until, reason, self.now())
 
     @_locked
     def close_budget(self, job: str, reason: str) -> None:
-        """See `Outbox.close_budget`."""
+        """Close the error budget alert that was raised for `job`, because all misses that burn the budget are
+        dismissed.
+        """
         self.outbox.close_budget(job, reason, self.now())
 
     @_locked
     def met(self, tenant: str, contract: str, at: int) -> None:
-        """A run met this contract at `at`, in ns UTC. That recovers the earlier misses that have no series."""
+        """Record that a run met the contract at `at` (ns UTC), which recovers its earlier misses that have no
+        series.
+        """
         self.outbox.succeeded((tenant, "", contract), "", at // 10**6 - 1, self.now())
 
     @_locked
     def step(self, tells: bool = True) -> None:
-        """Call this a few times a second. With `tells` false, another validator sends and this one only follows."""
+        """Update the alerts, store them, and send the notifications that are due. Call this a few times a second.
+
+        If `tells` is false, another validator is sending, and this one only reads the shared state.
+        """
         self._followed.follow()
         now = self.now()
         if not tells:
@@ -264,17 +277,17 @@ class Alerting:
         return any(channel.awaits_response for channel in channels)
 
     def receivers(self) -> list[ReceiverHealth]:
-        """How the delivery to each receiver is going, and which tenants have a destination that fails."""
+        """Return the delivery health of each receiver, and an entry for each tenant that has a failing destination."""
         own = [self._destinations.health_with(line.health)._replace(is_disabled=line.is_gone) for line in self._lines]
         return [*own, *self._destinations.problems]
 
     @_locked
     def cursors(self) -> dict[int, Mark]:
-        """The last job entry of each partition that the outbox has processed."""
+        """Return, for each certified log partition, the cursor of the last entry that the outbox has processed."""
         return self._stored_cursors() | self._cursors
 
     def move_cursor(self, partition: int, cursor: Mark) -> None:
-        """Record that the outbox has processed every entry up to this one."""
+        """Record that the outbox has processed the partition's entries up to `cursor`."""
         self._cursors[partition] = cursor
 
     def start_cursor(self, partition: int, cursor: Mark) -> None:
@@ -282,11 +295,11 @@ class Alerting:
         MARKS.put(self._notes, str(partition), cursor, self._clock.wall_ns())
 
     def marks(self) -> dict[int, int]:
-        """The positions of the stored cursors."""
+        """Return the log position of each partition's stored cursor."""
         return {partition: mark.number for partition, mark in self._stored_cursors().items()}
 
     def mark(self, partition: int, number: int) -> None:
-        """Like `move_cursor`, without a chain hash."""
+        """Move a partition's cursor to the log position `number`, without a chain hash."""
         self.move_cursor(partition, Mark(number))
 
     def figures(self) -> list[Figure]:
@@ -319,7 +332,11 @@ class Alerting:
         self._followed.close()
 
     def _stand_by(self, now: int) -> None:
-        """Record the last responses, so that a switchover repeats nothing, unless a successor has already written."""
+        """Drop the in-memory state because another validator is sending.
+
+        Unless that validator has already written, first store the outstanding responses, so that a switchover repeats
+        nothing.
+        """
         is_last_writer = self._revision == self._notes_revision() and self.is_sending
         outbox = self._outbox if is_last_writer else None
         end = monotonic() + _HANDOVER_S
@@ -345,7 +362,7 @@ class Alerting:
         return self.senders.channel(receiver, options, self._kinds[receiver], self._route, self._clock, tenant)
 
     def _connect(self, receiver: str, tenant: str = "", destination: str = "") -> Line:
-        """Return the line to a receiver's own recipients, or to a tenant's destination."""
+        """Create the delivery queue for a receiver's own recipients, or for a tenant's destination."""
         name = destination or receiver
         options = self._keyed[receiver]
         kind = kind_of(receiver, options, destination)
@@ -420,7 +437,7 @@ class Alerting:
         return ALERTS.changes(self._notes) + MISSES.changes(self._notes)
 
     def _store(self) -> bool:
-        """Write what has changed, and return whether anything had."""
+        """Write the changed misses and alerts to the notes topic. Return True if there were any."""
         outbox = self._outbox
         now = self._clock.wall_ns()
         if outbox is None or not (outbox.changed or outbox.misses.changed):

@@ -61,11 +61,11 @@ class Silence(msgspec.Struct, frozen=True, omit_defaults=True):
         _glob(self.contract)
 
     def covers(self, tenant: str, contract: str) -> bool:
-        """Whether its patterns match this tenant and contract."""
+        """Whether the silence's patterns match this tenant and contract."""
         return self.covers_tenant(tenant) and _glob(self.contract).matches(contract)
 
     def covers_tenant(self, tenant: str) -> bool:
-        """Whether its pattern matches this tenant."""
+        """Whether the silence's tenant pattern matches this tenant."""
         return _glob(self.tenant).matches(tenant)
 
     def until(self, now: int) -> int:
@@ -114,7 +114,7 @@ def silence_over(
     alerts: tuple[str, ...] = (),
     profile: Profile = NO_PROFILE,
 ) -> str:
-    """The ID of a silence that now covers these names or one of these alert IDs, or ""."""
+    """Return the ID of an active silence that covers this tenant, contract and series, or one of `alerts`, or ""."""
     found = (
         ident
         for ident, row in silences.items()
@@ -126,7 +126,7 @@ def silence_over(
 
 
 def silence_of_alert(silences: Mapping[str, Silence], alert: StoredAlert, now: int, ids: tuple[str, ...]) -> str:
-    """The ID of a silence if each series of the alert is covered by one, or "". `ids` are the alert's own IDs."""
+    """Return the ID of an active silence if every series of the alert is silenced, or "". `ids` are the alert's IDs."""
     if not silences:
         return ""
     found = [

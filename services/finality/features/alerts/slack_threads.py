@@ -1,7 +1,7 @@
 """Keeps one Slack message for each incident and channel, and posts later notifications in its thread.
 
-A note says where the message is and what it should show, so another validator or site can continue.
-`message_editor.py` brings Slack up to date with these notes.
+The notes topic stores where each message is and what it should show, so another validator or site can continue.
+`message_editor.py` edits the messages in Slack to match.
 """
 
 from __future__ import annotations
@@ -27,9 +27,10 @@ _DAY_NS = 86_400 * 10**9
 
 
 class LiveMessage(msgspec.Struct, frozen=True, omit_defaults=True):
-    """A message in Slack. `redacted` is what it shows once its `jobs` are redacted, if that differs.
+    """The stored state of a Slack message that may have to be edited later.
 
-    If it has the text of several jobs, `without` has the card for the redaction of only one.
+    `card` is its content, and `redacted` the content once all its `jobs` are redacted, if that differs. If it quotes
+    several jobs, `without` has the content for the redaction of each single job.
     """
 
     tenant: str
@@ -69,7 +70,11 @@ class _Outstanding(NamedTuple):
 
 
 class Threads:
-    """The threads in one channel. `name` is that of its receipts, and `receiver` the one that has the token."""
+    """Posts alerts to one Slack channel, with one thread for each incident.
+
+    `name` is the receiver or destination under which deliveries are recorded, and `receiver` is the receiver that has
+    the bot token.
+    """
 
     def __init__(self, name: str, receiver: str, bot: SlackBot, notes: Notes) -> None:
         self._name = name
@@ -94,7 +99,7 @@ class Threads:
         return self._bot.message(reply.card, known.ts)
 
     def record(self, answer: Answer, now: int) -> None:
-        """Store what the response to the last request has changed."""
+        """Update the stored Slack messages from the response to the last post."""
         if self._outstanding is None:
             return
         key, head, reply = self._outstanding
@@ -131,12 +136,15 @@ class Threads:
         return replace(message, is_open=news.is_open, gist=_gist(news) if news.is_open else "")
 
     def _continues(self, known: LiveMessage, news: AlertNotification) -> bool:
-        """An ending whose response was lost is repeated in the same thread."""
+        """Whether the notification belongs in the thread of `known`.
+
+        So does a repeated ending whose response was lost.
+        """
         is_here = (known.receiver, known.channel) == (self._receiver, self._bot.channel)
         return is_here and (known.is_open or (known.turn == news.turn and not news.is_open))
 
     def _retire(self, key: str, now: int) -> None:
-        """The message gets no more replies, but it may still need an edit."""
+        """Stop using a Slack message as a thread head, but keep its record because it may still need an edit."""
         if (known := MESSAGES.get(self._notes, key, now * 10**6)) is not None:
             MESSAGES.put(self._notes, f"{key}/{known.ts}", replace(known, is_open=False), now * 10**6)
             MESSAGES.delete(self._notes, key, now * 10**6)
@@ -157,14 +165,19 @@ class Threads:
 
 
 def _gist(news: AlertNotification) -> str:
-    """A hash of the card. It leaves out what is not worth an edit, such as how often one series has failed."""
+    """Hash the content of a Slack message, ignoring what is not worth an edit, such as how often a series has
+    failed.
+    """
     number = 1 if news.series else news.number
     card = card_of(news._replace(reminder=0, is_update=False, top_cause="", budget_figures=(), number=number))
     return sha256(msgspec.json.encode(card)).hexdigest()[:8]
 
 
 def _as_if_redacted(news: AlertNotification, jobs: tuple[str, ...], now: int) -> AlertNotification:
-    """The outbox forgets what a message said, so its redacted form is prepared when it is sent."""
+    """Return the notification as it would look if `jobs` were redacted.
+
+    This is prepared when a message is sent, because the outbox does not keep a message's content.
+    """
     notes = Notes()  # These are never stored.
     for job in jobs:
         REDACTIONS.put(notes, job, Redaction(news.tenant), now * 10**6, by="finality validator")

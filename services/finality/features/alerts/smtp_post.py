@@ -20,9 +20,11 @@ _CONTINUE, _AUTHENTICATED = 334, 235
 
 
 class Reply(NamedTuple):
-    """`code` is 0 if the server did not judge the message. `arrived` says that it may have it.
+    """The result of sending an email.
 
-    It has accepted the message for all recipients except those that it `deferred` or `rejected`.
+    `code` is the SMTP reply code, or 0 if the server neither accepted nor rejected the message. `arrived` means that
+    the server may have received it. An accepted message is accepted for all recipients except the `deferred` and
+    `rejected` ones.
     """
 
     code: int
@@ -35,7 +37,7 @@ class Reply(NamedTuple):
 def smtp_post(
     url: str, message: bytes, password: str, route: Route, timeout_s: float, only: Sequence[str] = ()
 ) -> Reply:
-    """Send to the message's recipients, or to those in `only`. Never raises."""
+    """Send an email to its recipients, or only to those in `only`. Errors are returned in the `Reply`, never raised."""
     headers, is_sending = BytesHeaderParser().parsebytes(message), False
     everyone = [address for _, address in getaddresses([headers["To"]])]
     recipients = [address for address in everyone if address in only] or everyone
@@ -90,7 +92,7 @@ def _connect(url: str, password: str, route: Route, timeout_s: float) -> smtplib
 
 
 def _login(server: smtplib.SMTP, user: str, password: str) -> None:
-    """RFC 4616 asks for UTF-8, but smtplib sends only ASCII credentials."""
+    """Authenticate to the SMTP server. Unlike smtplib, this supports UTF-8 credentials, as RFC 4616 requires."""
     if (user + password).isascii():
         server.login(user, password)
         return

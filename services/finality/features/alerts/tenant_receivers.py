@@ -1,4 +1,4 @@
-"""What a tenant may know about the receivers: which it can route to, how its deliveries went, and its last test."""
+"""Provides a tenant's view of the alert receivers: which it can route to, its delivery results, and its last test."""
 
 from __future__ import annotations
 
@@ -37,7 +37,10 @@ _ADVICE = {
 
 
 class ReceiverTest(msgspec.Struct, frozen=True):
-    """`tenant` is empty for an administrator of all tenants. `at` is ms UTC. `accepted` is None during the test."""
+    """The record of a test message to a receiver.
+
+    `tenant` is empty for an administrator of all tenants. `at` is in ms UTC. `accepted` is None during the test.
+    """
 
     tenant: str
     receiver: str
@@ -56,14 +59,21 @@ RECEIVER_TESTS = Collection(
 
 
 class Deliveries(NamedTuple):
-    """By receiver: the time of its last response and whether it accepted, and the open alerts that it failed to get."""
+    """Delivery results by receiver.
+
+    `last` has the time of each receiver's last response and whether it accepted the message. `undelivered` counts the
+    open alerts that could not be delivered to it.
+    """
 
     last: dict[str, tuple[int, bool]]
     undelivered: Counter[str]
 
 
 def routable(options: AlertOptions, tenants: frozenset[str] | None) -> dict[str, ReceiverOptions]:
-    """The receivers that can get job alerts of these tenants. None gives all that have recipients."""
+    """Return the receivers that can get these tenants' job alerts.
+
+    For None, return all that have their own recipients.
+    """
 
     def serves(receiver: ReceiverOptions, own: frozenset[str]) -> bool:
         takes_job_alerts = not receiver.causes or not {"SYSTEM", "CHANGE"}.issuperset(receiver.causes)
@@ -74,7 +84,9 @@ def routable(options: AlertOptions, tenants: frozenset[str] | None) -> dict[str,
 
 
 def explained(fault: str) -> str:
-    """Return the status or the error code of a fault with its meaning. The rest could quote the site's settings."""
+    """Reduce a delivery error to its status or code and an explanation, since the full text could reveal site
+    settings.
+    """
     code = match[0] if (match := _CODE.match(fault)) else "no response"
     return f"{code} ({_ADVICE[code]})" if code in _ADVICE else code
 
@@ -104,7 +116,7 @@ def destination_problems(
 
 
 def deliveries_of(notes: Notes, sees: Callable[[str], bool], now: int) -> Deliveries:
-    """The deliveries of the stored alerts whose tenant `sees` accepts. `now` is ns UTC."""
+    """Summarize the delivery results of the stored alerts of the tenants that `sees` selects. `now` is in ns UTC."""
     found = Deliveries({}, Counter())
     for alert in ALERTS.all(notes, now).values():
         if sees(alert.tenant):

@@ -17,7 +17,7 @@ def moment(at: int) -> str:
 
 
 def readable_times(text: str) -> str:
-    """The text with each time of the form `2026-05-04T03:00Z` written as `moment` does."""
+    """Rewrite each time of the form `2026-05-04T03:00Z` in a text as `2026-05-04 03:00 UTC`."""
     return _ISO_MINUTE.sub(r"\1 \2 UTC", text)
 
 

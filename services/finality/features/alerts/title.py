@@ -36,7 +36,7 @@ _WITHOUT_RECOVERY = {"aged": "Aged out without a recovery", "closed": "Closed by
 
 
 def title_of(news: AlertNotification) -> list[str]:
-    """The parts of the title."""
+    """Return a notification's title as a list of parts, of which those at odd positions are user-supplied text."""
     if news.mark:
         return ["this is a sample alert" if news.is_open else "Resolved: the sample alert has ended"]
     if news.change is not None:
@@ -124,7 +124,7 @@ def _recovery(news: AlertNotification) -> list[str]:
 
 
 def _healthy(news: AlertNotification) -> list[str]:
-    """Only the series that have really recovered are called OK. Others may have left the alert by ageing."""
+    """Return the title parts that say what is OK again. Series that only aged out of the alert are not called OK."""
     root = news.subject
     count = len(news.recovered)
     if news.is_summary:

@@ -1,4 +1,4 @@
-"""The top cause of an alert for many runs, in one line."""
+"""Describes in one line what most of the failed runs in a large alert have in common."""
 
 from __future__ import annotations
 
@@ -31,7 +31,10 @@ class TopCauses:
         self._lines: dict[tuple[str, int, int], str] = {}
 
     def __call__(self, alert: StoredAlert) -> str:
-        """The line, or "" if there is no common cause. An index that does not respond never holds up an alert."""
+        """Return a line that names the alert's most common cause, or "".
+
+        An unresponsive index never delays an alert.
+        """
         if alert.count < _MANY or alert.cause not in ENDINGS:
             return ""
         key = (alert.id, alert.turn, alert.count)

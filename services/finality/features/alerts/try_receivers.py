@@ -103,7 +103,9 @@ def require_testable(options: AlertOptions, name: str = "", tenants: frozenset[s
 
 
 def _destination_tests(options: AlertOptions, tenants: frozenset[str] | None) -> dict[str, str]:
-    """For each receiver that has only destinations, a command that tests one which these tenants may use."""
+    """Return an example test command for each receiver that sends only to team destinations that these
+    tenants may use.
+    """
     commands: dict[str, str] = {}
     for name, row in options.receivers.items():
         for tenant, entries in row.allow.items():
@@ -115,7 +117,7 @@ def _destination_tests(options: AlertOptions, tenants: frozenset[str] | None) ->
 
 
 def sample_news(link: str, now: int, tenant: str = "test") -> AlertNotification:
-    """Return an opening that is marked as a test. `now` is ms UTC."""
+    """Build the notification of a sample alert, marked as a test. `now` is in ms UTC."""
     job = BrokenJob(f"{tenant}/finality/alerts/test/1", {"phase": "SUCCEEDED"}, {"phase": "FAILED"}, now, 1)
     return AlertNotification(
         f"test-{token_hex(12)}", 1, True, tenant, "alerts-test", "VIOLATED", 1, (job,), now, 0, link, _MARK

@@ -47,7 +47,7 @@ def state_of(run: Run) -> str:
 
 
 def what_happened(run: Run) -> str:
-    """The predicate of a sentence about a run that has missed or failed."""
+    """Return a verb phrase for what happened to a failed or missed run, such as "timed out"."""
     if run.reason == "NEVER_BEGAN":
         is_timed = run.slot and not _INTERVAL.search(run.message)
         return f"missed its {clock_time(run.slot_ns, with_seconds=True)} slot" if is_timed else "missed its slot"
@@ -55,7 +55,7 @@ def what_happened(run: Run) -> str:
 
 
 def what_missed(run: Run) -> str:
-    """The value that missed, in words. It is "" for a run that has only reported a failure."""
+    """Describe the run's most important unmet requirement, or return "" if the run has only reported a failure."""
     if run.reason == "NEVER_BEGAN":
         return _missed_slot(run)
     if run.is_repeating and run.is_overdue and run.standing_failure is None:
@@ -70,7 +70,7 @@ def what_missed(run: Run) -> str:
 
 
 def unmet_of(run: Run) -> list[str]:
-    """Each value that missed, in words. A run that never started has none, and neither has one without its entry."""
+    """Describe each unmet requirement of a run. Return [] if it never started or its expected values are not loaded."""
     if not (run.delta and run.due and run.expected) or run.reason == "NEVER_BEGAN":
         return []
     expected = {item: run.expected.get(item, "") for item in run.delta}
@@ -79,12 +79,14 @@ def unmet_of(run: Run) -> list[str]:
 
 
 def host_of(run: Run) -> str:
-    """The machine on which it ran, or "" if its source does not say."""
+    """Return the host on which the run ran, or "" if its source does not report one."""
     return next((run.labels[name] for name in _HOST_LABELS if run.labels.get(name)), "")
 
 
 def instance_of(run: Run) -> str:
-    """Its instance and its `splitBy` labels, without those that say nothing beside its host."""
+    """Format a run's instance and `splitBy` labels, leaving out the default instance and labels that repeat
+    its host.
+    """
     member = run.member
     labels = [f"{name}={value}" for name, value in member.labels if name not in _HOST_LABELS or value != host_of(run)]
     return ", ".join([member.instance, *labels] if member.instance not in ("", "default") else labels)
@@ -134,14 +136,16 @@ def join_clauses(texts: Iterable[str]) -> str:
 
 
 def one_line(text: str, longest: int) -> str:
-    """The beginning of a text, without control characters."""
+    """Truncate a text to `longest` characters, and replace its control characters with spaces."""
     short = text[:longest]
     short = short if short.isprintable() else "".join(letter if letter.isprintable() else " " for letter in short)
     return short if len(text) <= longest else short[:-1] + "…"
 
 
 def excerpt(message: str) -> str:
-    """The part of an error message that an alert keeps: printable lines in their original order, with the error."""
+    """Shorten a job's error message for an alert, keeping printable lines in their original order and the
+    error line.
+    """
     lines = without_colours(in_original_order(message)).expandtabs(4).strip("\n").split("\n")
     text = "\n".join(one_line(line.rstrip().rpartition("\r")[2], MAX_MESSAGE).rstrip() for line in lines).rstrip()
     return end_with_error(text, MAX_MESSAGE)

@@ -32,7 +32,7 @@ _Run = dict[str, Any]
 
 
 class _Dag:
-    """The part of the API that belongs to one DAG."""
+    """A client for the Airflow REST endpoints of one DAG."""
 
     def __init__(self, target: Airflow, means: ExecutionContext, name: str) -> None:
         self.name, self._http = name, means.http()
@@ -45,11 +45,11 @@ class _Dag:
             self._headers = {"Authorization": f"Bearer {answer.object_with('Airflow', 'access_token')['access_token']}"}
 
     def ask(self, path: str, body: Any = None, accepted: tuple[int, ...] = ()) -> Answer:
-        """A query, or with a body a dry run."""
+        """Send a request that changes nothing: a GET, or a dry-run POST if `body` is given."""
         return self._http.ask("GET" if body is None else "POST", self._place + path, self._headers, body, accepted)
 
     def change(self, method: str, path: str, body: Any, accepted: tuple[int, ...] = ()) -> Answer:
-        """A request that changes something."""
+        """Send a mutating request to one of the DAG's endpoints."""
         return self._http.change(method, self._place + path, self._headers, body, accepted)
 
     def require_active(self) -> None:
@@ -70,7 +70,10 @@ class _Dag:
         return runs
 
     def run_at(self, moment: datetime, *fields: str) -> _Run | None:
-        """The run that has this millisecond in the first of these fields that matches."""
+        """Return the DAG run whose timestamp equals `moment` to the millisecond, or None.
+
+        `fields` are tried in order.
+        """
         for field in fields:
             last = moment + _MS - timedelta(microseconds=1)
             if runs := self.runs(**{f"{field}_gte": moment.isoformat(), f"{field}_lte": last.isoformat()}):
@@ -109,7 +112,10 @@ def _trigger(trigger: AirflowTrigger, dag: _Dag, means: ExecutionContext) -> str
 
 
 def _logical_date(dag: _Dag, means: ExecutionContext) -> str | None:
-    """The date that gives tasks their `ds`. It must be unique in a DAG, so each further run adds a millisecond."""
+    """Choose the logical date of a triggered rerun, from which Airflow derives `ds`.
+
+    The date must be unique within a DAG, so each further attempt adds a millisecond.
+    """
     if not means.is_rerun:
         return None
     if slot := _missed_slot(means):
@@ -145,7 +151,10 @@ def _clear(clear: AirflowClear, dag: _Dag, means: ExecutionContext) -> str:
 
 
 def _run_to_clear(clear: AirflowClear, dag: _Dag, means: ExecutionContext) -> _Run:
-    """The run that the action or the job names. Only if neither names one, the newest that failed."""
+    """Return the DAG run that the action or the job identifies.
+
+    If neither identifies one, return the newest failed run.
+    """
     if clear.run:
         run, wanted = dag.run(means.text(clear.run)), f"run {means.text(clear.run)}"
     elif moment := _missed_slot(means) or _run_date(means):
@@ -160,14 +169,20 @@ def _run_to_clear(clear: AirflowClear, dag: _Dag, means: ExecutionContext) -> _R
 
 
 def _own_dags(means: ExecutionContext) -> list[str]:
-    """The possible DAGs of a whole run, longest first. Its name is NAMESPACE.DAG, and both parts may contain dots."""
+    """Return the candidate DAG IDs of a job that is a whole DAG run, longest first.
+
+    The job's name is NAMESPACE.DAG, and both parts may contain dots.
+    """
     parts = means.order.name.split(".") if means.values["kind"] == "run" else []
     names = [".".join(parts[first:]) for first in range(1, len(parts))]
     return [name for name in names if re.fullmatch(r"\w[\w.-]*", name)][:_MOST_DAGS]
 
 
 def _missed_slot(means: ExecutionContext) -> datetime | None:
-    """The slot of the validator's placeholder job, which its key has under every fold version."""
+    """Return the scheduled time if the job is a placeholder for a missed run, or None.
+
+    The time is parsed from the job key, which contains it under every fold version.
+    """
     if means.values["instance"] == "expected":
         with suppress(ValueError):
             return datetime.strptime(means.values["id"].rpartition("@")[2], "%Y-%m-%dT%H:%M%z")

@@ -102,7 +102,7 @@ class ExecutionContext:
         return {"Authorization": f"Bearer {text}"} if text else {}
 
     def is_since_request(self, moment: object) -> bool:
-        """Whether a target's RFC 3339 time lies in or after the second in which the request was made."""
+        """Whether the RFC 3339 time `moment` is in or after the second in which the action was requested."""
         try:
             return datetime.fromisoformat(str(moment)).timestamp() >= int(self.order.time) // 10**9
         except ValueError:
@@ -117,7 +117,10 @@ class ExecutionContext:
         return self._run(words, "", env or {})
 
     def attempt(self, words: Sequence[str], folder: str, env: Mapping[str, str], keeps_open: Sequence[int] = ()) -> Ran:
-        """Run a program that changes something, whatever its exit code. keeps_open: descriptors that it inherits."""
+        """Run a program that has side effects, and return its result even if it fails.
+
+        The program inherits the file descriptors in `keeps_open`.
+        """
         self.told.append(" ".join([repr(word) if " " in word or not word else word for word in words]))
         if self.is_rehearsal:
             self._require(words[0])
@@ -132,9 +135,9 @@ class ExecutionContext:
         marks: Sequence[str] = (),
         keeps_open: Sequence[int] = (),
     ) -> Ran:
-        """Run a program, and return the end of its output. marks: the variables that carry the mark of a rerun.
+        """Run a program, and return the end of its output. Raises `Refused` if it is not allowed or fails.
 
-        Raises `Refused` for one that may not run, or ends with an error.
+        `marks` lists the environment variables that receive the rerun mark, which links the new job to this request.
         """
         secrets = {} if self.is_rehearsal else {name: secret_text(secret) for name, secret in (env or {}).items()}
         ran = self.attempt(

@@ -75,7 +75,7 @@ def _write(http: Http, method: str, place: str, headers: Mapping[str, str], body
 
 
 def _copy_of(answer: Answer, means: ExecutionContext) -> dict[str, Any]:
-    """The Job without its owner, status and selector. Its texts are not searched for placeholders."""
+    """Return a Job's manifest without its owner, status and selector. Placeholders in it are not substituted."""
     job, uid = answer.object_with("Kubernetes", "metadata", "spec"), means.values["id"]
     if _UID.fullmatch(uid) and _part(job, "metadata").get("uid") != uid:
         raise Refused(f"the Job {means.order.name} has been replaced by another Job of that name")
@@ -89,7 +89,7 @@ def _copy_of(answer: Answer, means: ExecutionContext) -> dict[str, Any]:
 
 
 def _new_job(manifest: dict[str, Any], means: ExecutionContext) -> dict[str, Any]:
-    """The manifest with its name and marks, and without what the API server generates for each Job."""
+    """Prepare a Job manifest for creation: set its name and rerun label, and remove server-generated fields."""
     job = {"apiVersion": "batch/v1", "kind": "Job", **manifest}
     job.pop("status", None)
     metadata, spec = _part(job, "metadata"), _part(job, "spec")

@@ -27,7 +27,7 @@ _CLOCK_MARGIN_S = 3_600
 
 
 class _Commands:
-    """Slurm's programs. They raise `Away` if a daemon does not answer."""
+    """Runs Slurm's command-line programs. The methods raise `Away` if a Slurm daemon does not respond."""
 
     def __init__(self, target: Slurm, means: ExecutionContext) -> None:
         self._means = means
@@ -36,11 +36,11 @@ class _Commands:
         self._env |= {name: secret_text(secret) for name, secret in target.env.items()}
 
     def has(self, program: str) -> bool:
-        """Whether the configuration allows it."""
+        """Whether the configuration allows this Slurm program."""
         return self._means.may_run(self._folder + program)
 
     def look(self, program: str, *words: str) -> Ran:
-        """Run a query. It prints times as Unix seconds."""
+        """Run a read-only Slurm command, with times printed as Unix seconds."""
         try:
             ran = self._means.look([self._folder + program, *words], self._env | {"SLURM_TIME_FORMAT": "%s"})
         except TimedOut as error:
@@ -50,7 +50,7 @@ class _Commands:
         return ran
 
     def change(self, program: str, *words: str) -> str:
-        """Run a command that must succeed."""
+        """Run a mutating Slurm command, and return the end of its output. Raises `Away` or `Refused` if it fails."""
         try:
             ran = self._means.attempt([self._folder + program, *words], "", self._env)
         except TimedOut as error:
@@ -82,7 +82,7 @@ def slurm(target: Slurm, means: ExecutionContext) -> str:
 
 
 def _requeue(ident: str, commands: _Commands, means: ExecutionContext) -> str:
-    """ident: a job's ID, or that of one run of a `scrontab` job."""
+    """Requeue a Slurm job that has ended. `ident` is a job ID, or the ID of one run of a `scrontab` job."""
     if not re.fullmatch(r"[0-9]+([_+][0-9]+)?(@[0-9]+)?", ident):
         raise Refused(f"{ident[:60]!r} is not the ID of one Slurm job; check requeue")
     job = ident.partition("@")[0]

@@ -17,10 +17,10 @@ __all__ = ["merge_budget", "stands_for_others"]
 def merge_budget(
     alert: StoredAlert, alerts: Mapping[str, StoredAlert], misses: MissTable, audience: Callable[[str], tuple[str, ...]]
 ) -> Miss | None:
-    """Exclude from a budget alert the receivers that are already notified of the incident.
+    """Merge an error budget alert into the incident of the miss that burns the budget, to avoid a second notification.
 
-    Return the record that mentions the budget in that incident. A receiver that accepts only budget alerts gets the
-    incident's first one.
+    Receivers that are already notified of the incident are excluded from `alert`. Return a record that mentions the
+    budget in that incident, or None. A receiver that accepts only budget alerts gets the incident's first one.
     """
     cause = misses.latest("subject", alert.worst[0].job) if alert.worst else None
     if cause is None:
@@ -50,12 +50,15 @@ def merge_budget(
 
 
 def stands_for_others(alert: StoredAlert, alerts: Mapping[str, StoredAlert]) -> bool:
-    """Whether this alert replaced, for one of its receivers, the alert of another budget that is still burning."""
+    """Whether some receiver got this budget alert in place of the alert of another budget that is still burning."""
     return any(other.count and alert.told.keys() & other.covered for other in _siblings(alert, alerts).values())
 
 
 def _anchor(cause: Miss, alerts: Mapping[str, StoredAlert], misses: MissTable) -> Miss:
-    """A miss below its threshold has no alert, but its root or a miss that follows from it may have opened one."""
+    """Return the miss whose incident a budget alert should join, which is normally `cause`.
+
+    A miss below its failure threshold has no alert, but a linked upstream or downstream miss may have opened one.
+    """
     links = [link for link in (cause.subject, *cause.links) if cause.below and not link.startswith(absent_link(""))]
     related = (one for link in links for one in misses.find("link", (cause.tenant, link)))
     return next((one for one in related if _is_in_open_alert(one, alerts)), cause)

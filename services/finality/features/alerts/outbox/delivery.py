@@ -42,14 +42,19 @@ class Backlog(NamedTuple):
 
 
 def update_at(told: DeliveryState, joined: int, is_dependant: bool) -> int:
-    """When a miss that joined a known alert is sent."""
+    """Return when to send the update about a miss that joined, at the time `joined`, an alert that the
+    receiver knows.
+    """
     is_hourly = is_dependant or len(told.updates) >= _PROMPT_UPDATES
     earliest = told.updates[-1] + _HOUR_MS if told.updates and is_hourly else 0
     return max(joined + (_DEPENDANT_MS if is_dependant else _SERIES_MS), earliest)
 
 
 def condition_backlog(alert: StoredAlert, name: str, is_wanted: bool, is_silenced: bool, renewed: int) -> Backlog:
-    """The backlog of an alert about a present condition, such as DRIFT. It is not sent once it is over."""
+    """Return what a receiver has not been sent yet about an alert on an ongoing condition, such as DRIFT.
+
+    Such an alert is not sent once its condition is over.
+    """
     told = alert.told.get(name)
     if is_silenced or not is_wanted or not alert.is_open or alert.summary or name in alert.covered:
         return Backlog(is_silenced=is_silenced)
@@ -101,7 +106,7 @@ def next_message(
 
 
 def is_repeat(before: DeliveryState | None, message: DeliveryState) -> bool:
-    """Whether the message has the ID of the one before."""
+    """Whether `message` repeats the receiver's previous message, and so has the same ID."""
     return before is not None and before.how != "refused" and before.identity == message.identity
 
 
@@ -111,7 +116,10 @@ def _is_past_condition(alert: StoredAlert) -> bool:
 
 
 def _opening(alert: StoredAlert, backlog: Backlog, rhythm: Rhythm, now: int) -> DeliveryState:
-    """If the alert is already over, people get only its ending, and programs get its opening first."""
+    """Return the delivery state for a receiver's first message about an alert.
+
+    If the alert is already over, people get only its ending, and programs get its opening first.
+    """
     is_open = alert.is_open or not rhythm.is_human
     turn = alert.turn - (is_open != alert.is_open)
     told = DeliveryState(is_open, "taken", turn, alert.count, now, covers=backlog.covers, labels=backlog.labels)

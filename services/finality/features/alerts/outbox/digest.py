@@ -36,7 +36,7 @@ class _Digest(NamedTuple):
 
 
 def describe_alert(alert: StoredAlert, misses: Collection[Miss]) -> None:
-    """Set the fields that lists show. Earlier releases continue from the same fields after a rollback."""
+    """Set an alert's display fields from its misses. Earlier releases rely on the same fields after a rollback."""
     runs = _without_budgets(misses)
     counted = [miss for miss in runs if _counts(miss)] or runs
     digest = _digest(counted, runs, lambda miss: False)
@@ -57,7 +57,7 @@ def describe_alert(alert: StoredAlert, misses: Collection[Miss]) -> None:
 def describe_news(
     news: AlertNotification, alert: StoredAlert, misses: Collection[Miss], name: str, message: DeliveryState
 ) -> AlertNotification:
-    """Complete a message with the root and with the receiver's own misses."""
+    """Fill in a notification with the incident's root-cause run and the misses that concern the receiver `name`."""
 
     def is_new(miss: Miss) -> bool:
         return miss.receipts[name].is_waiting
@@ -68,7 +68,7 @@ def describe_news(
 def describe_present(
     news: AlertNotification, alert: StoredAlert, misses: Collection[Miss], name: str
 ) -> AlertNotification:
-    """Like `describe_news`, for the live message of an open alert. It shows all that is failing, new or not."""
+    """Fill in the editable Slack message of an open alert with everything that is failing, whether new or not."""
     return _described(news, alert, misses, name, alert.told[name], lambda miss: False)
 
 
@@ -114,19 +114,22 @@ def _described(
 
 
 def _has_lead(alert: StoredAlert) -> bool:
-    """Whether its title is about one run. A summary or a notice has only an owner that all its runs share."""
+    """Whether the alert's title is about one run. A summary or a notice shows only an owner that all its runs share."""
     return not alert.is_summary and alert.cause != "NOT_JUDGED"
 
 
 def _recovered_series(own: list[Miss], everything: Collection[Miss], root: BrokenJob) -> tuple[str, ...]:
-    """Those of the receiver's own series, and the root's, whose latest miss has recovered."""
+    """Return the series whose latest miss has recovered, among those of the receiver's `own` misses and the root's."""
     runs = [*own, *(miss for miss in _without_budgets(everything) if root.is_of(miss.series))]
     latest = {miss.series: miss for miss in sorted(runs, key=lambda miss: miss.missed) if miss.series}
     return tuple(name for name, miss in latest.items() if miss.why in _RECOVERED)
 
 
 def _covered(misses: Collection[Miss], name: str, message: DeliveryState) -> Collection[Miss]:
-    """A repeated message leaves out what has joined since its first attempt, because an update will bring that."""
+    """Return the misses that a message covers. A retry omits those that joined after its first attempt.
+
+    A later update reports them.
+    """
     own = [miss for miss in misses if name in miss.receipts and miss.receipts[name].reaches]
     later = {miss.key for miss in own if miss.receipts[name].is_waiting and miss.sequence > message.covers}
     return [miss for miss in misses if miss.key not in later] if len(later) < len(own) else misses
@@ -141,7 +144,7 @@ def _counts(miss: Miss) -> bool:
 
 
 def _digest(shown: list[Miss], everything: list[Miss], is_new: Callable[[Miss], bool]) -> _Digest:
-    """Select the runs to show.
+    """Select the runs that an alert shows, and its root-cause run.
 
     Unsent and failing runs come first, each after its root. Every series appears before a second run of any series.
     """
@@ -173,7 +176,7 @@ def _has_recovered(root: Miss, everything: list[Miss]) -> bool:
 
 
 def _roots(misses: list[Miss]) -> dict[str, Miss]:
-    """The root of an incident is its earliest miss that does not follow from an upstream run or from a child."""
+    """Map each incident to its root: the earliest miss that was not caused by an upstream run or a child run."""
     parents = {miss.parent for miss in misses}
 
     def order(miss: Miss) -> tuple[int, ...]:

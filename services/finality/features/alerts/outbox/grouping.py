@@ -30,7 +30,7 @@ _FORGOTTEN_MS = 30 * 86_400_000
 
 
 def absent_link(series: str) -> str:
-    """The link to the next miss of an upstream series whose run has no outcome or does not exist."""
+    """Return the key that links a miss to the next miss of an upstream series whose run is unfinished or absent."""
     return f"absent {series}"
 
 
@@ -47,7 +47,7 @@ def own_alert(miss: Miss) -> str:
 
 
 def alert_for(miss: Miss, misses: MissTable, alerts: Mapping[str, StoredAlert]) -> tuple[str, str]:
-    """The key of the miss's alert, and its incident."""
+    """Choose the alert that a miss joins or opens, and return the keys of that alert and of the incident."""
     is_open = partial(has_open_alert, alerts)
     if (related := next(filter(is_open, _related(miss, misses)), None)) is not None:
         return related.alert, related.incident
@@ -92,7 +92,7 @@ def _related(miss: Miss, misses: MissTable) -> Iterator[Miss]:
 
 
 def leaves_at(miss: Miss, quiet: int) -> int | None:
-    """When a miss stops holding its alert open although it has not recovered."""
+    """Return when an unrecovered miss ages out and stops keeping its alert open, or None if it does not."""
     if miss.why or miss.is_recurring or any(one.state == "silenced" for one in miss.receipts.values()):
         return None
     is_brief = miss.cause == "NOT_JUDGED" or (miss.series and not miss.by_series)
@@ -100,7 +100,7 @@ def leaves_at(miss: Miss, quiet: int) -> int | None:
 
 
 def is_held(alert: StoredAlert, own: Collection[Miss], misses: MissTable) -> bool:
-    """Whether "resolved" would mislead, because something that the alert names is failing in another alert."""
+    """Whether an alert must stay open because one of its series, or its contract, is still failing in another alert."""
     if alert.cause not in ENDINGS or ending_of(own) == "closed":
         return False
     if not alert.series and misses.find("failing contract", (alert.tenant, alert.contract, alert.receivers)):
@@ -115,9 +115,9 @@ def is_held(alert: StoredAlert, own: Collection[Miss], misses: MissTable) -> boo
 
 
 def ends_at(alert: StoredAlert, own: Collection[Miss], quiet: int, started: int = 0) -> int:
-    """When an alert without failing runs ends. It waits if it flaps, or if only an unrelated run has succeeded.
+    """Return when an alert without failing runs may end. It waits if it flaps, or if only an unrelated run succeeded.
 
-    `started` is when the validator started. The dependants' outcomes may have been waiting for that.
+    `started` is when the validator started. The outcomes of dependent runs may have been waiting for that.
     """
     if own and max(own, key=lambda miss: miss.ended).dismissal:
         return 0
@@ -130,6 +130,8 @@ def ends_at(alert: StoredAlert, own: Collection[Miss], quiet: int, started: int 
 
 
 def ending_of(own: Collection[Miss]) -> str:
-    """An alert has recovered only if the latest miss of each of its jobs has."""
+    """Return why an alert with these misses ends: "closed", "aged", or "recovered" if each job's latest miss
+    recovered.
+    """
     reasons = {miss.owner: miss.why for miss in sorted(own, key=lambda miss: miss.missed)}.values()
     return next((why for why in ("closed", "aged") if why in reasons), "recovered")

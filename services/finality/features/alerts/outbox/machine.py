@@ -1,6 +1,6 @@
-"""The state machine that turns misses, findings, silences, time and delivery results into alerts and receipts.
+"""The state machine that turns misses, conditions, silences, time and delivery results into alerts and receipts.
 
-Every input may be repeated without effect, because the log is read again after a restart. An input only marks the
+Every input may be repeated without effect, because the log is read again after a restart. An input only flags the
 alerts that it concerns, and `advance` brings those up to date.
 """
 
@@ -106,7 +106,7 @@ class Outbox:
         self.misses.add(miss)
 
     def adopt(self, ident: str, found: Collection[Miss], now: int) -> None:
-        """Give an open alert of an earlier release its misses, without notifying anyone who knows it."""
+        """Attach miss records to an open alert stored by an earlier release, without notifying its receivers again."""
         alert = self.alerts[ident]
         key = alert.summary if alert.summary in self.alerts else ident
         carrier = self.alerts[key]
@@ -126,7 +126,7 @@ class Outbox:
         self.delivered([ident, key])
 
     def unadopted(self) -> list[str]:
-        """The open alerts on misses that an earlier release has written."""
+        """Return the keys of the open alerts that an earlier release stored without records of their misses."""
         return [ident for ident, alert in self.alerts.items() if _is_unadopted(alert)]
 
     def succeeded(
@@ -177,12 +177,18 @@ class Outbox:
             self.misses.remove(miss)
 
     def withdraw(self, miss: Miss, now: int) -> None:
-        """Withdraw a notice that is no longer true. Receivers that have not been sent it will not get it."""
+        """Withdraw a notice, such as NOT_JUDGED, that is no longer true.
+
+        Receivers that have not got it yet never will.
+        """
         miss.receipts = {name: receipt for name, receipt in miss.receipts.items() if not receipt.is_waiting}
         self.end([miss], "repaired", now)
 
     def close_contracts(self, until: Mapping[tuple[str, str], int], reason: str, now: int) -> None:
-        """Close the misses that had joined by their contract's time, and the conditions that only it defines."""
+        """Close contracts' misses and their BUDGET, PROBE and AT_RISK alerts.
+
+        `until` maps each (tenant, contract) to a cutoff time. Problems that appeared later stay open.
+        """
         for miss in [miss for miss in self.misses.all.values() if not miss.why and miss.cause in ENDINGS]:
             if miss.joined <= until.get((miss.tenant, miss.contract), -1):
                 miss.dismissal = reason
@@ -194,7 +200,9 @@ class Outbox:
                 self.delivered([ident])
 
     def close_budget(self, job: str, reason: str, now: int) -> None:
-        """Close the budget alert that this job represents, because all misses that burn the budget are dismissed."""
+        """Close the error budget alert that was raised for `job`, because all misses that burn the budget are
+        dismissed.
+        """
         for ident, alert in self.alerts.items():
             is_own = alert.is_open and alert.cause == "BUDGET" and alert.jobs.keys() == {short_name(job)}
             if is_own and not alert.has_misses and not stands_for_others(alert, self.alerts):
@@ -202,14 +210,16 @@ class Outbox:
                 self.delivered([ident])
 
     def reassign(self, miss: Miss, profile: Profile, route: tuple[str, ...]) -> None:
-        """The settings of a failing series have changed, so that its miss may now be for other receivers."""
+        """Update a miss's profile and route after its series' settings have changed, which may select other
+        receivers.
+        """
         if (profile, route) != (miss.profile, miss.route):
             with self.misses.editing(miss):
                 miss.profile, miss.route = profile, route
             self._touch(miss)
 
     def raise_condition(self, problem: Problem, now: int) -> None:
-        """Record a finding that lasts until `clear_conditions`, such as DRIFT."""
+        """Add a job to the alert on an ongoing condition, such as DRIFT. It stays there until `clear_conditions`."""
         names, series = (problem.tenant, problem.contract, problem.cause), problem.series if problem.by_series else ""
         ident, shared = ident_of(*names, series, problem.receivers), ident_of(*names, "", problem.receivers)
         is_shared = shared in self.alerts and short_name(problem.job) in self.alerts[shared].jobs
@@ -225,7 +235,7 @@ class Outbox:
                 self._bursts.opened(ident, alert)
 
     def clear_conditions(self, cause: str, clear: Callable[[StoredAlert], bool]) -> None:
-        """`clear` removes jobs from an open alert with this cause, and returns whether there were any."""
+        """Call `clear` on each open alert on the condition `cause`. It returns True if it changed the alert."""
         found = ((ident, one) for ident, one in self.alerts.items() if one.cause == cause and not one.is_summary)
         self.delivered([ident for ident, alert in found if alert.is_open and not alert.has_misses and clear(alert)])
 
@@ -237,13 +247,16 @@ class Outbox:
     def configure(
         self, receivers: list[Receiver], silences: Mapping[str, Silence], closings: Mapping[str, Closing]
     ) -> None:
-        """Take the state of the receivers, the silences that are in effect, and the requests to close alerts."""
+        """Set the receivers, the active silences and the requests to close alerts.
+
+        Any change re-evaluates all alerts.
+        """
         if (receivers, silences, closings) != (self._receivers, self._silences, self._closings):
             self._receivers, self._silences, self._closings = receivers, silences, closings
             self._due = dict.fromkeys(self.alerts, 0)
 
     def choose(self, choices: TeamChoices) -> None:
-        """Take the destinations that teams have chosen."""
+        """Set the destinations that teams have chosen. A change re-evaluates all alerts."""
         if choices != self.choices:
             self._due = dict.fromkeys(self.alerts, 0)
         self.choices = choices
@@ -268,11 +281,16 @@ class Outbox:
         return bool(own) and all(miss.series and miss.why in ("recovered", "repaired") for miss in own)
 
     def is_silenced(self, alert: StoredAlert, now: int) -> bool:
-        """Whether a silence covers an alert about a condition, or the incident that a budget belongs to."""
+        """Whether a silence covers this alert on a condition or, for a budget alert, the incident that it
+        belongs to.
+        """
         return bool(silence_of_alert(self._silences, alert, now, (alert.id, alert.incident or alert.id)))
 
     def advance(self, now: int, guard: Callable[[str], AbstractContextManager[object]] = nullcontext) -> None:
-        """Bring the alerts up to date. `guard` may contain an error in the alert with the given title."""
+        """Re-evaluate the alerts that have changed or are due.
+
+        Each alert is processed inside `guard(title)`, which may catch its errors so that the other alerts continue.
+        """
         for key, members in self._bursts.absorb(self.alerts, now, lambda ident: self._audience(ident, now)).items():
             for miss in [miss for ident in members for miss in self.misses.find("carrier", ident)]:
                 if not miss.why or any(receipt.is_waiting for receipt in miss.receipts.values()):
@@ -409,7 +427,10 @@ class Outbox:
             self._due[ident] = due
 
     def _follow(self, ident: str, alert: StoredAlert, now: int) -> int | None:
-        """End an open alert if it is over. Otherwise return when time alone can change it."""
+        """End an open alert if it is over.
+
+        Otherwise return when it must be checked again, or None if only an input matters.
+        """
         if alert.is_summary:
             drop_ended_members(ident, alert, self.alerts)
         if not alert.has_misses:

@@ -27,7 +27,7 @@ class MissTable:
         self._groups: dict[tuple[_By, object], dict[str, Miss]] = {}
 
     def find(self, by: _By, value: object) -> ValuesView[Miss]:
-        """The matching misses, in the order of their last edit."""
+        """Return the misses that have `value` in the index `by`, in the order of their last edit."""
         return self._groups.get((by, value), {}).values()
 
     def latest(self, by: _By, value: object) -> Miss | None:
@@ -44,7 +44,7 @@ class MissTable:
         self.failing_series[miss.tenant] += self._is_only_failure(miss)
 
     def remove(self, miss: Miss) -> None:
-        """Forget a miss. Its note expires without a write."""
+        """Remove a miss from memory. Its stored record expires without a write."""
         del self.all[miss.key]
         self.failing_series[miss.tenant] -= self._is_only_failure(miss)
         for group in _groups_of(miss):

@@ -11,7 +11,7 @@ __all__ = ["notices_in"]
 
 
 def notices_in(notes: Notes, now: int) -> dict[str, Notice]:
-    """What became of the earliest miss of each job that still has a record."""
+    """Return, by job key, whether and how soon anyone was notified of the job's earliest stored miss."""
     misses = sorted(MISSES.all(notes, now).values(), key=lambda miss: -miss.missed)
     return {miss.run.job: _notice_of(miss) for miss in misses if miss.cause in ENDINGS}
 

@@ -18,7 +18,7 @@ _PENDING = Receipt("pending")
 
 
 class Receiver(NamedTuple):
-    """A receiver as the outbox sees it.
+    """An alert receiver's settings and status, as the outbox needs them.
 
     `options` is None if it has been removed. `renewed` is when its settings last changed. A team's destination has
     `is_chosen`, and the options of the receiver that allows it.
@@ -31,7 +31,7 @@ class Receiver(NamedTuple):
     is_chosen: Callable[[Miss], bool] | None = None
 
     def wants(self, miss: Miss) -> bool:
-        """Whether its filters and the contract's route select it, or else whether a team has chosen it."""
+        """Whether the receiver should get this miss: by its filters and the contract's route, or by a team's choice."""
         if self.is_chosen is not None:
             return self.is_chosen(miss)
         return self.options is not None and any(
@@ -41,7 +41,7 @@ class Receiver(NamedTuple):
 
 
 def why_unmatched(miss: Miss, receivers: Sequence[Receiver]) -> str:
-    """A sentence for each of the first receivers of the miss's tenant, none of which wants it."""
+    """Explain why no receiver matched a miss, with one sentence for each of the tenant's first five receivers."""
     about = miss.tenant, miss.contract, miss.cause, miss.route, miss.profile
     known = [(one.name, one.options) for one in receivers if one.options is not None]
     own = [(name, options) for name, options in known if miss.tenant in (options.tenants or (miss.tenant,))]
@@ -51,7 +51,10 @@ def why_unmatched(miss: Miss, receivers: Sequence[Receiver]) -> str:
 def receipts_of(
     alert: StoredAlert, misses: Sequence[Miss], receiver: Receiver, silenced: Mapping[str, str], now: int, quiet: int
 ) -> dict[str, Receipt]:
-    """The receipts that change, by the key of their miss. `silenced` has the silence of each miss that has one."""
+    """Recompute one receiver's receipts for an alert's misses, and return those that change, by miss key.
+
+    `silenced` maps the key of each silenced miss to its silence's ID.
+    """
     name, told, changes = receiver.name, alert.told.get(receiver.name), {}
     # For each job, the earliest run start from which the receiver knows that it is failing.
     known: dict[object, int] = {}
@@ -106,7 +109,7 @@ def _decide(alert: StoredAlert, miss: Miss, receiver: Receiver, silence: str, is
 
 
 def backlog_of(alert: StoredAlert, misses: Sequence[Miss], name: str, silenced: Mapping[str, str]) -> Backlog:
-    """When the receiver's next opening or update is due."""
+    """Return when a receiver's next opening or update for an alert is due, and which misses it would cover."""
     own = [miss for miss in misses if name in miss.receipts]
     told, waiting = alert.told.get(name), [miss for miss in own if miss.receipts[name].is_waiting]
     if not waiting:
@@ -133,7 +136,7 @@ def backlog_of(alert: StoredAlert, misses: Sequence[Miss], name: str, silenced: 
 
 
 def _follows(miss: Miss, roots: Container[tuple[str, bool]]) -> bool:
-    """Whether the miss follows from a root that the receiver knows.
+    """Whether the miss is a consequence of a root-cause run that the receiver has already been notified of.
 
     The root's own miss is new information even if the incident is known.
     """
@@ -143,5 +146,8 @@ def _follows(miss: Miss, roots: Container[tuple[str, bool]]) -> bool:
 
 
 def _root(upstream: BrokenJob) -> tuple[str, bool]:
-    """Identify a root and whether it is unfinished. Its actual miss is new to a receiver that knew it as unfinished."""
+    """Return a root-cause run's key and whether it is unfinished.
+
+    The flag is part of its identity, because its actual miss is new to a receiver that knew it only as unfinished.
+    """
     return upstream.job, upstream.what == UNFINISHED

@@ -42,7 +42,11 @@ class Receipt(msgspec.Struct, frozen=True, omit_defaults=True):
 
 
 class Miss(msgspec.Struct, omit_defaults=True):
-    """A run that missed its contract. A burning budget in an incident and a slot in a gap use the same record."""
+    """The stored record of a run that missed its contract, with its notification state for each receiver.
+
+    The same record is used for an error budget mentioned in an incident, and for a scheduled run that an outage left
+    not judged.
+    """
 
     tenant: str
     contract: str
@@ -80,7 +84,7 @@ class Miss(msgspec.Struct, omit_defaults=True):
     # The outbox sets the remaining fields.
     key: str = ""
     incident: str = ""
-    alert: str = ""  # The key of its alert's note, and that alert's turn.
+    alert: str = ""  # The storage key of its alert, and that alert's turn.
     turn: int = 0
     carrier: str = ""  # The key of the alert or summary that delivers it.
     joined: int = 0
@@ -96,30 +100,35 @@ class Miss(msgspec.Struct, omit_defaults=True):
 
     @property
     def subject(self) -> str:
-        """What it is about. There is one record for each subject."""
+        """The miss's unique subject: its job key, prefixed with the cause for a budget or a notice."""
         if self.is_key_reused:
             return f"earlier {self.key}"
         return self.run.job if self.cause in ENDINGS else f"{self.cause} {self.run.job}"
 
     @property
     def kept_until(self) -> int:
-        """When its record is dropped, or 0 while it is failing. A run that is still open needs it for its outcome."""
+        """When the record expires, or 0 while the miss is failing.
+
+        It is kept longer if its run still awaits an outcome.
+        """
         awaits_outcome = self.is_open or self.is_provisional
         return self.ended and self.ended + (_OPEN_RETENTION_MS if awaits_outcome else RETENTION_MS)
 
     @property
     def scope(self) -> tuple[str, str, str]:
-        """The runs that can recover it: those of its series, or else those of its contract."""
+        """The group of runs whose success can recover the miss: its tenant and series, or else its tenant and
+        contract.
+        """
         return self.tenant, self.series, "" if self.series else self.contract
 
     @property
     def owner(self) -> tuple[object, ...]:
-        """Equal for the misses of one recurring job that have the same receivers."""
+        """A grouping key that is equal for all misses of one recurring job that have the same receivers."""
         return self.tenant, self.contract, self.series, self.member, self.route, self.cause in ENDINGS or self.cause
 
 
 def miss_of(problem: Problem) -> Miss:
-    """A miss that is related to no other."""
+    """Build the record of a miss from a problem, without links to other misses."""
     miss = Miss(problem.tenant, problem.contract, problem.cause, described(problem), problem.since // 10**6)
     miss.series, miss.member, miss.route = problem.series, problem.member, problem.receivers
     miss.by_series, miss.remind, miss.fingerprint = problem.by_series, problem.remind_ms, fingerprint(problem)

@@ -28,7 +28,7 @@ class Bursts:
         self._summaries: dict[tuple[object, ...], str] = {}
 
     def opened(self, ident: str, alert: StoredAlert) -> None:
-        """Count an alert about a series."""
+        """Count a newly opened series alert towards its tenant's burst threshold."""
         self._times.setdefault(alert.tenant, deque(maxlen=_MOST + 1)).append(alert.opened)
         self._loose.setdefault(alert.tenant, {})[ident] = alert.opened
 
@@ -67,7 +67,7 @@ class Bursts:
 
 
 def drop_ended_members(ident: str, summary: StoredAlert, alerts: Mapping[str, StoredAlert]) -> None:
-    """Keep the open members, and show one run of each of the first few."""
+    """Remove ended alerts from a summary, and show one run from each of the first few remaining ones."""
     known = {key: alerts[key] for key in summary.members if key in alerts}
     summary.most = max(summary.most, len(known))
     summary.members = tuple([key for key, one in known.items() if one.is_open and one.summary == ident])

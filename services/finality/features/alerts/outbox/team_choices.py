@@ -14,7 +14,10 @@ __all__ = ["NO_CHOICES", "TeamChoices"]
 
 
 class TeamChoices(NamedTuple):
-    """The notes on destinations at one time, by ID. They are not copied into misses, so a change applies at once."""
+    """A snapshot of the destinations that teams have chosen for their series and contracts, by ID.
+
+    The choices are not copied into misses, so a change applies at once.
+    """
 
     choices: Mapping[str, Choice]
 

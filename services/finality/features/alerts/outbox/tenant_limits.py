@@ -39,7 +39,9 @@ class OpenAlerts:
 
 
 def limit_series(miss: Miss, misses: MissTable) -> None:
-    """If too many series are failing, count the miss of a further one under its contract and its receivers."""
+    """Limit a tenant's failing series: beyond the limit, group a new series' miss by its contract and receivers
+    instead.
+    """
     is_new = miss.series and miss.cause in ENDINGS and not miss.why and not misses.find("failing", miss.scope)
     if is_new and misses.failing_series[miss.tenant] >= MAX_FAILING_SERIES:
         miss.series, miss.member, miss.by_series, miss.is_recurring = "", "", False, False
@@ -47,7 +49,10 @@ def limit_series(miss: Miss, misses: MissTable) -> None:
 
 
 def redundant_record(miss: Miss, misses: MissTable, alerts: Mapping[str, StoredAlert], limit: int) -> Miss | None:
-    """At the tenant's limit of records, the one that this miss replaces. The miss takes over its state."""
+    """Return the earlier record that `miss` must replace because the tenant is at its record limit, or None.
+
+    `miss` is modified to take over that record's state.
+    """
     last = misses.latest("owner", miss.owner)
     if last is None or len(misses.find("tenant", miss.tenant)) < limit or (miss.below and not last.below):
         return None

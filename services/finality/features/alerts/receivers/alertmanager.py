@@ -34,11 +34,14 @@ class Alertmanager:
         self.url = url.rstrip("/").removesuffix(_PATH) + _PATH
 
     def post(self, news: AlertNotification, now: int, lasts: int = 5 * _MINUTE) -> Post:
-        """See `Kind`. lasts: how long an open alert stays unless it is sent again, in ms."""
+        """Build the request for one alert.
+
+        Alertmanager expires an open alert after `lasts` ms unless it is sent again.
+        """
         return Post(self.url, encode([self._alert(news, now, lasts)]))
 
     def post_all(self, batch: Sequence[AlertNotification], now: int) -> Post:
-        """See `BatchKind`."""
+        """Build one request that carries several alerts."""
         return Post(self.url, encode([self._alert(news, now, 5 * _MINUTE) for news in batch]))
 
     def _alert(self, news: AlertNotification, now: int, lasts: int) -> dict[str, object]:

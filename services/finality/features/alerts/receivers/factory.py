@@ -20,7 +20,10 @@ __all__ = ["key_of", "kind_of"]
 
 
 def kind_of(name: str, options: ReceiverOptions, destination: str = "") -> Kind:
-    """A receiver, ready to send to its own recipients or to a destination. Raises `UsageError` for an unusable key."""
+    """Build a receiver from its settings, to send to its own recipients or to `destination`.
+
+    Raises `UsageError` for an unusable key.
+    """
     key = key_of(name, options)
     recipients = (destination,) if destination else options.recipients
     try:

@@ -25,7 +25,9 @@ class Verdict(Enum):
 
 
 class Budget(NamedTuple):
-    """After `free` requests within `window` ms, further ones are `gap` ms apart and combine all that is due."""
+    """A receiver's rate budget. After `free` requests within `window` ms, messages are batched and sent `gap`
+    ms apart.
+    """
 
     free: int
     window: int
@@ -55,7 +57,7 @@ class Rhythm(NamedTuple):
 
 
 class Kind(Protocol):
-    """A receiver as configured."""
+    """The interface of a configured receiver, which formats requests and classifies responses."""
 
     @property
     def rhythm(self) -> Rhythm:
@@ -69,7 +71,7 @@ class Kind(Protocol):
 
 
 class BatchKind(Kind, Protocol):
-    """A receiver whose `rhythm.batch` is more than 1."""
+    """The interface of a receiver that accepts several messages in one request (`rhythm.batch` is more than 1)."""
 
     def post_all(self, batch: Sequence[AlertNotification], now: int) -> Post:
         """Return one request for several messages."""

@@ -33,7 +33,7 @@ class Mail:
         self._recipients = recipients
 
     def post(self, news: AlertNotification, now: int) -> Post:
-        """See `Kind`. `smtp_post` reads the envelope from the message's headers."""
+        """Build the email for a notification. `smtp_post` reads the envelope from its headers."""
         message = EmailMessage(SMTP.clone(cte_type="7bit"))
         domain = self._sender.rpartition("@")[2]
         first = f"<{news.id}.{news.turn - 1 + news.turn % 2}.0@{domain}>"
@@ -48,7 +48,9 @@ class Mail:
         return Post(self.url, message.as_bytes(), secret=self._password)
 
     def verdict(self, answer: Answer) -> Verdict:
-        """The status is SMTP's reply code."""
+        """Classify an SMTP reply code: 2xx is accepted, 5xx is rejected unless it concerns the login, and the rest is
+        retried.
+        """
         if 200 <= answer.status < 300:
             return Verdict.TAKEN
         return Verdict.REFUSED if answer.status >= 500 and answer.status not in _OUR_SETTINGS else Verdict.LATER

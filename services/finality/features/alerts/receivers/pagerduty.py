@@ -29,7 +29,7 @@ class PagerDuty:
         self._key = key
 
     def post(self, news: AlertNotification, now: int) -> Post:
-        """See `Kind`."""
+        """Build the PagerDuty event that triggers or resolves the alert."""
         event = {
             "routing_key": self._key,
             "dedup_key": news.id,
@@ -38,7 +38,7 @@ class PagerDuty:
         return Post(self.url, encode(event | (self._payload(news) if news.is_open else {})), secret=self._key)
 
     def verdict(self, answer: Answer) -> Verdict:
-        """See `Kind`."""
+        """Classify PagerDuty's response by its HTTP status."""
         return verdict_of(answer)
 
     def _payload(self, news: AlertNotification) -> dict[str, object]:

@@ -13,7 +13,7 @@ __all__ = ["PluginReceiver"]
 
 
 class PluginReceiver:
-    """See `Kind`."""
+    """A receiver that passes alerts to a plugin."""
 
     rhythm = Rhythm()
 
@@ -21,10 +21,10 @@ class PluginReceiver:
         self._plugin = plugin
 
     def post(self, news: AlertNotification, now: int) -> Post:
-        """See `Kind`."""
+        """Build the plugin call for a notification, with the same JSON document as a webhook."""
         alert = {"id": webhook_id(news), **json.loads(webhook_body(news))}
         return Post(f"plugin://{self._plugin}", json.dumps(alert).encode())
 
     def verdict(self, answer: Answer) -> Verdict:
-        """See `Kind`."""
+        """Classify the plugin's reply, which has been mapped to an HTTP status."""
         return verdict_of(answer)

@@ -35,7 +35,7 @@ class Slack:
         self.url = url
 
     def post(self, news: AlertNotification, now: int) -> Post:
-        """See `Kind`."""
+        """Build the webhook request that posts a notification as a Slack message."""
         lines = [title_markup(news)]
         lines += [f"{label}: {_code(text)}" for label, text in brief_of(news)]
         changes = news.change.lines if news.change else []
@@ -51,12 +51,12 @@ class Slack:
         return Post(self.url, encode({"text": "\n".join(lines + runbook), "parse": "none"}), secret=self.url)
 
     def verdict(self, answer: Answer) -> Verdict:
-        """See `Kind`."""
+        """Classify Slack's response by its HTTP status."""
         return verdict_of(answer)
 
 
 def title_markup(news: AlertNotification) -> str:
-    """Return the title in Slack's markup, with users' text made inert."""
+    """Return the title in Slack's markup, with user-supplied text escaped."""
     return "".join(_code(part) if at % 2 else part for at, part in enumerate(news.title_parts))
 
 

@@ -78,7 +78,7 @@ class SlackBot:
         self._token = token
 
     def post(self, news: AlertNotification, now: int) -> Post:
-        """See `Kind`."""
+        """Build the request that posts a notification as a new message, outside any thread."""
         return self.message(card_of(news))
 
     def message(self, card: Card, thread: str = "") -> Post:
@@ -93,7 +93,7 @@ class SlackBot:
         return self._request("chat.update", arguments, ("chat.update", _EDIT_GAP_MS))
 
     def verdict(self, answer: Answer) -> Verdict:
-        """See `Kind`."""
+        """Classify a Web API response by its HTTP status and Slack's error code."""
         if answer.status != 200:
             return Verdict.REFUSED if verdict_of(answer) is Verdict.REFUSED else Verdict.LATER
         if answer.posted is not None:

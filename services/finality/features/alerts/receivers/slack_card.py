@@ -1,8 +1,8 @@
-"""What a message of the Slack bot shows, and its form in the Web API.
+"""Builds the content of the Slack bot's messages, and converts it to the Web API's format.
 
-Users' text is sent as `text` elements of `rich_text` blocks, in which Slack reads no markup, mention or link. Only an
-attachment can have a colour. The buttons are an attachment's link buttons, because Slack shows a warning beside a Block
-Kit button unless the app has a public endpoint for interactions.
+User-supplied text is sent as `text` elements of `rich_text` blocks, in which Slack reads no markup, mention or link.
+Only an attachment can have a colour. The buttons are an attachment's link buttons, because Slack shows a warning beside
+a Block Kit button unless the app has a public endpoint for interactions.
 
 Source: Slack's references "Rich text block", "Legacy secondary message attachments" and "chat.postMessage".
 """
@@ -33,7 +33,10 @@ _MAX_NOTIFICATION = 3_000
 
 
 class Card(msgspec.Struct, frozen=True, omit_defaults=True):
-    """`notification` is the title in Slack's markup. Rows and links are pairs of a label and a text or URL."""
+    """The content of a Slack bot message.
+
+    `notification` is the title in Slack's markup. Each row is a label and a text, and each link a label and a URL.
+    """
 
     title: str
     notification: str
@@ -44,7 +47,7 @@ class Card(msgspec.Struct, frozen=True, omit_defaults=True):
 
 
 def card_of(news: AlertNotification, *, shows_error: bool = True) -> Card:
-    """Return the card of a message. It has no link that a job has supplied."""
+    """Build the Slack message content for a notification. It includes no link that a job has supplied."""
     rows = [("", line) for line in news.change.lines] if news.change else brief_of(news)
     if len(rows) > _MAX_ROWS:
         rows = [*rows[:_MAX_ROWS], ("", f"and {len(rows) - _MAX_ROWS} more")]
@@ -85,7 +88,7 @@ def content_of(card: Card, acknowledged_by: str = "") -> dict[str, Any]:
 
 
 def _past_problem(root: BrokenJob, shown: list[str]) -> list[tuple[str, str]]:
-    """Return the rows that describe the past problem. The ending replaces the opening, so it keeps the missed value."""
+    """Return the rows that tell what was wrong in an ended alert, whose message overwrites the opening in Slack."""
     missed = next(iter(root.unmet), "")
     if root.reason == root.error or any(missed in text for text in shown):
         return []

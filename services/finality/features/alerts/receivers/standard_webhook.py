@@ -44,7 +44,7 @@ class StandardWebhook:
             raise UsageError(f"a webhook key must be {_PREFIX} followed by 24 to 64 random bytes in base64")
 
     def post(self, news: AlertNotification, now: int) -> Post:
-        """See `Kind`."""
+        """Build the signed webhook request for a notification."""
         ident, second, body = webhook_id(news), now // 1000, webhook_body(news)
         signed = hmac.digest(self._secret, f"{ident}.{second}.".encode() + body, sha256)
         headers = {
@@ -72,7 +72,7 @@ def webhook_body(news: AlertNotification) -> bytes:
 
 
 def _change_body(change: Change) -> bytes:
-    """An entry of the audit trail, with as many of its fields as fit."""
+    """Encode an audit trail entry as a webhook body, with as many changed fields as fit the size limit."""
     while True:
         data = {**msgspec.to_builtins(change), "at": iso(change.at), "summary": change.summary}
         body = encode({"type": "finality.change", "timestamp": iso(change.at), "data": data})
@@ -82,7 +82,7 @@ def _change_body(change: Change) -> bytes:
 
 
 def _body(news: AlertNotification) -> bytes:
-    """The whole alert, with as many jobs as fit."""
+    """Encode an alert as a webhook body, with as many jobs as fit the size limit."""
     jobs = [{**msgspec.to_builtins(job), "since": iso(job.since), "link": news.link_of(job.job)} for job in news.jobs]
     affected = list(news.affected)
     data = {

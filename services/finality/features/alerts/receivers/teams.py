@@ -36,7 +36,7 @@ class Teams:
         self.url = url
 
     def post(self, news: AlertNotification, now: int) -> Post:
-        """See `Kind`."""
+        """Build the request that posts a notification as an Adaptive Card."""
         title = _text(news.title, weight="Bolder", color="Attention" if news.is_open else "Good")
         jobs = list(map(_text, news.details if news.change else map(": ".join, brief_of(news))))
         page = ("Open in Finality" if news.link else "Open the run", news.only_link)
@@ -60,7 +60,7 @@ class Teams:
             lines.pop()
 
     def verdict(self, answer: Answer) -> Verdict:
-        """See `Kind`."""
+        """Classify the workflow's response by its HTTP status."""
         return verdict_of(answer)
 
 

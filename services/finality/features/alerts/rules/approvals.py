@@ -22,7 +22,11 @@ _AWAITING = Index(ORDERS, lambda row: row.state == "awaiting approval" or None)
 
 
 class Approvals:
-    """The requests of one contract share an alert. Its routes do not apply, because they are meant for failures."""
+    """Raises APPROVAL alerts for action requests that wait for a person.
+
+    The requests of one contract share an alert. The contract's routes do not apply, because they are meant for
+    failures.
+    """
 
     def __init__(
         self,
@@ -61,7 +65,9 @@ class Approvals:
                 self._reported[job] = ident
 
     def _is_moot(self, request: Done) -> bool:
-        """Whether the job is dismissed, in which case the executor would withdraw the request even after approval."""
+        """Whether the job is excused, paused or retired, so that the executor would withdraw the request even if
+        approved.
+        """
         registry = self._alerting.registry
         row = self._jobs.job(request.job) if registry.dismissals and not request.requested_by else None
         return row is not None and bool(registry.dismissal(row.run))

@@ -1,4 +1,4 @@
-"""Finds the runs whose outcome waits only for actions that start no rerun. Their notification does not wait."""
+"""Finds runs that will certainly miss because their pending actions start no rerun, so that they can alert at once."""
 
 from __future__ import annotations
 
@@ -20,11 +20,11 @@ __all__ = ["certain_misses"]
 
 
 class _ProvisionalRow(Row):
-    """The entry of an open run, read as the outcome that will follow. Its end is at most the time of that entry."""
+    """An open run's index row, presented as if it had its certain outcome. It ends no later than its latest entry."""
 
     @property
     def run(self) -> Run:
-        """The run with that outcome."""
+        """The run with its pending outcome filled in."""
         run = super().run
         end = str(changed_ms(self.place) * 10**6) if run.phase in ENDED else ""
         return replace(with_pending_miss(run), outcome=pending_cause(run), end=end)
@@ -33,7 +33,7 @@ class _ProvisionalRow(Row):
 def certain_misses(
     jobs: IndexReader, actions: KnownActions | None, contract_of: Callable[[Run], Contract | None]
 ) -> Iterator[Row]:
-    """Each of these runs, with the outcome that it will get."""
+    """Yield the runs that wait only for actions that start no rerun, each with the outcome that it will get."""
     if actions is None or all(one.rerun for own in actions.tenants.values() for one in own.values()):
         return
     for row in jobs.ask(waiting_runs):

@@ -59,7 +59,9 @@ class Budgets:
         self._is_running, self._next_at = False, 0
 
     def watch(self, contracts: Iterable[Contract]) -> None:
-        """Start a round over the contracts that have an objective, unless one is still running."""
+        """Queue a check of each contract that has an objective, unless the previous round of checks is still
+        running.
+        """
         if self._is_running:
             return
         wanted = {(one.tenant, one.name): one for one in contracts if one.objective is not None}
@@ -72,7 +74,7 @@ class Budgets:
         self._burning = {place: job for place, job in self._alerting.conditions("BUDGET").items() if place in wanted}
 
     def step(self) -> None:
-        """Check as many contracts as the time allows."""
+        """Check the error budgets of queued contracts, as far as the limit on query time allows."""
         while self._queue and (began := self._clock.monotonic_ns()) >= self._next_at - _BURST:
             contract = self._queue.popleft()
             try:

@@ -17,7 +17,11 @@ __all__ = ["ManagedMisses"]
 
 
 class ManagedMisses:
-    """Reviews all failing misses after a start and after each change of the notes. It stores nothing."""
+    """Closes or reroutes unresolved misses in the alert outbox when excuses, pauses, retirements or series settings
+    change.
+
+    It also runs at startup, and persists no state of its own.
+    """
 
     def __init__(
         self, jobs: IndexReader, alerting: Alerting, problem: Callable[[str, Row], Problem], failed: SetAside
@@ -28,11 +32,16 @@ class ManagedMisses:
         self._dismissals = self._settings = 0
 
     def review_soon(self) -> None:
-        """Request a review after an excused run was read, because the misses that its excuse closes may be new too."""
+        """Make the next step reapply all dismissals.
+
+        Reading an excused run may have added misses that its excuse closes.
+        """
         self._dismissals = 0
 
     def step(self) -> None:
-        """Review the misses if anything has changed."""
+        """Close or reroute the unresolved misses if dismissals or series settings have changed, or the outbox was
+        reloaded.
+        """
         dismissals, settings = self._registry.dismissals, SETTINGS.changes(self._registry.notes)
         if not (dismissals or settings):
             return
