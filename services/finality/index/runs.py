@@ -88,7 +88,7 @@ class Run(msgspec.Struct, gc=False):
 
     @property
     def miss(self) -> str:
-        """The cause under which it alerts if it is a miss, or ""."""
+        """Why the run is a miss (VIOLATED, EXPIRED or UNPROVEN), or "" if it is not one."""
         if self.carried_miss is not None:
             return self.carried_miss
         if self.outcome == "SATISFIED":
@@ -127,12 +127,12 @@ class Run(msgspec.Struct, gc=False):
 
     @property
     def member(self) -> Member:
-        """Its instance, and its values of the labels in its contract's `splitBy`."""
+        """The member of its series that the run belongs to: its instance and its values of the `splitBy` labels."""
         return member_of(self.job, self.labels, self.split, bool(self.split and self.miss))
 
     @property
     def member_key(self) -> str:
-        """The stored form of `member`."""
+        """The run's series member (instance and `splitBy` labels) as the JSON text that the index stores."""
         if self.split or EXPECTED in self.job:
             return self.member.key
         return _unsplit_member_key(self.job.rpartition("/")[0])
@@ -227,7 +227,7 @@ class Run(msgspec.Struct, gc=False):
 
     @property
     def own_search_text(self) -> str:
-        """`search_text` without the name of its `group`."""
+        """The searchable text without the series name, which the index stores once for each series."""
         group = self.group
         texts = [text for text in (self.name, self.series, self.message) if text and text != group]
         return searchable("\n".join(dict.fromkeys(texts))) if texts else ""
@@ -283,7 +283,7 @@ class History(Protocol):
         """The first runs from `span[0]` towards `span[1]`, both included, ordered by `began` and then by key."""
 
     def member_runs(self, tenant: str, series: str, member: Member, span: tuple[int, int], limit: int) -> Sequence[Run]:
-        """Like `runs`, but only those whose member overlaps this one."""
+        """Return runs like `runs`, but only those whose instance and `splitBy` labels are compatible with `member`."""
 
     def has(self, job: str) -> bool:
         """Whether the job is still known."""

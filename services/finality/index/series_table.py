@@ -49,7 +49,7 @@ def adopt_missed(base: Database, tenant: str, run: Run) -> None:
 
 
 def rank_of(row: MemberRow) -> int:
-    """The rank of a member's state."""
+    """Return the urgency of a series member's state, where lower is more urgent."""
     return rank_of_state(row.state)
 
 

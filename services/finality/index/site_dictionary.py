@@ -34,7 +34,7 @@ _ROLLBACK_S = 6 * 3_600  # An index of form 5 stays readable for the previous re
 
 
 class SiteDictionary:
-    """Chooses the dictionary for one writer."""
+    """Chooses, and periodically trains, the zstd dictionary with which one index writer compresses entries."""
 
     def __init__(self, base: Database) -> None:
         self._base = base

@@ -26,7 +26,10 @@ class SplitLabels:
         self._retry_at: dict[str, int] = {}
 
     def __call__(self, version: str) -> tuple[str, ...]:
-        """The label names. Raises `DependencyError` while Kafka is unreachable."""
+        """Return the `splitBy` label names of a contract version.
+
+        Raises `DependencyError` while Kafka is unreachable.
+        """
         if version not in self._labels and self._clock.monotonic_ns() >= self._retry_at.get(version, 0):
             for given in self._tail.read(self._site):
                 if given.command.op in ("contract", "rollout"):

@@ -23,12 +23,12 @@ class SqliteFile(sqlite3.Connection):
     hidden: Collection[str] = ()
 
     def execute_each(self, sql: str, rows: Iterable[Sequence[Any]]) -> Iterator[Rows]:
-        """See `Database`."""
+        """Run a query once for each row of values."""
         return (self.execute(sql, values) for values in rows)
 
     @contextmanager
     def reading(self, limit_s: float) -> Iterator[None]:
-        """See `Database`."""
+        """Open a transaction that reads one snapshot of the index. Raises `Retry` after `limit_s`."""
         deadline = time.monotonic() + limit_s
         try:
             self.set_progress_handler(lambda: time.monotonic() > deadline, _STEPS)
@@ -44,19 +44,19 @@ class SqliteFile(sqlite3.Connection):
 
     @contextmanager
     def writing(self) -> Iterator[None]:
-        """See `Database`."""
+        """Open a transaction that excludes all other writers."""
         self.execute("begin immediate")
         with self:
             yield
 
     def index_texts(self, jobs: Sequence[tuple[int, Texts | None, Texts | None]]) -> None:
-        """See `Database`."""
+        """Update the full-text tables for jobs whose searchable texts have changed."""
         sqlite_search.index_texts(self, jobs)
 
     def with_tags(self, tags: Sequence[str]) -> Candidates:
-        """See `Database`."""
+        """Return the SQL that selects the jobs with all of these label or parent tags."""
         return sqlite_search.with_tags(tags)
 
     def with_text(self, texts: Sequence[str]) -> Candidates:
-        """See `Database`."""
+        """Return the SQL that selects a superset of the jobs that contain one of these lowercase texts."""
         return sqlite_search.with_text(self, texts)

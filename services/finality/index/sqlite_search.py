@@ -47,13 +47,13 @@ def index_texts(base: Database, jobs: _Changes) -> None:
 
 
 def with_tags(tags: Sequence[str]) -> Candidates:
-    """See `Database`."""
+    """Return the full-text query that selects the jobs with all of these label or parent tags."""
     wanted = " AND ".join(map(_quoted, tags))
     return Candidates("tags cross join jobs on jobs.id = tags.rowid", "tags.tags match ?", [wanted])
 
 
 def with_text(base: Database, texts: Sequence[str]) -> Candidates:
-    """See `Database`."""
+    """Return the query that selects a superset of the jobs whose key, text or series contains one of these texts."""
     if not shares_texts(base):
         return Candidates("words cross join jobs on jobs.id = words.rowid", "words match ?", [_any_of(base, texts)])
     own_texts = [*texts, *filter(None, (_start_of_id(base, text) for text in texts))]
@@ -83,7 +83,7 @@ def _update_prefixes(base: Database, jobs: _Changes) -> None:
 
 
 def _start_of_id(base: Database, text: str) -> str:
-    """The rest of a text that begins in a known prefix and continues in an ID, from the slash on. Otherwise ""."""
+    """Return the part of a search text from its last slash on, if the text before it ends a known key prefix, or ""."""
     start, slash, rest = text.rpartition("/")
     if not (start and rest):
         return ""

@@ -55,7 +55,7 @@ SplitOf = Callable[[str], tuple[str, ...]]
 
 @runtime_checkable
 class _ContractLookup(Protocol):
-    """A `SplitOf` that also has whole contracts. Without one, no open attempt becomes overdue."""
+    """A lookup of whole contracts by version. An index writer without one never marks an open attempt overdue."""
 
     def contract(self, version: str) -> Contract | None:
         """The contract with this version, if it is known."""
@@ -83,7 +83,7 @@ class IndexWriter:
             self._finish_migration()
 
     def marks(self) -> dict[int, bytes]:
-        """How far each partition was read."""
+        """Return the encoded log position up to which each partition has been indexed."""
         return dict(self._base.execute("select partition, mark from marks").fetchall())
 
     def forget(self, partition: int) -> None:

@@ -43,7 +43,7 @@ class WriteSchedule:
 
     @property
     def entries(self) -> int:
-        """The number of entries that are kept for those records."""
+        """The number of log entries that are held in memory and not yet written."""
         return sum(map(len, (*self._pending.values(), *self._due)))
 
     def add(

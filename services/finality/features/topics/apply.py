@@ -64,13 +64,16 @@ class Result(NamedTuple):
 
 
 def read_catalog(context: Context) -> Catalog:
-    """The catalog, from all sites that respond. Raises `DependencyError` if none does."""
+    """Read all applied Source versions from the sites that respond. Raises `DependencyError` if none does."""
     notes = SharedNotes(_sites_of(context), Names.of(context.namespace)).notes
     return catalog_of(notes, context.sites, time.time_ns(), partial(is_allowed, context))
 
 
 def apply_changes(context: Context, active: str, changes: Sequence[Change]) -> list[Result]:
-    """Check all changes, then store them. active: the active site. Raises `UsageError` or `DependencyError`."""
+    """Validate all changes to Sources, then store them. Raises `UsageError` or `DependencyError`.
+
+    `active` is the name of the active site.
+    """
     _require_fold_version(context, active, changes)
     names, sites = Names.of(context.namespace), _sites_of(context)
     notes, away = read_notes(sites, names)

@@ -29,7 +29,7 @@ Permission = Callable[[str, str, str], bool]  # Whether a tenant may read from a
 
 
 class Version(msgspec.Struct, frozen=True, omit_defaults=True):
-    """One version of a Source, stored as a note.
+    """One version of a Source, stored in the notes topic (the compacted topic of shared state).
 
     `number` counts the versions of this Source, and `order` those of all Sources. `at` is when it was applied, in ms.
     `document` is None if the version removes the Source. `starts` has the start offsets by cluster, topic ID and
@@ -68,7 +68,7 @@ VERSIONS = Collection(
 
 
 class Applied:
-    """A version with its parsed document. sites: the names of the sites, whose clusters a document reads by default."""
+    """A Source version with its parsed document. `sites` names the sites, whose clusters it reads by default."""
 
     def __init__(self, version: Version, sites: frozenset[str], allows: Permission | None = None) -> None:
         self.version = version
@@ -145,17 +145,17 @@ class Catalog:
         return found
 
     def version_at(self, cluster: str, place: SourcePartition, offset: int) -> Applied | None:
-        """The version that reads a record, or None."""
+        """Return the Source version that applies to the record at an offset, or None."""
         return next(row for start, row in reversed(self.timeline(cluster, place)) if start <= offset)
 
     def next_read(self, cluster: str, place: SourcePartition, offset: int) -> int | None:
-        """The first offset at or after this one that a version reads, or None if there is none."""
+        """Return the first offset at or after `offset` to which any Source version applies, or None."""
         if self.version_at(cluster, place, offset) is not None:
             return offset
         return next((start for start, row in self.timeline(cluster, place) if start > offset and row), None)
 
     def free_from(self, cluster: str, place: SourcePartition) -> int | None:
-        """The offset from which no version reads a partition, or None while one reads its newest records."""
+        """Return the offset from which no Source reads a partition any more, or None if one still does."""
         free: int | None = None
         for start, row in self.timeline(cluster, place):
             free = None if row is not None else start if free is None else free
@@ -171,5 +171,5 @@ def _reading(sources: list[list[Applied]], cluster: str, place: SourcePartition,
 
 
 def catalog_of(notes: Notes, sites: Iterable[str], now_ns: int, allows: Permission | None = None) -> Catalog:
-    """The catalog in a site's notes."""
+    """Build the catalog of applied Source versions from the records of the notes topic."""
     return Catalog(VERSIONS.all(notes, now_ns).values(), sites, allows)

@@ -27,7 +27,10 @@ _LOOK_S = 2.0
 
 
 def scopes_of(catalog: Catalog, cluster: str, late: Mapping[str, str]) -> dict[str, str]:
-    """The scopes of the Sources that read the late topics, with the reasons. late: see `KafkaLagWatch.late`."""
+    """Return the tenant and source of each Source that reads a lagging topic, with the reason.
+
+    `late` maps topics to reasons, as `KafkaLagWatch.late` returns them.
+    """
     found = {}
     for topic, reason in late.items():
         for row in [catalog.owner(cluster, topic)] if topic else catalog.current():
@@ -38,7 +41,10 @@ def scopes_of(catalog: Catalog, cluster: str, late: Mapping[str, str]) -> dict[s
 
 
 class LagInExistingTopics:
-    """The `ScopedLagWatch` for existing topics. Its thread polls only while a partition leader is querying it."""
+    """Measures ingest's lag in the existing topics that Sources read, so that their deadlines can be paused.
+
+    Its thread polls only while a partition leader is querying it.
+    """
 
     def __init__(self, site: OpenSite) -> None:
         self._site = site
@@ -50,13 +56,13 @@ class LagInExistingTopics:
         self._thread: threading.Thread | None = None
 
     def held(self) -> str:
-        """See `LagWatch`."""
+        """Return why log time must pause for an existing topic, or "" if it may advance."""
         if (watches := self._current()) is None:
             return self._trouble
         return next(filter(None, [watch.held() for watch in watches.values()]), "")
 
     def behind(self) -> list[str]:
-        """See `ScopedLagWatch`."""
+        """Return the tenant and source of each Source whose topics ingest is behind on."""
         if (watches := self._current()) is None:
             return [EVERY_SOURCE]
         found: dict[str, str] = {}

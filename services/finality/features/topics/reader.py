@@ -31,7 +31,7 @@ _WORDS = 100  # the maximum number of unmapped statuses that are logged
 
 
 class MappingReader:
-    """The `GroupReader`, `SourceWatch` and `RecordMapper` for one cluster's existing topics.
+    """Reads one cluster's existing topics for ingest, and maps each record under the Source version that applies.
 
     `topics` lists the cluster's topics. `counts` counts records by tenant, Source and result, and outlives this reader.
     """
@@ -59,7 +59,10 @@ class MappingReader:
         self._listed_for: Catalog | None = None
 
     def poll(self, limit: int, timeout_s: float) -> list[RawRecord]:
-        """Records whose results are ready in `map`. Raises as the group reader and the catalog do."""
+        """Fetch and map the next records.
+
+        `map` then returns their events. Raises as the consumer and the catalog do.
+        """
         if monotonic() - self._looked_at >= _LOOK_S:
             self._subscribe(self._followed.refresh())
         for place in [place for place, since in self._paused.items() if monotonic() - since >= _LOOK_S]:
@@ -81,54 +84,56 @@ class MappingReader:
         return [raw for raw in batch if raw.place not in stopped and self._prepare(catalog, raw, stopped)]
 
     def map(self, raw: RawRecord) -> Mapped:
-        """See `RecordMapper`."""
+        """Return the events of a record from the last `poll`, or raise its `Rejected` error."""
         result = self._results[raw.place, raw.record.offset][1]
         if isinstance(result, Rejected):
             raise result
         return result
 
     def stored_at(self, raw: RawRecord) -> int:
-        """See `RecordMapper`."""
+        """Return a record's arrival time in ms: its timestamp, or when its Source version was applied if that
+        is later.
+        """
         applied = self._results[raw.place, raw.record.offset][0]
         return max(raw.record.timestamp, applied.version.at) if applied else 0
 
     def key_of(self, topic: str) -> PartitionKey:
-        """See `RecordMapper`. A built-in source keeps its setting `partition_by`."""
+        """Return how a topic's events are partitioned. A built-in source keeps its setting `partition_by`."""
         owner = self._followed.catalog.owner(self._cluster, topic)
         options = self._context.sources.get(owner.document.spec.builtin) if owner and owner.document else None
         return by_root if options is not None and options.partition_by == "root" else by_job
 
     def opened(self) -> list[tuple[SourcePartition, int]]:
-        """See `GroupReader`."""
+        """Return the partitions that were assigned since the last call, each with its resume offset."""
         return self._reader.opened()
 
     def closed(self) -> list[SourcePartition]:
-        """See `GroupReader`."""
+        """Return the partitions that were revoked or lost since the last call."""
         closed = self._reader.closed()
         for place in closed:
             self._recover(place)
         return closed
 
     def unread(self) -> dict[SourcePartition, int]:
-        """See `GroupReader`."""
+        """Return the lag in records of each assigned partition."""
         return self._reader.unread()
 
     def commit(self, offsets: Sequence[tuple[SourcePartition, int]]) -> None:
-        """See `GroupReader`."""
+        """Commit the offset at which each partition resumes."""
         self._reader.commit(offsets)
 
     def close(self) -> None:
-        """See `GroupReader`."""
+        """Leave the consumer group, and end the log conditions of paused topics."""
         for place in list(self._troubled):
             self._recover(place)
         self._reader.close()
 
     def topic_ids(self) -> Mapping[str, str]:
-        """See `SourceWatch`."""
+        """Return the latest known ID of each assigned topic."""
         return self._reader.topic_ids()
 
     def rejoin(self) -> None:
-        """See `SourceWatch`."""
+        """Release all partitions and subscribe again."""
         self._reader.rejoin()
 
     def figures(self) -> list[Figure]:

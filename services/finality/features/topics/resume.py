@@ -38,7 +38,7 @@ class Resume:
         self.stood = partial(offset_behind, site.kafka, site.names)
 
     def floor(self, catalog: Catalog, cluster: str, place: SourcePartition, offset: int) -> int:
-        """The first offset at or after this one that a version reads and that the log may lack."""
+        """Return the first offset from `offset` on that a Source reads and that the input log may not have yet."""
         marks = [there.get((place.topic_id, place.partition)) for there in self._marks]
         offset = max(offset, min((mark.offset if mark else 0 for mark in marks), default=0))
         found = catalog.next_read(cluster, place, offset)

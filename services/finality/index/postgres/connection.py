@@ -66,7 +66,10 @@ class _Session(psycopg.Connection[Any]):
 
 
 class Connection:
-    """See `Database`. `fence` runs at the start of each write, and raises if this writer has been replaced."""
+    """A connection to the job index in PostgreSQL, which opens on first use and again after a failure.
+
+    `fence` runs at the start of each write, and raises if this writer has been replaced.
+    """
 
     hidden: Collection[str] = ()
 
@@ -79,7 +82,7 @@ class Connection:
         self._deadline: float | None = None
 
     def execute(self, sql: str, values: Sequence[Any] = (), /) -> Rows:
-        """See `Database`."""
+        """Translate one statement to PostgreSQL's dialect and run it."""
         if sql.startswith("begin"):
             with self._using() as session:
                 return session.execute(sql.encode() + session.local_settings)
@@ -87,7 +90,7 @@ class Connection:
             return session.execute(translate(sql).encode(), values or None)
 
     def executemany(self, sql: str, rows: Iterable[Sequence[Any]], /) -> None:
-        """See `Database`."""
+        """Run a statement without a result for each row of values."""
         if rows := list(rows):
             with self._running() as session:
                 session.cursor().executemany(translate(sql).encode(), rows)
@@ -95,7 +98,7 @@ class Connection:
                 self._analyse(insert[1], len(rows))
 
     def execute_each(self, sql: str, rows: Iterable[Sequence[Any]]) -> Iterator[Rows]:
-        """See `Database`."""
+        """Run a query for each row of values, in one round trip."""
         if not (rows := list(rows)):
             return iter(())
         with self._running() as session:
@@ -105,7 +108,10 @@ class Connection:
 
     @contextmanager
     def reading(self, limit_s: float) -> Iterator[None]:
-        """See `Database`. Its errors reach users, so they do not name the server."""
+        """Open a read-only snapshot transaction, limited to `limit_s`.
+
+        Its errors reach users, so they omit the server.
+        """
         self._deadline = time.monotonic() + limit_s
         begin = f"begin isolation level repeatable read read only; set local statement_timeout = {limit_s * 1e3:.0f}"
         try:
@@ -129,7 +135,7 @@ class Connection:
 
     @contextmanager
     def writing(self) -> Iterator[None]:
-        """See `Database`. Jobs of different partitions share a series, so the writers of a schema take turns."""
+        """Open a write transaction under a lock on the schema, because jobs of different partitions share a series."""
         try:
             self.execute("begin")
             self.execute("select pg_advisory_xact_lock(hashtextextended(?, 0))", (f"finality {self.schema}",))
@@ -141,19 +147,19 @@ class Connection:
             raise
 
     def index_texts(self, jobs: Sequence[tuple[int, Texts | None, Texts | None]]) -> None:
-        """PostgreSQL updates the indexes for search by itself."""
+        """Do nothing, because PostgreSQL updates its search indexes automatically."""
 
     def with_tags(self, tags: Sequence[str]) -> Candidates:
-        """See `Database`."""
+        """Return the SQL that selects the jobs with all of these label or parent tags."""
         return Candidates("jobs", f"{TAGS} @> string_to_array(?, ' ')", [" ".join(tags)])
 
     def with_text(self, texts: Sequence[str]) -> Candidates:
-        """See `Database`."""
+        """Return the SQL that selects the jobs whose key or text contains one of these lowercase texts."""
         patterns = ["%" + re.sub(r"[%_\\]", r"\\\g<0>", text) + "%" for text in texts]
         return Candidates("jobs", f"({' or '.join([f'{SEARCHED} like ?'] * len(texts))})", patterns)
 
     def close(self) -> None:
-        """See `Database`."""
+        """Close the connection. The next statement opens a new one."""
         if self._session is not None:
             self._session.close()
         self._session = None

@@ -34,5 +34,5 @@ def escape(text: str) -> str:
 
 
 def unescape(text: str) -> str:
-    """The inverse of `escape`."""
+    """Restore the NUL characters that `escape` replaced."""
     return re.sub("\1(.)", lambda found: chr(ord(found[1]) - 1), text) if "\1" in text else text

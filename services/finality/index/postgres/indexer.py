@@ -30,7 +30,10 @@ _IDLE_S = 0.25
 
 
 class Indexer:
-    """The indexer's `Loop`. After any failure of the database, it resumes from the positions stored there."""
+    """Writes this process's share of the partitions to the index in PostgreSQL.
+
+    After any failure of the database, it resumes from the positions stored there.
+    """
 
     def __init__(self, context: Context, site: str) -> None:
         """Open the site. Raises `DependencyError` while Kafka is unreachable."""

@@ -36,7 +36,7 @@ class SharedIndex(NamedTuple):
         return cls(context.index.url.replace("{site}", site), schema)
 
     def connect(self) -> Database:
-        """See `RemoteIndex`."""
+        """Return a connection for queries, which connects to PostgreSQL on first use."""
         from finality.index.postgres.connection import Connection
 
         return Connection(*self)

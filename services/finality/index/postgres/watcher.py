@@ -52,7 +52,7 @@ def watch_site(site: OpenSite, base: Database, tell: Tell, other: Other) -> LogF
 
 
 class _Written:
-    """A `Destination` that waits for the indexers instead of writing.
+    """Stands in for the index writer in a read-only process: it waits until the indexers have stored each batch.
 
     `numbers` has the newest entry of each partition that the database is known to hold.
     """

@@ -38,7 +38,7 @@ _CEL_NAME = re.compile(
 
 
 class Affected(NamedTuple):
-    """A contract that a finding affects. `term` is the part of the contract that needs the finding's field."""
+    """A contract that a schema change would break. `term` is the part of the contract that needs the broken field."""
 
     contract: str
     term: str
@@ -49,7 +49,7 @@ class Affected(NamedTuple):
 def affected_contracts(
     source: SourceDocument, findings: list[Finding], contracts: Iterable[Contract]
 ) -> list[Affected]:
-    """One entry for each finding and each contract that can select the Source's jobs and needs that field."""
+    """Return each contract that can select the Source's jobs and needs a field that a schema change breaks."""
     mapped = {use.field for layer in layers_of(source.spec) for use in layer.uses}
     found = []
     for contract in contracts:

@@ -45,7 +45,7 @@ class Impact(NamedTuple):
 
 
 def impact_of(spec: Spec, old: Interface | None, new: Interface, chosen: Collection[str] = ()) -> Impact:
-    """What the new version means for a mapping, worst first. chosen: the names of the messages that it reads."""
+    """Return how a new schema version affects a mapping, worst first. `chosen` names the messages that it reads."""
     try:
         if spec.builtin:
             raise TooComplex(f"the built-in source {spec.builtin} reads it, which has no mapping")

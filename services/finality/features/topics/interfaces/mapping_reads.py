@@ -35,7 +35,10 @@ class Use(NamedTuple):
 
 
 class Layer(NamedTuple):
-    """One record type. kind: the kind of its jobs, "" if the record decides. phase: where its status comes from."""
+    """One record type of a Source document, with the values that it reads (`uses`).
+
+    `kind` is the kind of its jobs, or "" if the record decides. `phase` is where its status comes from.
+    """
 
     where: Condition | None
     is_skipped: bool
