@@ -76,11 +76,11 @@ class Api:
         self._kept = KeptPages() if options.kind == "github" else None
 
     def get(self, path: str, query: Mapping[str, object], shape: type[_T]) -> _T:
-        """One document. Raises `DependencyError`."""
+        """Fetch and decode one JSON document. Raises `DependencyError`."""
         return self._document(self._address(path, query), shape)[0]
 
     def pages(self, path: str, query: Mapping[str, object], shape: type[_T]) -> Iterator[_T]:
-        """A document and all that follow it according to the Link header. Raises `DependencyError`."""
+        """Yield every page of a listing, following the Link header. Raises `DependencyError`."""
         url = self._address(path, query)
         for _ in range(MAX_PAGES):
             document, links = self._document(url, shape)
@@ -128,7 +128,7 @@ class Api:
         return response.body, links
 
     def _response(self, url: str, condition: dict[str, str]) -> Response:
-        """Waits for rate limits and follows redirects, such as that of a renamed repository."""
+        """Send a GET request, waiting for rate limits and following redirects, such as that of a renamed repository."""
         for attempt in range(_MAX_WAITS):
             if (wait_s := self._resume_at - self._now()) > 0:
                 self._pause(wait_s, f"the rate limit of {self.url} is used up")

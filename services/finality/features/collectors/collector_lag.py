@@ -55,7 +55,10 @@ class CollectorLag:
         self._epoch = self._started = self._now = 0
 
     def follow(self, epoch: int, now: int) -> None:
-        """Take in new positions. Those of an earlier epoch do not count, because a failover may have lost records."""
+        """Read the collectors' new positions.
+
+        Those of an earlier epoch are ignored, since a failover may lose records.
+        """
         self._started, self._now = self._started or now, now
         if epoch != self._epoch:
             self._epoch, self._latest, self._ingested = epoch, {}, {}
@@ -72,7 +75,10 @@ class CollectorLag:
                     pending.append((ingested, position))
 
     def held_by(self, contract: Contract) -> tuple[tuple[str, ...], ...]:
-        """Contracts of one tenant and source for which this is equal have the same `known_until`."""
+        """Return the watched items that a contract waits for, as a grouping key.
+
+        Contracts of one tenant and source with equal keys have the same `known_until`.
+        """
         return tuple(self._items_of(contract).values())
 
     def _find_items(self, contract: Contract) -> dict[str, tuple[str, ...]]:

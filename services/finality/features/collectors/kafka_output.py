@@ -52,7 +52,7 @@ class Routing:
         self._mapper = with_rules(mapper, rules)
 
     def route(self, record: RawRecord) -> list[tuple[bytes, RawRecord]]:
-        """What to write, each with the key that selects its partition. Raises `Rejected` if nothing can be."""
+        """Return the records to write, each with its partition key. Raises `Rejected` if nothing can be written."""
         try:
             events = self._mapper.map(record.value, record.headers).events
         except Rejected:
@@ -76,7 +76,7 @@ class KafkaOutlet:
         self._switch = FoldSwitch(site)
 
     def write(self, record: RawRecord) -> None:
-        """See `Outlet`."""
+        """Queue a record for Kafka. One that is invalid or too large is dropped and logged."""
         try:
             for key, (value, headers) in self._routing.route(record):
                 if record_bytes(None, value, headers) > DEFAULT_MAX_BYTES:
@@ -95,7 +95,7 @@ class KafkaOutlet:
         return self._control.log
 
     def flush(self) -> None:
-        """See `Outlet`."""
+        """Wait until Kafka has acknowledged all queued records. Raises `DependencyError`."""
         self._writer.flush()
         self.written = self._writer.written
 

@@ -25,10 +25,10 @@ SAVED_GAPS = 20
 
 
 class Outlet(Protocol):
-    """Where the records go."""
+    """The destination of a collector's records."""
 
     def write(self, record: RawRecord) -> None:
-        """Take a record. Raises `FinalityError`."""
+        """Queue a record for writing. Raises `FinalityError`."""
 
     def flush(self) -> None:
         """Return when all records since the last call are acknowledged. Raises `DependencyError`."""

@@ -48,7 +48,7 @@ class Collectors:
         self._epoch: int | None = None
 
     def step(self) -> int:
-        """Follow the site's role, and publish what the workers have achieved."""
+        """Start or stop the workers as the site becomes active or standby, save their positions and update alerts."""
         self._to.notes.follow()
         epoch = self._to.epoch()
         if epoch != self._epoch:
@@ -68,7 +68,7 @@ class Collectors:
         return 0
 
     def figures(self) -> list[Figure]:
-        """See `Loop`. A standby site reports none."""
+        """Return the metrics of each collector. A standby site reports none."""
         found = []
         for name, worker in self._workers.items():
             found += [
@@ -113,7 +113,10 @@ class Collectors:
         return max(0, self._clock.wall_ns() - worker.poller.position.until * 10**6)
 
     def _is_behind(self, name: str, worker: Worker) -> bool:
-        """A backfill or the rereading after a failover is not lag, as long as it makes progress."""
+        """Whether a collector lags by more than `max_lag`.
+
+        A backfill or the rereading after a failover does not count, as long as it makes progress.
+        """
         position = worker.poller.position
         follows_outage = bool(position.gaps) and position.gaps[-1][1] >= position.saved
         lag_ns = self._lag_ns(worker) if follows_outage else self._clock.wall_ns() - position.saved * 10**6

@@ -45,7 +45,7 @@ class _Stopped(Exception):
 
 
 def system_of(name: str, options: CollectorOptions, pause: Pause, api: Api | None = None) -> System:
-    """The system that a collector polls. api: the connection that its watched items share, with its rate limit."""
+    """Return the system that a collector polls. Its watched items share `api`, and thus one rate limit."""
     if options.kind == "slurm":
         return Slurm(options)
     return _OVER_HTTP[options.kind](options, api or Api(name, options, pause))

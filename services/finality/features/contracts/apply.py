@@ -46,7 +46,7 @@ _OnStored = Callable[[int, tuple[int, int]], None]  # gets the index and the pla
 
 
 class Applied(NamedTuple):
-    """The newest version of a contract at a site, and the number and epoch of the command that made it so."""
+    """The newest version of a contract at a site, with the number and epoch of the command that applied it."""
 
     contract: Contract
     number: int
@@ -54,7 +54,7 @@ class Applied(NamedTuple):
 
 
 class Stored(NamedTuple):
-    """A contract with the epoch and number of its command. `changed` is false if that command is an earlier one."""
+    """A stored contract. `place` is its command's epoch and number. `changed` is false if it was already applied."""
 
     contract: Contract
     place: tuple[int, int]
@@ -192,7 +192,7 @@ def applied_contracts(site: OpenSite) -> dict[tuple[str, str], Applied]:
 
 
 def applied_set(site: OpenSite) -> ContractSet:
-    """The same contracts for a caller that needs only some, because each is compiled on first use."""
+    """Return the applied contracts, each compiled on first use, for a caller that needs only some of them."""
     return ContractSet(_documents(last_commands(site)))
 
 

@@ -36,7 +36,10 @@ _PATTERNS: tuple[tuple[Callable[[datetime], object], int], ...] = (
 
 
 class Backtest:
-    """One draft with the results of its dry run. zone: that of the calendar, if the draft has no schedule."""
+    """Revises one draft contract from the results of its dry run.
+
+    `zone` is the time zone for calendar patterns if the draft has no schedule.
+    """
 
     def __init__(self, draft: Draft, results: Sequence[Run], zone: str) -> None:
         self._draft, self._spec = draft, draft.spec
@@ -47,7 +50,7 @@ class Backtest:
     def revise(self, by_series: Mapping[tuple[str, str], Sequence[Run]], may_widen: bool) -> bool:
         """Correct the draft, and return whether it changed. Without `may_widen`, faulty terms are removed.
 
-        by_series: the results of all series by tenant and name, in the order of their starts.
+        `by_series` has the results of all series by tenant and name, ordered by start time.
         """
         before = self._draft.document()
         self._limit(self._spec.get("limits", {}), "runTime", may_widen)
@@ -134,7 +137,7 @@ class Backtest:
                 self._extend_deadline(wider - grace)
 
     def _upstream(self, by_series: Mapping[tuple[str, str], Sequence[Run]]) -> None:
-        """A term may flag a healthy run only if something was wrong with the upstream run before it."""
+        """Remove each `after` term that flags a healthy run although the preceding upstream run was SATISFIED."""
         for term in list(self._spec.get("after", ())):
             others = by_series.get((self._draft.tenant, term["series"]), ())
             began = [run.began for run in others]

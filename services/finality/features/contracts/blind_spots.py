@@ -19,9 +19,10 @@ class Noticed(NamedTuple):
 
 
 def noticed_by(contract: Contract, has_starts: bool = True, hidden_failure: str = "") -> Noticed:
-    """Describe a suggested contract. has_starts: the job reports its starts.
+    """Describe which failures a suggested contract detects, and which it cannot.
 
-    hidden_failure: the sentence to use if the job may report a failure as a success.
+    `has_starts` means that the job reports its starts. `hidden_failure` is the sentence to use if the job may report a
+    failure as a success.
     """
     found = Noticed([], [])
     if hidden_failure:
@@ -72,7 +73,7 @@ def _add_missing(found: Noticed, contract: Contract) -> None:
 
 
 def time_limit_warnings(contract: Contract) -> list[Fault]:
-    """A warning if a run that has filled its slot could stay open for ever."""
+    """Warn if a scheduled contract has no time limit, so that a run that has started could stay open forever."""
     expect = contract.expect
     if expect is None or expect.success_every or expect.reports == "end":
         return []

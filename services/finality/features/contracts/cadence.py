@@ -52,9 +52,9 @@ class _Fit(NamedTuple):
 
 
 def cadence_of(runs: Iterable[tuple[float, float]], zone: str = "UTC") -> Cadence | None:
-    """The schedule of some runs, or None if they are irregular. zone: the one to prefer.
+    """Infer the schedule of some runs, or return None if they are irregular. `zone` is the preferred time zone.
 
-    runs: for each, the time for which it was scheduled (or else its start), and its start.
+    Each run is a pair of its scheduled time (or else its start) and its start.
     """
     starts = dict(sorted(runs, reverse=True)[:_MOST])
     times = sorted(starts)
@@ -113,7 +113,7 @@ def _fit(times: Sequence[float], starts: dict[float, float], gap: float, zone: s
 
 
 def _cron(local: Sequence[float], cycle: int, width: float, gap: float) -> str:
-    """The lines for the clusters of local times within an hour or a day."""
+    """Return the cron lines for the clusters of local times within an hour or a day, or ""."""
     offsets = _clusters(sorted(at % cycle for at in local), cycle, width)
     if not offsets:
         return ""
@@ -141,7 +141,7 @@ def _cron(local: Sequence[float], cycle: int, width: float, gap: float) -> str:
 
 
 def _stepped_cron(local: Sequence[float], width: float, gap: float) -> str:
-    """A line with an even step, for a history so short that its times have hardly recurred in an hour or a day."""
+    """Return a cron line with an even step, for a history too short to show times that recur hourly or daily."""
     step = min(_STEPS, key=lambda one: abs(one - gap))
     if local[-1] - local[0] >= 4 * (_HOUR if step < _HOUR else _DAY) or abs(step - gap) > width:
         return ""

@@ -42,13 +42,16 @@ class Draft:
     rests_on_spark: bool = False
 
     def remark(self, sentence: str) -> None:
-        """Add a sentence once. Unprintable characters are replaced, so that it stays within its comment."""
+        """Add a remark unless it is already there.
+
+        Unprintable characters are replaced, so it stays one YAML comment.
+        """
         sentence = "".join(char if char.isprintable() or char == "\t" else "?" for char in sentence)
         if sentence not in self.remarks:
             self.remarks.append(sentence)
 
     def noticed(self) -> Noticed:
-        """What the contract notices and what it cannot. Both are empty if it is not valid."""
+        """Return which failures the contract detects and which it cannot. Both lists are empty if it is invalid."""
         contract = self.load()
         if isinstance(contract, str):
             return Noticed([], [])
@@ -56,7 +59,7 @@ class Draft:
         return noticed_by(contract, self.has_starts, hidden_failure)
 
     def text(self, *first: str) -> str:
-        """The document, below comments with the given sentences, the remarks and what it notices."""
+        """Return the YAML document, preceded by comments: `first`, the remarks, and which failures it detects."""
         noticed = self.noticed()
         comments = (*first, *self.remarks, *noticed.notices, *noticed.blind_spots)
         return "".join(f"# {comment}\n" for comment in comments) + self.document()

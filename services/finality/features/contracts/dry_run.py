@@ -76,7 +76,7 @@ class Rehearsal:
         self.finish()
 
     def warnings(self) -> list[str]:
-        """What may make the results differ from what the author of the contracts expects. Call it after `read`."""
+        """Return warnings about results that may surprise the contracts' author. Call this after `read`."""
         tenants = sorted({job.partition("/")[0] for job in self.said})
         elsewhere = [
             f"{contract.name} is for tenant {contract.tenant}, but these jobs belong to {', '.join(tenants)}"
@@ -99,7 +99,7 @@ class Rehearsal:
             self._step(EVENT, value)
 
     def finish(self, working: Callable[[], None] = lambda: None) -> None:
-        """Decide what is left after the last event. working: called often, and may raise to stop the work."""
+        """Decide the remaining outcomes after the last event. `working` is called often, and may raise to cancel."""
         for missed in self.schedules.missed():
             working()
             self._step(EVENT, msgspec.json.encode(missed))

@@ -61,7 +61,7 @@ def _notes(contracts: Sequence[Contract], rules: Iterable[_Rule]) -> list[str]:
 
 
 def unstored_items(contract: Contract) -> list[str]:
-    """The requirements that need more than a stored outcome holds."""
+    """Return the contract's requirements that cannot be evaluated from a stored outcome."""
     items = [f"predicates.{name}" for name, one in contract.predicates.items() if _UNSTORED.search(one.source)]
     return [*items, "stage"] if contract.stages else items
 
@@ -80,7 +80,7 @@ def replayable(contract: Contract) -> Contract:
 
 
 def objectives_of(contracts: Sequence[Contract], results: Iterable[Mapping[str, Any]]) -> list[ObjectiveResult]:
-    """The verdict on each objective. results: as `Rehearsal.results` returns them."""
+    """Evaluate the objective of each contract that has one. `results` comes from `Rehearsal.results`."""
     outcomes: defaultdict[tuple[str, str], Counter[Counted]] = defaultdict(Counter)
     for row in results:
         outcomes[row["tenant"], row["contract"]][Counted(row["outcome"], bool(miss_of_result(row)))] += 1

@@ -59,7 +59,7 @@ _KINDS: tuple[Collection[Any], ...] = (RECEIVER_NAMES, SERIES_NAMES, SHARES)
 
 
 def publish_names(jobs: IndexReader, receivers: Mapping[str, ReceiverOptions], notes: Notes, now: int) -> None:
-    """Write the names that have changed. `now` is ns UTC."""
+    """Publish the receiver and series names that have changed to the notes topic. `now` is in ns UTC."""
     if RECEIVER_NAMES.get(notes, _ONLY, now) != (own := _tenants_of(receivers)):
         RECEIVER_NAMES.put(notes, _ONLY, own, now)
     for tenant, found in jobs.ask(series_names, _MAX_SERIES).items():

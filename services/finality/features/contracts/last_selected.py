@@ -26,7 +26,7 @@ SELECTED = Collection("last-selected", _Selected, key="TENANT", about="When each
 
 
 def record_selected(jobs: IndexReader, notes: Notes, contracts: Iterable[Contract], now: int) -> None:
-    """Write the notes of the tenants in which something has changed."""
+    """Store when each contract last selected a run in the notes topic, for the tenants where this has changed."""
     times, tenants = jobs.last_selected(), dict[str, _Selected]()
     for contract in contracts:
         at = times.get((contract.tenant, contract.name), 0) // 10**6
@@ -37,6 +37,9 @@ def record_selected(jobs: IndexReader, notes: Notes, contracts: Iterable[Contrac
 
 
 def last_selected_in(notes: Notes, now: int) -> dict[tuple[str, str], int]:
-    """The times in ns by tenant and name. A contract that no validator has checked yet is absent."""
+    """Return when each contract last selected a run, in ns, by tenant and name.
+
+    A contract that no validator has checked yet is absent.
+    """
     tenants = SELECTED.all(notes, now)
     return {(tenant, name): at * 10**6 for tenant, row in tenants.items() for name, at in row.contracts.items()}

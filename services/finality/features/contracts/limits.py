@@ -36,7 +36,7 @@ def quantile(ordered: Sequence[float], share: float) -> float:
 
 
 def round_up(seconds: float) -> int:
-    """The next duration that a person would write."""
+    """Round seconds up to a duration that a person would write, such as a multiple of five minutes."""
     step = next(step for below, step in _STEPS if seconds <= below)
     return max(1, math.ceil(seconds / step)) * step
 
@@ -47,7 +47,7 @@ def duration_text(seconds: int) -> str:
 
 
 def duration_limit(seconds: Sequence[float]) -> int:
-    """A limit for durations like these, of at least a minute."""
+    """Return a limit in seconds, of at least a minute, that normal runs with these durations meet."""
     return round_up(max(60, _upper_duration(sorted(max(1, one) for one in seconds))))
 
 
@@ -56,7 +56,7 @@ def _upper_duration(ordered: Sequence[float]) -> float:
 
 
 def _factor(ordered: Sequence[float]) -> float:
-    """How far from their median positive values like these can be expected. Few values get a wider margin."""
+    """Return the factor by which such positive values may differ from their median. Few values get a wider margin."""
     middle = quantile(ordered, 0.5)
     spread = 1.4826 * quantile(sorted(abs(math.log(one / middle)) for one in ordered), 0.5)
     return math.exp(min(20, _SPREADS * spread * (1 + 3 / len(ordered))))

@@ -32,7 +32,10 @@ class Lineage:
         self.links = 0
 
     def take(self, value: bytes, events: Sequence[Event]) -> None:
-        """Note the datasets of a record that gave these events. Other records are ignored. Raises `UsageError`."""
+        """Record the input and output datasets of an OpenLineage record, which was mapped to `events`.
+
+        Other records are ignored. Raises `UsageError` if there are too many links.
+        """
         own = [event for event in events if event.job.split("/")[1] == "openlineage" and (event.series or event.name)]
         try:
             record = json_value(value) if own else None
@@ -54,7 +57,10 @@ class Lineage:
             raise UsageError(f"the events link jobs to more than {MOST_LINKS:,} datasets; use a shorter recording")
 
     def propose(self, drafts: Sequence[Draft], runs: Mapping[_Series, Sequence[Run]]) -> None:
-        """Add the terms to the drafts, the shortest waits first and without a cycle. runs: ordered by their start."""
+        """Add `after` terms to the drafts, shortest waits first and without cycles.
+
+        `runs` are ordered by start time.
+        """
         found = []
         for draft in drafts:
             tenant = draft.tenant

@@ -64,14 +64,14 @@ class _Pair(NamedTuple):
 
     @property
     def shift(self) -> int:
-        """1 if it would newly miss, and -1 if it would no longer miss."""
+        """1 if the run would become a miss, -1 if it would no longer be one, and otherwise 0."""
         return self.would_miss - (self.stored is not None and bool(self.stored.miss))
 
 
 def preview(
     jobs: IndexReader, given: Sequence[Contract], applied: Sequence[Contract], period: Period, effort: Effort
 ) -> Preview:
-    """What the given contracts would have made of the stored runs. They replace applied contracts of the same name.
+    """Evaluate the given contracts on the stored runs, in place of applied contracts with the same names.
 
     Only the tenants of the given contracts are read. Raises `UsageError` beyond the limits of `effort`.
     """
@@ -111,7 +111,7 @@ def preview(
 
 
 class _Matcher:
-    """Pairs stored runs with replayed ones. kept: why stored outcomes were not evaluated again, and how many."""
+    """Pairs stored runs with replayed ones. `kept` counts, by reason, the outcomes that were not evaluated again."""
 
     def __init__(
         self,

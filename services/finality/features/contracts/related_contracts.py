@@ -16,7 +16,7 @@ _WILDCARD, _PREDICATES = ("wildcard", ""), ("predicates", "")
 
 
 class Neighbours:
-    """One tenant's contracts, given as names and documents. Each is filed under its exact job or series."""
+    """An index of one tenant's contracts by the exact job or series that each selects."""
 
     def __init__(self, documents: Iterable[tuple[str, bytes]]) -> None:
         self._documents: dict[str, bytes] = {}
@@ -33,7 +33,7 @@ class Neighbours:
             self._filed[_PREDICATES].add(name)
 
     def near(self, contract: Contract) -> tuple[list[Contract], int]:
-        """The other contracts that admission must look at, and the number of those that it need not.
+        """Return the other contracts that admission must compare with this one, and the number of those left out.
 
         They are those that may have the same selector, may select the contract's example job, or share the limit on
         patterns. A contract that names other series is compared with all.

@@ -25,7 +25,7 @@ Applied = Mapping[tuple[str, str], Contract]  # by tenant and name
 
 
 def first_start(run: Run) -> int | None:
-    """When a run first started. Only its last attempt is stored, so the creation stands in for an earlier one."""
+    """Return when a run first started. Only the last attempt is stored, so a retried run uses its creation time."""
     if run.start and not ((run.attempts or 0) > 1 and run.created):
         return run.start_ns
     known = run.created if run.start or run.phase not in ("", "PENDING", "UNKNOWN") else ""
@@ -33,7 +33,10 @@ def first_start(run: Run) -> int | None:
 
 
 def own_slot(run: Run, applied: Applied) -> str:
-    """The slot that the run's source reported. One that the validator derived belongs to the old schedule."""
+    """Return the run's scheduled time if its source reported it, or "" if the validator derived it.
+
+    A derived time belongs to the old schedule, so a replay must not use it.
+    """
     start = first_start(run)
     if not run.slot or run.labels.get(TRIGGER) in ("scheduled", *UNSCHEDULED) or not run.contract[1]:
         return run.slot
@@ -53,7 +56,7 @@ def is_misdated(run: Run, period: Period) -> bool:
 
 
 def events_of(run: Run, slot: str) -> Iterator[Event]:
-    """The creation, the start and the end of a run, as far as they are known."""
+    """Rebuild the creation, start and end events of a stored run, as far as they are known."""
     created, start, attempts = run.created or "", run.start or "", run.attempts or 0
     common = Event(job=run.job, name=run.name, series=run.series, labels=run.labels, slot=slot, created=created)
     if created and (not start or int(created) < int(start)):
@@ -69,7 +72,7 @@ def events_of(run: Run, slot: str) -> Iterator[Event]:
 
 
 def _metrics(run: Run) -> dict[str, str]:
-    """Entries from before fold version 3 hold only the metrics that their contract had bounds for."""
+    """Return a stored run's metrics. Entries from before fold version 3 have only those with a contract bound."""
     judged = {item[8:]: text for item, text in run.actual.items() if item.startswith("metrics.")}
     metrics = {name: text for name, text in judged.items() if _DECIMAL.fullmatch(text)} | run.metrics
     metrics.pop(FINISH_METRIC, None)

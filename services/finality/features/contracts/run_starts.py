@@ -48,7 +48,7 @@ def _start_of(run: Run) -> int:
 
 
 def _first_tasks(runs: Iterable[Run]) -> list[Run]:
-    """Of each array, the task that started first. Its tasks share Slurm's job ID, or were created together."""
+    """Return the first task to start in each job array. An array's tasks share a Slurm job ID or a creation time."""
     first: dict[str | int, Run] = {}
     submitted = 0
     for run in sorted(filter(_start_of, runs), key=lambda run: int(run.created or 0)):

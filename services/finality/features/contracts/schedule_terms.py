@@ -45,7 +45,7 @@ def _gap_of(expect: dict[str, Any]) -> float:
 
 
 def scheduled_expect(cron: str, zone: str, dialect: str = "", delay_s: int = 0) -> dict[str, str]:
-    """The `expect` field for a cron line. delay_s: by how much the scheduler may delay a start on purpose.
+    """Return the `expect` field for a cron line. `delay_s` is how long the scheduler may delay a start on purpose.
 
     The grace period is shorter than the time between runs, because the next run would otherwise fill an empty slot.
     """
@@ -57,7 +57,10 @@ def scheduled_expect(cron: str, zone: str, dialect: str = "", delay_s: int = 0) 
 
 
 def deadline_for(expect: dict[str, Any]) -> int:
-    """A run should end shortly before the next one is due, but it gets at least 15 minutes and at most a day."""
+    """Return a deadline in seconds that ends shortly before the next run is due, between 15 minutes and a day.
+
+    A long grace period is added to it.
+    """
     gap = _gap_of(expect)
     span = int(min(_DAY, max(_SHORTEST_DEADLINE, gap - max(_USUAL_GRACE, gap / 24)))) // 60 * 60
     grace = parse_duration(expect["grace"]) // 10**9

@@ -25,10 +25,10 @@ _HOUR = 3_600
 
 
 class Given(NamedTuple):
-    """What the user knows of a series. Empty fields are derived from its runs.
+    """What the user knows about a series. Empty fields are derived from its runs.
 
-    zone: that of `cron`, or the one that a derived schedule prefers. delay_s: by how much the scheduler may delay a
-    start on purpose. source: the only source whose jobs the contract selects.
+    `zone` is the time zone of `cron`, or the preferred one for a derived schedule. `delay_s` is how long the scheduler
+    may delay a start on purpose. `source` limits the contract to the jobs of one source.
     """
 
     cron: str = ""
@@ -47,7 +47,10 @@ def successful(runs: Sequence[Run]) -> list[Run]:
 def draft_series(
     tenant: str, name: str, series: str, runs: Sequence[Run], applied: Applied, given: Given, end: float = 0
 ) -> Draft:
-    """The contract for one series, which may have no runs. end: until when other series ran, in seconds."""
+    """Draft the contract for one series, which may have no runs.
+
+    `end` is when the history of all series ends, in seconds. It shows whether this series has stopped.
+    """
     good = successful(runs)
     field = "job" if runs and not any(run.series for run in runs) else "series"
     selector = {"source": given.source} if given.source else {}

@@ -42,7 +42,7 @@ def spark_runs_in(entries: Iterable[Mapping[str, Any]]) -> list[tuple[str, Run]]
 
 
 def spark_notes(contracts: Sequence[Contract], runs: Iterable[tuple[str, Run]]) -> list[str]:
-    """The notes of a dry run. runs: each with the name of the contract that selects it."""
+    """Return a dry run's warnings about Spark. `runs` pairs each run with the name of the contract that selects it."""
     doubtful = {(tenant_of(run), name) for name, run in runs if reports_only_complete(run)}
     found = [one for one in contracts if (one.tenant, one.name) in doubtful and not _needs_row_counts(one)]
     return [f"{one.name}: the contract {_REASON}; {_ADVICE}" for one in found]

@@ -48,7 +48,7 @@ def period_of(history: str, is_live: bool) -> Period:
 
 
 class Effort:
-    """The limits of one preview or suggestion, and where its progress goes."""
+    """Enforces the run and time limits of one preview or suggestion, and reports its progress."""
 
     def __init__(self, runs: int, seconds: float, shown: Callable[[int, str], None] = lambda *_: None) -> None:
         self.runs, self.seconds, self._shown = runs, seconds, shown
@@ -168,7 +168,7 @@ class StoredRuns:
                 needed[other] = max(count, needed.get(other, 0))
 
     def _needs(self, runs: Iterable[Run]) -> dict[_Series, int]:
-        """How many earlier runs of which series these runs are judged by."""
+        """Return, by series, how many earlier runs are needed to evaluate these runs."""
         needed: dict[_Series, int] = {}
         for contract, group in {(self.contract_of(run), run.group) for run in runs}:
             if contract is None or (contract.expect is None and contract.terms is None):

@@ -45,10 +45,11 @@ _WIDENINGS = 2  # dry runs after which a faulty term is removed instead
 
 
 class Proposal(NamedTuple):
-    """The contract for one series. suggestion: its YAML and the counts of its dry run.
+    """A proposed contract for one series.
 
-    notices: sentences on what it notices. blind_spots: on what it cannot notice, and what to add. remarks: the other
-    comments in the YAML. misses: the past runs and empty slots that it would have reported, newest first.
+    `suggestion` has its YAML and the counts of its dry run. `notices` describes what it detects, and `blind_spots` what
+    it cannot detect and what to add. `remarks` are the other comments in the YAML. `misses` has the past runs and empty
+    slots that it would have reported, newest first.
     """
 
     suggestion: Suggestion
@@ -82,9 +83,10 @@ def propose_contract(
     period: Period,
     effort: Effort,
 ) -> Proposal:
-    """The contract for one series, which may have no runs. Raises `UsageError` if what is given is not valid.
+    """Propose a contract for one series, which may have no runs. Raises `UsageError` if `given` is invalid.
 
-    The given schedule and deadline are kept even if past runs miss them. No applied contract has the new one's name.
+    The given schedule and deadline are kept even if past runs miss them. The name differs from that of every applied
+    contract.
     """
     given = given._replace(zone=zone_of(given.zone))
     known = {(one.tenant, one.name): one for one in applied}
@@ -109,10 +111,10 @@ def propose_contract(
 def suggest_from_events(
     events: Iterable[Event], zone: str, effort: Effort, lineage: Lineage | None = None, owner: str = "default"
 ) -> Suggestions:
-    """Contracts for recorded events. They are read once, and kept in a temporary file for the dry runs.
+    """Suggest contracts for recorded events, which are read once and kept in a temporary file for the dry runs.
 
-    lineage: gives the dependencies. It must be complete when the last event has been read. owner: the tenant
-    that the contracts name instead of `default`, which is that of records without one.
+    `lineage` supplies the dependencies, and must be complete once the last event has been read. `owner` replaces the
+    tenant `default`, which records without a tenant get.
     """
     with TemporaryFile() as kept:
         for number, event in enumerate(events):

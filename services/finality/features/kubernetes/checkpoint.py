@@ -45,7 +45,7 @@ class Checkpoints:
             return Checkpoint()
 
     def save(self, checkpoint: Checkpoint) -> None:
-        """Replace it. If it is too large, the newest open jobs are left out."""
+        """Replace the stored checkpoint. If it is too large, the newest open jobs are left out."""
         while len(packed := zlib.compress(msgspec.json.encode(checkpoint), 1)) > _MAX_BYTES:
             text = "the collector cannot remember all open jobs, so some may stay open if they vanish during an outage"
             SERVICE_LOG.begins("checkpoint_full", text, calm_s=60.0)

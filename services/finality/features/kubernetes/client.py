@@ -40,7 +40,7 @@ _REQUEST_S = 10.0
 
 
 class Resource(NamedTuple):
-    """A kind of object. fields: a field selector. The core group is ""."""
+    """A Kubernetes resource type. `group` is "" for the core group, and `fields` is a field selector."""
 
     group: str
     version: str
@@ -126,7 +126,7 @@ class Client:
                 return
 
     def watch(self, path: str, query: Mapping[str, str], version: str) -> Iterator[Box | None]:
-        """None once the watch is open, and then its frames. An expired version is a `Refusal` with status 410."""
+        """Yield None once a watch is open, and then its frames. An expired version raises `Refusal` with status 410."""
         asked = {"watch": "true", "allowWatchBookmarks": "true", "timeoutSeconds": str(self._watch_s)}
         with self._answer("GET", path, {**query, **asked, "resourceVersion": version}, None, "") as response:
             yield None

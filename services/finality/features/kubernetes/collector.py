@@ -130,7 +130,7 @@ class Collector:
                 self._finalizers.append((JobName.of(found), is_wanted))
 
     def _still_exists(self, item: Item) -> bool:
-        """An object that stops matching the label selector looks like a deleted one."""
+        """Whether an object that a watch reported as deleted still exists, because it only left the label selector."""
         metadata = item.object["metadata"]
         if not self._options.selector or item.stream.resource == PODS or "deletionTimestamp" in metadata:
             return False

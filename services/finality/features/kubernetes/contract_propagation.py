@@ -35,12 +35,15 @@ class Arrivals:
         self._older: Place | None = None
 
     def mark(self, site: OpenSite) -> None:
-        """Note the end of the input. Call this before a controller reads the contracts."""
+        """Record the end offsets of the input topic. Call this before a controller reads the contracts."""
         if not self.is_reading:
             self._offsets, self._older = end_offsets(site.kafka, site.names.topic("input")), None
 
     def existing(self, newest: Place) -> None:
-        """Note the newest command that the controller has found. All later ones reach the input after the mark."""
+        """Record the newest command that the controller has found.
+
+        All later ones lie beyond the offsets from `mark`.
+        """
         self._older = newest if self._older is None else self._older
 
     def in_force(self, site: OpenSite, results: Sequence[Result]) -> list[Result]:

@@ -49,7 +49,7 @@ class _Conflict(UsageError):
 
 
 class Watched:
-    """The latest state of the watched resources. changes: counts the changes that a controller must act on."""
+    """The latest state of the watched resources. `changes` counts the changes that a controller must act on."""
 
     def __init__(self, streams: Sequence[Stream]) -> None:
         self.changes = 0
@@ -57,7 +57,7 @@ class Watched:
         self._listing: dict[Stream, dict[str, Box]] = {}
 
     def take(self, item: Item) -> None:
-        """Apply one item."""
+        """Update the state with one item from a list or watch."""
         stream, found = item.stream, item.object
         if item.type == "LISTING":
             self._listing[stream] = {}

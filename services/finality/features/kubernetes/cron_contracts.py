@@ -56,9 +56,9 @@ def cron_of(schedule: str) -> tuple[str, str]:
 def tree_of(
     cron_job: Box, tenant: str, zone: str, written: Iterable[Contract], instance: str = ""
 ) -> tuple[Box | None, str]:
-    """The contract's document, or None if none is needed, and the name of the contract whose terms it copies.
+    """Return a CronJob's contract document, or None if it needs none, and the name of the contract that it copies.
 
-    written: the tenant's contracts that people wrote. Raises `UsageError`.
+    `written` has the tenant's hand-written contracts. Raises `UsageError`.
     """
     metadata, own = cron_job["metadata"], cron_job["spec"]
     notes = {

@@ -24,7 +24,7 @@ TOKEN_VARIABLE = "FINALITY_TOKEN"
 
 
 class Outlet(Protocol):
-    """Where events go."""
+    """The destination of the Kubernetes collector's events."""
 
     def send(self, events: Sequence[Event]) -> None:
         """Return when all events are stored. Raises `DependencyError`; sending them again is safe."""
@@ -41,13 +41,13 @@ class KafkaOutlet:
         self._writer.open()
 
     def send(self, events: Sequence[Event]) -> None:
-        """See `Outlet`."""
+        """Write the events, and wait until Kafka has acknowledged them. Raises `DependencyError`."""
         for event in events:
             self._writer.write(event.job.encode(), encode_event(event))
         self._writer.flush()
 
     def close(self) -> None:
-        """See `Outlet`."""
+        """Close the Kafka producer."""
         self._writer.close()
 
 
@@ -59,7 +59,7 @@ class HttpOutlet:
         self._route = Route(options.proxy, options.ca_file).checked("kubernetes")
 
     def send(self, events: Sequence[Event]) -> None:
-        """See `Outlet`."""
+        """Post the events in requests of about 1 MB. Raises `DependencyError` unless the API accepts them all."""
         body = bytearray()
         for event in events:
             body += encode_event(event) + b"\n"
@@ -70,7 +70,7 @@ class HttpOutlet:
             self._post(bytes(body))
 
     def close(self) -> None:
-        """See `Outlet`."""
+        """Do nothing, because no connection is kept open."""
 
     def _post(self, body: bytes) -> None:
         options = self._options

@@ -27,7 +27,7 @@ _JOBS = 50_000  # whose Pods are remembered
 
 
 def instance_of(context: Context) -> str:
-    """The third part of the cluster's job keys."""
+    """Return the cluster's instance name, which is the third part of its job keys."""
     shared = context.sources.get("kubernetes")
     return context.kubernetes.instance or (shared.instance if shared else "default")
 
@@ -75,7 +75,10 @@ class JobEvents:
         return [found]
 
     def pod(self, pod: Box, is_deleted: bool) -> list[Event]:
-        """A Pod of a Job changes that Job. A Pod without a controller is a job itself."""
+        """Return the events that a Pod causes.
+
+        A Job's Pod updates that Job, and a Pod without a controller is a job.
+        """
         owner = next((row for row in rows_of(pod["metadata"], "ownerReferences") if row.get("controller")), None)
         if owner is None:
             return [ordered(event) for event in self._mapped(pod, is_deleted)]

@@ -66,7 +66,7 @@ class Login:
         return self._issued[1]
 
     def rejected(self) -> None:
-        """The server answered 401, so a plugin must issue a new token."""
+        """Discard the cached token after a 401 response, so that the credential plugin issues a new one."""
         self._issued = (0.0, "")
 
     def _pem(self, entry: Mapping[str, Any], name: str) -> bytes:
@@ -76,7 +76,10 @@ class Login:
 
 
 def login_of(kubeconfig: str, context: str) -> Login:
-    """Without a file, this uses the Pod's service account, or else kubectl's configuration. Raises `UsageError`."""
+    """Return the cluster's address and credentials. Raises `UsageError`.
+
+    Without a `kubeconfig`, it uses the Pod's service account, or else kubectl's configuration.
+    """
     host = os.environ.get("KUBERNETES_SERVICE_HOST")
     if host and not kubeconfig:
         if not (_ACCOUNT / "token").exists():

@@ -69,9 +69,10 @@ def _cause_in(container: str, state: Box, is_stopped: bool) -> tuple[int, str, s
 
 
 def ordered(event: Event, rank: int = 0) -> Event:
-    """The event of a Job or Pod, which never reopens. An ending outranks `VANISHED`, which outranks an open state.
+    """Set the revision of a Job's or Pod's event, so that the job never reopens.
 
-    rank: orders the events for one resource version by how much is known of the Pods.
+    An ending outranks `VANISHED`, which outranks an open state. `rank` orders the events of one resource version by how
+    much is known about the Pods.
     """
     revision = int(event.revision or 0) * _RANKS + min(rank, _RANKS - 1)
     return replace(event, revision_epoch="3" if event.phase in ENDED else "1", revision=str(revision))

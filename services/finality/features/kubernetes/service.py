@@ -71,7 +71,7 @@ class KubernetesService:
         return count
 
     def figures(self) -> list[Figure]:
-        """See `Loop`."""
+        """Return the component's metrics. Only the leader reports more than whether it leads."""
         term, link = self._term, self._link
         found = [Figure("finality_kubernetes_leader", term is not None)]
         if term is not None:

@@ -41,7 +41,7 @@ class Statuses(Subscriber):
         self._told: dict[str, str] = {}  # the problem of each CronJob, by uid
 
     def written(self, changes: Sequence[Change], numbers: Mapping[int, int], epoch: int) -> None:
-        """See `Subscriber`."""
+        """Queue the recent misses of Kubernetes jobs that the index has just stored, for `report_misses`."""
         since = time.time_ns() // 10**6 - _RECENT_MS
         self._misses.extend(
             row.run for row in changes if row.changed > since and row.run.miss and "/kubernetes/" in row.run.job

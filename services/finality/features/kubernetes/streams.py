@@ -21,9 +21,9 @@ _ABSENT_S = 30.0  # between two looks for a CRD that is not installed
 
 
 class Item(NamedTuple):
-    """LISTING starts a list, LISTED is one of its objects, and COMPLETE ends it. The others are watch frames.
+    """One item from a stream: a watch frame, or the start (LISTING), an object (LISTED) or end (COMPLETE) of a list.
 
-    version: where the stream may resume once this item has been handled, or "".
+    `version` is where the stream may resume once this item has been handled, or "".
     """
 
     stream: Stream
@@ -33,7 +33,7 @@ class Item(NamedTuple):
 
 
 class ItemQueue(queue.Queue[Item]):
-    """A queue that is limited by size: an item takes one place for each 16 KiB of its JSON, and at least one."""
+    """A queue that is limited by size: an item counts once for each 16 KiB of its JSON, and at least once."""
 
     def _init(self, maxsize: int) -> None:
         self._entries: deque[tuple[Item, int]] = deque()
@@ -78,7 +78,10 @@ class Stream:
     def start(
         self, client: Client, items: queue.Queue[Item], stop: threading.Event, version: str, after: Stream | None = None
     ) -> None:
-        """Resume at a version, or list first if it is "". after: a stream whose first list must be queued before."""
+        """Start the thread, which resumes at `version`, or lists first if that is "".
+
+        `after` is a stream whose first list must be queued before this one's.
+        """
         self._client, self._items, self._stop, self._version = client, items, stop, version
         threading.Thread(target=self._run, args=(after,), name=f"watch {self.resource.plural}", daemon=True).start()
 

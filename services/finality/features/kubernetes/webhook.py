@@ -78,13 +78,16 @@ class Webhook:
                 self.wfile.write(body)
 
             def log_message(self, *_: Any) -> None:
-                """Requests are not logged."""
+                """Suppress the default request log."""
 
         class Server(ThreadingHTTPServer):
             address_family = socket.AF_INET6 if ":" in address.host else socket.AF_INET
 
             def finish_request(self, request: Any, client_address: Any) -> None:
-                """The certificate is read for each connection, so that a rotated one needs no restart."""
+                """Handle one TLS connection.
+
+                The certificate is read each time, so that a rotated one needs no restart.
+                """
                 with suppress(OSError):
                     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
                     context.load_cert_chain(options.webhook_cert, options.webhook_key)

@@ -18,7 +18,7 @@ Pause = Callable[[float, str], None]
 
 
 class Window(NamedTuple):
-    """What one poll asks for. start, end: seconds UTC. unfinished: the runs that earlier polls marked to follow."""
+    """The time range of one poll, in seconds UTC. `unfinished` has the IDs of earlier runs to check again."""
 
     start: int
     end: int
@@ -33,10 +33,10 @@ class RawRecord(NamedTuple):
 
 
 class Run(NamedTuple):
-    """One entry of a listing.
+    """One run in a polled system's listing.
 
-    version: differs whenever the run has changed. records: fetches the details, and is called only for a new version.
-    follow: later listings may not show the run's end, so later windows name its `ident` as unfinished.
+    `version` changes whenever the run does. `records` fetches the details, and is called only for a new version.
+    `follow` means that later listings may not show the run's end, so later windows list its `ident` as unfinished.
     """
 
     ident: str
@@ -56,7 +56,7 @@ class System(Protocol):
     lists_late: bool
 
     def runs(self, window: Window) -> Iterator[Run]:
-        """At least the runs that changed in the window. Raises `DependencyError` unless the listing is complete."""
+        """Yield at least the runs that changed in the window. Raises `DependencyError` if the listing is incomplete."""
 
 
 def iso_time(seconds: int) -> str:

@@ -47,7 +47,10 @@ class GitHub:
         self._ended: dict[str, tuple[str, str]] = {}  # the version and update time of each run that ended since then
 
     def runs(self, window: Window) -> Iterator[Run]:
-        """See `System`. Ended runs are listed for a day, so that the poller can tell a late one from a known one."""
+        """Yield the workflow runs that changed in the window.
+
+        Ended runs are listed for a day, so that the poller can tell a late one from a known one.
+        """
         is_sweep = self._swept is None or window.start - self._swept >= _SWEEP_EVERY_S
         self._oldest = max(self._oldest or iso_time(window.start - _SWEEP_EVERY_S), iso_time(window.start - _RERUN_S))
         earlier = {ident: known for ident, known in self._ended.items() if known[1] >= self._oldest}
@@ -95,7 +98,10 @@ class GitHub:
             yield from self._records(ident.rpartition("/")[0], box)
 
     def _records(self, repository: str, box: Box) -> Iterator[RawRecord]:
-        """The records name the repository and the workflow, as a run's webhook does."""
+        """Yield the records of a run and its jobs.
+
+        They name the repository and the workflow, as a run's webhook does.
+        """
         home = {"repository": {"full_name": text_at(box, "repository", "full_name") or repository}}
         workflow = number_text(box.get("workflow_id"))
         if workflow and box.get("name") == box.get("display_title"):  # Only then can `name` be a title from `run-name`.

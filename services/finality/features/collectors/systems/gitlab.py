@@ -47,7 +47,10 @@ class GitLab:
         self._api = api
 
     def runs(self, window: Window) -> Iterator[Run]:
-        """See `System`. The listing has no upper bound, so no pipeline leaves it and shifts the pages."""
+        """Yield the pipelines that were updated since the window's start.
+
+        The listing has no upper bound, so no pipeline leaves it and shifts the pages.
+        """
         query = {"updated_after": iso_time(window.start), "order_by": "id", "sort": "asc", "per_page": 100}
         for project in self._projects:
             path = f"api/v4/projects/{quote(project, safe='')}/pipelines"

@@ -54,7 +54,9 @@ class Jenkins:
         self._search_s = _FIRST_SEARCH_S
 
     def runs(self, window: Window) -> Iterator[Run]:
-        """See `System`."""
+        """Yield the builds that are running or ended since the window's start, and those that were unfinished
+        before.
+        """
         oldest_ms, missing = (window.start - self._search_s) * 1000, set(window.unfinished)
         for root in self._roots:
             for job in self._jobs(root.strip("/"), oldest_ms, 0):

@@ -48,7 +48,9 @@ class Slurm:
         self._clusters = options.watch
 
     def runs(self, window: Window) -> Iterator[Run]:
-        """See `System`."""
+        """Yield the jobs that were eligible to run in the window, and those that were still waiting at the
+        last poll.
+        """
         times = (time.strftime("%Y-%m-%dT%H:%M:%S", time.gmtime(at)) for at in (window.start, window.end))
         clusters = [f"--clusters={','.join(self._clusters)}"] if self._clusters else []
         jobs = self._jobs([*clusters, f"--starttime={next(times)}", f"--endtime={next(times)}"])

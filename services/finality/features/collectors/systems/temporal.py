@@ -90,7 +90,7 @@ class Temporal:
         self._api = api
 
     def runs(self, window: Window) -> Iterator[Run]:
-        """See `System`."""
+        """Yield the workflow runs that closed in the window, or that started in it and are still running."""
         between = f'BETWEEN "{iso_time(window.start)}" AND "{iso_time(window.end)}"'
         for namespace in self._namespaces:
             path = f"api/v1/namespaces/{quote(namespace, safe='')}/workflows"

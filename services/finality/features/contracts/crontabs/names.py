@@ -46,7 +46,11 @@ _KEYWORDS = ("if", "then", "else", "elif", "fi", "do", "done", "while", "until",
 
 
 def name_of(code: str) -> str:
-    """A name for the first job, or else for one in a substitution, the first chore, or the first command."""
+    """Return a name for a crontab command line.
+
+    It comes from the first job, or else from a job in a command substitution, the first file cleanup (`rm`, `touch`),
+    or the first command.
+    """
     try:
         commands = list(commands_in(parse_line(code)))
     except Unparsed:

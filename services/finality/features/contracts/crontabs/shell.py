@@ -40,8 +40,9 @@ class Unparsed(Exception):
 class Command:
     """A simple command, or a group in parentheses or braces whose commands are `inner`.
 
-    words: without quotes, assignments and redirections. then: the operator that follows. substituted: the code in its
-    substitutions. both_outputs: where a `&>` begins, which only some shells read as a redirection.
+    `words` excludes quotes, assignments and redirections. `then` is the operator that follows. `substituted` has the
+    code in its command substitutions. `both_outputs` is the position of a `&>`, which only some shells read as a
+    redirection.
     """
 
     start: int

@@ -73,7 +73,10 @@ def suggest_from_crontab(path: Path, tenant: str, zone: str, has_users: bool = F
 
 
 def _draft(entry: Entry, tenant: str, zone: str, taken: set[tuple[str, str]], stems: dict[str, str]) -> Draft | str:
-    """The contract for an entry, or why it can have none. stems: receives a chosen name without its counter."""
+    """Return the draft contract for a crontab entry, or the reason why it can have none.
+
+    The chosen name is added to `stems`, with its form before a number made it unique.
+    """
     match = _BEFORE_INPUT.match(entry.command)
     code = match[0] if match else ""
     reported = _WRAPPED.search(code)

@@ -151,9 +151,10 @@ def _is_job_first(commands: list[Command]) -> bool:
 
 
 def _counted(commands: list[Command], reader: str, cut: list[str]) -> Iterator[Command]:
-    """The commands whose failure fails the run. cut: receives the reasons why others are left out.
+    """Yield the commands whose failure fails the run, and add to `cut` the reasons why others are left out.
 
-    reader: a program that may stop reading the output of all these commands. A healthy job can then fail in any way.
+    `reader` is a program that may stop reading the output of all these commands. A healthy job can then fail in any
+    way.
     """
     for at, command in enumerate(commands):
         stops = reader or next(filter(None, map(stops_reading, _readers(commands, at))), "")
@@ -166,9 +167,10 @@ def _counted(commands: list[Command], reader: str, cut: list[str]) -> Iterator[C
 
 
 def _recording(code: str, commands: list[Command], counted: list[Command], codes: str, output: str) -> str:
-    """The line with the recording added. codes, output: spare file descriptors.
+    """Rewrite a line so that each `counted` command records its exit code if it fails.
 
-    A counted command runs without the descriptor, so that a daemon which it leaves behind does not keep the run open.
+    `codes` and `output` are spare file descriptors. A counted command runs without `codes`, so that a daemon which it
+    leaves behind does not keep the run open.
     """
     text = code.encode()[: commands[-1].end]
     for command in reversed(counted):

@@ -59,7 +59,7 @@ class NodeGuard:
         self.evictions: Counter[str] = Counter()
 
     def step(self, now: int, may_go_on: Callable[[], bool] = lambda: True) -> None:
-        """One pass. now: ns since the Unix epoch. Raises `Retry` if the API server fails."""
+        """Cordon, evict and uncordon as needed. `now` is in ns UTC. Raises `Retry` if the API server fails."""
         reports = nodes_in(self._notes, now)
         short = {name for name, report in reports.items() if report.is_short_of_memory and not report.is_stale(now)}
         if short or self.cordoned or now - self._looked_at >= _LOOK_EVERY_NS:
@@ -158,7 +158,7 @@ class NodeGuard:
         self._record(job, node, Intervention(now // 10**6, action, reason[:300], self._advises))
 
     def _record(self, job: str, node: str, decision: Intervention) -> None:
-        """A refusal or an advice that repeats within ten minutes is recorded only once."""
+        """Store and log a decision. A refusal or an advised eviction that repeats within ten minutes is stored once."""
         ident, now = interventions_id(job, node, "controller"), decision.at * 10**6
         known = INTERVENTIONS.get(self._notes, ident, now)
         earlier = known.decisions if known else ()

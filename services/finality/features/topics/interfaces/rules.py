@@ -46,7 +46,10 @@ def listed(values: Iterable[str], word: str = ", ") -> str:
 
 
 def judge(use: Use, old: Found | None, new: Found, zone: str) -> Problem | None:
-    """The worst problem of one value. old: None without a previous version. zone: the Source's time zone."""
+    """Return the worst problem with one mapped value, or None.
+
+    `old` is None if there is no previous schema version. `zone` is the Source's time zone.
+    """
     if new.unchecked:
         return Problem(UNCHECKED, "unreadable", f"was not checked, because {new.unchecked}")
     if new.is_absent:
@@ -119,7 +122,7 @@ def _reads(use: Use, kind: str, zone: str) -> bool | None:
 
 
 def unmapped(records: Sorted, variants: list[Variant], take: Take) -> tuple[set[str], bool]:
-    """The listed statuses that a mapping does not know, and whether the schema allows unlisted ones."""
+    """Return the schema's statuses that a mapping does not know, and whether the schema allows unlisted statuses."""
     first = (take.from_,) if isinstance(take.from_, str) else take.from_
     parts = [first] if first else [(path,) for path in take.join or ()]
     find = lookup(take.map) if take.map else lambda word: word.upper() in (*PHASES[1:], IGNORE) or None

@@ -112,7 +112,7 @@ class Expander:
         self._known: dict[int, tuple[Any, list[Shape]]] = {}
 
     def spend(self, steps: int) -> None:
-        """Count work. Raises `TooComplex`."""
+        """Count `steps` against the work limit. Raises `TooComplex` when the limit is exceeded."""
         self._steps += steps
         if self._steps > MAX_STEPS:
             raise TooComplex(f"the document needs more than {MAX_STEPS} steps; select fewer messages with --message")

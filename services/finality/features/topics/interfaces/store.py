@@ -1,4 +1,4 @@
-"""Keeps the registered interface of each Source in the notes, which all sites share."""
+"""Stores each Source's registered interface in the notes topic, the compacted topic that all sites share."""
 
 from __future__ import annotations
 
@@ -40,7 +40,7 @@ class Registered(msgspec.Struct, frozen=True):
     packed: str
 
     def tree(self) -> Any:
-        """The document. Raises `UsageError`."""
+        """Unpack and parse the stored document. Raises `UsageError` if it is damaged."""
         where = f"the interface of source {self.tenant}/{self.source}"
         try:
             return parse(zlib.decompressobj().decompress(b64decode(self.packed), MAX_BYTES).decode(), where)

@@ -22,7 +22,7 @@ _NUMBER = re.compile(r"[-+]?[0-9]{1,30}(\.[0-9]{1,30})?")
 
 
 def read_tree(path: Path) -> Any:
-    """The content of a file. Raises `UsageError`."""
+    """Read and parse a JSON or YAML file. Raises `UsageError`."""
     try:
         with path.open("rb") as file:
             content = file.read(MAX_BYTES + 1)
@@ -38,7 +38,7 @@ def read_tree(path: Path) -> Any:
 
 
 def parse(text: str, where: str) -> Any:
-    """The content of a text. where: its name in messages. Raises `UsageError`."""
+    """Parse JSON or YAML text. `where` names it in error messages. Raises `UsageError`."""
     try:
         try:
             tree = json.loads(text)
@@ -71,7 +71,10 @@ def _too_deep() -> ValueError:
 
 
 class _Yaml:
-    """OpenAPI and AsyncAPI use YAML 1.2, in which ON, NO and dates are text. PyYAML's loaders would convert them."""
+    """Builds a document from YAML parser events, by the rules of YAML 1.2, which OpenAPI and AsyncAPI use.
+
+    In YAML 1.2, ON, NO and dates are text. PyYAML's loaders would convert them.
+    """
 
     def __init__(self, text: str) -> None:
         self._events: Iterator[Any] = yaml.parse(text, getattr(yaml, "CSafeLoader", yaml.SafeLoader))

@@ -42,10 +42,11 @@ def names_topic(spec: Spec, channel: str) -> bool:
 
 
 class Sorted:
-    """The records of an interface as a Source sees them. Raises `TooComplex`.
+    """The records of an interface, grouped by the record types of a Source. Raises `TooComplex`.
 
-    chosen: the names of the messages to use, if the user gave any. kept: messages that the previous version used.
-    by_layer: the variants of each record type. unmatched: listed values that no record type accepts, by path.
+    `chosen` names the messages to use, if the user gave any. `kept` names those that the previous version used.
+    `by_layer` has the variants of each record type. `unmatched` has, by path, the enum values that no record type
+    accepts.
     """
 
     def __init__(
@@ -66,11 +67,14 @@ class Sorted:
         return union(self._first(one.start, paths) for one in variants)
 
     def at(self, starts: list[Start], path: str) -> Found:
-        """What a path finds, whatever the record type."""
+        """Return what a path finds in any of these records, regardless of their record type."""
         return union(find(self._expander, start, path) for start in starts)
 
     def values(self, variant: Variant, paths: tuple[str, ...]) -> frozenset[str] | None:
-        """The values that reach the record type, with "" for a missing one. None if the schema does not list them."""
+        """Return the values that the paths can have in a variant, or None if the schema does not list them.
+
+        A missing value is represented by "".
+        """
         found = self._first(variant.start, paths)
         if len(paths) == 1 and paths[0] in variant.values:
             return variant.values[paths[0]]

@@ -37,7 +37,7 @@ _ID_BYTES = {b"\0": 5, b"\1": 17}
 
 @dataclass
 class _Seen:
-    """One schema in one topic, under one version of a Source. due: when to check it, None once that is done."""
+    """One schema in one topic, under one version of a Source. `due` is when to check it, or None once checked."""
 
     source: str
     number: int
@@ -65,7 +65,7 @@ class SchemaWatch:
         self._worker: threading.Thread | None = None
 
     def meet(self, applied: Applied, spec: Spec, topic: str, record: Record) -> None:
-        """Note the schema of a record. This never waits."""
+        """Record which schema a record uses, and schedule its check if it is new. This never blocks."""
         if spec.registry not in self._registries or spec.format in ("protobuf", "csv") or spec.builtin:
             return
         framed = next((value for name, value in record.headers or () if name == "__value_schema_id"), record.value)
@@ -86,7 +86,7 @@ class SchemaWatch:
     def breaks(self, current: Iterable[Applied]) -> dict[tuple[str, str], int]:
         """Count, by Source and topic, the mapped values that the schemas in use break.
 
-        `current` has the latest versions.
+        `current` has the latest version of each Source.
         """
         versions = {(row.title, row.version.number) for row in current}
         rows = [row for row in self._seen.copy().values() if (row.source, row.number) in versions]
