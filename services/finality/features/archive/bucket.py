@@ -29,7 +29,7 @@ _NO_VERSIONS = {
 
 
 class BucketStore:
-    """A `Store` in an S3 bucket."""
+    """Stores an archive's files in an S3 bucket."""
 
     def __init__(self, options: ArchiveOptions) -> None:
         parts = _LOCATION.fullmatch(options.location)
@@ -62,18 +62,18 @@ class BucketStore:
         )
 
     def put(self, path: str, data: bytes) -> None:
-        """See `Store`."""
+        """Upload a file, with a Content-MD5 checksum."""
         checksum = b64encode(md5(data, usedforsecurity=False).digest()).decode()
         with self._translated(f"write {path}"):
             self._client.put_object(Bucket=self._bucket, Key=self._prefix + path, Body=data, ContentMD5=checksum)
 
     def get(self, path: str) -> bytes:
-        """See `Store`."""
+        """Download a file."""
         with self._translated(f"read {path}"):
             return bytes(self._client.get_object(Bucket=self._bucket, Key=self._prefix + path)["Body"].read())
 
     def names(self, folder: str, after: str = "") -> list[str]:
-        """See `Store`."""
+        """List the names of the files in a folder in sorted order, starting after the name `after`."""
         prefix = f"{self._prefix}{folder}/"
         with self._translated(f"list {folder}"):
             paginator = self._client.get_paginator("list_objects_v2")
@@ -81,7 +81,10 @@ class BucketStore:
             return sorted(row["Key"].removeprefix(prefix) for page in pages for row in page.get("Contents", ()))
 
     def versions(self) -> VersionReport:
-        """See `Store`. Credentials that may not list versions still work for everything else."""
+        """Find deleted and replaced files in the bucket's object versions.
+
+        If the credentials may not list versions, the report says so instead of raising an error.
+        """
         files: dict[str, list[Version]] = {}
         with self._translated("list versions"):
             try:

@@ -20,7 +20,7 @@ __all__ = ["describe_stream", "input_spans", "require_streams", "verify_archived
 
 
 def require_streams(store: Store, site: str = "") -> list[Stream]:
-    """The streams of an archive, or those of one site. Raises `UsageError` if there is none."""
+    """Return an archive's streams (copies of a site's topics), optionally for one site. Raises `UsageError` if none."""
     streams = streams_in(store)
     if not streams:
         raise UsageError(f"there is no archive at {store.location}; check the location")
@@ -32,7 +32,10 @@ def require_streams(store: Store, site: str = "") -> list[Stream]:
 
 
 def verify_archived(options: ArchiveOptions, stream: Stream, partition: int) -> dict[str, Any]:
-    """The verdict on one partition of a stream. Raises `IntegrityFault` (ARCHIVE_DAMAGED) for a damaged file."""
+    """Verify one partition of an archived site by recomputing its entries, and return the result.
+
+    Raises `IntegrityFault` (ARCHIVE_DAMAGED) for a damaged file.
+    """
     store = open_store(options)
     # An archiver may be writing. In this order, every file that is listed has what it refers to.
     snapshots, log, inputs = (Track(store, stream, kind, partition) for kind in ("snapshots", "log", "input"))
@@ -57,7 +60,7 @@ def verify_archived(options: ArchiveOptions, stream: Stream, partition: int) -> 
 
 
 def input_spans(track: Track, control: ControlLog, stream: Stream) -> list[Span]:
-    """The unbroken ranges of the input, without records that the site skipped after `finality site accept-loss`."""
+    """Return the contiguous offset ranges of the archived input, minus those skipped by `finality site accept-loss`."""
     spans = track.spans()
     for row in control.commands:
         command = decode_command(row.value)
@@ -81,7 +84,7 @@ def _runs(track: Track, spans: list[Span], *, is_open: bool) -> list[Run]:
 
 
 def describe_stream(store: Store, stream: Stream) -> dict[str, Any]:
-    """What a stream holds according to its file names. Times are in ms since 1970."""
+    """Summarize the records, snapshots and gaps of an archived site from its file names. Times are in ms since 1970."""
     rows = []
     for partition in range(stream.partitions):
         tracks = {kind: Track(store, stream, kind, partition) for kind in ("snapshots", "log", "input")}

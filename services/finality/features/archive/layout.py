@@ -50,12 +50,12 @@ class Stream(msgspec.Struct, frozen=True):
 
     @property
     def name(self) -> str:
-        """The name of its folders."""
+        """The name of the stream's folders in the archive."""
         return f"{self.site}.g{self.generation}.{self.topics}"
 
     @property
     def home(self) -> Home:
-        """The site and generation from which its records were read."""
+        """The site and generation from which the stream's records were read."""
         return Home(self.site, self.generation)
 
     @property
@@ -70,7 +70,10 @@ class Stream(msgspec.Struct, frozen=True):
 
 
 def streams_in(store: Store) -> list[Stream]:
-    """The streams of an archive, oldest first. Raises `UsageError` for a newer format."""
+    """Return the archive's streams (copies of a site's topics), oldest first.
+
+    Raises `UsageError` for a newer format.
+    """
     found: dict[str, Stream] = {}
     for match in filter(None, map(_STREAM.fullmatch, store.names("streams"))):
         data = _checked(store, f"streams/{match[0]}", match[1])
@@ -100,7 +103,7 @@ class File(NamedTuple):
 
     @property
     def name(self) -> str:
-        """Its file name."""
+        """The file's name, which encodes its offsets, time and hash."""
         return f"{self.first:019}-{self.end:019}-{self.time:013}-{self.digest}.{self.extension}"
 
 
@@ -112,7 +115,7 @@ class Span(NamedTuple):
 
 
 class _Line(msgspec.Struct, forbid_unknown_fields=True):
-    """A record. Bytes are strings with one character per byte."""
+    """A Kafka record as one JSON line of a segment file. Bytes are stored as strings with one character per byte."""
 
     offset: int
     timestamp: int
@@ -125,7 +128,7 @@ _lines = msgspec.json.Decoder(_Line)
 
 
 def line_of(record: Record) -> bytes:
-    """A record as a line of a segment."""
+    """Encode a Kafka record as one JSON line of a segment file."""
     headers = [(name, _text(content)) for name, content in record.headers]
     line = _Line(record.offset, record.timestamp, _text(record.key), _text(record.value), headers)
     return msgspec.json.encode(line) + b"\n"
@@ -153,7 +156,7 @@ class Track:
 
     @property
     def end(self) -> int | None:
-        """The first offset that is not archived yet, or None if the track is empty."""
+        """The first offset that is not archived yet, or None if the partition has no files."""
         return max((file.end for file in self.files), default=None)
 
     @property
@@ -180,7 +183,10 @@ class Track:
     # -- writing ------------------------------------------------------------------------------
 
     def add_segment(self, span: Span, time: int, lines: Sequence[bytes]) -> int:
-        """Write records. Equal records give an equal name, so two writers do not store them twice. Returns the size."""
+        """Write records as a segment file, and return its size.
+
+        The same records always get the same file name, so two writers do not store them twice.
+        """
         return self._add(span, time, "ndjson.gz", gzip.compress(b"".join(lines), 3, mtime=0))
 
     def add_gap(self, span: Span, now: int) -> None:
@@ -211,7 +217,7 @@ class Track:
             start = file.end
 
     def snapshots(self, files: Iterable[File] | None = None) -> Iterator[Snapshot | Unreadable]:
-        """The snapshots in these files, or in all."""
+        """Read the state snapshots in `files`, or in all of the partition's files."""
         for file in self.files if files is None else files:
             yield read_snapshot(self.read(file), f"the snapshot {self.folder}/{file.name}")
 
@@ -239,7 +245,7 @@ class Track:
 
 
 def control_of(store: Store, stream: Stream) -> ControlLog:
-    """The commands that a stream has."""
+    """Read an archived site's administrative commands from its copy of the control topic."""
     track, control = Track(store, stream, "control", 0), ControlLog()
     track.spans()
     for record in track.records(0):

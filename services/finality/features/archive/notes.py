@@ -1,7 +1,7 @@
-"""Archives the notes, and reads them back.
+"""Archives the notes topic, a compacted topic of shared state, and reads it back.
 
-A write keeps only the last new record of each key. The latest note wins wherever it was written, so a reader merges all
-tracks in any order. A notes topic that was recreated continues in the stream's next track.
+A write keeps only the last new record of each key. The latest value wins wherever it was written, so a reader merges
+all tracks (sequences of files) in any order. A notes topic that was recreated continues in the stream's next track.
 """
 
 from __future__ import annotations
@@ -20,19 +20,22 @@ __all__ = ["NotesWriter", "archived_notes", "note_tracks"]
 
 
 def note_tracks(store: Store, stream: Stream) -> Iterator[Track]:
-    """Yield the notes tracks of a stream. A stream from an earlier release has none."""
+    """Yield the archived copies of a site's notes topic, one per recreation of the topic.
+
+    Earlier releases wrote none.
+    """
     return takewhile(lambda track: track.files, (Track(store, stream, "notes", number) for number in count()))
 
 
 class NotesWriter:
-    """Writes the notes of one stream."""
+    """Copies one site's notes topic to the archive."""
 
     def __init__(self, store: Store, stream: Stream) -> None:
         self._store, self._stream = store, stream
         self._track = (list(note_tracks(store, stream)) or [Track(store, stream, "notes", 0)])[-1]
 
     def write(self, site: OpenSite) -> int:
-        """Archive the site's new notes, and return the number of bytes written."""
+        """Archive the new records of the site's notes topic, and return the number of bytes written."""
         topic = site.names.notes
         self._track.refresh()
         end = end_offsets(site.kafka, topic, (0,))[0]
@@ -53,7 +56,10 @@ class NotesWriter:
 
 
 def archived_notes(store: Store, without: frozenset[str]) -> Notes:
-    """The notes of all streams, except those of some kinds. Raises `IntegrityFault` for a damaged or missing file."""
+    """Merge the archived notes topics of all sites, leaving out the kinds of record in `without`.
+
+    Raises `IntegrityFault` for a damaged or missing file.
+    """
     notes, skipped = Notes(), tuple(f"{kind}/".encode() for kind in without)
     for track in (track for stream in streams_in(store) for track in note_tracks(store, stream)):
         track.spans()

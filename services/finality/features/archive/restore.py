@@ -69,7 +69,10 @@ def restore_site(
 
 
 def _last_active(store: Store) -> tuple[Stream, ControlLog]:
-    """Of the streams whose own control topic makes them active, the newest in the highest epoch."""
+    """Return the archived stream of the last active site, with its control log.
+
+    That is the newest stream whose own control topic shows it as active in the highest epoch.
+    """
     found = [(stream, control_of(store, stream)) for stream in require_streams(store)]
     epoch = max(control.last[0] for _, control in found)
     active = [row for row in found if row[1].active == row[0].home and row[1].last[0] == epoch]

@@ -20,7 +20,7 @@ __all__ = ["FolderStore", "Store", "open_store", "options_of"]
 
 
 class Store(Protocol):
-    """Files by path. All methods raise `DependencyError` while the storage is unavailable."""
+    """The interface of an archive's file storage. All methods raise `DependencyError` while it is unavailable."""
 
     location: str
 
@@ -38,14 +38,14 @@ class Store(Protocol):
 
 
 class FolderStore:
-    """A `Store` in the file system."""
+    """Stores an archive's files in a local folder."""
 
     def __init__(self, root: Path) -> None:
         self._root = root
         self.location = str(root)
 
     def put(self, path: str, data: bytes) -> None:
-        """See `Store`."""
+        """Write a file atomically, and sync it and its folder to disk."""
         target = self._root / path
         draft = target.with_name(f".{secrets.token_hex(8)}.tmp")
         with self._translated(f"write {path}"):
@@ -65,12 +65,12 @@ class FolderStore:
                 os.close(folder)
 
     def get(self, path: str) -> bytes:
-        """See `Store`."""
+        """Read a file."""
         with self._translated(f"read {path}"):
             return (self._root / path).read_bytes()
 
     def names(self, folder: str, after: str = "") -> list[str]:
-        """See `Store`."""
+        """List the names of the files in a folder in sorted order, starting after the name `after`."""
         with self._translated(f"list {folder}"):
             try:
                 return sorted(name for name in os.listdir(self._root / folder) if name > after and name[0] != ".")
@@ -78,7 +78,7 @@ class FolderStore:
                 return []
 
     def versions(self) -> VersionReport:
-        """A folder has no versions."""
+        """Return an empty report, because a folder keeps no file versions."""
         return VersionReport()
 
     @contextmanager
@@ -90,7 +90,7 @@ class FolderStore:
 
 
 def options_of(context: Context) -> ArchiveOptions:
-    """The configured options, with a folder resolved from the configuration file's own folder."""
+    """Return the archive settings, with a relative folder resolved against the configuration file's folder."""
     options = context.archive
     if not options.location or "://" in options.location:
         return options

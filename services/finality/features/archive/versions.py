@@ -45,7 +45,7 @@ class VersionReport(msgspec.Struct, frozen=True):
 
     @property
     def damaged(self) -> list[Alteration]:
-        """What a retention rule cannot explain."""
+        """The deleted or replaced files that a retention rule cannot explain."""
         return [row for row in self.altered if row.change != "expired"]
 
     def require_intact(self, location: str) -> None:

@@ -1,7 +1,7 @@
 """Brings an archive up to date with the active site, and with every site that was active before.
 
-The writer keeps no state of its own: the file names in the archive say where to continue. It takes the ends of the
-topics in the order snapshot, log, input, control, and writes them in the opposite order. Wherever it is killed, the
+The writer keeps no state of its own: the file names in the archive show where to continue. It fetches the topics' end
+offsets in the order snapshot, log, input, control, and writes them in the opposite order. Whenever it is killed, the
 archive therefore has everything that its files refer to.
 """
 
@@ -87,7 +87,7 @@ class ArchiveWriter:
             raise Retry(f"retention deleted records of site {site.name} while they were being archived") from None
 
     def _write_notes(self, site: OpenSite) -> None:
-        """Archive the notes. They come last, so that they include the results of the archived action requests."""
+        """Archive the notes topic. It comes last, so that it includes the results of the archived action requests."""
         if missing := missing_rights(site.kafka, [Right("topic", site.names.notes, False, "READ")]):
             text = f"the archive lacks the notes, because the archiver needs {missing[0]} at {site.name}"
             FAILURES.report(TASK_FAILED, "archive-notes", f"{text}; run 'finality setup apply --acls'")
@@ -123,7 +123,11 @@ class ArchiveWriter:
         return self._tracks[key]
 
     def _due_snapshots(self, site: OpenSite, stored: Track, restart: int) -> list[Snapshot]:
-        """The oldest snapshot if the input since offset `restart` has none to start from, and the checkpoint if due."""
+        """Return the state snapshots that must be archived now.
+
+        The oldest retained snapshot is included if the input since offset `restart` has none to start from. The current
+        checkpoint is included once the snapshot interval has passed.
+        """
         partition, last = stored.partition, stored.files[-1] if stored.files else None
         known = last.first if last is not None else 0
         found = list(islice(continued_snapshots(site.kafka, site.names, partition), 1)) if known < restart else []
@@ -184,7 +188,7 @@ class ArchiveWriter:
 
 
 def _run_start(track: Track, retained_from: int) -> int:
-    """The offset from which the track will be unbroken once it is up to date."""
+    """Return the offset from which the partition's archive will have no gaps once it is up to date."""
     if (end := track.end) is None or end < retained_from:
         return retained_from
     return max([track.files[0].first, *(gap.end for gap in track.gaps)])

@@ -1,4 +1,7 @@
-"""Recognises a miss that only follows from another one, by its own entry. The search for causes leaves it out."""
+"""Recognises from a run's entry that its miss was caused by another miss.
+
+The search for causes leaves such runs out.
+"""
 
 from __future__ import annotations
 
@@ -6,12 +9,12 @@ from finality.index.runs import Run
 
 __all__ = ["is_dependant"]
 
-# What a finding on `after` says when the upstream run itself went wrong.
+# The actual values of an `after` requirement when the upstream run itself went wrong.
 _UPSTREAM_MISSED = ("FAILED", "VIOLATED", "EXPIRED", "UNPROVEN", "its scheduled run never started")
 
 
 def is_dependant(run: Run) -> bool:
-    """Whether its upstream run missed, or it did not run because of its upstream run or its parent."""
+    """Whether a run's upstream run missed, or the run did not start because of its upstream run or its parent."""
     upstream = [item for item in run.delta if item.startswith("after.")]
     if run.phase == "SKIPPED":
         return bool(upstream or run.parent)

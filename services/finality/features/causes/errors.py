@@ -22,7 +22,7 @@ _TWICE = 2 / 3
 
 
 def dominant_error(table: RunTable, rows: Sequence[int]) -> tuple[str, str] | None:
-    """The field and its value, if one dominates the misses in these rows."""
+    """Return the field (`message` or `reason`) and the value that dominate the misses in these rows, or None."""
     for field in _FIELDS:
         values = [getattr(table.misses[row], field) for row in rows]
         counts = Counter(values)

@@ -1,4 +1,4 @@
-"""Folds recorded events offline, and keeps what the reports need of them."""
+"""Evaluates recorded events offline, and keeps the entries that the cause reports need."""
 
 from __future__ import annotations
 
@@ -42,7 +42,7 @@ class Recording(Rehearsal):
         return (change.run for change in self._changes())
 
     def explain(self, key: str, threshold: int) -> Explanation | None:
-        """The graph of one run, from a temporary job index. None if the events have no such run."""
+        """Explain one run's outcome, using a temporary job index. Return None if the events have no such run."""
         if key not in self._entries:
             return None
         with TemporaryDirectory(prefix="finality-index-") as folder:

@@ -29,6 +29,6 @@ def entries_of(jobs: IndexReader, query: JobQuery, most_s: float) -> Iterator[It
 def indexed_report(
     jobs: IndexReader, query: JobQuery, most: int, most_s: float, threshold: int = THRESHOLD, by: str | None = None
 ) -> CauseReport:
-    """The report on the newest `most` runs of a query."""
+    """Build the cause report for the newest `most` runs that match a query."""
     with entries_of(jobs, query, most_s) as entries:
         return report_of(entries, most, threshold, by)

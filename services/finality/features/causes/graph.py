@@ -1,6 +1,6 @@
-"""The graph of what led to one outcome, with its critical path.
+"""Builds the graph of the events that led to one run's outcome, and finds its critical path.
 
-The critical path starts at the last moment of the run and goes backwards, each time to the predecessor that came last.
+The critical path starts at the last event of the run and goes backwards, each time to the predecessor that came last.
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ _MOST_CHILDREN, _SHOWN = 500, 20
 
 
 class _Extra(msgspec.Struct):
-    """The members of an entry that the index does not read."""
+    """The fields of a certified entry that the job index does not decode."""
 
     kind: str
     action: str = ""
@@ -38,7 +38,7 @@ class _Extra(msgspec.Struct):
 
 
 class _Graph:
-    """An acyclic graph of moments, in which no edge leads back in time."""
+    """An acyclic graph of the events in a run's timeline, in which no edge leads back in time."""
 
     def __init__(self) -> None:
         self.nodes: list[GraphNode] = []
@@ -65,7 +65,10 @@ class _Graph:
 
 
 def explain(jobs: IndexReader, row: Row, history: Sequence[bytes], threshold: int = THRESHOLD) -> Explanation:
-    """The graph of a run. history: its certified entries, oldest first. Only runs of its own tenant are read."""
+    """Explain a run's outcome as a graph of events with its critical path.
+
+    `history` holds the run's certified entries, oldest first. Only runs of the same tenant are read.
+    """
     run, graph = row.run, _Graph()
     extras = [msgspec.json.decode(entry, type=_Extra) for entry in history]
     earlier = [decode_run(entry) for entry, extra in zip(history, extras, strict=True) if extra.kind in _SAYS]
@@ -109,7 +112,10 @@ def _tenant(key: str) -> str:
 
 
 def _usual(jobs: IndexReader, run: Run) -> tuple[dict[tuple[str, str], float], int]:
-    """The median of each stretch over the latest runs of the series that met their contract at the first attempt."""
+    """Return the median duration of each timeline step in the run's series, and the number of runs used.
+
+    Only the latest runs that met their contract at the first attempt count.
+    """
     if not run.group:
         return {}, 0
     query = JobQuery(tenant=_tenant(run.job), series=run.group, outcome="SATISFIED", order="time")
@@ -123,9 +129,9 @@ def _usual(jobs: IndexReader, run: Run) -> tuple[dict[tuple[str, str], float], i
 
 
 def _add_children(graph: _Graph, jobs: IndexReader, run: Run, life: list[Moment], children: list[Run]) -> int:
-    """Add the chain of children that ended last, and the longest of the others. Returns their number.
+    """Add a run's child runs to the graph: the chain that ended last, and the longest of the rest. Return how many.
 
-    Sources do not report dependencies between children. A child is taken to follow the one that ended last before it.
+    Sources do not report dependencies between children. A child is assumed to follow the one that ended last before it.
     """
     spans = [
         (times["started"], times["ended"], one)
@@ -158,7 +164,7 @@ def _add_children(graph: _Graph, jobs: IndexReader, run: Run, life: list[Moment]
 
 
 def _add_upstream(graph: _Graph, jobs: IndexReader, run: Run, life: list[Moment]) -> list[int]:
-    """Add the runs that the contract's `after` names, and return the times at which they ended."""
+    """Add the upstream runs of the contract's `after` terms to the graph, and return the times at which they ended."""
     findings = run.evidence.items if run.evidence else {}
     keys = [found.job for item, found in findings.items() if item.startswith("after.")]
     ends = []
@@ -185,7 +191,7 @@ def _add_upstream(graph: _Graph, jobs: IndexReader, run: Run, life: list[Moment]
 
 
 def _add_action(graph: _Graph, run: Run, life: list[Moment], extra: _Extra) -> None:
-    """An action request has only the log time at which Finality made it."""
+    """Add an action request to the graph, at the log time at which Finality made it."""
     time = ns_of(extra.time)
     if time is None:
         return

@@ -26,7 +26,10 @@ def _counts(values: Iterable[str | None], members: Callable[[str], tuple[str, ..
 
 
 def heat_map(table: RunTable, label: str) -> HeatMap:
-    """The values with the most misses, in periods of a round length. Runs without an end time are left out."""
+    """Count runs and misses over time for the label's values with the most misses.
+
+    Runs without an end time are left out.
+    """
     times = [time for time in table.ended if time != NO_TIME]
     if not times:
         return HeatMap(label=label, times=[], rows=[], more=0)

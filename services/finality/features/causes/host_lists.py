@@ -22,7 +22,10 @@ def is_host_label(name: str) -> bool:
 
 @lru_cache(1_024)
 def members_of(value: str) -> tuple[str, ...]:
-    """The hosts of a list. Any other text, and a list that is too long, is its own only member."""
+    """Expand a host list such as `gpu[03,07-08]` to host names.
+
+    Other text, or too long a list, is returned as one name.
+    """
     if "," not in value and "[" not in value:
         return (value,)
     items = _ITEM.findall(value)
@@ -38,7 +41,10 @@ def members_of(value: str) -> tuple[str, ...]:
 
 
 def _numbers(ranges: str) -> list[str]:
-    """The numbers between two brackets with their leading zeros. There are none if a range is invalid or too long."""
+    """Expand the ranges inside a host list's brackets, keeping leading zeros.
+
+    Return [] if one is invalid or too long.
+    """
     found: list[str] = []
     for text in ranges.split(","):
         match = _RANGE.fullmatch(text)

@@ -1,4 +1,4 @@
-"""Sorts each miss into one drift pattern, by the evidence in its latest entry."""
+"""Classifies each miss by its failure pattern, such as late delivery or scheduling drift, from its latest entry."""
 
 from __future__ import annotations
 
@@ -27,7 +27,11 @@ _Subject = tuple[str, str]  # a series and a label, or a contract and ""
 
 
 class _Miss(NamedTuple):
-    """A miss to classify. `subjects` is what may have changed while the run was open, between the times in `life`."""
+    """A miss to classify.
+
+    `subjects` are the contract and labels that may have changed while the run was open, and `life` is its creation and
+    end time.
+    """
 
     key: str
     found: _Found
@@ -44,7 +48,7 @@ class Patterns:
         self._seen: dict[tuple[_Subject, str], list[int]] = {}  # the first time and the number of runs of each value
 
     def add(self, run: Run, series: str, is_miss: bool) -> None:
-        """Take one run."""
+        """Record a finished run's contract version and configuration labels, and classify it if it is a miss."""
         contract = (f"{run.job.partition('/')[0]}/{run.contract[0]}", "")
         values = {(series, name): run.labels[name] for name in _CONFIGURATION if name in run.labels}
         values[contract] = run.contract[1]
@@ -63,7 +67,7 @@ class Patterns:
         self._misses.append(_Miss(run.job, found or _failure(run), subjects, (created or 0, run.ended or 0)))
 
     def shares(self, misses: int) -> list[DriftPattern]:
-        """The patterns of the first `misses` misses, the most frequent first."""
+        """Count the first `misses` misses by failure pattern, the most frequent first."""
         changes = self._changes()
         evidence: dict[PatternName, Counter[str]] = {name: Counter() for name in get_args(PatternName)}
         examples: dict[PatternName, list[str]] = defaultdict(list)
@@ -144,7 +148,10 @@ def _origin(run: Run) -> str:
 
 
 def _scheduling(run: Run, threshold: int) -> _Found | None:
-    """Most runs wait for a moment. A wait explains a miss only if the run would have been in time without it."""
+    """Return the evidence that a scheduling delay or an eviction caused a miss, or None.
+
+    Most runs wait briefly, so a wait counts only if the run would have been in time without it.
+    """
     if run.reason in MOVED:
         return "scheduling drift", f"the scheduler took the run off its node ({run.reason})"
     if run.reason == "NEVER_BEGAN" or (run.outcome == "EXPIRED" and run.phase == "PENDING"):

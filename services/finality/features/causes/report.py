@@ -1,4 +1,4 @@
-"""Builds the report on many runs. The search may use a sample, but every reported count is exact."""
+"""Builds the report on the common causes of misses. The search may use a sample, but every reported count is exact."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ _FOR_ONSET = 50_000  # runs of a cause
 
 
 def counted_runs(runs: Iterable[Run], show: Callable[[int, str], None]) -> Iterator[Run]:
-    """Pass the runs on, and show how many there have been."""
+    """Yield the runs unchanged, and report progress through `show`."""
     for number, run in enumerate(runs):
         if number % _PROGRESS_RUNS == 0:
             show(number, f"{number:,} jobs")
@@ -41,9 +41,10 @@ def counted_runs(runs: Iterable[Run], show: Callable[[int, str], None]) -> Itera
 def report_of(
     jobs: Iterable[Run], most: int = MOST_RUNS, threshold: int = THRESHOLD, by: str | None = None
 ) -> CauseReport:
-    """The report on the latest entries of some jobs. It compares the root misses with the SATISFIED runs.
+    """Build the cause report for these runs, by comparing their misses with their SATISFIED runs.
 
-    threshold: of scheduling drift, in ns. by: the label of the heat map; "" chooses one, and None leaves it out.
+    Misses that another miss caused are left out. `threshold` is the wait that counts as scheduling drift, in ns. `by`
+    is the label for the heat map: "" chooses one, and None leaves the map out.
     """
     patterns, write_errors = Patterns(threshold), WriteErrors()
     left_out: Counter[str] = Counter()
@@ -84,7 +85,7 @@ def _runs(
 
 
 def report_of_table(table: RunTable) -> CauseReport:
-    """The report without the drift patterns, which need more of a run than the table has."""
+    """Build the cause report from a run table. It has no failure patterns, which need fields that the table lacks."""
     sample, causes = Sample(table), []
     explained = bytes(len(table))
     for finding in search(sample):
@@ -145,7 +146,7 @@ def _cause(table: RunTable, when: dict[str, str], mask: bytes, explained: bytes,
 
 
 def _onset(table: RunTable, rows: list[int], misses: list[int]) -> int | None:
-    """The end of the first miss after the miss rate of these runs rose, or else of their first miss."""
+    """Return when a cause began: the end of its first miss after its miss rate rose, or else of its first miss."""
     ended = table.ended
     some = sorted((row for row in rows[:: len(rows) // _FOR_ONSET + 1] if ended[row] != NO_TIME), key=ended.__getitem__)
     if place := change_point([table.missed[row] for row in some]):
@@ -185,7 +186,7 @@ def _top_cause(cause: Cause) -> str:
 
 
 def _period(since: str, until: str) -> str:
-    """Two ISO times to the minute. The date is not repeated."""
+    """Format two ISO times as a period, to the minute and without repeating the date."""
     first = since[:16].replace("T", " ")
     last = until[:16].replace("T", " ")
     if first == last:

@@ -28,9 +28,9 @@ _FLIPPED = bytes.maketrans(b"\0\1", b"\1\0")
 
 
 class Sample:
-    """A sample of runs. `rows` maps bits to table rows, and `every` and `missed` are bit sets.
+    """A sample of the runs in a table, in which a set of runs is an integer with one bit per run.
 
-    For `met_weight`, see `risk_ratio`.
+    `rows` maps bits to table rows, and `every` and `missed` are such sets. For `met_weight`, see `risk_ratio`.
     """
 
     def __init__(self, table: RunTable) -> None:
@@ -65,7 +65,7 @@ class Sample:
         return max(1, sum(map(len, self._places[name].values())) / (len(self.rows) or 1))
 
     def bits_of(self, places: Iterable[int]) -> int:
-        """The bit set with these bits."""
+        """Return an integer in which the bits at these positions are set."""
         octets = bytearray(len(self.rows) // 8 + 1)
         for place in places:
             octets[place >> 3] |= 1 << (place & 7)
@@ -76,12 +76,15 @@ class Sample:
         return f"{bits:0{len(self.rows)}b}"[::-1]
 
     def values(self, name: str, least: int) -> dict[str, int]:
-        """The runs with each value of a label that at least `least` misses have."""
+        """Map each value of a label to the bit set of its runs, for the values that at least `least` misses have."""
         found = {value: self.bits_of(places) for value, places in self._places[name].items() if len(places) >= least}
         return {value: bits for value, bits in found.items() if (bits & self.missed).bit_count() >= least}
 
     def periods(self) -> tuple[list[int], list[int]]:
-        """Times that divide the runs into periods of about equal size, and for each time the runs that ended before."""
+        """Divide the runs into periods of about equal size by end time.
+
+        Return the boundaries, and for each boundary the bit set of the runs that ended before it.
+        """
         ended = [self._table.ended[row] for row in self.rows]
         known = sorted(time // 10**6 * 10**6 for time in ended if time != NO_TIME)
         if not known:
@@ -99,7 +102,7 @@ def _met_rows(table: RunTable) -> list[int]:
 
 
 class Strata:
-    """The series of a sample, restricted to the runs in `within`."""
+    """Groups the sampled runs in the bit set `within` by series, for a stratified significance test."""
 
     def __init__(self, sample: Sample, within: int) -> None:
         self._sample, self._within = sample, within
@@ -109,7 +112,7 @@ class Strata:
         self._planes: list[int] = []
 
     def cells(self, bits: int) -> list[Cell]:
-        """The table of a candidate. Series in which all runs ended alike say nothing, and are left out."""
+        """Count the runs and misses in `bits` for each series. Series that always or never missed are left out."""
         bits &= self._within
         runs, misses = self._sample.digits(bits), self._sample.digits(bits & self._sample.missed)
         return [
@@ -119,8 +122,11 @@ class Strata:
         ]
 
     def expected(self, bits: int) -> float:
-        """About how many of these runs would miss at the rates of their series. Its cost is independent of the number
-        of series, because each binary digit of the rates is one bit set."""
+        """Estimate how many of the runs in `bits` would miss at the miss rates of their series.
+
+        The cost is independent of the number of series, because each binary digit of the rates is stored as one bit
+        set.
+        """
         most = (1 << _PLANES) - 1
         if not self._planes:
             rates = [(end - first, round(most * missed / (total or 1))) for first, end, total, missed in self._all]

@@ -28,9 +28,10 @@ def gaps_of(
     upstream: Sequence[int],
     threshold: int,
 ) -> list[SchedulingGap]:
-    """The waits that follow a scheduling decision. moves: see `moves_of`. upstream: the ends of the upstream runs.
+    """Measure a run's waits after each scheduling decision, and classify those that are scheduling drift.
 
-    Waiting for the scheduled time, for an upstream run or for eligibility is intended, and is not drift.
+    `moves` comes from `moves_of`, and `upstream` holds the end times of the upstream runs. Waiting for the scheduled
+    time, for an upstream run or for eligibility is intended, and is not drift.
     """
     found = []
     for before, after in pairwise(life):
@@ -80,9 +81,9 @@ def _classified(
 
 
 def _waiting(jobs: IndexReader, run: Run, queue: str, since: int, until: int) -> int:
-    """The other runs of the tenant that were waiting in the middle of a gap.
+    """Count the tenant's other runs that were waiting in the same queue halfway between `since` and `until`.
 
-    The index orders runs by their start, so this looks at those that started soon after, and at the open ones.
+    The index orders runs by their start, so this checks those that started soon after, and the open ones.
     """
     middle = (since + until) // 2
     query = JobQuery(tenant=run.job.partition("/")[0], labels=(queue,), order="time")

@@ -35,7 +35,10 @@ _SPLITS = (2, 4, 8, 16, 32)
 
 
 class Finding(NamedTuple):
-    """A cause. window: the times between which its runs ended, in ns. ratio: the risk ratio within series."""
+    """A cause that the search found: a set of labels, a time window, or both.
+
+    `window` bounds the end times of its runs, in ns. `ratio` is the risk ratio within series.
+    """
 
     labels: When
     window: tuple[int, int] | None
@@ -64,7 +67,7 @@ _Rated = tuple[_Candidate, float]  # with its miss rate
 
 
 def search(sample: Sample) -> list[Finding]:
-    """The causes, the strongest first."""
+    """Find the labels and time windows that are over-represented among the sample's misses, the strongest first."""
     least = max(LEAST_MISSES, ceil(LEAST_SHARE * sample.missed.bit_count()))
     windows = _windows(sample)
     families = _families(sample, windows, least)
@@ -81,7 +84,7 @@ def search(sample: Sample) -> list[Finding]:
 
 
 def _windows(sample: Sample) -> dict[tuple[int, int], _Candidate]:
-    """Every range of consecutive periods."""
+    """Return a candidate time window for every range of consecutive periods."""
     bounds, before = sample.periods()
     return {
         (first, end): _Candidate((), (bounds[first], bounds[end]), before[end] ^ before[first], comb(len(bounds), 2))
@@ -126,7 +129,7 @@ def _families(sample: Sample, windows: dict[tuple[int, int], _Candidate], least:
 
 
 class _Round:
-    """One step of the search, among the runs that no stronger cause has taken."""
+    """One step of the greedy search for causes, among the runs that no stronger cause has explained."""
 
     def __init__(self, sample: Sample, left: int, least: int) -> None:
         self._sample, self._left, self._least = sample, left, least
@@ -139,7 +142,10 @@ class _Round:
         return next((one for one in screened if self._passes(one) and self._needs_both_parts(one)), None)
 
     def refined(self, found: _Candidate, windows: list[_Candidate]) -> _Candidate:
-        """A label with its best window. If that lasts to the end, the label alone is the cause, with a later start."""
+        """Choose the best time window for a label.
+
+        If the window lasts to the end of the data, return the label alone.
+        """
         label = found.parts[0]
         options = self._promising([found._replace(window=one.window, bits=label.bits & one.bits) for one in windows])
         best = max([found, *options], key=lambda one: strength(self._strata.cells(one.bits)))
@@ -149,7 +155,10 @@ class _Round:
         return best if is_over or not self._passes(label) else label
 
     def label_within(self, window: _Candidate, labels: list[_Candidate]) -> _Candidate | None:
-        """The label that stands out among a window's runs. Removing the whole window first would hide it."""
+        """Return a label that is over-represented among a time window's misses, or None.
+
+        Removing the window's runs from the search first would hide such a label.
+        """
         runs = self._left & window.bits
         tests = len(self._sample.names) * runs.bit_count()
         breadth = {LABEL + name: self._sample.breadth(name) for name in self._sample.names}

@@ -1,4 +1,4 @@
-"""Whether some runs miss more often than the other runs of the same series.
+"""Tests whether some runs miss significantly more often than the other runs of the same series.
 
 This is the Cochran-Mantel-Haenszel test. If a label makes no difference, its misses in each series follow a
 hypergeometric distribution. Small tables get the exact tail of the sum. Large ones get Bennett's bound, which applies
@@ -18,7 +18,7 @@ _CHANGE = 6.0  # the log-likelihood ratio from which a change of the miss rate c
 
 
 class Cell(NamedTuple):
-    """One series: its runs and misses that match a candidate, and all of its runs and misses."""
+    """The counts of one series: its runs and misses that match a candidate cause, and all of its runs and misses."""
 
     jobs: int
     missed: int
@@ -27,7 +27,7 @@ class Cell(NamedTuple):
 
 
 def tail_strength(excess: float, variance: float) -> float:
-    """Bennett's lower bound on -ln p for so many more misses than expected."""
+    """Return Bennett's lower bound on -ln(p-value) for `excess` more misses than expected."""
     if excess <= 1e-9 or variance <= 0:
         return 0.0
     return (variance + excess) * log1p(excess / variance) - excess
@@ -44,12 +44,15 @@ def _moments(cells: Sequence[Cell]) -> tuple[float, float]:
 
 
 def strength(cells: Sequence[Cell]) -> float:
-    """A quick lower bound on `surprise`, by which candidates are ranked."""
+    """Return a fast lower bound on -ln(p-value) of a candidate cause, for ranking candidates."""
     return tail_strength(*_moments(cells))
 
 
 def surprise(cells: Sequence[Cell], needed: float) -> float:
-    """-ln p of the one-sided test. It is exact only where the bound does not settle whether it reaches `needed`."""
+    """Return -ln(p-value) of the one-sided test that a candidate cause has more misses than expected.
+
+    The exact value is computed only if a fast bound does not settle whether it reaches `needed`.
+    """
     excess, variance = _moments(cells)
     bound = tail_strength(excess, variance)
     if bound >= needed or bound < needed / 4:
@@ -83,9 +86,10 @@ def _convolved(first: list[float], second: list[float]) -> list[float]:
 
 
 def risk_ratio(cells: Sequence[Cell], met_weight: float) -> float:
-    """The Mantel-Haenszel risk ratio. met_weight: how many met runs one in the sample stands for, relative to a miss.
+    """Return the Mantel-Haenszel risk ratio of a candidate cause.
 
-    If no comparable run missed, half a miss is assumed, so that the ratio is finite.
+    `met_weight` is the sampling weight of a satisfied run relative to a miss. If no comparable run missed, half a miss
+    is assumed, so that the ratio is finite.
     """
     above = below = matching = everything = 0.0
     for jobs, missed, total, misses in cells:

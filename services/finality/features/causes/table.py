@@ -34,7 +34,7 @@ _decoder = msgspec.json.Decoder(dict[str, str])
 
 
 class Miss(msgspec.Struct, gc=False):
-    """What is kept of a run that missed its contract. message: a result of `message_pattern`."""
+    """The details that the run table keeps for a miss. `message` is normalized by `message_pattern`."""
 
     key: str
     reason: str = ""
@@ -43,7 +43,10 @@ class Miss(msgspec.Struct, gc=False):
 
 
 class Observation(msgspec.Struct, gc=False):
-    """A finished run. ended: ns, or `NO_TIME`. series: with its tenant. miss: None if it met its contract."""
+    """A finished run, as input to the run table.
+
+    `ended` is in ns, or `NO_TIME`. `series` includes the tenant. `miss` is None if the run met its contract.
+    """
 
     ended: int
     series: str
@@ -69,7 +72,10 @@ class _Numbers(dict[str, int]):
 
 
 class RunTable:
-    """Runs by row number. A *mask* has one byte for each row, which is 1 or 0. `missed` is the mask of the misses."""
+    """A compact, column-oriented table of finished runs.
+
+    A *mask* selects rows with one byte each, which is 1 or 0. `missed` is the mask of the misses.
+    """
 
     def __init__(self, runs: Iterable[Observation], most: int) -> None:
         self.ended = array("q")
@@ -95,7 +101,7 @@ class RunTable:
         return len(self.ended)
 
     def labels_of(self, rows: Iterable[int]) -> Iterator[tuple[int, dict[str, str]]]:
-        """Some rows in ascending order, each with its labels."""
+        """Yield each of these row numbers with its labels, in ascending order."""
         for part, some in groupby(sorted(rows), lambda row: row // _AT_ONCE):
             lines, passed = BytesIO(self._parts[part]), part * _AT_ONCE
             for row in some:

@@ -31,7 +31,10 @@ class Moment(NamedTuple):
 
 
 def life_of(run: Run, earlier: Sequence[Run] = ()) -> list[Moment]:
-    """The known moments in order of time. earlier: the run's deltas and outcomes, which show its earlier attempts."""
+    """Return a run's timeline: its known events, such as creation, starts and end, in order of time.
+
+    `earlier` holds the run's previous deltas and outcomes, which show its earlier attempts.
+    """
     times = times_of(run)
     attempts = {start: one for one in (*earlier, run) if (start := ns_of(one.start)) is not None}
     starts = sorted(attempts)[-_MOST_ATTEMPTS:]
@@ -55,7 +58,7 @@ def _ending(run: Run) -> str:
 
 
 def stretch_name(before: Moment, after: Moment) -> str:
-    """What a run did between two consecutive moments."""
+    """Describe what a run did between two consecutive timeline events, such as "waiting for a node"."""
     if before.kind == "started" and after.kind != "ended":
         return "running and waiting for the retry"
     if before.kind == "ended":
@@ -66,7 +69,7 @@ def stretch_name(before: Moment, after: Moment) -> str:
 
 
 def moves_of(entries: Sequence[Run]) -> list[tuple[int, str]]:
-    """When a run lost or changed its node, as far as its entries show. entries: oldest first."""
+    """Return the time and a description of each eviction or node change in a run's entries, given oldest first."""
     found: dict[str, int] = {}
     node = ""
     for one in entries:

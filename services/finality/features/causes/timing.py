@@ -20,12 +20,12 @@ _SECOND = 10**9
 
 
 def ns_of(text: str | None) -> int | None:
-    """A time of an entry, or None if it is unknown."""
+    """Parse an entry's timestamp in ns. Return None if it is empty or out of range."""
     return int(text) if text and abs(int(text)) < 2**63 else None
 
 
 def times_of(run: Run) -> dict[str, int]:
-    """The known times of a run by the kind of graph node, in the order of a run's life."""
+    """Return a run's known timestamps by event, such as "created" or "started", in lifecycle order."""
     found = {
         "scheduled": ns_of(run.slot),
         "created": None if run.reason == "NEVER_BEGAN" else ns_of(run.created),
@@ -44,7 +44,11 @@ def _metric_time(run: Run, name: str) -> int | None:
 def verdict_on(
     decided: int, followed: int, threshold: int, is_exact: bool = False
 ) -> Literal["drift", "none", "unknown"]:
-    """Whether the gap between two times exceeds the threshold. is_exact: `decided` comes from a schedule."""
+    """Decide whether the wait from `decided` to `followed` exceeds the scheduling drift threshold.
+
+    The result is "unknown" if whole-second timestamps are too coarse. `is_exact` means that `decided` comes from a
+    schedule, and so was not truncated.
+    """
     gap = followed - decided
     least = gap - (_SECOND - 1 if decided % _SECOND == 0 and not is_exact else 0)
     most = gap + (_SECOND - 1 if followed % _SECOND == 0 else 0)

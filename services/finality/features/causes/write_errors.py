@@ -23,7 +23,7 @@ class WriteErrors:
         self._cells: dict[tuple[str, str], WriteErrorCell] = {}
 
     def add(self, run: Run, series: str) -> None:
-        """Count one run."""
+        """Add one run's failed writes to the counts for its node and series."""
         if not (errors := int(amount(run.metrics, "usage_write_errors"))):
             return
         place = (run.labels.get("node") or run.labels.get("host", ""), series)

@@ -16,7 +16,10 @@ __all__ = ["Documents", "read_documents"]
 
 
 class Documents(NamedTuple):
-    """The documents by tenant and name. errors, warnings: one line each. Any error prevents applying them."""
+    """The parsed documents of a folder, by tenant and name.
+
+    `errors` and `warnings` have one line per problem. Any error prevents applying the documents.
+    """
 
     contracts: dict[tuple[str, str], Contract]
     sources: dict[tuple[str, str], SourceDocument]
@@ -26,7 +29,9 @@ class Documents(NamedTuple):
 
 
 def read_documents(files: Sequence[DocumentFile], tenant_of: TenantOf = str) -> Documents:
-    """Read everything, so that one run reports all errors."""
+    """Parse the contracts, Sources and policies in these files, and collect all errors instead of stopping at the
+    first.
+    """
     found = Documents({}, {}, [], [])
     places: dict[tuple[str, str], DocumentFile] = {}
     for file in files:

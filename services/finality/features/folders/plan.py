@@ -83,10 +83,10 @@ class Plan:
         self._admit()
 
     def carry_out(self, done: Callable[[Step], None]) -> tuple[int, int] | None:
-        """Apply the changes, and return the place of the last contract command, if there is one.
+        """Apply the changes, and return the epoch and number of the last contract command, if there is one.
 
-        The Sources come first, because storing them also checks them against the clusters' topics. Raises
-        `UsageError` before anything has changed, or `DependencyError` at any point; it is then safe to start again.
+        The Sources come first, because storing them also checks them against the clusters' topics. Raises `UsageError`
+        before anything has changed, or `DependencyError` at any point; it is then safe to start again.
         """
         site, documents = self._site, self._documents
         sources = self._changes("source")
@@ -120,7 +120,7 @@ class Plan:
         return [step for step in self.steps if step.kind == kind and step.state != "same"]
 
     def _admit(self) -> None:
-        """Each contract is checked beside the contracts that will apply afterwards."""
+        """Validate each changed contract and policy against the set of contracts that will apply afterwards."""
         steps = {(step.tenant, step.name): step for step in self._changes("contract")}
         final = {key: document for key, document in self._known.items() if key not in steps}
         final |= {key: contract.document for key, contract in self._documents.contracts.items()}
@@ -133,7 +133,11 @@ class Plan:
         self._admit_policies(ContractSet(final), {tenant for tenant, name in steps if (tenant, name) in final})
 
     def _admit_policies(self, contracts: ContractSet, with_new_contracts: set[str]) -> None:
-        """A changed contract can conflict with any policy of its tenant. Only a changed policy requires the solver."""
+        """Check the policies of each tenant whose policies or contracts change.
+
+        A changed contract can conflict with any policy of its tenant. That check is skipped without the solver, which
+        only a changed policy requires.
+        """
         changed = {(step.tenant, step.name) for step in self._changes("policy")}
         final = {key: row for key, row in self._policies.items() if key not in changed} | dict(self._documents.policies)
         capacity = capacity_in(self._notes, time.time_ns())
@@ -152,7 +156,10 @@ class Plan:
 
 
 def _steps(kind: Kind, applied: _Trees, wanted: _Trees) -> Iterator[Step]:
-    """Removals come last, so that a renamed contract leaves no job without one."""
+    """Compare applied and wanted documents, and yield one step for each.
+
+    Removals come last, so that renaming a contract leaves no job without one.
+    """
     for key in (*sorted(wanted), *sorted(applied.keys() - wanted.keys())):
         fields = [Field(*row) for row in tree_differences(applied.get(key), wanted.get(key))]
         if key not in applied or key not in wanted:

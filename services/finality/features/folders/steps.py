@@ -21,7 +21,7 @@ class Field(msgspec.Struct):
 
 
 class Step(msgspec.Struct):
-    """What happens to one document."""
+    """The planned change to one document: new, changed, same or removed, with the fields that differ."""
 
     kind: Kind
     tenant: str

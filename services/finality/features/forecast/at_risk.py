@@ -58,12 +58,12 @@ class Forecast:
         self._durations: dict[tuple[str, str], Durations] = {}
 
     def at_risk(self, contracts: Iterable[Contract]) -> Iterator[tuple[Row, AtRisk]]:
-        """The jobs of these contracts that are at risk. A job that is already overdue is not."""
+        """Yield these contracts' open jobs that are likely to be late. Jobs that are already overdue are left out."""
         for _, risks in self.by_contract(contracts):
             yield from risks
 
     def by_contract(self, contracts: Iterable[Contract]) -> list[tuple[Contract, Iterator[tuple[Row, AtRisk]]]]:
-        """Like `at_risk`, for each contract with open jobs. A contract is evaluated when its iterator is read."""
+        """Return each contract that has open jobs and a time limit, with a lazy iterator over its jobs at risk."""
         contracts = list(contracts)
         timed = [one for one in contracts if _has_time_limit(one)]
         busy = {(kind.tenant, kind.contract) for kind, _, _ in self._jobs.open_jobs()} if timed else set()
@@ -117,7 +117,7 @@ class Forecast:
         )
 
     def _fills_slot(self, run: Run, contract: Contract) -> bool:
-        """Whether a run can fill a slot, by the rule in `schedules/triggers.py`."""
+        """Whether a run counts as a scheduled run of its contract, by the rule in `schedules/triggers.py`."""
         trigger = run.labels.get(TRIGGER)
         if contract.expect is None or trigger in UNSCHEDULED:
             return False
@@ -131,7 +131,11 @@ class Forecast:
         return not self._has_scheduled[contract, run.group]
 
     def _upstream(self, run: Run, contract: Contract, is_waiting: bool) -> _Upstream:
-        """A job that still waits is judged as if it started now. One that has started cannot wait any more."""
+        """Return the `after` requirement that delays a job the most, or that it can no longer meet.
+
+        A job that has not started is judged as if it started now. One that has started cannot wait for its upstream run
+        any more.
+        """
         latest = _Upstream()
         zone = contract.expect.zone if contract.expect is not None else "UTC"
         started = msgspec.structs.replace(run, start=str(self._now)) if is_waiting else run
@@ -164,7 +168,7 @@ def _has_time_limit(contract: Contract) -> bool:
 
 
 def _due_times(run: Run, contract: Contract, start: int, fills_slot: bool) -> Iterator[tuple[int, str]]:
-    """When each time limit runs out, by the job's own times."""
+    """Yield the time at which each of a run's time limits expires, with the name of the requirement."""
     slot, expect = 0, contract.expect
     if expect is not None and fills_slot:
         grace = parse_duration(expect.grace)

@@ -19,7 +19,10 @@ _TROUBLED = frozenset(state for state, status in STATUS_OF.items() if status in 
 def dependencies_of(
     name: str, contracts: Sequence[Contract], series: Mapping[str, tuple[str, str]], at_risk: Collection[str]
 ) -> Dependencies:
-    """The graph around one series of a tenant. series: the contract and the latest state of each, by name."""
+    """Build the dependency graph around one series.
+
+    `series` maps the tenant's series to their contract and latest state.
+    """
     judged = _contracts_by_series(contracts, series)
     edges = [edge for later, contract in judged.items() for edge in _edges(later, contract)]
     columns, is_truncated = {name: 0}, False
@@ -54,7 +57,7 @@ def dependencies_of(
 
 
 def _contracts_by_series(contracts: Sequence[Contract], series: Mapping[str, tuple[str, str]]) -> dict[str, Contract]:
-    """A contract that names one series or job applies to it even before the first run."""
+    """Map each series to its contract. A contract that selects one exact name applies even before the first run."""
     named = {contract.name: contract for contract in contracts}
     patterns = [(contract.series or contract.names, contract) for contract in contracts]
     exact = {glob.pattern: contract for glob, contract in patterns if glob is not None and glob.exact}

@@ -1,7 +1,7 @@
-"""How long a run will take, given the durations of earlier runs and how long it has taken so far.
+"""Estimates how long a run will take, from the durations of earlier runs and its elapsed time.
 
-Only the earlier runs that lasted longer than this one has so far say anything about it. One imagined run is added to
-them, whose chance of lasting until t is elapsed / t. It keeps the estimate defined when a run outlasts all others.
+Only the earlier runs that lasted longer than the elapsed time are relevant. One synthetic run is added to them, whose
+chance of lasting until t is elapsed / t. It keeps the estimate defined when a run outlasts all others.
 """
 
 from __future__ import annotations
@@ -18,7 +18,10 @@ _NAIVE = 0.8
 
 
 class Durations:
-    """Earlier durations in any one unit. `inf` stands for a run that expired without ending."""
+    """Predicts a run's duration from earlier durations, in any one unit.
+
+    `inf` means a run that expired without ending.
+    """
 
     def __init__(self, earlier: Iterable[float]) -> None:
         self._sorted = sorted(earlier)
@@ -40,13 +43,17 @@ class Durations:
         return self.chance_over(elapsed, limit) > 0.5
 
     def expected(self, elapsed: float) -> float | None:
-        """The median of the total duration, or None if the history is too short or most such runs never ended."""
+        """Estimate the median total duration of a run that has lasted `elapsed`.
+
+        Return None if the history is too short, or if most runs that lasted this long never ended.
+        """
         if len(self._sorted) < LEAST:
             return None
         longer = self._sorted[bisect_right(self._sorted, elapsed) :]
         half, low = (len(longer) + 1) / 2, elapsed
         for passed, high in enumerate([*longer, inf]):
-            room = half - (len(longer) - passed)  # what the imagined run may add between `low` and `high`
+            # The probability that the synthetic run may add between `low` and `high`.
+            room = half - (len(longer) - passed)
             if room >= 0 and elapsed <= room * high and low < inf:
                 return max(low, elapsed / room) if room else low
             low = high

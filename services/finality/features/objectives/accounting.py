@@ -32,7 +32,10 @@ _LATEST_REPORT = 32 * DAY  # The validator gives no ending a slot that is older 
 
 @dataclass(slots=True)
 class CountedRun:
-    """One run with its entries, oldest first. `late` is the job that reported after this one's slot was missed."""
+    """One run in a compliance report, with its entries, oldest first.
+
+    If the run is a missed slot, `late` is the job that reported for that slot afterwards.
+    """
 
     entries: list[tuple[Row, Run]]
     time: int
@@ -42,12 +45,15 @@ class CountedRun:
 
     @property
     def run(self) -> Run:
-        """Its latest entry."""
+        """The run as of its latest entry."""
         return self.entries[-1][1]
 
     @property
     def outcome(self) -> str:
-        """Its current outcome. A run without a contract has no other result, so a cancelled rerun must not hide it."""
+        """The run's current outcome.
+
+        For a run without a contract, a cancelled rerun does not replace the failed outcome.
+        """
         if self.category == "without_contract" and (failure := self.run.standing_failure) and failure.outcome:
             return failure.outcome
         return "SATISFIED" if self.category == "repaired" else self.run.outcome or OPEN
@@ -60,11 +66,13 @@ class CountedRun:
 
     @property
     def was_miss(self) -> bool:
-        """Whether it has ever been a miss."""
+        """Whether the run has ever been a miss."""
         return any(run.miss for _, run in self.entries)
 
     def is_undecided(self, now: int) -> bool:
-        """Whether it is not judged, or open although it has failed or is beyond a limit."""
+        """Whether the run could still change the verdict: it is not judged, or is open although it has failed or is
+        overdue.
+        """
         run = self.run
         if self.category != "open":
             return self.category == "not_judged"
@@ -88,11 +96,11 @@ class ContractRuns:
         self._find_lost_slots()
 
     def others(self) -> Iterator[CountedRun]:
-        """The runs that `PeriodJobs.count_plain` leaves out."""
+        """Yield the runs that need individual accounting, such as misses, which `PeriodJobs.count_plain` leaves out."""
         return self._counted(self._jobs.others(self._place))
 
     def plain(self) -> Iterator[CountedRun]:
-        """Yield the runs that `PeriodJobs.count_plain` counts, newest first."""
+        """Yield the uneventful runs, which `PeriodJobs.count_plain` counts in bulk, newest first."""
         return self._counted(self._jobs.plain(self._place))
 
     def _counted(self, jobs: Iterable[JobEntries]) -> Iterator[CountedRun]:
@@ -150,8 +158,9 @@ class ContractRuns:
                 return
 
     def _find_lost_slots(self) -> None:
-        """Handle missed slots that a failover has lost: the make-up run represents the slot, and absorbs its
-        late run.
+        """Account for missed slots whose jobs a failover has lost.
+
+        The make-up run counts in place of such a slot, and the slot's late run is merged into it.
         """
         jobs = self._jobs
         for job in jobs.uncounted_reruns(self._place, (jobs.span[0], jobs.span[1] + DAY)):
@@ -199,7 +208,7 @@ def _lacks_lost_report(run: Run, is_in_gap: bool) -> bool:
 
 
 def _is_run_of(missed: Run, run: Run) -> bool:
-    """Whether a job is the scheduled run that a placeholder stands for."""
+    """Whether `run` is the scheduled run for the slot of the placeholder job `missed`."""
     if not run.slot or run.slot != missed.slot or run.labels.get(TRIGGER) in UNSCHEDULED:
         return False
     return _has_same_owner(missed, run)
@@ -213,7 +222,10 @@ def _has_same_owner(missed: Run, run: Run) -> bool:
 
 
 def _repairs(late: CountedRun, missed: CountedRun) -> bool:
-    """A success repairs its slot if only its report was late. A start after the grace period remains a miss."""
+    """Whether a late run repairs its missed slot. It does if only its report was late, or if it was itself repaired.
+
+    A first-time success that started after the grace period remains a miss.
+    """
     first_start = late.run.appeared if (late.run.attempts or 1) > 1 else late.run.began  # A retry moves `began`.
     was_punctual = first_start <= (missed.entries[0][1].ended or 0)
     return late.category == "repaired" or (late.category == "met" and was_punctual)

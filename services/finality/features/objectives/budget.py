@@ -26,14 +26,14 @@ _QUERY_S = 5.0
 
 
 class Tally(NamedTuple):
-    """The runs that count for an objective."""
+    """The numbers of runs that met and missed a contract, for its objective."""
 
     met: int
     missed: int
 
     @classmethod
     def of(cls, counts: Mapping[Counted, int]) -> Tally:
-        """The tally of counted runs."""
+        """Build a tally from the job index's run counts by outcome."""
         missed = sum(count for kind, count in counts.items() if kind.is_miss)
         return cls(counts.get(Counted("SATISFIED", False), 0), missed)
 
@@ -47,7 +47,7 @@ class Tally(NamedTuple):
         return (1 - target) * sum(self)
 
     def rate(self, target: Fraction) -> Fraction | None:
-        """The misses as a multiple of the budget."""
+        """The burn rate: the number of misses divided by the error budget, or None without runs."""
         return self.missed / self.budget(target) if sum(self) else None
 
 

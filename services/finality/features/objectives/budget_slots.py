@@ -1,4 +1,4 @@
-"""Counts the slots that size an error budget, and those of them in which a run was really due."""
+"""Counts a schedule's slots, to size an error budget and to find how many runs were actually due."""
 
 from __future__ import annotations
 

@@ -42,9 +42,9 @@ def iso(time: int | None) -> str:
 
 
 def compliance_report(jobs: PeriodJobs, inputs: ReportInputs, complete_since: int | None = None) -> ComplianceReport:
-    """The contracts that had an objective or runs, those that need attention first.
+    """Build the compliance report for the contracts that had an objective or runs, those that need attention first.
 
-    `complete_since` replaces the time before which the index has lost runs.
+    `complete_since` overrides the time before which retention has removed runs from the index.
     """
     scope, changes = inputs.scope, inputs.contracts.changes
     lost = jobs.complete_since() // 10**9 * 10**9 if complete_since is None else complete_since
@@ -73,7 +73,7 @@ def compliance_report(jobs: PeriodJobs, inputs: ReportInputs, complete_since: in
 
 
 def checksum_of(report: ComplianceReport) -> str:
-    """The hash of all other fields. It does not depend on how the file is formatted."""
+    """Hash all fields of a report except its checksum. The result does not depend on how the file is formatted."""
     return sha256(msgspec.json.encode(msgspec.structs.replace(report, checksum=""), order="sorted")).hexdigest()
 
 

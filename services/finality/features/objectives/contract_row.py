@@ -51,13 +51,13 @@ class _Counts:
         self.parts[self._terms.at(time)]["undecided" if is_undecided else COUNTS_AS.get(category, "")] += runs
 
     def add_outcome(self, time: int, category: str, runs: int, outcome: str, first: str) -> None:
-        """Count runs that have ended or are misses."""
+        """Count runs by current outcome, first outcome and day. Only runs that have ended or are misses belong here."""
         self.outcomes[outcome] += runs
         self.first_outcomes[first] += runs
         self.days[time - time % DAY][COUNTS_AS.get(category, "")] += runs
 
     def add_run(self, run: CountedRun, inputs: ReportInputs) -> None:
-        """Count a run, and list what happened to it."""
+        """Count one run, and collect its excuse, notification result and amendments."""
         self.add(run.time, run.category, 1, run.is_undecided(inputs.now))
         if run.category != "open":
             self.add_outcome(run.time, run.category, 1, run.outcome, run.first_outcome)
@@ -79,7 +79,9 @@ class _Counts:
 
 
 def contract_row(jobs: PeriodJobs, place: Place, inputs: ReportInputs, complete_since: int) -> Compliance | None:
-    """The row of a contract, or None if it had neither runs nor an objective in the period."""
+    """Build a contract's row of the compliance report, or None if it had neither runs nor an objective in the
+    period.
+    """
     terms = Terms(inputs.contracts.changes.get(place, ()), jobs.span)
     unjudged = inputs.facts.unjudged(place, terms, jobs)
     counts = _count(jobs, place, inputs, terms, unjudged)
@@ -143,9 +145,9 @@ def _cost(judged: list[tuple[Fraction, Counter[str]]], group: str) -> Fraction:
 
 
 def _verdict(judged: list[tuple[Fraction, Counter[str]]], decided: int, size: int, lacks_runs: bool) -> Verdict:
-    """Return the verdict.
+    """Decide whether a contract met its objective in the period.
 
-    `size` is the number of runs that the budget is sized for. Only real runs can meet the objective.
+    `size` is the number of runs that the budget is sized for. Only runs that took place can make the verdict "met".
     """
     if not judged:
         return "no objective"
@@ -190,7 +192,7 @@ def amendments_of(run: CountedRun) -> Iterator[AmendedRun]:
 
 
 def notice_of(run: CountedRun, facts: NotedFacts) -> Notice | None:
-    """What became of a run's miss, or None if it has never been one."""
+    """Return whether and how soon a run's miss was notified, or None if the run has never been a miss."""
     if not run.was_miss:
         return None
     return facts.notices.get(run.run.job) or Notice("history" if HISTORY in run.run.marks else "unknown")

@@ -1,4 +1,6 @@
-"""What a report needs besides the job index: its subject, the history of the contracts, and facts from the notes."""
+"""The inputs of a compliance report besides the job index: its scope, the contract history and the notes
+topic's data.
+"""
 
 from __future__ import annotations
 
@@ -22,7 +24,7 @@ from finality.site.contract_changes import ContractHistory
 
 __all__ = ["NotedFacts", "Notice", "ReportInputs"]
 
-_NOTE_LAG = 2 * 3_600 * 10**9  # A working validator updates a timetable's note at least once an hour.
+_NOTE_LAG = 2 * 3_600 * 10**9  # A working validator updates a stored timetable at least once an hour.
 
 
 class Notice(NamedTuple):
@@ -33,7 +35,10 @@ class Notice(NamedTuple):
 
 
 class NotedFacts:
-    """The parts of a report that the certified log does not hold. `notices` are by job."""
+    """Provides the report data that is not in the certified log: excuses, pauses, unjudged slots and notifications.
+
+    It comes from the notes topic. `notices` has the notification results by job key.
+    """
 
     def __init__(self, notes: Notes, now: int, notices: Mapping[str, Notice]) -> None:
         self.notices, self._notes, self._now = notices, notes, now
@@ -62,7 +67,9 @@ class NotedFacts:
         ]
 
     def unjudged(self, place: Place, terms: Terms, jobs: PeriodJobs) -> dict[int, int]:
-        """The number of runs of each slot that fell into a gap, or that is empty and that no validator has checked."""
+        """Return the number of missing runs for each slot that fell into an outage, or that is empty and was never
+        checked.
+        """
         since, until = jobs.span
         found = {slot: runs for slot, runs in self._unjudged.get(place, {}).items() if since <= slot < until}
         contract = terms.current

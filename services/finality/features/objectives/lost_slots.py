@@ -25,7 +25,7 @@ _MOST_SLOTS = 2_000
 
 
 def slot_of_make_up(run: Run, contract: Contract) -> int:
-    """The slot, within a day before the run, for which the run was requested. It is 0 if there is none."""
+    """Return the missed slot for which a make-up run was requested, or 0 if none is found in the day before the run."""
     expect = contract.expect
     if expect is None or not contract.compensations or fault_of(expect)[0] or example_job(contract) is None:
         return 0

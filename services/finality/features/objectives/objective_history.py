@@ -41,7 +41,7 @@ def version_of(changes: Sequence[ContractChange], version: str) -> Contract | No
 
 
 class Terms:
-    """The changes of one contract, seen from a period. `parts` divide that period by objective.
+    """A contract's version history during a report's period. `parts` divides the period by the objective in force.
 
     The first objective also applies to the time before it. A removal does not end an objective, because the runs that
     are open keep their contract.
@@ -71,16 +71,18 @@ class Terms:
         return [contract for _, contract in self._versions]
 
     def at(self, time: int) -> Term:
-        """The part that contains a time of the period."""
+        """Return the part of the period, with its objective, that contains `time`."""
         return self.parts[max(0, bisect_right(self.parts, time, key=lambda part: part.since) - 1)]
 
     def expected_runs(self, series: int) -> int | None:
-        """The runs that the schedules have in the whole period under an objective, or None without a schedule."""
+        """Count the runs that were scheduled in the whole period while an objective applied, or None without a
+        schedule.
+        """
         counts = [runs * budget_slots(expect, *span) for span, expect, runs in self._schedules(series)]
         return sum(counts) if counts else None
 
     def due_runs(self, series: int, now: int) -> int:
-        """Those of the expected runs that had to start between the contract's first application and now."""
+        """Count the scheduled runs of the period that were due between the contract's first application and `now`."""
         return sum(
             runs * due_slots(expect, max(since, self.first_applied), until, now)
             for (since, until), expect, runs in self._schedules(series)

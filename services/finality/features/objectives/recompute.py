@@ -49,7 +49,7 @@ def index_up_to(
 
 
 def _changes(site: OpenSite, position: LogPosition, note_loss: Callable[[int], None]) -> Iterator[Change]:
-    """Yield a partition's index changes up to a position. The view checks each block's quorum and hash chain."""
+    """Yield a partition's index changes up to a position, after verifying each block's quorum and hash chain."""
     if not position.index:
         return
     partition, start = position.partition, _oldest_start(site, position.partition)

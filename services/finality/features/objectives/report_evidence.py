@@ -15,7 +15,7 @@ __all__ = ["change_tables", "how_to_check"]
 
 
 def change_tables(number: int, row: Compliance) -> Iterator[Element]:
-    """The amendments, excuses and pauses of the page's contract with this number."""
+    """Render the amendments, excuses and pauses of a contract as HTML tables. `number` identifies its section."""
     rows: list[list[Part]]
     if row.amendments:
         rows = [
@@ -47,7 +47,9 @@ def change_tables(number: int, row: Compliance) -> Iterator[Element]:
 
 
 def how_to_check(report: ComplianceReport) -> Element:
-    """The positions, and the report as a file that `finality verify` can check."""
+    """Render the HTML section on verifying the report, with its log positions and a JSON download for `finality
+    verify`.
+    """
     data = f"data:application/json;base64,{b64encode(msgspec.json.encode(report)).decode()}"
     positions: list[list[Part]] = [
         [str(one.partition), str(one.index), element("code", one.chain)] for one in report.positions

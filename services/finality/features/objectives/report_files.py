@@ -27,7 +27,7 @@ FILES: dict[Format, tuple[str, str]] = {  # the file name and the media type
 def report_file(
     kind: Format, report: ComplianceReport, jobs: PeriodJobs, inputs: ReportInputs, link: str
 ) -> Iterator[bytes]:
-    """The file in parts. link: the dashboard's address, or ""."""
+    """Render a compliance report in the format `kind`, as chunks of bytes. `link` is the dashboard's URL, or ""."""
     if kind == "runs-csv":
         yield from runs_csv(report, jobs, inputs, link)
     elif kind == "html":

@@ -11,7 +11,7 @@ __all__ = ["contract_notes", "notified_text", "uncovered_text"]
 
 
 def contract_notes(row: Compliance) -> Iterator[str]:
-    """What a reader must know to understand a contract's verdict."""
+    """Yield the sentences that explain a contract's verdict and figures."""
     is_budget_larger = (row.expected or 0) > row.met + row.missed + row.undecided
     is_short = row.attained is not None and row.target is not None and row.attained < row.target
     if row.verdict == "incomplete" and is_budget_larger and is_short:
@@ -35,7 +35,7 @@ def contract_notes(row: Compliance) -> Iterator[str]:
 
 
 def notified_text(told: NotifiedMisses) -> str:
-    """How many misses reached a receiver, and how fast."""
+    """Return a sentence on how many misses reached a receiver, and how fast."""
     text = f"Misses that are known to have reached a receiver: {told.notified:,} of {told.misses:,}"
     if told.median_s is not None and told.longest_s is not None:
         text += f" (median {told.median_s:,.0f} s, slowest {told.longest_s:,.0f} s)"
@@ -48,6 +48,6 @@ def notified_text(told: NotifiedMisses) -> str:
 
 
 def uncovered_text(report: ComplianceReport) -> str:
-    """The number of runs without a contract, or "" if there are none."""
+    """Return a sentence with the number of runs without a contract in each tenant, or "" if there are none."""
     tenants = ", ".join(f"{row.runs:,} in tenant {row.tenant}" for row in report.without_contract)
     return tenants and f"Runs without a contract: {tenants}."

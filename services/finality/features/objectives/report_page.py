@@ -46,7 +46,7 @@ svg { width: 100%; max-width: 54rem } svg text { font-size: 11px; fill: #57606a 
 
 
 def percent(value: float | None) -> str:
-    """A percentage for people."""
+    """Format a percentage for display, or "-" for None."""
     return "-" if value is None else f"{value:g}%"
 
 
@@ -61,7 +61,7 @@ def coverage_note(report: ComplianceReport) -> str:
 
 
 def report_page(report: ComplianceReport, jobs: PeriodJobs, inputs: ReportInputs, link: str) -> str:
-    """The page. link: the dashboard's address, or ""."""
+    """Render a compliance report as an HTML page. `link` is the dashboard's URL, or ""."""
     title, note = f"Compliance report, {report.since[:10]} to {report.until[:10]}", coverage_note(report)
     missed = sum(row.verdict == "missed" for row in report.contracts)
     with_target = sum(row.target is not None for row in report.contracts)
@@ -184,7 +184,7 @@ def _run(run: CountedRun, link: str) -> list[Part]:
 
 
 def _chart(row: Compliance, report: ComplianceReport) -> Element:
-    """One bar for each day, with the misses at the bottom."""
+    """Render an SVG bar chart of a contract's runs per day, with the misses at the bottom."""
     first, last = (date.fromisoformat(text[:10]).toordinal() for text in (report.since, report.until))
     step, most = _WIDTH / (last - first + 1), max(day.met + day.missed for day in row.days)
     bars = []

@@ -51,7 +51,10 @@ _FIGURE_HEAD = (
 
 
 def figures_csv(report: ComplianceReport) -> bytes:
-    """One row for each contract. `tenant` and `contract` select its rows in `runs_csv`."""
+    """Render a report as CSV with one row per contract.
+
+    Its `tenant` and `contract` columns match those of `runs_csv`.
+    """
     positions = " ".join(f"{one.partition}:{one.index}:{one.chain}" for one in report.positions)
     shared = {"since": report.since, "until": report.until, "positions": positions}
     uncovered = {row.tenant: {"tenant_without_contract": row.runs} for row in report.without_contract}
@@ -76,7 +79,7 @@ def _figures(row: Compliance) -> dict[str, object]:
 
 
 def runs_csv(report: ComplianceReport, jobs: PeriodJobs, inputs: ReportInputs, link: str) -> Iterator[bytes]:
-    """One row for each run in the figures, in parts. link: the dashboard's address, or ""."""
+    """Render a report's runs as CSV, one row per run, in chunks. `link` is the dashboard's URL, or ""."""
     yield csv_rows([_RUN_HEAD])
     places = [(row.tenant, row.contract) for row in report.contracts]
     for tenant, contract in (*places, *((row.tenant, "") for row in report.without_contract)):

@@ -1,4 +1,4 @@
-"""Checks a saved report: it recomputes the counts from the certified log, and compares the rest with the notes."""
+"""Verifies a saved compliance report against the certified log, and its uncertified parts against the notes topic."""
 
 from __future__ import annotations
 
@@ -56,7 +56,9 @@ class ReportCheck(msgspec.Struct):
 
 
 class _StatedFacts(NotedFacts):
-    """Takes the excuses and the unjudged slots from the report, because the notes may have changed since."""
+    """Supplies excuses and unjudged slots as a saved report states them, because the site's records may have
+    changed.
+    """
 
     def __init__(self, report: ComplianceReport) -> None:
         super().__init__(Notes(), 0, {})
@@ -64,12 +66,14 @@ class _StatedFacts(NotedFacts):
         self._slots = {(row.tenant, row.contract): row.unjudged_slots for row in report.contracts}
 
     def excuse(self, run: Run) -> ExcusedRun | None:
-        """See `NotedFacts`."""
+        """Return the saved report's excuse for this run, if the run had started when it was excused."""
         found = self._excuses.get(run.job)
         return found if found is not None and had_begun(run, moment_of(found.at, 0) // 10**6) else None
 
     def unjudged(self, place: Place, terms: Terms, jobs: PeriodJobs) -> dict[int, int]:
-        """See `NotedFacts`."""
+        """Return the number of missing runs for each of a contract's unjudged slots, as the saved report
+        states them.
+        """
         return {moment_of(one.slot, 0): max(1, one.runs) for one in self._slots.get(place, ())}
 
 
@@ -129,7 +133,10 @@ def _by_name(rows: Sequence[Compliance]) -> dict[str, Compliance]:
 
 
 def _certified(report: ComplianceReport) -> dict[str, Any]:
-    """The parts that must be equal. The time of a log record is not hashed, so `certified` is left out."""
+    """Extract the parts of a report that recomputation must reproduce exactly.
+
+    An amendment's `certified` time is left out, because the timestamp of a log record is not hashed.
+    """
     found: dict[str, Any] = msgspec.to_builtins(_by_name(report.contracts))
     for row in found.values():
         row["pauses"], row["notifications"] = [], {"misses": row["notifications"]["misses"]}

@@ -1,4 +1,4 @@
-"""The notes that mark jobs as redacted."""
+"""Stores in the notes topic which jobs are redacted."""
 
 from __future__ import annotations
 
@@ -42,7 +42,10 @@ def redacted_in(notes: Notes) -> frozenset[str]:
 
 
 def redacted_at(site: OpenSite) -> frozenset[str]:
-    """Like `redacted_in`, for a command that reads the log itself. It is empty if the user may not read the notes."""
+    """Read the keys of the redacted jobs from a site's notes topic.
+
+    The set is empty if the user may not read that topic.
+    """
     from finality.kafka.notes_topic import read_notes
 
     try:

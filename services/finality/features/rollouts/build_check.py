@@ -1,4 +1,4 @@
-"""Runs this build as a learner on one partition, and counts what it would compute differently."""
+"""Replays one partition with this build, without voting, and counts the entries that differ from the certified log."""
 
 from __future__ import annotations
 
@@ -28,7 +28,10 @@ _SHOWN = 2_000  # characters of an entry
 
 
 class Example(msgspec.Struct, frozen=True):
-    """The first difference of one cause. own, certified: the two entries, of which one may be empty."""
+    """The first differing entry found for one cause.
+
+    `own` is this build's entry and `certified` the log's. One of them may be empty.
+    """
 
     cause: str
     position: int
@@ -49,14 +52,17 @@ class _NoAlerts:
     """An `Alerts` that does nothing, because a check only reads and raises no system alert."""
 
     def show(self, standing: Iterable[Alert], judged: Collection[int] = ()) -> None:
-        """See `Alerts`."""
+        """Ignore the system alerts."""
 
     def close(self) -> None:
-        """See `Alerts`."""
+        """Do nothing, because there is nothing to release."""
 
 
 def waves(partitions: int) -> Iterator[tuple[int, range]]:
-    """Each share in percent that adds partitions, with those that it adds."""
+    """Divide the partitions into waves of 5, 20, 50 and 100 %.
+
+    Yield each wave's cumulative share and new partitions.
+    """
     done = 0
     for share in _SHARES:
         if (upto := ceil(partitions * share / 100)) > done:
@@ -67,7 +73,11 @@ def waves(partitions: int) -> Iterator[tuple[int, range]]:
 def check_partition(
     site: OpenSite, partition: int, tip: LogTip, entries: int, shown: Callable[[int], None]
 ) -> PartitionResult:
-    """Compare about `entries` recent entries, or all up to `tip`. Raises `DependencyError` if they cannot be read."""
+    """Recompute about `entries` recent entries of a partition with this build, and compare them with the certified log.
+
+    The comparison ends at `tip`, the log's last entry, at the latest. Raises `DependencyError` if the logs cannot be
+    read.
+    """
     checkpoint = None if site.is_mirrored else read_checkpoint(site.kafka, site.names, partition)
     snapshot, start = _earlier_state(site, partition, tip.index - entries), None
     for saved in (checkpoint, snapshot):
@@ -86,7 +96,10 @@ def check_partition(
 
 
 def _earlier_state(site: OpenSite, partition: int, index: int) -> Snapshot | None:
-    """The newest certified state at or before an index, else the oldest. None means the start of the log."""
+    """Return the newest certified snapshot at or before the entry `index`, or else the oldest one.
+
+    None means that the replay starts at the beginning of the log.
+    """
     if site.is_mirrored:
         return None
     is_whole = not any(

@@ -20,7 +20,7 @@ __all__ = ["bundle_data", "pack_bundle", "revision_of"]
 
 
 def bundle_data(standing: Standing, tenant: str, policies: Mapping[str, Any]) -> dict[str, Any]:
-    """What OPA has as `data.finality[TENANT]`."""
+    """Build a tenant's bundle data, its contracts and policies, which OPA exposes as `data.finality[TENANT]`."""
     contracts = {name: _version(one) for (owner, name), one in standing.contracts.items() if owner == tenant}
     for (owner, name), (rollout, new) in standing.running.items():
         if owner == tenant:

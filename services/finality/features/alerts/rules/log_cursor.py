@@ -1,8 +1,8 @@
-"""Reads the entries of jobs from the outbox's cursors on, after checking each cursor against the log.
+"""Reads job entries for the alert outbox from its stored cursors, after checking each cursor against the log.
 
 The job index is the local copy of the log. It has the latest entry of each job, and each miss that a later entry undid.
-Cursors travel in the notes, so after a failover or a restore they can point into a history that this log does not have.
-Reading then resumes before the point where the two can have diverged.
+Cursors are replicated in the notes topic, so after a failover or a restore they can point into a history that this log
+does not have. Reading then resumes before the point where the two can have diverged.
 """
 
 from __future__ import annotations
@@ -51,7 +51,10 @@ class LogCursor:
         self.retries = {job: partition for partition, mark in self._marks.items() for job in mark.retries}
 
     def read(self) -> list[Row]:
-        """The next entries. Each partition and tenant gets its share, so that a storm does not delay the others."""
+        """Return the next batch of entries.
+
+        Each partition and tenant gets a share, so that a burst does not delay others.
+        """
         self._read_at = self._alerting.now()
         limit = max(1, self._batch // max(1, len(self._after)))
         rows: list[Row] = []
@@ -65,7 +68,7 @@ class LogCursor:
         return rows
 
     def is_new(self, row: Row) -> bool:
-        """False for an entry that was certainly processed before."""
+        """Whether an entry may still need processing. It is false only if the entry was certainly processed before."""
         mark = self._resumed[row.partition]
         is_recent = 0 < mark.at <= changed_ms(row.place) + _SKEW_MS
         is_unread = row.number > self._after[row.partition] and not self._ahead[row.partition].is_processed(row.number)

@@ -16,7 +16,10 @@ _TURN = 5  # A tenant gets at most this many entries in one step.
 
 
 class LookAhead:
-    """Each tenant's entries keep their order. Nothing is stored, so a restart processes the early entries again."""
+    """Reads ahead of one partition's cursor for the entries of tenants that wait behind another tenant's backlog.
+
+    Each tenant's entries keep their order. Nothing is stored, so a restart processes those entries again.
+    """
 
     def __init__(self, partition: int) -> None:
         self._partition = partition
@@ -25,7 +28,9 @@ class LookAhead:
         self._processed: set[int] = set()
 
     def read(self, journal: Journal, cursor: int, batch: Sequence[Row]) -> list[Row]:
-        """The next entries of the tenants that have no turn in `batch`, which holds the entries after the cursor."""
+        """Return the next entries of the tenants that have none to process in `batch`, the entries right after the
+        cursor.
+        """
         self._scan(journal, cursor)
         served = {_tenant_of(row.run.job) for row in batch if row.number not in self._processed}
         numbers: list[int] = []

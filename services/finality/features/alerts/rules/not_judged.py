@@ -1,4 +1,7 @@
-"""The notice about scheduled runs whose reports may have been lost in an outage. Late reports shrink it."""
+"""Builds the NOT_JUDGED notices for scheduled runs whose reports may have been lost in an outage.
+
+A run is removed from its notice when a late report decides it.
+"""
 
 from __future__ import annotations
 
@@ -20,7 +23,7 @@ _DAY_MS = 86_400_000
 
 
 def notice_of(slot: NotJudged, registry: Registry) -> Problem:
-    """Build the notice for a slot. The notices of one gap share `since`, so each receiver gets them as one."""
+    """Build the NOT_JUDGED notice for a scheduled run. Notices of one outage share `since`, so they are sent as one."""
     contract, event, (since, _), _ = slot
     profile, labels = registry.describe(
         contract.tenant, event.get("series") or event["name"], contract, event["labels"]
@@ -47,7 +50,7 @@ def _series_of(slot: NotJudged) -> str:
 
 
 def withdraw_settled(notes: Notes, alerting: Alerting) -> None:
-    """Take the runs that a late report has decided out of their notices."""
+    """Remove from the NOT_JUDGED notices the runs that a late report has decided."""
     outbox = alerting.outbox
     now = alerting.now()
     by_slot: dict[tuple[str, str, int], list[Miss]] = defaultdict(list)
@@ -65,7 +68,7 @@ def _settled(notes: Notes, tenant: str, contract: str, slot: int, misses: list[M
     lacking = dict(day.slots).get(slot, 0)
     if not lacking:
         return misses
-    # Under `per: series`, the timetable's note says whose runs the slot still lacks.
+    # Under `per: series`, the stored timetable lists the series that still have no run for the slot.
     timetable = TIMETABLES.get(notes, timetable_id(tenant, contract), now)
     owners = {row.owner for row in timetable.gap_slots if row.slot == slot} if timetable else set()
     if len(owners) != lacking or "" in owners:

@@ -30,7 +30,11 @@ _SHOWN = 5  # open jobs of a contract whose probe fails
 
 
 class OpenJobAlerts:
-    """Checks open jobs. `problem` describes a job for an alert. The generators are long tasks of a `TaskTable`."""
+    """Raises and clears the DRIFT, AT_RISK and PROBE alerts of open jobs.
+
+    `problem` describes a job for an alert. The generator methods yield often, so that a `TaskTable` can run them in
+    slices.
+    """
 
     def __init__(
         self,
@@ -48,9 +52,9 @@ class OpenJobAlerts:
         self._at_risk = 0
 
     def check_drift(self, drift: Drift, is_held: Callable[[Run], bool] = lambda run: False) -> Iterator[None]:
-        """Alert on the jobs whose requirements have been overdue in several checks. A miss has its own alert.
+        """Raise DRIFT for the jobs whose requirements have been overdue in several checks. A miss has its own alert.
 
-        A job that `is_held` waits for Finality itself, so it does not begin to drift.
+        A job for which `is_held` is true is waiting for Finality itself, so it does not start to drift.
         """
         pages = self._jobs.every(JobQuery(owing=True), _QUERY_S)
         overdue: dict[str, Row] = {}
@@ -85,7 +89,7 @@ class OpenJobAlerts:
         self._update_probe_alerts()
 
     def run_probes(self) -> None:
-        """Send the probes that are due, and take their results."""
+        """Send the liveness probes that are due, and update the PROBE alerts from their results."""
         results = self._probes.step(self._clock.monotonic_ns())
         for tenant, contract, error in results:
             self._failing_probes.pop((tenant, contract), None)

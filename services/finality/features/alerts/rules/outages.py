@@ -1,6 +1,6 @@
 """Distinguishes imported history from events that were delayed because Finality was down.
 
-The active validator writes a heartbeat to the notes while it can read the log. A gap between two heartbeats is an
+The active validator writes a heartbeat to the notes topic while it can read the log. A gap between two heartbeats is an
 outage, and time that a run spent waiting for the end of an outage does not count towards its age.
 """
 

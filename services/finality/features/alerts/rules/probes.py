@@ -45,7 +45,7 @@ class _Probe:
 
 
 def _ask(url: str, route: Route) -> str:
-    """Why the probe failed, or "" if it succeeded."""
+    """Send a liveness probe, and return why it failed, or "" if it succeeded."""
     try:
         status = send(Request("GET", url), route, _TIMEOUT_S, max_bytes=0).status
     except RequestFailed as error:

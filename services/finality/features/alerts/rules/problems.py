@@ -1,4 +1,4 @@
-"""Turns certified entries into the outbox's inputs: misses, with their links to other runs, and successes."""
+"""Turns certified entries into the alert outbox's inputs: misses, with their links to other runs, and successes."""
 
 from __future__ import annotations
 
@@ -132,7 +132,9 @@ class Problems:
         self._managed = ManagedMisses(jobs, alerting, self.problem, SetAside("the owner of job", clock))
 
     def begin(self, partitions: int) -> None:
-        """Resume at the stored cursors, and take over the open alerts of an earlier release."""
+        """Resume reading at the stored cursors, and attach miss records to the open alerts that an earlier release
+        stored.
+        """
         self._cursor, outbox = LogCursor(self._jobs, self._alerting, partitions), self._alerting.outbox
         for ident in outbox.unadopted():
             alert = outbox.alerts[ident]
@@ -142,7 +144,7 @@ class Problems:
                 outbox.adopt(ident, [self._miss(row) for row in rows if row.run.miss], self._alerting.now())
 
     def step(self) -> int:
-        """Pass on the new entries, and return their number."""
+        """Feed the next batch of job entries to the alert outbox, and return how many were read."""
         rows, retries = self._ready(self._cursor.read()), self._cursor.retries
         self._facts = SeriesFacts(self._jobs)
         again = {job: self._jobs.job(job) for job in retries if not self._failed.is_waiting(job)}
@@ -160,8 +162,9 @@ class Problems:
         return len(rows)
 
     def _take_misses_without_entry(self) -> None:
-        """Pass on the misses that have no entry: overdue attempts, and runs that wait for an action that
-        cannot help.
+        """Report to the outbox the misses that have no certified entry yet.
+
+        They are overdue attempts, and runs that wait only for an action that starts no rerun.
         """
         if (now_ns := self._clock.monotonic_ns()) < self._overdue_at_ns:
             return
@@ -177,7 +180,7 @@ class Problems:
                     self._overdue.add(entry)
 
     def _ready(self, rows: list[Row]) -> list[Row]:
-        """The rows before the first failed rerun that may still turn out to be an attempt of another job."""
+        """Cut a batch before the first failed rerun that another partition may still count as an attempt of its job."""
         now = self._clock.monotonic_ns()
         marked = {at: row.run for at, row in enumerate(rows) if b'"RERUN"' in row.entry}
         failed = {at: run.job for at, run in marked.items() if run.uncounted and run.miss}
@@ -214,7 +217,10 @@ class Problems:
             self._succeeded(row, run, outbox, now)
 
     def _link_to_slot(self, run: Run, outbox: Outbox) -> None:
-        """Link a late run to its missed slot, for its dependants and before a rerun hides when it first started."""
+        """Link a late run to the miss of its slot, so that the misses of its downstream runs join that incident.
+
+        This must happen before a rerun overwrites the run's first start time.
+        """
         tenant = parse_job_key(run.job).tenant
         failing = outbox.misses.latest("failing", (tenant, run.group, ""))
         if failing and is_placeholder_key(failing.run.job) and (slot := self._facts.missed_slot(tenant, run)):
@@ -232,14 +238,16 @@ class Problems:
             outbox.end([miss for miss in failing if miss.member in aged], "aged", now)
 
     def _await_unread_entries(self, failing: Collection[Miss], member: str, started: int) -> None:
-        """Hold back the recovery of misses with unread entries, because a later entry can move the time of a miss."""
+        """Delay the recovery of misses whose jobs have unread entries, because such an entry can change the time of a
+        miss.
+        """
         for miss in [miss for miss in failing if miss.missed <= started and overlaps(member, miss.member)]:
             row = self._jobs.job(miss.run.job)
             if row is not None and self._cursor.is_new(row) and (row.run.ended or 0) // 10**6 > started:
                 self._alerting.outbox.settling(miss.run.job, position_of(row.epoch or 0, row.number))
 
     def problem(self, cause: str, row: Row, text: str = "") -> Problem:
-        """As `problem_of`, with the rules of the job's contract and the profile and labels of its series."""
+        """Describe a job's problem for an alert, with its contract's alert rules and its series' profile and labels."""
         run = row.run
         problem = problem_of(cause, row, text, rules := self._rules(run))
         own = labels_of_run(self._jobs, run)
@@ -255,8 +263,8 @@ class Problems:
         return bool(self._registry.dismissal(run)) or self.is_history(run)
 
     def _contract(self, run: Run) -> Contract | None:
-        """Return a run's contract. A missed slot that reached the log just after the contract's removal still
-        has it.
+        """Return a run's contract. For a missed slot logged just after the contract's removal, return the
+        last version.
         """
         tenant = parse_job_key(run.job).tenant
         if run.contract[1]:
@@ -279,7 +287,10 @@ class Problems:
         return self._is_history(self._delayed_until(run.job, int(run.end) // 10**6), int(run.stored) // 10**6)
 
     def _is_old(self, run: Run) -> bool:
-        """Before fold version 4, the arrival is estimated from the outcome's time and the contract's waiting times."""
+        """Whether a run from before fold version 4 arrived so late that it counts as imported history.
+
+        Such a run has no arrival time, so that is estimated from the outcome's time and the contract's waiting times.
+        """
         if not run.end or not run.time or run.reason == "NEVER_BEGAN" or DELAYED in run.labels:
             return False
         contract = self._contract(run)
@@ -338,12 +349,17 @@ class Problems:
         return miss
 
     def _profile(self, tenant: str, upstream: Upstream) -> Profile:
-        """The profile of an upstream series. If it has no run for the period, its latest run gives its contract."""
+        """Return an upstream series' profile.
+
+        If it has no run for the period, the contract of its latest run is used.
+        """
         row = upstream.row or self._facts.latest(tenant, upstream.series)
         return self._registry.describe(tenant, upstream.series, self._contract(row.run) if row else None, {})[0]
 
     def _lost_slot(self, tenant: str, run: Run, contract: Contract | None) -> str:
-        """The job of a run's missed slot, if a failover has lost it but the alert for its rerun still names it."""
+        """Return the job key of a run's missed slot if a failover has lost that job but a miss still links to it, or
+        "".
+        """
         if not run.slot or contract is None or contract.expect is None or is_placeholder_key(run.job):
             return ""
         job: str = missed_job(contract, run.slot_ns, run.slot_ns)["job"]
@@ -351,7 +367,7 @@ class Problems:
 
 
 def _time_in_batches(row: Row, run: Run, now: int) -> int:
-    """How long ago a miss arrived, in ms. If it has waited for a timer or is in a backlog, that does not count."""
+    """Return how many ms a miss has spent in ingest and index batching, or 0 if a timer or a backlog delayed it."""
     ages = (now - int(run.stored or 0) // 10**6, now - changed_ms(row.place))
     return next((age for age in ages if 0 <= age <= _MAX_BATCHES_MS), 0)
 
@@ -379,7 +395,9 @@ def _add_error(run: Run, outbox: Outbox) -> None:
 
 
 def _as_failed(run: Run) -> Run:
-    """Return the run as of its failed attempt. Messages describe that one, not a later one that did not repair it."""
+    """Return the run as of its failed attempt, which is what notifications describe if no later attempt has repaired
+    it.
+    """
     if (failure := run.standing_failure) is None:
         return run
     return replace(run, phase=failure.phase, reason=failure.reason, delta=failure.delta, actual=failure.actual)
@@ -425,7 +443,9 @@ def _described(upstream: Upstream, since: int) -> BrokenJob:
 
 
 def _remarks(run: Run, streak: int, downstream: list[str], successor: str) -> str:
-    """What a notification adds to the run's state."""
+    """Return the remarks that a notification adds about a run, such as a failure streak or affected downstream
+    contracts.
+    """
     more = f" and {len(downstream) - 3} more" if len(downstream) > 3 else ""
     lost = "a report" if run.outcome == "UNPROVEN" else "its ending"
     remarks = (
@@ -450,6 +470,6 @@ def _latest_attempt(run: Run) -> str:
 
 
 def _longest_wait(compensation: Compensation) -> int:
-    """For how long its action requests, and the pauses between them, can keep a job open, in ns."""
+    """Return how long a compensation's action requests, and the pauses between them, can keep a job open, in ns."""
     pauses = (1 << min(max(compensation.budget - 1, 0), 20)) - 1
     return compensation.budget * compensation.expires + compensation.backoff * pauses

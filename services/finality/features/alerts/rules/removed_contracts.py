@@ -10,7 +10,7 @@ __all__ = ["close_removed", "last_version"]
 
 
 def close_removed(history: ContractHistory, alerting: Alerting) -> None:
-    """Close what is failing under a contract that is removed, or has been failing since before its last removal.
+    """Close the alerts of removed contracts, and those that have been open since before a contract's last removal.
 
     An open run keeps its contract, so it can miss after the removal. That miss is still sent, and then closed.
     """

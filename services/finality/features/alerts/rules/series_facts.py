@@ -1,4 +1,7 @@
-"""Looks up what other runs mean for a miss. Partitions are read in any order, so those runs may have come first."""
+"""Queries the other runs of a series to judge a miss, for example whether it has already recovered.
+
+Partitions are read in any order, so later runs may have been processed before the miss.
+"""
 
 from __future__ import annotations
 
@@ -21,7 +24,12 @@ _MAX_SUCCESSORS = 10  # When more series miss their slots at once, an outage is 
 
 
 def arrival_bound(row: Row, run: Run, time_ns: int) -> int:
-    """An event time in ms. A time in the future counts as the arrival. The index's timers fire without a new entry."""
+    """Convert `time_ns` to ms, or return the run's arrival time if `time_ns` is later by more than the allowed clock
+    skew.
+
+    The time at which a run became overdue also counts as an arrival, because the index detects that without a new
+    entry.
+    """
     arrived = max(changed_ms(row.place), run.time_ns // 10**6, run.overdue_ns // 10**6 if run.is_overdue else 0)
     is_future = 0 < arrived < time_ns // 10**6 - _SKEW_MS
     return (int(run.stored or 0) // 10**6 or arrived) if is_future else time_ns // 10**6
@@ -55,7 +63,9 @@ class SeriesFacts:
         return self._latest[key]
 
     def has_recovered(self, tenant: str, subject: Run, missed: int) -> bool:
-        """Whether a run has succeeded that started after this time, in ms."""
+        """Whether a run of `subject`'s series (or else its contract) has succeeded since the miss at
+        `missed`, in ms.
+        """
         good = [
             (row, run) for row, run in self._runs(_peers(tenant, subject, _MORE_RUNS)) if run.outcome == "SATISFIED"
         ]
@@ -77,14 +87,17 @@ class SeriesFacts:
         return ""
 
     def late_run(self, tenant: str, subject: Run) -> str:
-        """The run that came too late for this missed slot. It can be judged first while the schedule has to wait."""
+        """Return the key of the run that came too late for the missed slot `subject`, or "".
+
+        That run can get its outcome first if the schedule check has been delayed.
+        """
         runs = (
             self._runs(_peers(tenant, subject, _MORE_RUNS)) if subject.group and subject.reason == "NEVER_BEGAN" else ()
         )
         return next((run.job for _, run in runs if run.slot == subject.slot and not is_placeholder_key(run.job)), "")
 
     def successor(self, tenant: str, subject: Run) -> str:
-        """The new series that runs in place of this missed slot's own, or ""."""
+        """If `subject` is a missed slot, return the name of a new series that runs in place of its series, or ""."""
         if subject.reason != "NEVER_BEGAN" or not subject.group:
             return ""
         key = (tenant, subject.group)
@@ -102,7 +115,7 @@ class SeriesFacts:
         return bool(series) and Activity.of(latest_start, LATEST).third_day > 0
 
     def streak(self, tenant: str, subject: Run, needed: int) -> int:
-        """How many runs in a row have missed the contract, with this one among them."""
+        """Return the length of the streak of consecutive misses that includes `subject`."""
         query = _peers(tenant, subject, needed + _MORE_RUNS)
         for one in (query, query._replace(until=subject.began)):
             runs = [run for _, run in self._runs(one) if run.contract[0] == subject.contract[0]]

@@ -1,4 +1,4 @@
-"""Lets a later success recover an overdue run whose outcome is not coming.
+"""Lets a later success recover an overdue run whose outcome never arrives.
 
 The outbox holds back the recovery of an overdue run that has reported again, because its outcome can move the time of
 the miss. The outcome never comes if the run only changed its open phase, or if a failover lost its ending.
@@ -14,11 +14,11 @@ from finality.index.tables import changed_ms
 
 __all__ = ["release_stalled"]
 
-_PATIENCE_MS = 900_000  # for the outcome of a run that has ended or is being rerun
+_PATIENCE_MS = 900_000  # How long to wait for the outcome of a run that has ended or is being rerun.
 
 
 def release_stalled(jobs: IndexReader, alerting: Alerting) -> None:
-    """Stop waiting for these outcomes, and apply the successes that have arrived meanwhile."""
+    """Stop waiting for the outcomes of overdue runs that will not get one, and recover those with a later success."""
     outbox = alerting.outbox
     now = alerting.now()
     facts = SeriesFacts(jobs)

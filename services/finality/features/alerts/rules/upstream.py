@@ -25,14 +25,17 @@ _MAX_SERIES = 200  # One search visits at most this many upstream series.
 
 
 class Upstream(NamedTuple):
-    """A run that has missed or not finished. `row` is None if the series has no run for the period."""
+    """An upstream run that has missed or not finished. `row` is None if the series has no run for the period."""
 
     series: str
     row: Row | None
 
 
 def upstream_of(subject: Run, jobs: IndexReader, contract_of: Callable[[Run], Contract | None]) -> list[Upstream]:
-    """The chain that leads to this run, farthest first. Of several, it takes the one with the earliest miss."""
+    """Return the chain of missed or unfinished upstream runs that explains a run's miss, farthest first.
+
+    If there are several chains, the one with the earliest miss is chosen.
+    """
     history, visited = IndexedRuns(jobs), {subject.group}
 
     def chain(run: Run, contract: Contract | None) -> list[Upstream]:
@@ -55,13 +58,18 @@ def upstream_of(subject: Run, jobs: IndexReader, contract_of: Callable[[Run], Co
         return min(filter(None, chains), key=_earliest_miss, default=[])
 
     def is_still_absent(certified: Finding, run: Run, term: After, zone: str) -> bool:
-        """Whether the series has begun no run since the period began, so that a new search would find none either."""
+        """Whether the upstream series has started no run since the period began, so that a new search is
+        unnecessary.
+        """
         if certified.verdict != "UNMET":
             return False
         return not jobs.run_keys(RunQuery(run.tenant, 1, term.series, since=period_start(run, term, zone)))
 
     def behind_absent(run: Run, term: After) -> list[Upstream]:
-        """The chain of an upstream run that does not exist. It could have started at any time within the term."""
+        """Return the chain of causes behind an upstream run that never started.
+
+        It was due at any time in the term's period.
+        """
         last, before = latest(run, term.series), set(visited)
         contract = contract_of(last.run) if last else None
         found = chain(run, contract)
@@ -76,7 +84,10 @@ def upstream_of(subject: Run, jobs: IndexReader, contract_of: Callable[[Run], Co
         return next(iter(jobs.runs(RunQuery(run.tenant, 1, series, until=run.began, newest_first=True))), None)
 
     def through_settling(run: Run, series: str) -> list[Upstream]:
-        """A run that waits for its outcome may not show its times yet, so any such run can be the upstream one."""
+        """Return the chain of causes through an upstream run that has ended but has no outcome yet.
+
+        Such a run may not have its timestamps yet, so several recent ones are tried.
+        """
         rows = jobs.runs(RunQuery(run.tenant, _MAX_SETTLING, series, until=run.began, newest_first=True))
         for row in (*rows[:1], *(row for row in rows[1:] if row.run.phase in ENDED and not row.run.outcome)):
             if found := through(row, series):
