@@ -66,4 +66,4 @@ def stop(
         known = ", ".join(name for name, row in context.fleets.items() if row.command) or "none"
         raise UsageError(f"no fleet {fleet!r} with a command is configured; fleets with a command: {known}")
     count = stop_workers(state_of(context, fleet), parse_written_duration(options.grace) / 1e9)
-    plain(f"stopped {counted(count, 'worker')} of {fleet}")
+    typer.echo(plain(f"stopped {counted(count, 'worker')} of {fleet}"))

@@ -47,6 +47,7 @@ def site(stack1: Stack, tmp_path: Path) -> Iterator[ServedSite]:
     made.close()
     ended = finality("--config", made.config, "fleets", "stop", "near", folder=made.folder)
     assert (ended.code, workers_of(made)) == (0, [])
+    assert ended.out.startswith("stopped ")
 
 
 def workers_of(site: ServedSite) -> list[object]:

@@ -103,7 +103,8 @@ class Processes:
         try:
             folder.mkdir(parents=True, exist_ok=True)
         except OSError as error:
-            raise DependencyError(f"{folder} cannot be created: {error.strerror}; see --state") from None
+            text = f"{folder} cannot be created: {error.strerror}; make the configuration's folder writable"
+            raise DependencyError(text) from None
         if not where.is_dir():
             raise UsageError(f"fleets.{name}.folder: the folder {where} does not exist")
         self._running = workers_in(folder)
