@@ -38,7 +38,10 @@ def send(site: OpenSite, ledger: Ledger, build: Build) -> tuple[int, int]:
 
 
 def stable_of(standing: Standing, new: Contract) -> Contract:
-    """The version that a rollout would replace. Raises `UsageError` if no rollout can start."""
+    """Return the applied contract version that a rollout of `new` would replace.
+
+    Raises `UsageError` if none can start.
+    """
     place, title = (new.tenant, new.name), f"{new.tenant}/{new.name}"
     if place not in standing.contracts:
         raise UsageError(
@@ -56,7 +59,7 @@ def stable_of(standing: Standing, new: Contract) -> Contract:
 
 
 def start(new: Contract, plan: RolloutPlan) -> Build:
-    """Start a rollout at its first step."""
+    """Return a builder for the command that starts a rollout at its first step."""
 
     def build(standing: Standing) -> CommandRecord:
         stable_of(standing, new)
@@ -72,7 +75,11 @@ def start(new: Contract, plan: RolloutPlan) -> Build:
 
 
 def advance(place: Place, reason: str, *, full: bool = False, seen: Rollout | None = None) -> Build:
-    """Go to the next step, or apply the new version after the last one. seen: the step that the caller judged."""
+    """Return a builder for the command that moves a rollout to its next step, or applies the new version after the
+    last.
+
+    `full` applies it at once. If `seen` is given, the command is rejected unless the rollout is still at that step.
+    """
 
     def build(standing: Standing) -> CommandRecord:
         rollout, new = _running(standing, place, seen)
@@ -85,7 +92,7 @@ def advance(place: Place, reason: str, *, full: bool = False, seen: Rollout | No
 
 
 def abort(place: Place, reason: str, *, seen: Rollout | None = None) -> Build:
-    """End a rollout, and keep the stable version."""
+    """Return a builder for the command that ends a rollout and keeps the stable version."""
 
     def build(standing: Standing) -> CommandRecord:
         _running(standing, place, seen)

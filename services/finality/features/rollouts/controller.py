@@ -61,11 +61,14 @@ class RolloutController:
         self._is_outdated = True
 
     def commands_changed(self) -> None:
-        """The control topic has a new command."""
+        """Request a new evaluation soon, because the control topic has a new command."""
         self._is_outdated = True
 
     def step(self, is_current: bool) -> None:
-        """Store the results of the last evaluation, and start the next. is_current: the index has no backlog."""
+        """Store the measurements of the last evaluation of the rollouts, and start the next one when it is due.
+
+        An evaluation starts only if `is_current`, which means that the job index has no backlog.
+        """
         now = self._clock.monotonic_ns()
         if self._looking is not None and self._looking.done():
             looking, self._looking = self._looking, None
@@ -78,7 +81,9 @@ class RolloutController:
             self._looking = self._pool.submit(partial(self._look, holds))
 
     def figures(self) -> list[Figure]:
-        """The step of each rollout, those that cannot advance, and the rollbacks of the last hour."""
+        """Return metrics for each rollout's current step, for stuck rollouts, and for the rollbacks of the
+        last hour.
+        """
         standing, recent, found = self._standing, self._clock.wall_ns() // 10**6 - _ROLLED_BACK_MS, []
         for place, (rollout, _) in standing.running.items():
             found.append(Figure("finality_rollout_percent", rollout.percent, place))
@@ -98,9 +103,10 @@ class RolloutController:
             MEASUREMENTS.put(self._notes, ident, found, now)
 
     def _look(self, holds: dict[str, str]) -> dict[str, Measurement]:
-        """Measure each running rollout, and act on the result.
+        """Measure each running rollout, and advance it or roll it back as the result requires.
 
-        An earlier hold is kept, because its runs may no longer be among the newest ones.
+        `holds` has the earlier reasons to wait for a person. They are kept, because the runs behind them may no longer
+        be among the newest ones.
         """
         standing, measured, stuck = self._site.read(), dict[str, Measurement](), set()
         for running in standing.running.values():

@@ -78,7 +78,7 @@ class Rollout(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def id(self) -> str:
-        """Differs between two rollouts of the same contract."""
+        """A unique ID for the rollout, made of the tenant, the contract's name and the start time."""
         return f"{self.tenant}/{self.name}/{self.plan.started_ms}"
 
 

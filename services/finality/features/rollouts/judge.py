@@ -18,12 +18,12 @@ class Verdict(NamedTuple):
 
 
 def is_worse(stable_missed: int, new_missed: int, runs: int, tolerance: float) -> bool:
-    """Whether the new version misses more than `tolerance` percentage points more of so many runs."""
+    """Whether the new version's miss rate over `runs` runs exceeds the stable one's by more than `tolerance` points."""
     return round(100 * (new_missed - stable_missed) - tolerance * runs, 6) > 0
 
 
 def comparison(stable_missed: int, new_missed: int, runs: int) -> str:
-    """Both miss rates in words."""
+    """Describe the miss rates of the stable and the new contract version in one clause."""
     new, stable = (f"{missed:,} ({missed / max(runs, 1):.1%})" for missed in (new_missed, stable_missed))
     return f"of {counted(runs, 'run', grouped=True)}, the new version missed {new} and the stable version {stable}"
 

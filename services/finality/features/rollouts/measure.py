@@ -30,9 +30,9 @@ _MISS = "miss"
 
 
 def measure(jobs: IndexReader, applied: Mapping[Place, Contract], running: Running, until: int) -> Measurement:
-    """Measure a rollout. Raises `UsageError` beyond the limits.
+    """Compare the misses of a rollout's stable and new contract versions on the same runs.
 
-    All events from before `until` (ns) are in the index.
+    All events from before `until` (ns) must be in the index. Raises `UsageError` if the replay exceeds its limits.
     """
     rollout, new = running
     place, effort = (new.tenant, new.name), Effort(MOST_RUNS, _MOST_S)
@@ -88,7 +88,9 @@ def _missed_slots(rehearsal: Rehearsal, name: str, runs: Mapping[str, Run], peri
 
 
 def _result(rehearsal: Rehearsal, job: str) -> str:
-    """A miss, or else the outcome. It is empty for a slot that this version does not have, or has filled."""
+    """Return a job's result in a replay: "miss", its outcome, or "" for a slot that this version lacks or has
+    filled.
+    """
     if job not in rehearsal.said:
         return ""
     outcome = str(rehearsal.result_of(job)["outcome"])

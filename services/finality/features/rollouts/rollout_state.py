@@ -1,6 +1,6 @@
-"""The contracts and rollouts that follow from a site's commands.
+"""Derives the current contracts and rollouts from the commands in a site's control topic.
 
-The commands are the only record of a rollout's plan and step, so both survive whatever the contracts survive.
+The commands are the only record of a rollout's plan and step, so both are as durable as the contracts.
 """
 
 from __future__ import annotations
@@ -54,7 +54,10 @@ class Ledger:
         self._standing: Standing | None = None
 
     def read(self, site: OpenSite) -> Standing:
-        """Take the new commands. The result is the same object until there is one. Raises `DependencyError`."""
+        """Apply the site's new commands, and return a snapshot of its contracts and rollouts. Raises `DependencyError`.
+
+        The same object is returned until there is a new command.
+        """
         commands = self._tail.read(site)
         if self._tail.was_replaced:
             self._clear()
@@ -70,7 +73,7 @@ class Ledger:
         return self._standing
 
     def take(self, given: GivenCommand) -> None:
-        """Take the next command."""
+        """Apply the next command from the control topic to the contracts and rollouts."""
         command, self._standing = given.command, None
         place = contract_named(command) if command.op in ("contract", "rollout") else (command.tenant, command.name)
         if given.is_forced:
@@ -90,7 +93,10 @@ class Ledger:
                 self._documents[place] = document
 
     def _stable(self, place: Place) -> Contract | None:
-        """Documents are compiled on demand, because most in the topic have been superseded."""
+        """Return a contract's applied version, or None.
+
+        It is compiled on demand, because most versions get superseded.
+        """
         if place not in self._compiled and place in self._documents:
             try:
                 self._compiled[place] = compile_contract(self._documents[place])

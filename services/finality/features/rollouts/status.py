@@ -1,4 +1,4 @@
-"""Joins the rollouts from the commands with what the notes say about them and about bundles."""
+"""Builds the rollout status from the control topic's rollouts and the stored measurements and OPA reports."""
 
 from __future__ import annotations
 
@@ -18,9 +18,9 @@ _ENDED = 20
 
 
 class RolloutNotes(NamedTuple):
-    """The notes that rollout status needs.
+    """The data from the notes topic that the rollout status needs.
 
-    `measurements` and `consumers` are keyed by note ID. `policies` has the placement policies by tenant and name.
+    `measurements` and `consumers` are keyed by ID. `policies` has the placement policies by tenant and name.
     """
 
     measurements: Mapping[str, Measurement] = {}
@@ -42,7 +42,7 @@ CONSUMERS = Collection(
 
 
 def status_of(standing: Standing, noted: RolloutNotes, sees: Callable[[str], bool]) -> RolloutStatus:
-    """The rollouts and the consumers of the tenants that the caller sees."""
+    """Return the rollouts and OPA bundle consumers of the tenants that `sees` selects."""
     running = [row.rollout for place, row in sorted(standing.running.items()) if sees(place[0])]
     ended = [row for row in standing.ended if sees(row.tenant)][:_ENDED]
     consumers = [row for _, row in sorted(noted.consumers.items()) if sees(row.tenant)]

@@ -1,12 +1,12 @@
-"""Checks the schedules of all contracts against the input log, and sends what it finds to that log.
+"""Checks the schedules of all contracts against the input log, and writes the results to that log as events.
 
-For a slot that stayed empty, the checker sends the event of a placeholder job, which misses its contract. The miss
-therefore has an outcome and a proof like any other, and alerts and actions follow. A run gets its slot if a deadline
-counts from there, and its finish time under `finishBy`. An event that is sent again changes nothing. The notes record
-how far the slots were decided, so that another validator can continue.
+For a slot (a scheduled start time) that stayed empty, the checker sends the event of a placeholder job, which misses
+its contract. The miss therefore has an outcome and a proof like any other, and alerts and actions follow. A run is sent
+its slot if a deadline counts from there, and its finish time under `finishBy`. An event that is sent again changes
+nothing. A checkpoint in the notes topic records how far the slots were decided, so that another validator can continue.
 
-`versions.py` says which version of a contract was in force when, `periods.py` gives each slot and run to one version,
-and `contract_schedule.py` holds the state of one contract. Times are ns UTC.
+`versions.py` tracks which version of a contract was in force when, `periods.py` assigns each slot and run to one
+version, and `contract_schedule.py` holds the state of one contract. Times are ns UTC.
 """
 
 from __future__ import annotations
@@ -44,16 +44,21 @@ __all__ = ["ScheduleChecker"]
 _MS = 10**6
 _MINUTE = 60 * 10**9
 _HOUR = 60 * _MINUTE
-_REVIEW_NS = 5 * _MINUTE  # While the contracts stay the same, their notes are compared with them this often.
+# While the contracts stay the same, their stored checkpoints are compared with them this often.
+_REVIEW_NS = 5 * _MINUTE
 
 
 class ScheduleChecker:
-    """Runs at the active site. Its caller keeps `notes` up to date.
+    """Detects scheduled runs that never started, at the active site. Its caller keeps `notes` up to date.
 
-    known_until: for a contract and a log time, the time before which all its runs have arrived. Later slots wait.
-    known_runs: the stored runs of a contract. not_judged: is called for each empty slot in a gap.
-    has_job: whether the index has a job. held_by: see `WakeQueue`.
-    has_scheduled_run: whether the index has a scheduled run of a contract in a series.
+    - `known_until`: returns, for a contract and a log time, the time before which all its runs have arrived.
+    - `known_runs`: returns the stored runs of a contract.
+    - `not_judged`: is called for each empty slot that falls into an outage.
+    - `has_job`: returns whether the job index has a job.
+    - `held_by`: see `WakeQueue`.
+    - `has_scheduled_run`: returns whether the index has a scheduled run of a contract in a series.
+
+    Slots after the time that `known_until` returns are not decided yet.
     """
 
     def __init__(
@@ -73,12 +78,12 @@ class ScheduleChecker:
         self._clock = clock
         self._known_until = known_until
         self._shared = Surroundings(notes, clock, known_runs, not_judged, has_job, series, has_scheduled_run)
-        self._schedules: dict[str, ContractSchedule] = {}  # by the ID of their note
+        self._schedules: dict[str, ContractSchedule] = {}  # by checkpoint ID
         self._unsaved: set[str] = set()
         self._retired: set[str] = set()
         self._closing: set[str] = set()  # A replaced version of these contracts selects other runs, and has open slots.
         self._queue = WakeQueue(self._complete_until, held_by)
-        self._due = TenantQueue()  # The time of these has come, but the last step had none left for them.
+        self._due = TenantQueue()  # These schedules are due, but the last step ran out of time.
         self._events = OwnEvents(site)
 
         self._runs: InputRuns | None = None
@@ -97,22 +102,27 @@ class ScheduleChecker:
 
     @property
     def unjudged(self) -> int:
-        """How many slots it could not judge."""
+        """The number of slots that could not be judged, because their reports may have been lost."""
         return self._shared.unjudged
 
     @property
     def is_behind(self) -> bool:
-        """Whether an event or a note is still to be written."""
+        """Whether an event or a schedule checkpoint is still to be written."""
         return bool(self._shared.unsent or self._unsaved)
 
     @property
     def is_current(self) -> bool:
-        """Whether it knows the contracts, has caught up after its start, and has sent what the runs so far need."""
+        """Whether the checker knows the contracts, has caught up with the input log since it started, and has no unsent
+        events.
+        """
         has_read = self._runs is None or self._runs.log_time >= self._current_from
         return bool(self._review_at) and has_read and not self._shared.unsent
 
     def watch(self, contracts: Iterable[Contract], history: ContractHistory | None = None) -> None:
-        """Take all applied contracts, and a history that is at least as new. Raises `DependencyError`."""
+        """Set the contracts whose schedules are checked. Raises `DependencyError`.
+
+        `contracts` are all applied contracts, and `history` must be at least as new as they are.
+        """
         now = self._clock.wall_ns()
         watched = (list(contracts), history.last if history else None)
         is_same = watched == self._watched and (self._runs is not None or not self._schedules)
@@ -128,7 +138,11 @@ class ScheduleChecker:
         self._review_at = now + _REVIEW_NS
 
     def step(self) -> int:
-        """Read, decide and send. Returns the number of runs and misses. After a `DependencyError`, call it again."""
+        """Read new input, detect missed slots and send the resulting events. Return the number of runs and misses
+        found.
+
+        After a `DependencyError`, call it again.
+        """
         if (runs := self._runs) is None:
             return 0
         found = sum(self._reread(rereader) for rereader in (self._earlier, self._recent))
@@ -153,7 +167,7 @@ class ScheduleChecker:
         return found
 
     def close(self) -> None:
-        """Free the connections. The next validator finds again what was not sent."""
+        """Close the connections. The next validator detects again whatever was not sent."""
         if self._runs is not None:
             self._runs.close()
         self._runs = None
@@ -163,9 +177,9 @@ class ScheduleChecker:
 
     @contextmanager
     def _guard(self, ident: str, resolves: bool = False) -> Iterator[None]:
-        """Contain a schedule's failure.
+        """Catch an error in one schedule, so that the others continue.
 
-        It may have lost a run or a slot, so it is dropped and rebuilt from its note.
+        The failed schedule may have lost a run or a slot, so it is dropped and rebuilt from its checkpoint.
         """
         with self._failed.guard(ident, resolves):
             try:
@@ -231,7 +245,9 @@ class ScheduleChecker:
         return schedule
 
     def _edit(self, schedule: ContractSchedule) -> None:
-        """Apply an edit. The runs since the edit have already been read under the earlier version."""
+        """Apply a contract's new versions to its schedule, and reread the runs that were read under the old
+        one since.
+        """
         versions = self._shared.versions.of(schedule.place)
         added = versions[versions.index(schedule.periods.latest) + 1 :]
         since = min(added[0].since, schedule.periods.unsettled_since())
@@ -257,14 +273,14 @@ class ScheduleChecker:
             self._runs.former = self._shared.versions.selectors_with(list(former.values())) if former else {}
 
     def _retire(self, notes: dict[str, Decided], now: int) -> None:
-        """Let the notes of removed contracts and schedules expire."""
+        """Set an expiry on the stored checkpoints of removed contracts and schedules."""
         unused = notes.keys() - self._schedules.keys() - self._dropped
         for ident in unused - self._retired:
             TIMETABLES.put(self._shared.notes.notes, ident, notes[ident], now, ends=now + RETIRED_NS)
         self._retired = unused
 
     def _open_input(self) -> None:
-        """Read from before the first run that may fill an undecided slot."""
+        """Open the input log at a time before the first run that may fill an undecided slot."""
         gaps = list(self._noted_gaps)
         former = {} if self._runs is None else self._runs.former
         if self._runs is not None:
@@ -325,9 +341,9 @@ class ScheduleChecker:
         return min(read, self._known_until(contract, log_time))
 
     def _send(self, runs: InputRuns) -> None:
-        """Send the pending events, and then the notes.
+        """Send the pending events, and then store the changed checkpoints.
 
-        A slot must not be noted as decided before its event is stored.
+        A slot must not be recorded as decided before its event is stored.
         """
         self._events.send(self._shared.unsent)
         self._shared.unsent.clear()

@@ -1,4 +1,4 @@
-"""The state of one contract's schedule: it places each run, and turns each empty slot into a miss or a notice."""
+"""Tracks one contract's schedule: it matches runs to slots, and reports each empty slot as missed or not judged."""
 
 from __future__ import annotations
 
@@ -40,9 +40,10 @@ _NOT_SCHEDULED = "There was another run at that time, but the schedule did not s
 
 @dataclass
 class Surroundings:
-    """What the schedules of all contracts share. See `ScheduleChecker` for the functions.
+    """The dependencies and state that the schedules of all contracts share. See `ScheduleChecker` for the functions.
 
-    unsent: the events that the checker has yet to send. unjudged: how many slots could not be judged.
+    `unsent` holds the events that the checker has yet to send, and `unjudged` counts the slots that could not be
+    judged.
     """
 
     notes: Followed
@@ -58,9 +59,10 @@ class Surroundings:
 
 
 class ContractSchedule:
-    """One contract's schedule, which continues from the contract's note if it has one. Times are ns UTC.
+    """The state of one contract's schedule, resumed from its stored checkpoint (`note`) if it has one. Times are ns
+    UTC.
 
-    `is_changed` means that the note is outdated. Input of this contract from before `blind_until` may be missing.
+    `is_changed` means that the checkpoint is outdated. Input of this contract from before `blind_until` may be missing.
     """
 
     def __init__(self, place: Place, shared: Surroundings, note: Decided | None, now: int) -> None:
@@ -76,7 +78,7 @@ class ContractSchedule:
 
     @property
     def contract(self) -> Contract:
-        """The newest version that has a schedule."""
+        """The newest version of the contract that has a schedule."""
         return self.periods.all[-1].timetable.contract
 
     def forget_series(self) -> None:
@@ -96,9 +98,10 @@ class ContractSchedule:
                 timetable.retire(note.owner)
 
     def take(self, run: Run) -> bool:
-        """Let a run fill a slot, and send it what its contract needs to know. Returns whether it has filled one.
+        """Match a run to a slot, and queue an event with its slot or finish time if needed. Return True if it fills a
+        slot.
 
-        A run that its own period does not need may be early for the first slot of a later one.
+        A run that fills no slot of the schedule in force may be an early run for the first slot of a later schedule.
         """
         run = self._scheduled.classify(run)
         if run.is_unscheduled:
@@ -117,18 +120,18 @@ class ContractSchedule:
         return filled is not None
 
     def take_former(self, run: Run) -> None:
-        """Take a run that only a replaced version may have selected."""
+        """Match a run that only a replaced contract version selects to that version's remaining slots."""
         own = self.periods.of_run(run)
         if own.until != NEVER:
             self._fill(self._scheduled.classify(run), [own])
 
     def decide(self, complete_until: int, ticks: Completeness, blind_until: int) -> int:
-        """Report the slots that have stayed empty until a time, and return their number."""
+        """Report the slots that have stayed empty up to `complete_until`, and return their number."""
         blind_until = max(blind_until, self.blind_until)
         return sum(self._decide(period, complete_until, ticks, blind_until) for period in self.periods.open())
 
     def review(self, gap: Gap) -> None:
-        """Review a gap. After a failover, the note can list misses from the gap whose jobs were lost."""
+        """Reclassify as not judged the missed slots in an ingest gap whose placeholder jobs a failover has lost."""
         for slot_ms, job in reversed(self._record.missed):
             timetable = self.periods.of_slot(slot_ms * _MS).timetable
             if gap[0] < timetable.closes_at(slot_ms * _MS) <= gap[1] and not self._shared.has_job(job):
@@ -137,7 +140,10 @@ class ContractSchedule:
                 self._leave_unjudged(NotJudged(timetable.contract, event, gap, timetable.series), job.partition("~")[2])
 
     def wake_time(self) -> int:
-        """The log time at which to decide again. An idle schedule wakes once an hour, so that its note advances."""
+        """Return the log time at which to check the schedule again.
+
+        It is at least hourly, so that the checkpoint advances.
+        """
         times = []
         for period in self.periods.open():
             timetable = period.timetable
@@ -152,7 +158,10 @@ class ContractSchedule:
         return min(times, default=NEVER)
 
     def note(self, gap: Gap | None) -> Decided:
-        """What another validator needs in order to continue. `gap` is the latest one in the reports."""
+        """Build the checkpoint from which another validator can continue this schedule.
+
+        `gap` is the latest ingest gap.
+        """
         last = self.periods.all[-1]
         closing = next((period.timetable for period in self.periods.open() if period.until != NEVER), None)
         return Decided(
@@ -169,7 +178,7 @@ class ContractSchedule:
         )
 
     def mark_noted(self) -> None:
-        """The note has been written."""
+        """Record that the schedule's checkpoint has been stored."""
         self.is_changed = False
         self._noted_upto = self.periods.all[-1].timetable.upto
 
@@ -184,7 +193,10 @@ class ContractSchedule:
         return self._shared.has_scheduled_run(self.periods.latest.contract or self.contract, self._selectors, series)
 
     def _fill(self, run: Run, periods: list[Period]) -> int | None:
-        """A run fills a slot in the first of these periods that has one for it, and restarts every interval."""
+        """Match a run to a slot in the first of `periods` that has one for it, and return that slot.
+
+        The run also restarts the rolling interval of every period that has one.
+        """
         filled = None
         is_placed = False
         for period in periods:
@@ -199,7 +211,7 @@ class ContractSchedule:
         return filled
 
     def _fill_in(self, period: Period, run: Run) -> int | None:
-        """A late report takes its slot off the list of those that were not judged."""
+        """Match a run to a slot of one period. A late report can also fill a slot that was recorded as not judged."""
         timetable = period.timetable
         waiting = tuple(row for row in self._record.gap_slots if self.periods.of_slot(row.slot * _MS) is period)
         row = slot_filled_late(timetable, waiting, run)
@@ -237,7 +249,7 @@ class ContractSchedule:
     def _placeholder(self, timetable: Timetable, slot: int, owner: Owner | None) -> dict[str, Any]:
         """Build the placeholder event of a missed slot.
 
-        The newest version must select it, as the fold will use that one.
+        The contract's newest version must select the event, because the fold will use that version.
         """
         contract = self.periods.latest.contract or timetable.contract
         event = missed_run(timetable, slot, self._selectors, owner)

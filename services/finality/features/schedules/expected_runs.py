@@ -1,6 +1,6 @@
 """Lists the upcoming and the missed runs of contracts with a schedule.
 
-The schedule checker stores its progress in the notes, so any machine can compute this.
+The schedule checker stores its progress in the notes topic, so any machine can compute these lists.
 """
 
 from __future__ import annotations
@@ -55,7 +55,10 @@ class Unjudged(NamedTuple):
     slots: int
 
     def without(self, slot: int, others: Iterable[int]) -> Unjudged:
-        """The period after a late report has filled a slot. others: the latest slots that are still not judged."""
+        """Return the period without `slot`, which a late report has filled.
+
+        `others` are the latest slots still not judged.
+        """
         if not self.first <= slot <= self.last:
             return self
         left = {other for other in others if self.first <= other <= self.last}
@@ -116,7 +119,7 @@ class Outlook(NamedTuple):
     unjudged: tuple[Unjudged, ...] = ()
 
     def document(self) -> dict[str, Any]:
-        """The JSON form, with times as text. It has the member `unjudged` only if there is such a period."""
+        """Return the upcoming and missed slots as a JSON document. It has `unjudged` only if there is such a period."""
         periods = [
             {"first": moment(first * 10**6), "last": moment(last * 10**6), "slots": count}
             for first, last, count in self.unjudged
@@ -132,7 +135,7 @@ class Outlook(NamedTuple):
 
 
 def timetable_id(tenant: str, contract: str) -> str:
-    """The id of a contract's note."""
+    """Return the key under which a contract's schedule progress is stored in the notes topic."""
     return f"{tenant}/{contract}"
 
 
@@ -148,7 +151,7 @@ def decided_in(notes: Notes, now: int) -> dict[str, Decided]:
 
 
 def missed_runs(context: Context) -> dict[str, Decided]:
-    """Like `decided_in`, from the notes of all sites. Raises `DependencyError` if none can be read."""
+    """Read the stored progress of all schedules from every site. Raises `DependencyError` if no site can be read."""
     from finality.kafka.client.connection import KafkaSettings
     from finality.kafka.notes_topic import read_notes
 

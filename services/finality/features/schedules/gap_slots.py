@@ -13,7 +13,7 @@ from finality.features.schedules.timetable import Run, Timetable
 
 __all__ = ["MAX_GAP_SLOTS", "GapSlot", "NotJudged", "ends_earlier_slot", "gap_over", "slot_filled_late"]
 
-MAX_GAP_SLOTS = 1_000  # of one contract that a late report can still fill
+MAX_GAP_SLOTS = 1_000  # The maximum number of one contract's slots that a late report can still fill.
 _MIN_PACES = 3
 _SKEW = 5 * 10**9  # A short run can seem to end this long before its slot.
 
@@ -35,9 +35,10 @@ class NotJudged(NamedTuple):
 
 
 def gap_over(timetable: Timetable, slot: int, ticks: Completeness, earlier: Callable[[], Iterable[Run]]) -> Gap | None:
-    """The gap in which the report for a slot may have been lost.
+    """Return the ingest gap in which the report for a slot may have been lost, or None.
 
-    An interval's run can come before its slot, but hardly sooner than the `earlier` runs have followed each other.
+    With a rolling interval, the run can come before its slot. It is assumed not to come much sooner than the shortest
+    spacing of the `earlier` runs.
     """
     schedule, closes = timetable.schedule, timetable.closes_at(slot)
     gap = ticks.gap_within(slot - schedule.interval if schedule.is_rolling else slot, closes)
@@ -49,7 +50,7 @@ def gap_over(timetable: Timetable, slot: int, ticks: Completeness, earlier: Call
 
 
 def slot_filled_late(timetable: Timetable, waiting: tuple[GapSlot, ...], run: Run) -> GapSlot | None:
-    """The waiting slot that a run was on time for."""
+    """Return the unjudged slot in `waiting` that a late-reported run was on time for, or None."""
     schedule = timetable.schedule
     for row in () if run.is_unscheduled else waiting:
         slot = row.slot * 10**6
@@ -61,9 +62,9 @@ def slot_filled_late(timetable: Timetable, waiting: tuple[GapSlot, ...], run: Ru
 
 
 def ends_earlier_slot(timetable: Timetable, waiting: tuple[GapSlot, ...], run: Run) -> bool:
-    """Whether an ending comes after a slot whose start may have been lost, and before the next slot.
+    """Whether a run that reported only its end falls between an unjudged slot and the next slot.
 
-    It proves no punctual start for the first, and must not pass for an early run of the second.
+    Such a run proves no punctual start for the first slot, and must not count as an early run for the second.
     """
     expect = timetable.contract.expect
     if not run.is_ending or run.slot or expect is None or expect.reports == "end" or timetable.schedule.is_rolling:

@@ -49,7 +49,10 @@ class InputRuns:
         return self.ticks.log_time
 
     def step(self) -> list[Begun]:
-        """Read a little, without waiting. Raises as `RecordReader.poll` does."""
+        """Read one batch of the input log without blocking, and return the started runs.
+
+        Raises as `RecordReader.poll` does.
+        """
         found = []
         self.former_runs = []
         records = self._reader.poll(self._portion.count, 0)
@@ -70,7 +73,10 @@ class InputRuns:
         self._reader.close()
 
     def _head(self, record: Record, kind: bytes | None) -> None:
-        """Note missing input. Unless a partition starts with the genesis, its start was deleted or never replicated."""
+        """Detect missing input from a partition's oldest records, and advance `blind_until` past it.
+
+        Unless a partition starts with the genesis record, its beginning was deleted or never replicated.
+        """
         if kind == GENESIS:
             self._at_head.remove(record.partition)
         else:

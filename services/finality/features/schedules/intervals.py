@@ -26,7 +26,7 @@ class Intervals(Timetable):
             self._restart(upto)
 
     def began(self, run: Run) -> None:
-        """Note the start of a run, or its success under `successEvery`."""
+        """Record the start of a run, or its success under `successEvery`, so that it restarts the interval."""
         if run.at > self.since and (self._expect.success_every or not run.is_unscheduled):
             heappush(self._runs_ahead, run.at)
             self.series = run.series or self.series
@@ -36,20 +36,25 @@ class Intervals(Timetable):
         return None if run.is_unscheduled or self._expect.success_every else run.at
 
     def closes_at(self, slot: int) -> int:
-        """See `Timetable`. Endings are as far apart as starts, so `reports` makes no difference."""
+        """Return when an interval that ended at `slot` counts as missed, which is after the grace period.
+
+        Endings are as far apart as starts, so `reports` makes no difference.
+        """
         return slot + self.grace
 
     def start_at(self, first: int) -> None:
-        """See `Timetable`."""
+        """Start checking at the time `first`, and start the first interval there."""
         super().start_at(first)
         self._restart(first)
 
     def wake_time(self) -> int:
-        """See `Timetable`."""
+        """Return the log time at which the current interval is missed, or at which the next recorded run
+        restarts it.
+        """
         return min([self._end + self.grace, *self._runs_ahead[:1]])
 
     def decide(self, log_time: int, blind_until: int = 0) -> list[int]:
-        """The ends of the intervals that passed without a run; see `Timetable`."""
+        """Return the ends of the intervals that passed without a run up to `log_time`; see `Timetable.decide`."""
         missed: list[int] = []
         for _ in range(AT_ONCE):
             while self._runs_ahead and self._runs_ahead[0] <= min(log_time, self._end + self.grace):
@@ -64,7 +69,8 @@ class Intervals(Timetable):
         return missed
 
     def _restart(self, at: int) -> None:
-        self.since = at - at % 10**9  # The notes keep it in ms, and a resumed timetable must compute the same slots.
+        # The checkpoint stores it in ms, and a resumed timetable must compute the same slots.
+        self.since = at - at % 10**9
         self._end = self.schedule.due_after(self.since)
 
 

@@ -33,7 +33,11 @@ _decode_row = msgspec.json.Decoder(_Row).decode
 
 
 class PackedRuns(Generic[Facts, Shared]):
-    """A compressed store of runs. Each has its own facts, which are encoded, and shared objects, which are not."""
+    """A compressed in-memory store of runs, by job key.
+
+    Each run has its own data (`Facts`), which is serialized, and references to shared objects (`Shared`), which are
+    not.
+    """
 
     def __init__(self, facts_type: type[Facts]) -> None:
         self._decode_facts = msgspec.json.Decoder(facts_type).decode
@@ -46,7 +50,7 @@ class PackedRuns(Generic[Facts, Shared]):
         return len(self._rows)
 
     def add(self, job: str, facts: Facts, shared: Shared) -> None:
-        """Keep a run that is not kept yet."""
+        """Store a run that is not in the store yet."""
         identity = tuple(map(id, shared))
         self._shared.setdefault(identity, shared)
         self._users[identity] += 1
@@ -56,7 +60,7 @@ class PackedRuns(Generic[Facts, Shared]):
             self._rows.pack()
 
     def pop(self, job: str) -> tuple[Facts, Shared] | None:
-        """Remove a run and return it, if it is kept."""
+        """Remove a run and return its data and shared objects, or None if it is not in the store."""
         if job not in self._rows:
             return None
         row = _decode_row(self._rows.pop(job))

@@ -16,11 +16,14 @@ from finality.index.members import SILENCE, SILENT_SLOTS
 __all__ = ["MOST_OWNERS", "OwnerNote", "PerSeries", "owners_of", "timetable_for"]
 
 MOST_OWNERS = 1_000
-_MOST_BYTES = 400_000  # for their names, which share one note
+_MOST_BYTES = 400_000  # The size limit for the names of a contract's series, which are stored in one record.
 
 
 class OwnerNote(NamedTuple):
-    """An `Owner` as it is stored. `last` is the start of its last run, and `since` is as in `Timetable` (ms UTC)."""
+    """The stored state of one series, with its `splitBy` values, under `per: series`.
+
+    `last` is the start of its last run, and `since` the start of its rolling interval, both in ms UTC.
+    """
 
     owner: Owner
     last: int
@@ -28,7 +31,10 @@ class OwnerNote(NamedTuple):
 
 
 class _Owed(NamedTuple):
-    """One owner's timetable. `starts` is in order, from the last start before the undecided slots."""
+    """The timetable of one series, with its `splitBy` values, under `per: series`.
+
+    `starts` holds its runs' start times in order, from the last one before the undecided slots.
+    """
 
     owner: Owner
     timetable: Timetable
@@ -36,9 +42,9 @@ class _Owed(NamedTuple):
 
 
 class PerSeries(Timetable):
-    """One timetable for each series. Until a series has run, the schedule applies to the contract as a whole.
+    """Keeps one timetable for each series. Until a series has run, the schedule applies to the contract as a whole.
 
-    `is_full` means that an owner was left out because of the limit.
+    `is_full` means that a series or a `splitBy` value was left out because of the limit.
     """
 
     def __init__(
@@ -59,7 +65,7 @@ class PerSeries(Timetable):
         self.since = self._earliest_interval()
 
     def notes(self) -> tuple[OwnerNote, ...]:
-        """What another validator needs in order to continue."""
+        """Return the state of each expected series, for the checkpoint from which another validator can continue."""
         return tuple(
             OwnerNote(owner, starts[0] // 10**6, timetable.since // 10**6)
             for owner, timetable, starts in self._owed.values()
@@ -73,18 +79,20 @@ class PerSeries(Timetable):
             self._add(run.owner, run.at, max(run.at, self.upto))
 
     def retire(self, owner: Owner) -> None:
-        """Expect no more runs of an owner until it runs again."""
+        """Stop expecting runs of a series, with these `splitBy` values, until it runs again."""
         if (owed := self._owed.pop(owner.key, None)) is not None:
             self._bytes -= len(ascii(owed.owner))
             self.is_changed, self.is_full = True, False
 
     def keep(self, owner: Owner, slot: int) -> None:
-        """Count a paused slot like a run, so that a label value does not age during a long pause."""
+        """Count a paused slot as activity, so that a `splitBy` value does not stop being expected during a
+        long pause.
+        """
         if (owed := self._owed.get(owner.key)) is not None:
             insort(owed.starts, slot)
 
     def began(self, run: Run) -> int | None:
-        """See `Timetable`."""
+        """Record a run's start in its series' timetable, and return the slot that it fills, or None."""
         self.enrol(run)
         slot = self._whole.began(run)
         if not run.is_unscheduled:
@@ -98,49 +106,55 @@ class PerSeries(Timetable):
         return slot
 
     def use(self, contract: Contract) -> None:
-        """See `Timetable`."""
+        """Switch all timetables to another version of the contract that expects the same runs."""
         super().use(contract)
         for timetable in (self._whole, *(owed.timetable for owed in self._owed.values())):
             timetable.use(contract)
 
     def fill_late(self, run: Run, slot: int) -> None:
-        """See `Timetable`."""
+        """Assign a late-reported run to a slot of its series that was not judged, so that it fills no later one."""
         self.began(run._replace(slot=slot))
         owed = self._owed.get(run.owner.key)
         (self._whole if owed is None else owed.timetable).fill_late(run, slot)
 
     def filled_by(self, run: Run) -> int | None:
-        """See `Timetable`."""
+        """Return the slot that `began` assigned to a run in its series' timetable, or None."""
         owed = self._owed.get(run.owner.key)
         return (self._whole if owed is None else owed.timetable).filled_by(run)
 
     def slot_of(self, run: Run) -> int | None:
-        """See `Timetable`."""
+        """Return the slot that a run has filled in its series' timetable, even if that was before a restart,
+        or None.
+        """
         owed = self._owed.get(run.owner.key)
         return (self._whole if owed is None else owed.timetable).slot_of(run)
 
     def overdue_slot(self, run: Run, missed: Container[int] = ()) -> int | None:
-        """See `Timetable`."""
+        """Under `reports: end`, return the empty slot of the run's series for which the run ended too late, or None."""
         owed = self._owed.get(run.owner.key)
         return (self._whole if owed is None else owed.timetable).overdue_slot(run, missed)
 
     def closes_at(self, slot: int) -> int:
-        """See `Timetable`."""
+        """Return the time at which an empty slot counts as missed."""
         return self._whole.closes_at(slot)
 
     def start_at(self, first: int) -> None:
-        """See `Timetable`."""
+        """Start checking the contract at the time `first`, and each series at its own first run."""
         super().start_at(first)
         self._whole.start_at(first)
         for _, timetable, starts in self._owed.values():
             timetable.start_at(starts[0])
 
     def wake_time(self) -> int:
-        """See `Timetable`."""
+        """Return the earliest log time at which any series can have a missed slot."""
         return self._wake_at
 
     def misses(self, log_time: int, blind_until: int = 0) -> list[tuple[int, Owner | None]]:
-        """See `Timetable`. The more owners there are, the fewer slots one call decides."""
+        """Return the slots that have stayed empty up to `log_time`, each with the series that missed it.
+
+        The series is None if the contract as a whole missed the slot. The more series there are, the fewer slots one
+        call decides.
+        """
         if self._wake_at <= log_time:
             count = max(1, min(10, AT_ONCE // (1 + len(self._owed))))
             log_time = min(log_time, self.closes_at(self._nth_slot(self.upto, count)))
@@ -197,7 +211,7 @@ class PerSeries(Timetable):
 def timetable_for(
     contract: Contract, upto: int, since: int = 0, owners: Iterable[OwnerNote] = (), keeps_rhythm: bool = False
 ) -> Timetable:
-    """The timetable of a contract. Owners from a version with other `splitBy` labels are left out."""
+    """Create a contract's timetable. Stored `owners` from a version with other `splitBy` labels are left out."""
     if contract.expect is None or contract.expect.per != "series":
         return timetable_of(contract, upto, since, keeps_rhythm)
     kept = [note for note in owners if dict(note.owner.labels).keys() == set(contract.split_by)]
@@ -205,5 +219,5 @@ def timetable_for(
 
 
 def owners_of(timetable: Timetable) -> tuple[OwnerNote, ...]:
-    """The owners that a timetable knows."""
+    """Return the state of each series that a `per: series` timetable expects, or () for any other timetable."""
     return timetable.notes() if isinstance(timetable, PerSeries) else ()

@@ -36,7 +36,7 @@ class Period:
 
     @property
     def is_open(self) -> bool:
-        """Whether it may still have a slot to decide."""
+        """Whether the period may still have a slot to decide."""
         return not self.is_removed and self.timetable.upto < self.until
 
     def has_slot(self, slot: int) -> bool:
@@ -45,7 +45,10 @@ class Period:
 
 
 class Periods:
-    """The periods of one contract, oldest first. `note` says how far another validator has decided them."""
+    """The successive schedules of one contract, as periods, oldest first.
+
+    `note` is the stored checkpoint, which records how far their slots have been decided.
+    """
 
     def __init__(self, versions: Sequence[Version], note: Decided | None, now: int) -> None:
         self.all: list[Period] = []
@@ -62,7 +65,7 @@ class Periods:
 
     @property
     def latest(self) -> Version:
-        """The newest version that was added."""
+        """The newest contract version that was added."""
         return self._versions[-1]
 
     def open(self) -> list[Period]:
@@ -70,7 +73,7 @@ class Periods:
         return [period for period in self.all if period.is_open]
 
     def add(self, version: Version) -> None:
-        """Continue with the next version, which may be a removal."""
+        """Add the contract's next version, which may be a removal. A changed schedule starts a new period."""
         contract = version.contract
         last = self.all[-1] if self.all and self.all[-1].until == NEVER else None
         self._versions.append(version)
@@ -94,18 +97,24 @@ class Periods:
         return min((period.timetable.upto - period.timetable.grace for period in self.open()), default=NEVER)
 
     def early_start(self) -> int:
-        """Like `first_run_time`, if such a run can be older than the newest version. Otherwise, it is 0."""
+        """Return the earliest start of a run that could fill the next slot, if that predates the newest
+        version, or 0.
+        """
         timetable = self.all[-1].timetable
         earliest = next(timetable.schedule.slots(timetable.upto), NEVER) - timetable.grace
         return earliest if self.all[-1].until == NEVER and earliest < self.latest.since else 0
 
     def unsettled_since(self) -> int:
-        """The time from which runs may have been read that have not restarted the current interval yet."""
+        """Return the time from which runs may have been read but not yet applied to the rolling interval, or
+        `NEVER`.
+        """
         timetable = self.all[-1].timetable
         return timetable.upto + timetable.grace if timetable.schedule.is_rolling else NEVER
 
     def former_selection(self) -> Contract | None:
-        """A replaced version with open slots, if the newest version would not find the runs that fill them."""
+        """Return a replaced contract version that still has undecided slots and selects other runs than the newest, or
+        None.
+        """
         newest = self.latest.contract
         for period in self.open():
             contract = period.timetable.contract
@@ -114,7 +123,7 @@ class Periods:
         return None
 
     def contract_at(self, time: int) -> Contract | None:
-        """The version that a run got from the fold, if its first event was stored at this time."""
+        """Return the contract version that the fold assigns to a run whose first event was stored at `time`."""
         return next((version.contract for version in reversed(self._versions) if version.since <= time), None)
 
     def of_slot(self, slot: int) -> Period:
@@ -134,7 +143,10 @@ class Periods:
 
 
 def _first_check(period: Period, now: int) -> int:
-    """From when a contract that no validator has seen expects runs. An old one would flood its receivers."""
+    """Return the time from which to expect runs of a contract that has no checkpoint yet.
+
+    A schedule that is more than a day old is checked only from now on, so that past slots do not flood the receivers.
+    """
     return period.since if now - period.since < _DAY else min(now, period.until)
 
 
@@ -148,7 +160,7 @@ def _has_same_slots(one: Contract, other: Contract) -> bool:
 
 
 def _selection(contract: Contract) -> object:
-    """What decides which events count as runs of a contract, and whose runs they are."""
+    """Return a comparable key of the settings that decide which events are a contract's runs, and of which series."""
     if contract.expect is None:
         return None
     patterns = [glob.pattern if glob else None for glob in (contract.names, contract.series)]
@@ -183,7 +195,7 @@ def _has_same_interval(contract: Contract, previous: Period | None) -> bool:
 
 
 def _resumed(period: Period, previous: Period | None, note: Decided) -> Timetable:
-    """The timetable of a period as far as the note says that it was decided."""
+    """Restore a period's timetable from the stored checkpoint `note`."""
     upto_ms = note.upto
     start_ms = note.since
     if period.until <= upto_ms * _MS:

@@ -41,9 +41,9 @@ def missed_job(contract: Contract, slot: int, over: int) -> dict[str, Any]:
 
 
 def missed_run(timetable: Timetable, slot: int, others: SelectorIndex, owner: Owner | None = None) -> dict[str, Any]:
-    """`missed_job` with a message and a series. others: the contracts of the tenant.
+    """Build the placeholder event of a missed slot, with a message and a series. `others` are the tenant's contracts.
 
-    Without an owner, the series is that of the last run, unless another contract would then select the event.
+    Without an `owner`, the series is that of the last run, unless another contract would then select the event.
     """
     contract, over = timetable.contract, timetable.closes_at(slot)
     assert contract.expect is not None
@@ -74,13 +74,13 @@ def missed_run(timetable: Timetable, slot: int, others: SelectorIndex, owner: Ow
 
 
 def _with_seconds(time: int) -> str:
-    """Like `moment`, but a grace period of 20 seconds must not seem to end at its slot."""
+    """Format a time to the minute, adding any seconds so that a short grace period does not seem to end at its slot."""
     seconds = time // 10**9 % 60
     return f"{moment(time).removesuffix('Z')}:{seconds:02}Z" if seconds else moment(time)
 
 
 def under_version(event: dict[str, Any], contract: Contract, others: SelectorIndex) -> dict[str, Any]:
-    """The event of a replaced version's missed slot, changed so that the newest version selects and rejects it."""
+    """Adapt a replaced version's missed-slot event, so that the newest version selects it and counts it as a miss."""
     if example_job(contract) is None:
         return event
     own = missed_job(contract, int(event["slot"]), int(event["at"]))
@@ -102,7 +102,9 @@ def needs_start(timetable: Timetable) -> bool:
 
 
 def is_selected(contract: Contract, owner: Owner, others: SelectorIndex) -> bool:
-    """Whether the contract, and not a more specific one, would select this owner's placeholder."""
+    """Whether `contract`, and not a more specific one, would select a missed-slot job with `owner`'s series
+    and labels.
+    """
     if (example := example_job(contract)) is None:
         return False
     source, kind, _, labels = example

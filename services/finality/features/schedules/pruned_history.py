@@ -43,7 +43,7 @@ class PrunedHistory:
         self._builds: dict[tuple[str, str], dict[int, int]] = defaultdict(dict)
 
     def take(self, event: Event) -> None:
-        """Note when a listed run was due or began."""
+        """Record the time of a Kubernetes success or a Jenkins build, if the event comes from a listing of runs."""
         if not event.snapshot or not is_time(time := event.slot or event.created or event.start):
             return
         tenant, _, rest = event.job.partition("/")

@@ -37,7 +37,8 @@ _NEVER = 2**62  # No recorded time counts as too far in the future.
 class RecordedSchedules:
     """Checks the schedules of a dry run.
 
-    `notes` has one line for each schedule that was not checked completely, or that may not mean what it seems to.
+    `notes` collects one warning for each schedule that was not checked completely, or that may not mean what its author
+    intended.
     """
 
     def __init__(self, contracts: Sequence[Contract]) -> None:
@@ -63,7 +64,9 @@ class RecordedSchedules:
                 self.notes.append(f"{one.name}: 'expect' was not checked, because no job name fits the selector")
 
     def take(self, event: Event, value: bytes) -> list[bytes]:
-        """Note an event and its bytes. Return what to fold for it: the event, and what the validator would add."""
+        """Record an event, and return the encoded events to evaluate: `value` itself, and any that the validator would
+        add.
+        """
         if not self._timetables:
             return [value]
         self._last = max([self._last, *[int(text) for text in (event.at, event.start, event.end) if is_time(text)]])
@@ -91,7 +94,10 @@ class RecordedSchedules:
         return evidence_for(timetable, run, slot)
 
     def missed(self) -> Iterator[dict[str, Any]]:
-        """What is left to fold, such as the event of each run that never began. Call it once, after the last event."""
+        """Yield the events that remain to be evaluated, such as one for each run that never started.
+
+        Call it once, after the last recorded event.
+        """
         for begun in self._with_other_cause:
             if after := self._place(begun[:2], self._scheduled[begun[:2]].classify(begun.run)):
                 yield after
@@ -114,7 +120,7 @@ class RecordedSchedules:
                 yield missed_run(timetable, slot, self._selectors[place[0]], owner)
 
     def _missed_slots(self, place: tuple[str, str]) -> Iterator[tuple[int, Owner | None]]:
-        """The empty slots, except for those whose run the recorded system may have deleted. Those get a note."""
+        """Yield a contract's empty slots. Those whose run the source system may have deleted get a warning instead."""
         timetable = self._timetables[place]
         periods = {series: self._pruned.periods(place[0], series) for series in sorted(self._series[place])}
         of_all = [period for own in periods.values() for period in own]

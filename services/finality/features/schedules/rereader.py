@@ -1,4 +1,4 @@
-"""Reads earlier input again for the contracts that need it, beside the reader that all other contracts depend on."""
+"""Rereads earlier input for contracts whose schedules have changed, without delaying the main input reader."""
 
 from __future__ import annotations
 
@@ -31,14 +31,15 @@ class Rereader:
         return place in self._waiting or place in self._reading
 
     def request(self, place: Place, since: int) -> None:
-        """Find the runs of a contract in the input from this time until now."""
+        """Request that a contract's runs be read again from the time `since` until now."""
         self._waiting[place] = min(since, self._waiting.get(place, since))
         self._requested_at = self._clock.wall_ns()
 
     def step(self, contracts: Mapping[str, SelectorIndex]) -> tuple[list[Begun], dict[Place, int]]:
-        """Read a little. Raises `DependencyError`.
+        """Read one batch of earlier input. Raises `DependencyError`.
 
-        Returns the runs, and the contracts that are now complete, each with the time before which input is missing.
+        Return the runs found, and the contracts whose rereading is now complete, each with the time before which input
+        is missing.
         """
         if self._runs is None:
             if not self._waiting:

@@ -47,7 +47,7 @@ def fault_of(expect: Expect) -> tuple[str, str, str]:
 
 
 def schedule_warnings(contract: Contract) -> list[Fault]:
-    """What may surprise the author of a contract whose schedule is valid."""
+    """Return warnings about a valid schedule that may not do what the contract's author expects."""
     expect, found = contract.expect, []
     if expect is not None and expect.cron and not expect.dialect:
         doubts = {doubt for line in expect.cron.splitlines() if (doubt := day_warning(line))}

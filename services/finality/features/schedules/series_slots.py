@@ -28,13 +28,19 @@ _Runs = Callable[[], Iterable[Run]]
 
 
 class SeriesSlots:
-    """Filters and labels empty slots. It never looks at filled ones, so runs cost nothing. Times are ns UTC."""
+    """Drops the empty slots of paused or retired series, and adds series labels to the events of the other empty slots.
+
+    Filled slots never reach it, so it adds no cost per run. Times are ns UTC.
+    """
 
     def __init__(self, jobs: IndexReader, registry: Registry) -> None:
         self._jobs, self._registry = jobs, registry
 
     def expected(self, timetable: Timetable, empty: _Empty, stored_runs: _Runs) -> _Empty:
-        """The empty slots in which a run was expected. `stored_runs` returns those of the contract."""
+        """Filter empty slots down to those not covered by a pause or a retirement.
+
+        `stored_runs` returns the contract's runs.
+        """
         if empty and not timetable.series and not isinstance(timetable, PerSeries):
             self._recall_series(timetable, empty[0][0])
         if not empty or not BREAKS.changes(self._registry.notes):
@@ -47,9 +53,10 @@ class SeriesSlots:
         ]
 
     def labelled(self, contract: Contract, event: dict[str, Any], others: SelectorIndex) -> dict[str, Any]:
-        """A missed run's event with the labels that the last two runs agree on, and those that routes use.
+        """Add to a missed run's event the labels that its series' last two runs agree on, and those that alert routes
+        use.
 
-        Another label may identify a single run, which an action for the missed run must not act on.
+        Any other label may identify a single run, which an action for the missed run must not act on.
         """
         own, series = event["labels"], event.get("series", "")
         recent = recent_labels(

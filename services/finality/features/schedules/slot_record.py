@@ -11,11 +11,14 @@ from finality.runtime.service_log import SERVICE_LOG
 __all__ = ["SlotRecord"]
 
 _MS = 10**6
-_SHOWN = 10  # The note lists this many missed slots, and this many unjudged periods.
+_SHOWN = 10  # The checkpoint lists this many missed slots, and this many unjudged periods.
 
 
 class SlotRecord:
-    """The slot fields of `Decided`, in ms UTC. The methods take ns UTC. `name` is used in the service's log."""
+    """Keeps one contract's latest missed and unjudged slots for its checkpoint (`Decided`), in ms UTC.
+
+    The methods take ns UTC. `name` identifies the contract in log messages.
+    """
 
     def __init__(self, name: str, note: Decided | None) -> None:
         self.missed = note.missed if note else ()
@@ -25,7 +28,7 @@ class SlotRecord:
         self._gap: int | None = None  # identifies the gap to which the latest unjudged period belongs
 
     def add_missed(self, slot: int, job: str) -> None:
-        """Note a missed slot and its placeholder job."""
+        """Record a missed slot and its placeholder job."""
         if (slot // _MS, job) not in self.missed:
             self.missed = ((slot // _MS, job), *self.missed)[:_SHOWN]
 
@@ -38,13 +41,16 @@ class SlotRecord:
         return [slot * _MS for slot, job in self.missed if job.endswith("Z") or job.endswith(f"~{run.owner.suffix}")]
 
     def add_gap_slot(self, slot: int, owner: str, gap: int) -> int:
-        """Note a slot that a late report can still fill. Returns 0 if another owner lacks the same slot, and else 1."""
+        """Record a slot that an outage left unjudged and that a late report can still fill.
+
+        Return the number of newly unjudged slots: 0 if it was just recorded for another series, and otherwise 1.
+        """
         is_known = bool(self.gap_slots) and self.gap_slots[0].slot == slot // _MS
         self.gap_slots = (GapSlot(slot // _MS, owner), *self.gap_slots)[:MAX_GAP_SLOTS]
         return 0 if is_known else self.add_unjudged([slot], gap)
 
     def remove_gap_slot(self, filled: GapSlot) -> None:
-        """Take a slot that a late report has filled off the lists."""
+        """Remove an unjudged slot that a late report has filled."""
         self.gap_slots = tuple(row for row in self.gap_slots if row != filled)
         left = [row.slot for row in self.gap_slots]
         if filled.slot not in left:
@@ -52,11 +58,14 @@ class SlotRecord:
             self.unjudged = tuple(period for period in periods if period.slots > 0)
 
     def runs_lacking(self, slot: int) -> int:
-        """How many owners have not reported for a slot in a gap."""
+        """Count the series that have not reported a run for a slot that an outage left unjudged."""
         return len({row.owner for row in self.gap_slots if row.slot == slot // _MS})
 
     def add_unjudged(self, slots: list[int], gap: int) -> int:
-        """Note and count slots. Those of one gap form one period, even if they are decided in several steps."""
+        """Record and log unjudged slots, and return their number.
+
+        The slots of one outage (`gap`) form one period, even if they are decided in several steps.
+        """
         period = Unjudged(slots[0] // _MS, slots[-1] // _MS, len(slots))
         earlier = self.unjudged
         if earlier and self._gap == gap:

@@ -1,8 +1,8 @@
-"""Finds the runs that can fill a schedule among events.
+"""Detects from events when a run of a scheduled contract has started, so that it can fill a slot.
 
-A job belongs to the contract that selects it, and is selected again when its name or series arrives, as in the fold.
-It has begun once an event says that it runs or ran; one that only waits in a queue, or is suspended, has not.
-A manual run, a backfill or a rerun never fills a slot, and `triggers.py` decides about other causes. Under
+A job belongs to the contract that selects it, and is selected again when its name or series arrives, as in the fold. It
+has started once an event reports that it runs or ran; one that only waits in a queue, or is suspended, has not. A
+manual run, a backfill or a rerun never fills a slot, and `triggers.py` decides about other triggers. Under
 `successEvery`, only the event that reports the target phase counts, whatever started the run. A date more than a day
 after the event arrived is ignored. The validator and dry runs share this module.
 """
@@ -39,7 +39,7 @@ _DAY = 86_400 * 10**9
 
 
 class Begun(NamedTuple):
-    """A run of a contract that expects some."""
+    """A started run, with the tenant and the name of its scheduled contract."""
 
     tenant: str
     contract: str
@@ -63,7 +63,7 @@ class _Said(msgspec.Struct, gc=False):
 
 
 class _Known(msgspec.Struct, array_like=True, gc=False):
-    """What the earlier events of a job said. Its later events may not repeat it."""
+    """The fields accumulated from a job's earlier events, which its later events may not repeat."""
 
     key: JobKey
     seen: int
@@ -90,7 +90,9 @@ _said = msgspec.json.Decoder(_Said)
 
 
 class BegunRuns:
-    """Remembers the latest jobs whose contracts have a schedule."""
+    """Detects the starts of runs in a stream of events, and remembers the latest jobs whose contracts have a
+    schedule.
+    """
 
     def __init__(self) -> None:
         self._known: dict[str, _Known] = {}
@@ -98,9 +100,10 @@ class BegunRuns:
         self._ended: PackedRuns[_Known, tuple[Contract, SelectorIndex | None]] = PackedRuns(_Known)
 
     def take(self, value: bytes, contracts: Mapping[str, SelectorIndex], arrived: int, now: int) -> Begun | None:
-        """The run that an event shows to have begun. contracts: all that apply, by tenant.
+        """Process an encoded event, and return the run that it shows to have started, or None.
 
-        arrived: the time that counts if the event has none. now: the latest time at which it can have arrived.
+        `contracts` holds all applied contracts by tenant. `arrived` is used if the event has no time of its own, and
+        `now` is the latest time at which it can have arrived.
         """
         try:
             said = _said.decode(value)
@@ -158,7 +161,9 @@ class BegunRuns:
         return Begun(contract.tenant, contract.name, run)
 
     def _selected(self, said: _Said, contracts: Mapping[str, SelectorIndex], now: int) -> _Known:
-        """What is known of a job, with its contract as of this event."""
+        """Merge an event's name, series and labels into its job's state, select the job's contract, and return that
+        state.
+        """
         earlier = self._known.get(said.job) or self._others.get(said.job) or self._unpack(said.job)
         known = earlier or _Known(parse_job_key(said.job), now)
         is_named = (said.name and not known.name) or (said.series and not known.series)
@@ -212,7 +217,10 @@ def _merge(known: _Known, said: _Said, arrived: int, now: int) -> bool:
 
 
 def _earliest_start(known: _Known, at: int) -> int:
-    """When a run without a reported start was created or last seen waiting. A cancelled one may never have started."""
+    """Return the earliest possible start of a run that reported none: when it was created or last seen waiting.
+
+    Return 0 if that is unknown, or if the run was cancelled and so may never have started.
+    """
     earliest = max(known.created, known.waited_until)
     return earliest if known.created and known.lacks_start and not known.is_cancelled and earliest < at else 0
 
@@ -225,13 +233,14 @@ def evidence_for(
     contract: Contract | None = None,
     since: int = 0,
 ) -> dict[str, Any] | None:
-    """The event that gives a run the slot or the finish time that its contract needs. slot: the one that it fills.
+    """Build the event that gives a run the slot or the finish time that its contract needs, or return None.
 
-    A cancelled run gets its slot under any contract, because the slot makes it a miss. So does a run that was on time
-    for a slot in `missed` but reported too late, so that reports count the two as one.
+    `slot` is the slot that the run fills. A cancelled run gets its slot under any contract, because the slot makes it a
+    miss. So does a run that was on time for a slot in `missed` but reported too late, so that reports count the two as
+    one.
 
-    contract: the run's version, if that is not the timetable's. since: when the timetable's schedule was applied. A
-    finish time from before that does not apply to a later run.
+    `contract` is the run's version, if that is not the timetable's. `since` is when the timetable's schedule was
+    applied. A finish time from before that does not apply to a later run.
     """
     contract = contract or timetable.contract
     found: dict[str, Any] = {}

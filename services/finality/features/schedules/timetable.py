@@ -43,12 +43,12 @@ class Owner(NamedTuple):
 
     @property
     def key(self) -> tuple[str, tuple[tuple[str, str], ...]]:
-        """The owner's identity."""
+        """The series (or else the job name) and the `splitBy` labels, which together identify what must run."""
         return self.series or self.name, self.labels
 
     @property
     def suffix(self) -> str:
-        """What the keys of its missed slots end with."""
+        """A short hash of the series and labels, which is appended to the job keys of their missed slots."""
         return sha256(encode(self.key)).hexdigest()[:12]
 
 
@@ -85,19 +85,19 @@ class Run(NamedTuple):
 
     @property
     def owner(self) -> Owner:
-        """Its series and labels."""
+        """The run's series and `splitBy` labels, which select its timetable under `per: series`."""
         return Owner(self.series, self.labels, self.name)
 
 
 class Timetable:
-    """Matches runs to a contract's slots. Raises `ScheduleError` if the schedule cannot be evaluated.
+    """Matches runs to a contract's slots (scheduled start times). Raises `ScheduleError` for an unusable schedule.
 
     - `upto`: all slots at or before this time (ns UTC) are decided.
     - `unjudged`: see `decide`. The caller empties it.
-    - `series`: that of the last run that filled a slot.
+    - `series`: the series of the last run that filled a slot.
     - `since`: when the current interval of `Intervals` started, or else 0.
     - `lacks_starts`: the last run reported no start.
-    - `is_changed`: its note is outdated. The caller resets this.
+    - `is_changed`: the stored checkpoint is outdated. The caller resets this.
     """
 
     def __init__(self, contract: Contract, upto: int) -> None:
@@ -122,7 +122,7 @@ class Timetable:
         self.contract = contract
 
     def next(self, count: int) -> list[int]:
-        """The slots that are not decided yet."""
+        """Return the next `count` slots that are not decided yet."""
         return [slot for slot, _ in zip(slots(self._expect, self.upto), range(count), strict=False)]
 
     def began(self, run: Run) -> int | None:
@@ -162,7 +162,11 @@ class Timetable:
         return slot
 
     def own_slot(self, run: Run) -> int:
-        """The slot that a run names, or else the last one that it was on time for, or the next. It may be filled."""
+        """Return the slot that a run belongs to, whether or not it is already filled, or 0.
+
+        That is the last slot for which the run's declared slot or its start was on time, or else the next one if the
+        run was early for it.
+        """
         at = run.slot or run.at
         is_end = run.is_ending and self._expect.reports == "end"
         found = 0
@@ -173,7 +177,7 @@ class Timetable:
         return found
 
     def fill_late(self, run: Run, slot: int) -> None:
-        """Give a run a slot that has been decided as not judged, so that it fills no later one."""
+        """Assign a late-reported run to a slot that was recorded as not judged, so that the run fills no later one."""
         self.began(run._replace(slot=slot))
         if not self.schedule.is_rolling:
             self._runs[run.job] = slot
@@ -183,16 +187,17 @@ class Timetable:
         return self._runs.get(run.job)
 
     def slot_of(self, run: Run) -> int | None:
-        """The slot that a run has filled. One from before a restart is recognised by its start."""
+        """Return the slot that a run has filled, or None. A run from before a restart is matched by its start time."""
         if run.job in self._runs or run.is_unscheduled:
             return self._runs.get(run.job)
         slot = next(slots(self._expect, run.at - self.grace - 1), NEVER)
         return slot if slot <= min(self._resumed_at, run.at + self.grace) else None
 
     def overdue_slot(self, run: Run, missed: Container[int] = ()) -> int | None:
-        """Under `reports: end`, the empty slot for which an ending came too late. Its limits count from that slot.
+        """Under `reports: end`, return the empty slot for which a run ended too late, or None.
 
-        missed: the slots that are known to have stayed empty, perhaps before this timetable was resumed.
+        The run's time limits count from that slot. `missed` holds the slots that are known to have stayed empty,
+        perhaps before this timetable was resumed.
         """
         is_candidate = run.is_ending and not (run.slot or run.is_unscheduled or run.job in self._runs)
         if self._expect.reports != "end" or self.schedule.is_rolling or not is_candidate:
@@ -212,15 +217,18 @@ class Timetable:
         return max(slot + self.grace, slot + (self.contract.deadline or 0), finish)
 
     def misses(self, log_time: int, blind_until: int = 0) -> list[tuple[int, Owner | None]]:
-        """Like `decide`, with the owner of each missed slot, or None if the contract as a whole missed it."""
+        """Return the slots that have stayed empty up to `log_time`, each paired with None for the contract as a whole.
+
+        `PerSeries` overrides this to return the series that missed each slot.
+        """
         return [(slot, None) for slot in self.decide(log_time, blind_until)]
 
     def start_at(self, first: int) -> None:
-        """Decide from this time on. A dry run learns where its recording starts only after it has read all runs."""
+        """Start checking slots at the time `first`. A dry run knows that time only after it has read all runs."""
         self.upto, self._due = first - 1, None
 
     def wake_time(self) -> int:
-        """The log time before which `decide` finds nothing."""
+        """Return the earliest log time at which the next slot can count as missed."""
         if self._due is None:
             self._due = next(slots(self._expect, self.upto), NEVER)
         return self.closes_at(self._due)
@@ -256,7 +264,11 @@ class Timetable:
         self.lacks_starts = run.is_ending
 
     def _contest(self, slot: int, run: Run) -> int | None:
-        """A run that started on time takes the slot from an early ending, which may be that of the run before."""
+        """Resolve two runs that compete for a slot filled by a run without a reported start. Return the slot if `run`
+        wins.
+
+        A punctual start wins against an ending that came before the slot, because that may belong to the previous run.
+        """
         if run.is_ending or slot not in self._early:
             self._by_ending[slot] = run
             return None
@@ -266,7 +278,9 @@ class Timetable:
         return slot
 
     def _place_again(self, run: Run, taken: int) -> int | None:
-        """A start has arrived after its ending, which may have taken the slot of the next run."""
+        """Match a run to a slot again because its start arrived after its ending, which may have taken the next run's
+        slot.
+        """
         del self._filled[taken], self._runs[run.job]
         waiting = self._by_ending.pop(taken)
         self._early.discard(taken)

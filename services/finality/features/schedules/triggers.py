@@ -18,21 +18,28 @@ _MAX_SERIES = 10_000
 
 
 class ScheduledSeries:
-    """Remembers which series of one contract have scheduled runs. is_stored: whether the index has one of a series."""
+    """Remembers which series of one contract have runs that a scheduler started.
+
+    `is_stored` returns whether the job index has such a run for a series.
+    """
 
     def __init__(self, is_stored: Callable[[str], bool] = lambda series: False) -> None:
         self._is_stored = is_stored
         self._has_scheduled: dict[str, bool] = {}
 
     def classify(self, run: Run) -> Run:
-        """Note a run. Returns it as an unscheduled one if it has another cause and its series has scheduled runs."""
+        """Record a run, and return it flagged as unscheduled if it has another trigger and its series has scheduled
+        runs.
+
+        A push is an example of such a trigger.
+        """
         series = run.series or run.name
         if run.is_scheduled:
             self._remember(series, True)
         if not run.has_other_cause:
             return run
         if series not in self._has_scheduled:
-            with suppress(Retry):  # A busy index must not stop the schedule. The next such run asks again.
+            with suppress(Retry):  # A busy index must not stop the schedule. The next such run repeats the query.
                 self._remember(series, self._is_stored(series))
         return run._replace(is_unscheduled=True) if self._has_scheduled.get(series) else run
 

@@ -1,4 +1,4 @@
-"""Records the slots that were not judged for as long as reports can cover them. They have no entry in the log."""
+"""Stores the slots that were not judged, which have no log entry, for as long as compliance reports can cover them."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ _DAY_MS = 86_400_000
 
 
 class UnjudgedDay(msgspec.Struct, frozen=True):
-    """`slots` has the time of each slot in ms UTC, and the number of runs that it still lacks."""
+    """A contract's unjudged slots on one day. `slots` has each slot's time in ms UTC and its number of missing runs."""
 
     tenant: str
     contract: str

@@ -36,7 +36,10 @@ class Version:
 
 
 class ContractVersions:
-    """Follows the changes of all contracts. `current` selects among those that are applied now, by tenant."""
+    """Tracks the version history of all contracts.
+
+    `current` has a selector index of each tenant's applied contracts.
+    """
 
     def __init__(self) -> None:
         self.current: Mapping[str, SelectorIndex] = {}
@@ -48,7 +51,10 @@ class ContractVersions:
         self._is_known = False
 
     def update(self, contracts: Sequence[Contract], history: ContractHistory | None, now: int) -> None:
-        """Take the applied contracts. Without their history, a change counts from the call that first shows it."""
+        """Update the versions from the applied contracts and their history.
+
+        Without a history, a change is dated `now`.
+        """
         applied = {(contract.tenant, contract.name): contract for contract in contracts}
         if history is None:
             for place in applied.keys() | self._applied.keys():
@@ -69,11 +75,11 @@ class ContractVersions:
         self.current = selectors_of(self._in_force(now))
 
     def of(self, place: Place) -> Sequence[Version]:
-        """The versions of a contract, oldest first. A version stays the same object."""
+        """Return a contract's versions, oldest first. Each version is the same object in every call."""
         return self._versions[place]
 
     def selectors_at(self, time: int) -> Mapping[str, SelectorIndex]:
-        """Like `current`, for the contracts that were in force when an event was stored."""
+        """Return each tenant's selector index for the contracts that were in force at `time`."""
         if not self._times or time >= self._times[-1]:
             return self.current
         count = bisect_right(self._times, time - time % _STEP_NS + _STEP_NS)
@@ -86,7 +92,9 @@ class ContractVersions:
         return self._earlier[count]
 
     def selectors_with(self, replacements: Sequence[Contract]) -> Mapping[str, SelectorIndex]:
-        """Like `current` for the tenants of some earlier versions, which replace the current ones."""
+        """Return selector indexes in which these earlier contract versions replace the current ones, for their tenants
+        only.
+        """
         tenants = {contract.tenant for contract in replacements}
         chosen = {place: contract for place, contract in self._applied.items() if contract.tenant in tenants}
         chosen |= {(contract.tenant, contract.name): contract for contract in replacements}

@@ -28,7 +28,7 @@ class WakeQueue:
         self._earliest = NEVER
 
     def wake(self, ident: str, contract: Contract, at: int) -> None:
-        """Return this timetable from `due` at that time, unless it is already due earlier."""
+        """Schedule the timetable `ident` to be checked at the log time `at`, unless it is already scheduled earlier."""
         if at < self._times.get(ident, NEVER):
             self._times[ident] = at
             group = contract.tenant, contract.source, self._held_by(contract)

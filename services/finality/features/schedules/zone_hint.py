@@ -15,7 +15,10 @@ _SHARE = 0.8
 
 
 def zone_hint(missed: Sequence[int], starts: Sequence[int], zone: str) -> str:
-    """A sentence about missed slots and the starts of the runs that filled none, or "". Times are in ns."""
+    """Return a hint that the time zone may be wrong if runs start at a constant offset from the missed slots, or "".
+
+    `starts` are the starts of the runs that filled no slot. Times are in ns.
+    """
     ordered, counts = sorted(starts), Counter[int]()
     for slot in missed:
         at = bisect_left(ordered, slot)

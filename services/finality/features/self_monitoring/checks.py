@@ -27,9 +27,7 @@ _MAX_RECORDS = 50_000  # A partition gets a tick every second, and fewer records
 
 
 def check_log_time(site: OpenSite, now: int) -> Iterator[Finding]:
-    """Check that every partition of the active site gets ticks, and report the sources that the ticks mark as
-    behind.
-    """
+    """Check that every partition of the active site gets clock ticks, and report the sources that are behind."""
     if site.genesis.parameters.log_time != "ticks":
         return
     topic, partitions = site.names.topic("input"), range(site.genesis.partitions)
@@ -54,7 +52,10 @@ def check_log_time(site: OpenSite, now: int) -> Iterator[Finding]:
 
 
 def check_collectors(context: Context, notes: Notes, now: int) -> Iterator[Finding]:
-    """Report stopped collectors. Such a collector holds its jobs' deadlines, and cannot raise its own alert."""
+    """Report the collectors that have stopped.
+
+    Such a collector delays its jobs' deadlines, and cannot raise an alert.
+    """
     for name, expected in expected_collectors(context).items():
         position = position_in(notes, name, now * 10**6)
         if position is not None and now - max(position.saved, position.ahead_saved) > expected.max_lag:
@@ -84,5 +85,8 @@ def check_processes(site: OpenSite, expects_executor: bool, now: int) -> Iterato
 
 
 def failure_findings(failures: Iterable[Failure]) -> list[Finding]:
-    """Convert component failures to findings. A monitor's own alerts are left out, or they would never clear."""
+    """Convert component failures to monitoring problems.
+
+    A monitor's own alerts are left out, or they would never clear.
+    """
     return [Finding(row.name, row.subject, row.text) for row in failures if row.name in FAILURE_NAMES]

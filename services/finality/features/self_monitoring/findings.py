@@ -1,4 +1,4 @@
-"""The problems that a monitor finds, and their grouping, so that one outage opens one alert."""
+"""Defines the problems that self-monitoring detects, and groups them so that one outage opens one alert."""
 
 from __future__ import annotations
 
@@ -32,24 +32,24 @@ class Finding(msgspec.Struct, frozen=True):
 
     @property
     def wait_s(self) -> int:
-        """How long it must last before it opens an alert. A restart or a switchover takes less."""
+        """How many seconds the problem must last before it opens an alert. A restart or a switchover takes less."""
         return _SHORT_WAITS_S.get(self.name, _WAIT_S)
 
     @property
     def hides_misses(self) -> bool:
-        """Whether a miss may go unnoticed while this lasts."""
+        """Whether a miss may go unnoticed while this problem lasts."""
         if self.name.startswith("COMPONENT_"):
             return self.subject in ("api", "validator", "index", "collector", "kubernetes")
         return self.name in (*_OUTAGE, *_LATE_REPORTS, "TASK_FAILED")
 
     def holds_jobs_of(self, tenant: str, source: str) -> bool:
-        """Whether such jobs wait for their reports while this lasts."""
+        """Whether this problem delays the reports of the tenant's jobs from `source`."""
         is_intake = (self.name, self.subject) == ("COMPONENT_STOPPED", "api")
         return is_intake or (self.name == "SOURCE_BEHIND" and covers(self.subject, tenant, source))
 
     @property
     def group(self) -> str:
-        """The key under which findings share one alert."""
+        """The key under which related problems share one system alert."""
         if self.name in _OUTAGE:
             return "outcomes"
         if self.name in (*_BY_SUBJECT, *_LATE_REPORTS):
@@ -58,7 +58,7 @@ class Finding(msgspec.Struct, frozen=True):
 
 
 def group_findings(findings: Iterable[Finding]) -> dict[str, Finding]:
-    """Group the findings, and return for each group the finding that best explains it."""
+    """Group problems by the system alert that they share, and return the problem that best explains each group."""
     groups: dict[str, Finding] = {}
     counts: Counter[str] = Counter()
     for row in sorted(findings, key=lambda row: (_OUTAGE.index(row.name) if row.name in _OUTAGE else 0, row.subject)):

@@ -1,7 +1,7 @@
-"""The monitor that runs beside each validator and each API, so that either can report the other.
+"""Runs a health monitor beside each validator and each API, so that either can report a failure of the other.
 
-It has a thread of its own, because its component may wait for Kafka for a long time. Every monitor publishes what it
-finds, and one monitor of each site sends the system alerts.
+The monitor has a thread of its own, because its component may wait for Kafka for a long time. Every monitor publishes
+the problems that it detects, and one monitor of each site is chosen to send the system alerts.
 """
 
 from __future__ import annotations
@@ -51,7 +51,7 @@ _STUCK_S = 60.0  # A validator whose loop has not run for this long is not worki
 
 
 class _Outbox(NamedTuple):
-    """The state of the outbox at the monotonic time `at_s`, copied on the validator's thread."""
+    """The alert outbox's receiver health and cursors at the monotonic time `at_s`, copied on the validator's thread."""
 
     at_s: float = -inf
     receivers: Sequence[ReceiverHealth] = ()
@@ -59,7 +59,8 @@ class _Outbox(NamedTuple):
 
 
 class Monitor:
-    """Checks the health of the site, and sends the system alerts and the heartbeat while it is the site's sender.
+    """Checks the health of the site, and sends the system alerts and the heartbeat if it is the monitor chosen for
+    that.
 
     `component` is "validator" or "api". The lock keeps `close` from running during a step, and is never held during
     I/O.
@@ -94,7 +95,8 @@ class Monitor:
     def step(self) -> None:
         """Run one round of checks and deliveries.
 
-        An error stops the heartbeat and the updates of this monitor's note, so that other monitors notice it.
+        An error stops the heartbeat and the updates of this monitor's liveness record, so that other monitors notice
+        it.
         """
         try:
             found = self._check() if self._seconds() >= self._check_at_s else None
@@ -128,7 +130,7 @@ class Monitor:
         return found
 
     def close(self) -> None:
-        """Hand the open alerts over to the next sender."""
+        """Stop monitoring, and leave the open system alerts for another monitor to continue."""
         with self._lock:
             self._end.set()
             self._index.unsubscribe(self._probe)
@@ -205,7 +207,7 @@ class Monitor:
         self._publish(list(self._notifier.current.values()))
 
     def _is_sender(self) -> bool:
-        """Whether this monitor is the site's sender.
+        """Whether this monitor is the one chosen to send the site's system alerts.
 
         Without Kafka, every monitor would see only itself as alive, so each keeps the choice from its last contact.
         """
@@ -213,7 +215,7 @@ class Monitor:
         return sender_of(presences, self._shared.site, self._presence.at) == self._ident
 
     def _announce(self, presence: Presence) -> None:
-        """Write this monitor's note, and let those of its predecessors expire."""
+        """Write this monitor's liveness record, and expire those of dead monitors of the same site and component."""
         self._presence, notes, now = presence, self._notes.notes, self._clock.wall_ns()
         for ident, row in PRESENCES.all(notes, now).items():
             if (row.site, row.component) == (presence.site, presence.component) and not row.is_alive(presence.at):
@@ -254,7 +256,7 @@ class Monitor:
     def _can_notify(self) -> bool:
         """Whether the receivers work, and each problem that can hide a miss has been delivered to one of them.
 
-        The probe cannot detect every such problem. One paused source is an example.
+        The end-to-end probe cannot detect every such problem. One paused source is an example.
         """
         if LOGIN_WATCH.lockout:
             return False

@@ -1,7 +1,7 @@
-"""Turns lasting findings into system alerts, and delivers them without the outbox.
+"""Turns persistent problems into system alerts, and delivers them independently of the job alert outbox.
 
-The alerts are copied to the notes, so that another sender can continue with them. Delivery never waits for that copy,
-because it must work while Kafka is down.
+The alerts are copied to the notes topic, so that another monitor can continue with them. Delivery never waits for that
+copy, because it must work while Kafka is down.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ from finality.runtime.service_log import SERVICE_LOG, ServiceLog
 __all__ = ["SYSTEM_ALERTS", "Notifier"]
 
 _CAUSE = "SYSTEM"
-_CLEAR_MS = 60_000  # An alert ends when its finding has been absent for this long.
+_CLEAR_MS = 60_000  # An alert ends when its problem has been absent for this long.
 _FLAPPING_MS = 600_000  # One that returns within this time then needs as long to end.
 
 SYSTEM_ALERTS = Collection(
@@ -42,9 +42,9 @@ SYSTEM_ALERTS = Collection(
 
 
 class Notifier:
-    """Opens, ends and delivers the system alerts. It exists while its monitor is the site's sender.
+    """Opens, ends and delivers the system alerts. It exists only in the monitor that is chosen to send them.
 
-    `current` has the findings of the open alerts, by group.
+    `current` has the problem behind each open alert, by group.
     """
 
     def __init__(self, site: str, options: AlertOptions, notes: Notes, clock: Clock, senders: Senders) -> None:
@@ -62,7 +62,10 @@ class Notifier:
         self._log = ServiceLog(SERVICE_LOG.write)
 
     def update(self, findings: Mapping[str, Finding], is_complete: bool) -> None:
-        """Open and end alerts. If some checks could not run, a missing finding does not end its alert."""
+        """Open and end system alerts to match the current problems.
+
+        If `is_complete` is false, some checks could not run, so an absent problem does not end its alert.
+        """
         now = self._clock.wall_ns() // 10**6
         elapsed = self._clock.monotonic_ns() // 10**6
         self._first_seen = {group: self._first_seen.get(group, elapsed) for group in findings}
@@ -88,7 +91,7 @@ class Notifier:
                     self._save(group)
 
     def deliver(self) -> None:
-        """Send what is due. This never waits for a receiver."""
+        """Send the system alert notifications that are due, without waiting for any receiver."""
         if self._lines is None and self._alerts:
             self._lines = self._connect()
         for line in self._lines or ():
@@ -137,9 +140,9 @@ class Notifier:
         return lines
 
     def _load(self) -> None:
-        """Reload the alerts from the notes.
+        """Reload the site's system alerts from the notes topic.
 
-        Every change is saved at once, so a note differs only if another monitor was the sender for a while.
+        Every change is saved at once, so the stored alerts differ only if another monitor was sending for a while.
         """
         stored = SYSTEM_ALERTS.all(self._notes, self._clock.wall_ns()).items()
         self._alerts = {key.partition("/")[2]: row.copy() for key, row in stored if key.startswith(f"{self._site}/")}

@@ -1,4 +1,4 @@
-"""The liveness note of each monitor. From these, the monitors choose a sender and detect stopped components."""
+"""Defines each monitor's liveness record, from which monitors choose who sends alerts and detect stopped components."""
 
 from __future__ import annotations
 
@@ -23,7 +23,10 @@ _EFFECTS = {
 
 
 class Presence(msgspec.Struct, frozen=True):
-    """A monitor's liveness note. Times are ms UTC. `is_notifying` marks the validator that sends the job alerts."""
+    """A monitor's liveness record.
+
+    Times are ms UTC. `is_notifying` is true for the validator that sends the job alerts.
+    """
 
     site: str
     component: str
@@ -45,7 +48,11 @@ PRESENCES = Collection(
 
 
 def sender_of(presences: Mapping[str, Presence], site: str, now: int) -> str:
-    """The monitor that sends a site's system alerts. Among equals it is the newest, which replaces a crashed one."""
+    """Return the ID of the live monitor that sends a site's system alerts, or "".
+
+    The validator that sends job alerts is preferred, then any validator. Ties go to the newest, which replaces a
+    crashed one.
+    """
     alive = [
         (row.is_notifying, row.component == "validator", row.started, ident)
         for ident, row in presences.items()
@@ -61,7 +68,7 @@ def has_receivers(options: AlertOptions, notes: Notes, now: int) -> bool:
 
 
 def stopped(component: str) -> Finding:
-    """The finding that the active site lacks a component."""
+    """Build the COMPONENT_STOPPED problem for a component that is not running at the active site."""
     return Finding("COMPONENT_STOPPED", component, f"{_EFFECTS[component]}; start it, or check its log")
 
 

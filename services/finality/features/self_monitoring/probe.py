@@ -52,18 +52,24 @@ class Probe(Subscriber):
             events.send([{"job": key, "phase": "SUCCEEDED", **times} for key in self._jobs])
 
     def other(self, partition: int, entry: CertifiedEntry) -> None:
-        """See `Subscriber`. An entry's log time proves that the state machine has fired every timer up to that time."""
+        """Detect a probe job's certified entry.
+
+        Its log time proves that the state machine has fired all earlier timers.
+        """
         if _MARKER in entry.entry:
             document = entry.decoded()
             if int(str(document.get("time") or -1)) >= self._timer_ns:
                 self._certified[str(document["job"])] = partition
 
     def started(self, site: OpenSite, numbers: Mapping[int, int], epoch: int) -> None:
-        """See `Subscriber`."""
+        """Reset the latest log positions, because the job index has started reading anew."""
         self._latest = {}
 
     def written(self, changes: Sequence[Change], numbers: Mapping[int, int], epoch: int) -> None:
-        """See `Subscriber`. The index has no row for a probe, so the outbox must reach the last job read with it."""
+        """After an index write, record the log position that the alert outbox must reach for each certified probe job.
+
+        The index has no row for a probe, so the position is that of the last job entry read with it.
+        """
         for partition, change in {change.partition: change for change in changes}.items():
             self._latest[partition] = (change.proof.epoch if change.proof else epoch, change.number)
         certified, jobs, self._certified = self._certified, self._jobs, {}
@@ -71,7 +77,7 @@ class Probe(Subscriber):
             jobs[key] = certified[key], self._latest.get(certified[key], (0, 0))
 
     def has_come_out(self, cursors: Mapping[int, Place]) -> bool:
-        """Return True once for each probe, when the outbox has processed everything up to its entries."""
+        """Return True once for each probe, when the alert outbox's `cursors` have reached all of its entries."""
         if not self._jobs or not all(row and cursors.get(row[0], (0, 0)) >= row[1] for row in self._jobs.values()):
             return False
         self._first_partition += len(self._jobs)

@@ -35,7 +35,7 @@ _MAX_OF_TENANT = 200  # An alert records what each of its destinations was sent,
 
 
 class Subject(NamedTuple):
-    """A series or a contract."""
+    """A series or a contract for which alert destinations can be set."""
 
     tenant: str
     kind: Literal["series", "contract"]
@@ -43,12 +43,12 @@ class Subject(NamedTuple):
 
     @property
     def ident(self) -> str:
-        """The ID of its note."""
+        """The key under which its destinations are stored in the notes topic."""
         return series_id(self.tenant, f"{self.kind}/{self.name}")
 
 
 class Choice(msgspec.Struct, frozen=True):
-    """The destinations of one subject."""
+    """The alert destinations that a team has chosen for one series or contract."""
 
     tenant: str
     destinations: tuple[str, ...]
@@ -65,7 +65,7 @@ DESTINATIONS = Collection(
 
 
 def chosen(notes: Notes, subject: Subject, now: int) -> tuple[str, ...]:
-    """Return the destinations that are set on the subject itself. `now` is ns UTC."""
+    """Return the destinations that are set directly on a series or a contract. `now` is in ns UTC."""
     found = DESTINATIONS.get(notes, subject.ident, now)
     return found.destinations if found else ()
 
@@ -108,7 +108,7 @@ def receiver_for(receivers: Mapping[str, ReceiverOptions], tenant: str, destinat
 
 
 def require_room(notes: Notes, subject: Subject, destinations: Iterable[str], now: int) -> None:
-    """Raise `UsageError` if the subject's tenant would have too many different destinations with these."""
+    """Raise `UsageError` if setting `destinations` would exceed the tenant's limit of distinct destinations."""
     others = [choice for ident, choice in DESTINATIONS.all(notes, now).items() if ident != subject.ident]
     used = {name for choice in others if choice.tenant == subject.tenant for name in choice.destinations}
     if len(used.union(destinations)) > _MAX_OF_TENANT:

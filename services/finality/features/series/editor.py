@@ -71,7 +71,7 @@ class Editor:
         self._now = registry.now() // 10**6
 
     def described(self, tenant: str, name: str, fields: Mapping[str, str], labels: Mapping[str, str]) -> Settings:
-        """Return the settings that `describe` would store."""
+        """Validate new fields and labels for a series, and return the resulting settings without storing them."""
         _check_fields(fields)
         check_labels(labels)
         old = self._registry.settings(tenant, name)
@@ -80,7 +80,7 @@ class Editor:
         return new
 
     def describe(self, tenant: str, name: str, fields: Mapping[str, str], labels: Mapping[str, str]) -> None:
-        """Set these fields and labels, and clear those that are empty."""
+        """Set a series' fields, such as its owner, and its labels. An empty value clears one."""
         old = self._registry.settings(tenant, name)
         new = self.described(tenant, name, fields, labels)
         if new != old:
@@ -88,7 +88,10 @@ class Editor:
             self._store_series(SETTINGS, tenant, name, new if shown[1] else None, *shown)
 
     def notify(self, subject: Subject, texts: Items[str], receivers: Mapping[str, ReceiverOptions]) -> None:
-        """Replace the destinations. One that is already set may stay, even if the site no longer allows it."""
+        """Replace a series' or contract's alert destinations.
+
+        An existing one may stay even if it is no longer allowed.
+        """
         if len(texts) > MAX_DESTINATIONS:
             raise UsageError(f"there are {len(texts):,} destinations; use at most {MAX_DESTINATIONS}")
         old = chosen(self._registry.notes, subject, self._registry.now())
@@ -101,7 +104,7 @@ class Editor:
             self._store(DESTINATIONS, subject.ident, Choice(subject.tenant, new) if new else None, change)
 
     def pause(self, tenant: str, name: str, duration: str) -> None:
-        """Expect no runs from now on, for this long. This replaces a pause or a retirement that is in effect."""
+        """Pause a series for `duration`, so that no runs are expected. This replaces a current pause or retirement."""
         try:
             length = parse_written_duration(duration)
         except ValueError as error:
@@ -111,7 +114,7 @@ class Editor:
         self._set_break(tenant, name, Break("paused", self._now, self._now + length // 10**6, actor(), self._reason))
 
     def retire(self, tenant: str, name: str) -> None:
-        """Expect no runs until the next one starts."""
+        """Retire a series, so that no runs are expected until it runs again."""
         self._require_reason()
         self._set_break(tenant, name, Break("retired", self._now, 0, actor(), self._reason))
 

@@ -1,4 +1,4 @@
-"""Combines the job index, the contracts and the notes into the list of series that people see."""
+"""Builds the list of series for the dashboard and the API from the job index, the contracts and the stored settings."""
 
 from __future__ import annotations
 
@@ -45,7 +45,7 @@ class Overview:
     def page(
         self, query: SeriesQuery, selection: Selection, limit: int, offset: int
     ) -> tuple[list[SeriesRuns], Counter[RunState], int]:
-        """Like `IndexReader.series`, followed by the number of retired series that match."""
+        """Return one page of series, the number of series in each state, and the number of matching retired series."""
         if not any(selection) and not self.registry.dismissals:
             return *self.jobs.series(query, limit, offset), 0
         heads = self.jobs.ask(series_heads, query._replace(status=""), bool(selection.labels))
@@ -81,7 +81,9 @@ class Overview:
                     yield name, self.contracts[place]
 
     def dismissal(self, run: Run) -> str:
-        """Return the reason why a failed or late run does not count against its series, or ""."""
+        """Return the excuse, pause or retirement because of which a failed or late run does not count, as
+        text, or "".
+        """
         return self.registry.dismissal(run) if run.state in _TROUBLED else ""
 
     def state_of(self, run: Run) -> RunState:
@@ -89,7 +91,9 @@ class Overview:
         return "cancelled" if self.dismissal(run) else run.state
 
     def contract_of(self, tenant: str, name: str, judged_by: str = "") -> Contract | None:
-        """The contract that judged a series, or else one that names it exactly and has not seen a run yet."""
+        """Return a series' contract: the one named `judged_by`, or else one that selects exactly this series,
+        or None.
+        """
         if (judge := self.contracts.get((tenant, judged_by))) is not None:
             return judge
         place = self.contracts.named.get((tenant, name))
@@ -118,14 +122,14 @@ class Overview:
         return SeriesSettings(tenant=tenant, name=name, downstream=sorted(later), successor=successor, **fields)
 
     def tenants_of(self, name: str) -> set[str]:
-        """The tenants in which a series has runs, is named by a contract, or is still described in the notes."""
+        """Return the tenants in which a series of this name has runs, a contract or stored settings."""
         notes, now = self.registry.notes, self.registry.now()
         noted = [(row.tenant, row.name) for kind in (SETTINGS, BREAKS, SHARES) for row in kind.all(notes, now).values()]
         indexed = {head.tenant for head in self.jobs.ask(series_heads, SeriesQuery(name=name))}
         return indexed | {tenant for tenant, series in (*noted, *self.contracts.named) if series == name}
 
     def owners(self, query: SeriesQuery) -> list[str]:
-        """The owners that the contracts and the settings of the query's tenants name."""
+        """List the series owners that appear in the contracts and series settings of the query's tenants."""
         found = self.contracts.owners | {
             (one.tenant, one.fields.get("owner", ""))
             for one in SETTINGS.all(self.registry.notes, self.registry.now()).values()
@@ -134,9 +138,9 @@ class Overview:
         return sorted({owner for tenant, owner in visible if owner and query.tenant in ("", tenant)})
 
     def shared(self, tenants: frozenset[str] | None) -> list[SharedSeries]:
-        """Return the series that are shared with these tenants.
+        """Return the series that other tenants share with these tenants, with their status.
 
-        Excuses are ignored, because the result is still missing.
+        The status ignores excuses, because an excused run's result is still missing for those who depend on it.
         """
         found = []
         for _, share in sorted(SHARES.all(self.registry.notes, self.registry.now()).items()):

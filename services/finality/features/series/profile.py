@@ -1,4 +1,4 @@
-"""What notifications show about a series, and what receivers and silences select it by."""
+"""Defines a series' profile: the owner, runbook, severity and labels that alerts show and filters match."""
 
 from __future__ import annotations
 
@@ -44,16 +44,16 @@ class Profile(msgspec.Struct, frozen=True, omit_defaults=True):
 
     @property
     def fields(self) -> dict[str, str]:
-        """Those of owner, description, runbook and severity that are set."""
+        """The profile's owner, description, runbook and severity, without those that are empty."""
         return {name: text for name in PROFILE_FIELDS if (text := getattr(self, name))}
 
     @property
     def labels(self) -> dict[str, str]:
-        """Its labels, except the long ones."""
+        """The profile's labels, except the long ones, of which only a hash is stored."""
         return dict(tag.split("=", 1) for tag in self.tags if "=" in tag)
 
     def matches(self, owners: Collection[str], labels: Mapping[str, str]) -> bool:
-        """Whether it has one of these owners, if any are given, and all of these labels."""
+        """Whether the profile has one of `owners`, if any are given, and all of `labels`."""
         if owners and (self.is_mixed or self.owner not in owners):
             return False
         return not labels or all(tag in self.tags for tag in tags_of(labels))
@@ -69,9 +69,9 @@ def tags_of(labels: Mapping[str, str]) -> tuple[str, ...]:
 
 
 def combined(profiles: Sequence[Profile], lead: Profile | None = None) -> Profile:
-    """The profile of an alert about several runs. It has their highest severity and their common labels.
+    """Merge the profiles of an alert's runs, keeping their highest severity and their common labels.
 
-    Its texts are those of `lead`, or else those that all runs agree on.
+    The owner, description and runbook are those of `lead`, or else those that all runs agree on.
     """
     distinct = set(profiles)
     if len(distinct) <= 1:

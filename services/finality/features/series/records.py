@@ -1,6 +1,6 @@
-"""The notes in which people manage series and excuse runs. Times are ms UTC.
+"""Defines the stored settings, pauses, shares and excuses of series and runs. Times are ms UTC.
 
-Each concern has its own note, so that a pause cannot overwrite a simultaneous change of the sharing.
+Each is a separate record in the notes topic, so that a pause cannot overwrite a simultaneous change of the sharing.
 """
 
 from __future__ import annotations
@@ -36,17 +36,20 @@ class Break(msgspec.Struct, frozen=True):
     reason: str
 
     def outlasts(self, time: int) -> bool:
-        """Whether it has not ended by this time."""
+        """Whether the pause or retirement has not ended by `time`."""
         return not self.until or time < self.until
 
     @property
     def text(self) -> str:
-        """Who started it, and why."""
+        """A clause that says who paused or retired the series, and why."""
         return f"{self.by} {self.kind} the series" + (f": {self.reason}" if self.reason else "")
 
 
 class Breaks(msgspec.Struct, frozen=True):
-    """The latest breaks of a series, oldest first. Ended ones stay, because their slots may be decided much later."""
+    """A series' latest pauses and retirements, oldest first.
+
+    Ended ones are kept, because their slots may be decided much later.
+    """
 
     tenant: str
     name: str
@@ -80,7 +83,7 @@ class Excuse(msgspec.Struct, frozen=True):
 
 
 def series_id(tenant: str, name: str) -> str:
-    """The ID of a series' notes."""
+    """Return the key under which a series' records are stored in the notes topic."""
     return f"{quote(tenant, safe='')}/{name}"
 
 

@@ -20,7 +20,10 @@ _SKEW_MS = 3_600_000  # The clock of a job may be this far ahead. A key is remem
 
 
 class Registry:
-    """A view of the notes that any thread may use. `now` returns ns UTC, and all other times are ms UTC."""
+    """Looks up the settings, pauses, shares and excuses of series in the notes topic. Any thread may use it.
+
+    `now` returns ns UTC, and all other times are ms UTC.
+    """
 
     def __init__(self, notes: Notes, now: Callable[[], int]) -> None:
         self.notes, self.now = notes, now
@@ -80,7 +83,7 @@ class Registry:
         return self.excuse(run.job, run.judged_attempts, _began_ms(run))
 
     def dismissal(self, run: Run) -> str:
-        """Why a run's problems need no attention, or ""."""
+        """Return the excuse, pause or retirement that suppresses a run's alerts, as text, or "" if there is none."""
         if not self.dismissals:
             return ""
         if excuse := self.excuse_of(run):

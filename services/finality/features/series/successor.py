@@ -20,7 +20,10 @@ _MAX_CANDIDATES = 20
 
 
 def successor_of(jobs: IndexReader, tenant: str, name: str) -> str:
-    """Return the name of the tenant's series that replaced this one, or "". Of several, the most similar name wins."""
+    """Return the name of a new series that runs in the missed slots of the series `name`, or "".
+
+    If there are several, the most similar name is chosen.
+    """
     runs = _recent_runs(jobs, tenant, name)
     slots = [run.began for run in takewhile(lambda run: run.state == "missed", runs)]
     keys = jobs.ask(latest_real_runs, tenant, name, LATEST, {}, 1) if slots else []
@@ -44,7 +47,7 @@ def _recent_runs(jobs: IndexReader, tenant: str, name: str) -> list[RecentRun]:
 
 
 def _keeps_slots(runs: Sequence[RecentRun], slots: Sequence[int], gap: int, distance: int) -> bool:
-    """Whether a series has this schedule. One run elsewhere is allowed, because people try a new job by hand."""
+    """Whether these runs started at the given slots. One other run is allowed, because people try a new job by hand."""
     starts = [run.began for run in runs if run.began < slots[0] + gap - distance]
     filled = {slot for slot in slots for start in starts if abs(start - slot) <= distance}
     return bool(filled) and len(starts) - len(filled) <= 1

@@ -114,7 +114,8 @@ class Schedule:
         return NEVER
 
     def finish_time(self, start: int, slot: int = 0) -> int:
-        """When a run must have ended under `finishBy`, or 0 if no time applies. slot: the one that the run names.
+        """Return when a run must have ended under `finishBy`, or 0 if no time applies. `slot` is its declared slot, or
+        0.
 
         The result depends only on the run, so a validator that reads the run again reports the same time.
         """

@@ -62,7 +62,7 @@ _CRONITER = ("croniter", "airflow")
 
 
 def parse_cron(line: str, dialect: str) -> Pattern:
-    """One line by the rules of a scheduler. Raises `ScheduleError`."""
+    """Parse one cron line in a scheduler's dialect. Raises `ScheduleError`."""
     rules, fields = _RULES[dialect], _fields(line, dialect)
     seconds, minutes, hours, months = (
         _numbers(fields.get(name, "0"), name, dialect) for name in ("second", "minute", "hour", "month")

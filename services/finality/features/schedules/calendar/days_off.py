@@ -54,7 +54,10 @@ class DaysOff:
 
 
 def local_time(text: str, zone: ZoneInfo, field: str, is_end: bool = False) -> int:
-    """The ns UTC of a local date or time. is_end: a date means the end of that day. Raises `ScheduleError`."""
+    """Convert a local date or time to ns UTC.
+
+    With `is_end`, a date means the end of that day. Raises `ScheduleError`.
+    """
     try:
         moment = datetime.fromisoformat(text).replace(tzinfo=zone)
     except ValueError:

@@ -14,7 +14,7 @@ _SHOWN = 3
 
 
 def next_runs_in_words(expect: Expect, now: int) -> list[str]:
-    """One line for each of the next runs of a valid schedule, or one about its interval. now: ns UTC."""
+    """Describe each of a valid schedule's next runs in one line, or its rolling interval. `now` is in ns UTC."""
     schedule = schedule_of(expect)
     if schedule.is_rolling:
         what = f"succeed at least every {expect.success_every}" if expect.success_every else ""

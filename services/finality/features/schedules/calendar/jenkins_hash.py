@@ -24,7 +24,10 @@ _MULTIPLIER, _INCREMENT, _MODULUS = 0x5DEECE66D, 11, 2**48  # from the specifica
 
 
 class JenkinsHash:
-    """Resolves `H` for one job. Each takes the next number of one sequence, so resolve the lines in their order."""
+    """Resolves the `H` terms in one Jenkins job's cron lines.
+
+    Each `H` consumes the next number of a pseudo-random sequence, so the lines must be resolved in order.
+    """
 
     def __init__(self, job: str | None) -> None:
         self._job = job
