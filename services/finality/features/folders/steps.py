@@ -21,7 +21,7 @@ class Field(msgspec.Struct):
 
 
 class Step(msgspec.Struct):
-    """The planned change to one document: new, changed, same or removed, with the fields that differ."""
+    """The planned change to one document, with the fields that differ."""
 
     kind: Kind
     tenant: str
