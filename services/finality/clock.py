@@ -6,7 +6,7 @@ import time
 from datetime import UTC, datetime, timedelta
 from typing import Literal
 
-from finality.core.contracts.duration_spellings import parse_written_duration
+from finality.core.contracts.parse_durations import parse_written_duration
 from finality.core.errors import UsageError
 
 __all__ = ["MS_PER_S", "NS_PER_MS", "NS_PER_S", "SystemClock", "moment_of", "rfc3339", "show_moment"]

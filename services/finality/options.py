@@ -86,7 +86,7 @@ class RegistryOptions(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """The connection options of a schema registry.
 
     It authenticates with a username and password, a bearer token from `token_file`, or a client certificate. For
-    `proxy` and `ca_file`, see `outbound/route.py`.
+    `proxy` and `ca_file`, see `outbound/proxy_and_tls.py`.
     """
 
     url: str
@@ -266,7 +266,7 @@ class IssuerOptions(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     API's own URL, ending in /api/v1/sign-in/callback. `session` is how long such a sign-in lasts.
 
     `targets` lists the URL prefixes that may be requested; () allows every endpoint that the issuer lists. For `proxy`
-    and `ca_file`, see `outbound/route.py`.
+    and `ca_file`, see `outbound/proxy_and_tls.py`.
     """
 
     issuer: str = ""
@@ -391,7 +391,7 @@ class ActionOptions(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
     `folder` holds the action files, and is relative to the configuration file. `targets` lists the allowed URL
     prefixes, and `commands` the allowed programs, as actions name them. For `proxy` and `ca_file`, see
-    `outbound/route.py`.
+    `outbound/proxy_and_tls.py`.
 
     `at_once` limits the concurrent requests. The rate limits are `a_minute` for one action of a tenant,
     `tenant_a_minute` for all actions of a tenant, and `target_a_minute` for one host or program across all tenants.

@@ -22,7 +22,7 @@ from finality.core.log.genesis import Genesis, Parameters, Voters
 from finality.core.records import COMMAND, HISTORY, KIND, TICK, Record
 from finality.features.contracts.stored_runs import Effort
 from finality.features.contracts.suggest import suggest_from_events
-from finality.features.schedules.recorded_schedules import RecordedSchedules
+from finality.features.schedules.dry_run_schedules import RecordedSchedules
 from finality.sources.event_rules import RuleSettings, with_rules
 from finality.sources.registry import source_by_name
 from finality.workers.ingest.map_batch import BatchMapper, Session

@@ -22,7 +22,7 @@ from finality.features.archive.check import verify_archived
 from finality.features.archive.layout import Track, streams_in
 from finality.features.archive.store import FolderStore
 from finality.features.archive.writer import ArchiveWriter
-from finality.kafka.log_head import log_head
+from finality.kafka.oldest_readable_block import log_head
 from finality.lab.stack import Stack
 from finality.options import ArchiveOptions
 from finality.runtime.snapshot_keeper import keep_snapshot

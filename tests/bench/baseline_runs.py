@@ -8,7 +8,7 @@ from typing import Any
 import msgspec
 
 from finality.core.contracts.contract import Contract
-from finality.features.across_runs.sender import EvidenceSender
+from finality.features.across_runs.evidence_sender import EvidenceSender
 from finality.index.read_index import IndexReader
 from finality.index.tables import open_tables
 from finality.index.write_index import IndexWriter

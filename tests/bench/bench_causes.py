@@ -23,7 +23,7 @@ from bench.bench_rows import Row, Table
 from finality.api.http.limits import CAUSES_RUNS
 from finality.features.causes.from_index import indexed_report
 from finality.features.causes.report import report_of_table
-from finality.features.causes.table import Miss, Observation, RunTable
+from finality.features.causes.run_table import Miss, Observation, RunTable
 from finality.index.job_query import JobQuery
 from finality.index.read_index import IndexReader
 from support.api.written_runs import index_runs

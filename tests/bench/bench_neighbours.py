@@ -16,7 +16,7 @@ from bench.bench_ratios import Ratio, ratio_of
 from bench.bench_rows import Row, Table
 from finality.core.cel import Facts, compile_predicate
 from finality.core.contracts.contract import compile_contract, select
-from finality.core.contracts.selectors import SelectorIndex
+from finality.core.contracts.selector_index import SelectorIndex
 from finality.core.hashing import encode
 from finality.core.log.commands import CommandRecord, decode_command
 from finality.core.log.control_topic import ControlLog

@@ -19,11 +19,11 @@ import orjson
 
 from bench.bench_rows import Row, Table
 from finality.core.contracts.contract import contract_of_tree
-from finality.core.results.nodes import NodeReport, Pressure
-from finality.features.placement.admission import Capacity, admit_policies
+from finality.core.results.node_reports import NodeReport, Pressure
 from finality.features.placement.capacity_ledger import Claim
-from finality.features.placement.evidence import Run
+from finality.features.placement.node_performance import Run
 from finality.features.placement.nodes import Use, node_of
+from finality.features.placement.policy_validation import Capacity, admit_policies
 from finality.features.placer.server import PlacerServer
 from finality.features.placer.shared_state import PlacerState
 from finality.runtime.run_loop import spare_collector

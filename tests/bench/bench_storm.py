@@ -11,7 +11,7 @@ from pathlib import Path
 
 from bench.bench_rows import Row, Table, cpu_s_of
 from bench.bench_site import new_site
-from finality.features.alerts.outbox.records import MISSES
+from finality.features.alerts.outbox.miss_records import MISSES
 from finality.kafka.notes_topic import read_notes
 from finality.lab.stack import Stack
 from finality.site.active_site import leading_site

@@ -24,7 +24,7 @@ from finality.core.contracts.contract import Contract
 from finality.core.names import Names
 from finality.core.records import EVENT, KIND, TICK, Record
 from finality.features.schedules import checker, input_runs
-from finality.features.schedules.schedule import slots
+from finality.features.schedules.validation_and_slots import slots
 from support.api.kept_notes import KeptNotes
 from support.contract_documents import contract
 

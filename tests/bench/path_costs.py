@@ -63,7 +63,7 @@ def verify_cost(path: str) -> tuple[float, object]:
     genesis, home, inputs, log, events = pickle.loads(Path(path).read_bytes())
     stored = Stored([Run(0, lambda offset: log[offset:])], [Run(0, lambda offset: inputs[offset:])])
     check = partial(verify_history, genesis, home=home, stored=stored)
-    parallel = find_spec("finality.verify.parallel") and import_module("finality.verify.parallel")
+    parallel = find_spec("finality.verify.parallel_checks") and import_module("finality.verify.parallel_checks")
     gc.collect()
     gc.freeze()
     begin = time.process_time()

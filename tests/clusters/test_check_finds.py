@@ -7,7 +7,7 @@ import time
 from collections.abc import Callable
 
 from finality.kafka.client.connection import open_admin
-from finality.redis.server_facts import facts_of
+from finality.redis.version_and_clock import facts_of
 from finality.settings import load_context
 from finality.site.check_servers import check_servers, judge
 from finality.site.open_site import redis_options

@@ -12,7 +12,7 @@ from finality.core.errors import DependencyError
 from finality.core.names import Names
 from finality.core.quorum.votes import LeaseWrite
 from finality.lab.stack.tcp_ports import choose_ports
-from finality.redis.server import RedisOptions
+from finality.redis.server_connection import RedisOptions
 from finality.redis.vote_store import RedisVoteStore
 from support.cases.fault_case import Case
 from support.cases.workload import Workload, borg_rows

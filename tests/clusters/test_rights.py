@@ -12,7 +12,7 @@ from litestar.testing import TestClient
 from clusters.secured import Secured
 from finality.api.access import access_of
 from finality.api.access.token_admin import Tokens
-from finality.api.http.problems import HANDLERS
+from finality.api.http.error_responses import HANDLERS
 from finality.api.intake.routes import intake_routes
 from finality.core.names import Names
 from finality.core.records import CAUSE, KIND, REJECTED

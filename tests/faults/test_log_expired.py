@@ -7,7 +7,7 @@ from collections.abc import Callable
 import redis
 
 from finality.core.log.read_entries import CertifiedEntry, LogView
-from finality.core.results.read_model import LatestEntry, latest_entry_of
+from finality.core.results.job_table import LatestEntry, latest_entry_of
 from finality.lab.stack import Stack
 from finality.site.jobs import history_of, latest_entries
 from support.cases.fault_case import Case

@@ -11,7 +11,7 @@ from collections.abc import Callable
 
 import redis
 
-from finality.core.results.read_model import latest_entry_of
+from finality.core.results.job_table import latest_entry_of
 from finality.lab.stack import Stack
 from finality.settings import load_context
 from finality.site.jobs import LatestEntries, certified_entries, history_of, latest_entries

@@ -18,7 +18,7 @@ import msgspec
 
 from finality.api.backend import status as status_store
 from finality.cli.main import command_line
-from finality.client import server
+from finality.client import http_transport
 from finality.core.errors import FinalityError
 from finality.formats.document_files import DocumentFile
 from finality.kafka import replay_dead_letters
@@ -80,7 +80,7 @@ class TeamSite:
         roles.status_of = lambda context, name: dict(_STATUS)
         status_store.statuses_of = statuses_of
         _rebind(replay_dead_letters.source_topics, lambda settings, prefix: {})
-        server.build_opener = lambda *_: SimpleNamespace(open=self._open)
+        http_transport.build_opener = lambda *_: SimpleNamespace(open=self._open)
         self.tokens = {name: self._token(name, *access) for name, access in CALLERS.items()}
         self.tokens["root"] = self._token("root", "admin", "*")
         self.wait(30)

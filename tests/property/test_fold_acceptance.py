@@ -19,7 +19,7 @@ from finality.core.log.accept_input import Home, InputTip, accept_input
 from finality.core.quorum.replica import Replica
 from finality.core.records import COMMAND, EVENT, GENESIS, KIND, Record
 from finality.verify.refold import Refold
-from finality.verify.refold.accepting import Input, accept_record
+from finality.verify.refold.validate_records import Input, accept_record
 from support.histories.drawn import seeds
 from support.histories.effort import effort
 from support.histories.logs import (

@@ -15,8 +15,8 @@ from finality.core.event import decode_event, encode_event
 from finality.core.hashing import check_domain, encode
 from finality.core.jobs.entries import RANKS
 from finality.core.quorum.replica import Replica
-from finality.verify.refold.events import contents_of, read_event
 from finality.verify.refold.hashing import canonical
+from finality.verify.refold.parse_events import contents_of, read_event
 from support.histories.drawn import HOME, JOBS, Shape, build, event_of, seeds
 from support.histories.effort import effort
 

@@ -12,11 +12,11 @@ from finality.core.contracts.contract import compile_contract
 from finality.core.event import decode_event
 from finality.core.jobs.fold import Fold
 from finality.core.jobs.job import NO_TIME, Job
-from finality.core.jobs.job_state_item import export_job
+from finality.core.jobs.serialize_job import export_job
 from finality.core.jobs.state import State
 from finality.core.log.genesis import decode_genesis
-from finality.verify.refold.folding import Folding
-from finality.verify.refold.restoring import restored
+from finality.verify.refold.restore_snapshot import restored
+from finality.verify.refold.state_machine import Folding
 from support.histories.timed_runs import contract, event, timed_history
 
 ROUNDS = range(int(os.environ.get("FINALITY_EFFORT", "0")) or 1)

@@ -11,8 +11,8 @@ from hypothesis import given
 from finality.core.jobs.fold import Fold
 from finality.core.log.genesis import decode_genesis
 from finality.core.records import KIND, Record
-from finality.verify.refold.folding import Folding
-from finality.verify.refold.restoring import restored
+from finality.verify.refold.restore_snapshot import restored
+from finality.verify.refold.state_machine import Folding
 from support.histories.drawn import History, Shape, build, histories, seeds
 from support.histories.effort import effort
 

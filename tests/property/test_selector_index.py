@@ -10,7 +10,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from finality.core.contracts.contract import select
-from finality.core.contracts.selectors import SelectorIndex, TenantContracts
+from finality.core.contracts.selector_index import SelectorIndex, TenantContracts
 from support.contract_documents import STEADY, contract
 
 GLOBS = st.lists(

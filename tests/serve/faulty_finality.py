@@ -5,8 +5,8 @@ from pathlib import Path
 
 from finality.cli.main import run
 from finality.components.validator_loop import Validator
-from finality.features.across_runs.sender import EvidenceSender
-from finality.features.actions.loop import Executor
+from finality.features.across_runs.evidence_sender import EvidenceSender
+from finality.features.actions.executor_loop import Executor
 
 
 def plant(kind, name):

@@ -8,8 +8,8 @@ import time
 from confluent_kafka import Producer
 
 from finality.kafka.client.read_to_end import end_offsets
-from finality.redis.server import RedisOptions
 from finality.redis.server_clock import RedisClock
+from finality.redis.server_connection import RedisOptions
 from finality.settings import load_context
 from finality.site.dead_letters import letters_of
 from finality.site.open_site import open_site

@@ -44,7 +44,7 @@ INGEST, LINK = "workers/ingest/loop.py", "core/sink_buffer.py"
 MAPPER = "workers/ingest/map_batch.py"
 COPIER = "workers/copier/loop.py"
 FLUSHER = "workers/reconciler/flusher.py"
-WRITER = "workers/reconciler/input_writer.py"
+WRITER = "workers/reconciler/write_ticks_and_commands.py"
 BALLOTS, REPLICA = "core/quorum/votes.py", "core/quorum/replica.py"
 SUCCESSION, VOTING = "workers/reconciler/failover.py", "workers/reconciler/voting.py"
 AGEING = (
@@ -130,7 +130,7 @@ MUTANTS = (
     Mutant("a doubt never ends", SEAT, "self._feed.stood_at_end_of(self._doubt_since)", "False", "split-kafka"),
     Mutant(
         "a block runs on behind a control entry",
-        "core/quorum/block_end.py",
+        "core/quorum/block_boundary.py",
         'if row.kind == "control" and not shares_block(row.entry, fold):',
         "if False:",
         "pause,split-redis",

@@ -15,8 +15,8 @@ from finality.lab.simulation.simulated_site import SimulatedSite
 from finality.lab.simulation.workload import RAW, Work
 from finality.verify import Finding
 from finality.verify.drill_report import check_report
-from finality.verify.drill_report.folder import Folder
 from finality.verify.drill_report.measurements import compute
+from finality.verify.drill_report.read_report_folder import Folder
 from support.histories.drill_folder import SIGNER, DrillFolder
 
 BEGAN = 1_700_000_000_000  # when simulated brokers begin to tell the time

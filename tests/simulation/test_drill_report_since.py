@@ -21,16 +21,16 @@ from finality.core.log.source_offsets import places_of
 from finality.core.quorum.replica import Replica
 from finality.core.records import Record
 from finality.features.drills.measurements import figures_of
-from finality.features.drills.raw_records import Raw
-from finality.features.drills.start_position import row_of
+from finality.features.drills.report_start_checkpoint import row_of
+from finality.features.drills.topic_dumps import Raw
 from finality.lab.simulation import run
 from finality.lab.simulation.failures.plan import Fault
 from finality.lab.simulation.scheduler import MS
 from finality.lab.simulation.simulated_site import SimulatedSite
 from finality.lab.simulation.workload import RAW, Work
 from finality.verify import Finding
-from finality.verify.drill_report.folder import Folder
 from finality.verify.drill_report.measurements import compute
+from finality.verify.drill_report.read_report_folder import Folder
 from support.histories.drill_folder import DrillFolder
 
 BEGAN = 1_700_000_000_000  # when simulated brokers begin to tell the time

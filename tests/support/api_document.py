@@ -10,7 +10,7 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any
 
-from finality.api.access.issuer_routes import issuer_routes
+from finality.api.access.oidc_login_routes import issuer_routes
 from finality.api.access.session_routes import session_routes
 from finality.api.access.token_routes import token_routes
 from finality.api.intake.routes import intake_routes

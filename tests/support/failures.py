@@ -2,7 +2,7 @@
 
 import pytest
 
-from finality.runtime.failures import FAILURES
+from finality.runtime.failure_alerts import FAILURES
 
 
 @pytest.fixture

@@ -15,7 +15,7 @@ type Known = Option<Arc<Shape>>;
 /// Whether a tenant's selectors look at the name and at the series, and at which labels.
 type Selectors = (bool, bool, Vec<String>);
 
-/// `oracle`, in each method, is the `Shapes` of `core/jobs/accelerated/contract_shapes.py`.
+/// `oracle`, in each method, is the `Shapes` of `core/jobs/accelerated/translate_contracts.py`.
 #[derive(Default)]
 pub struct Contracts {
     shapes: HashMap<String, Known>,

@@ -83,7 +83,7 @@ impl Kernel {
 /// Returns the number of that one, and the events by input partition.
 ///
 /// A record below `next_offset`, or one that was stored before `waited_before` (ms), is left to Python.
-/// `clock` is that time, and whether events get the field `stored`, as in `workers/ingest/arrivals.py`.
+/// `clock` is that time, and whether events get the field `stored`, as in `workers/ingest/stamp_arrival_time.py`.
 #[pyfunction]
 pub fn map_records<'py>(
     kernel: Kernel,

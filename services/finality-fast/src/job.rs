@@ -17,7 +17,7 @@ pub struct Metric<'a> {
     pub name: &'a str,
     order: Order,
     pub value: &'a str,
-    /// The attempt and the time of the value under fold version 4; see `core/jobs/latest_values.py`.
+    /// The attempt and the time of the value under fold version 4; see `core/jobs/latest_metric_values.py`.
     origin: Option<(i64, i64)>,
 }
 

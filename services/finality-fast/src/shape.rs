@@ -25,7 +25,7 @@ pub struct Requirement {
     unit: String,
 }
 
-/// The Rust counterpart of `Shape` in `core/jobs/accelerated/contract_shapes.py`.
+/// The Rust counterpart of `Shape` in `core/jobs/accelerated/translate_contracts.py`.
 #[derive(FromPyObject)]
 pub struct Shape {
     pub name: String,

@@ -7,7 +7,7 @@ from collections.abc import Callable, Mapping, Sequence
 from msgspec.structs import asdict, replace
 
 from finality.api.http.change_stream import Changes
-from finality.api.http.show_jobs import job_of_change
+from finality.api.http.job_responses import job_of_change
 from finality.index.follow_log import history_id
 from finality.index.job_index import Subscriber
 from finality.index.redaction import hide_fields

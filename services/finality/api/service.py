@@ -10,7 +10,7 @@ from collections.abc import Callable, Sequence
 from contextlib import ExitStack, suppress
 from typing import Any
 
-from finality.api.backend.served import FollowingBackend
+from finality.api.backend.server_backend import FollowingBackend
 from finality.api.caller_identity import Access
 from finality.api.http.app import build_app
 from finality.api.http.path_prefix import BelowPrefix

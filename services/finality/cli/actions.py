@@ -16,12 +16,12 @@ from finality.cli.output import note, plain, show_json, show_table
 from finality.cli.target import Target, with_target
 from finality.clock import moment_of
 from finality.core.errors import DependencyError, Failed, UsageError
-from finality.features.actions.action import read_action, rerun_warning
+from finality.features.actions.action_file import read_action, rerun_warning
 from finality.features.actions.action_request import Order
 from finality.features.actions.http_client import Away
-from finality.features.actions.namespaces import namespace_owners
+from finality.features.actions.namespace_owners import namespace_owners
+from finality.features.actions.permitted_values import scope_warning
 from finality.features.actions.placeholders import is_described
-from finality.features.actions.scope import scope_warning
 from finality.features.actions.targets.dispatch import ExecutionContext, carry_out
 
 __all__ = ["app"]

@@ -15,7 +15,7 @@ from typing import Annotated
 import typer
 
 from finality.core.errors import UsageError
-from finality.core.results.nodes import NODE_NAME
+from finality.core.results.node_reports import NODE_NAME
 from finality.features.agent.settings import AgentSettings, GuardMode
 from finality.features.scripts.agent_link import SOCKET
 from finality.features.scripts.arguments import seconds

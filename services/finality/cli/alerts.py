@@ -13,7 +13,7 @@ from finality.cli.output import note, plain, show_json, show_table
 from finality.cli.target import Target, routed, with_target
 from finality.client import Finality
 from finality.clock import NS_PER_MS, SystemClock, moment_of
-from finality.core.contracts.duration_spellings import parse_written_duration
+from finality.core.contracts.parse_durations import parse_written_duration
 from finality.core.contracts.quantity import format_duration
 from finality.core.errors import Failed, UsageError
 from finality.features.alerts.listing import silence_row

@@ -15,7 +15,7 @@ from finality.clock import rfc3339
 from finality.core.contracts.write_yaml import write_yaml
 from finality.core.errors import UsageError
 from finality.core.plurals import counted
-from finality.features.topics.catalog import Version
+from finality.features.topics.source_versions import Version
 from finality.formats.document_files import read_files
 from finality.runtime.stderr_messages import note
 

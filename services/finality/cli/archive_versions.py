@@ -5,8 +5,8 @@ from __future__ import annotations
 from finality.cli.output import note, plain
 from finality.clock import rfc3339
 from finality.core.plurals import counted
+from finality.features.archive.bucket_tamper_check import VersionReport
 from finality.features.archive.store import Store
-from finality.features.archive.versions import VersionReport
 
 __all__ = ["report_versions"]
 

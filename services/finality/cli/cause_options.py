@@ -13,11 +13,11 @@ from finality.cli.progress import Bar
 from finality.cli.recorded_jobs import rules_of
 from finality.cli.source_documents import declared_source
 from finality.cli.sources import source_names
-from finality.core.contracts.duration_spellings import parse_written_duration
+from finality.core.contracts.parse_durations import parse_written_duration
 from finality.core.errors import UsageError
 from finality.core.plurals import counted
 from finality.features.causes.from_files import Recording
-from finality.features.causes.timing import MOST_THRESHOLD_MS
+from finality.features.causes.run_timestamps import MOST_THRESHOLD_MS
 from finality.features.contracts.files import load_all
 from finality.sources.files import FileRecords
 

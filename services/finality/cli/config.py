@@ -9,15 +9,15 @@ import typer
 
 from finality.cli.output import note, plain, show_json
 from finality.components.reloading.validate import check_files, check_values
-from finality.components.serve.plan import select
+from finality.components.serve.components_by_role import select
 from finality.core.errors import Failed, UsageError
 from finality.core.plurals import counted
 from finality.plugins.registry import PLUGINS
 from finality.settings import Context, load_context
 from finality.settings.fingerprints import fingerprint_of, sections_of
 from finality.settings.flattened import with_contents
+from finality.settings.policy_rules import evaluate_rules, rules_file_of
 from finality.settings.reloadable import PLUGIN_USERS
-from finality.settings.rules import evaluate_rules, rules_file_of
 
 __all__ = ["app"]
 

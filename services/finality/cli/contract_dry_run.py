@@ -32,7 +32,7 @@ from finality.features.contracts.files import load_all
 from finality.features.contracts.preview import NONE, Preview, preview
 from finality.features.contracts.spark_warning import spark_notes, spark_runs_in
 from finality.features.contracts.stored_runs import Effort, period_of
-from finality.index.members import is_placeholder_key
+from finality.index.series_members import is_placeholder_key
 from finality.index.unproven_advice import what_to_send
 from finality.sources.files import FileRecords
 

@@ -26,7 +26,7 @@ from finality.core.errors import DependencyError
 from finality.core.plurals import counted
 from finality.features.contracts.blind_spots import time_limit_warnings
 from finality.features.contracts.files import FileContract, contract_files, read_all
-from finality.features.placement.admission import impossibility_of
+from finality.features.placement.policy_validation import impossibility_of
 from finality.features.schedules.calendar.in_words import next_runs_in_words
 from finality.formats.document_files import Readable
 from finality.runtime.stderr_messages import note

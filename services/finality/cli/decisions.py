@@ -14,8 +14,8 @@ from finality.cli.placements import show_placement
 from finality.clock import show_moment
 from finality.core.errors import DependencyError, UsageError
 from finality.core.names import Names
-from finality.features.placement.documents import Placement
-from finality.features.placement.history import SEARCHED, recent_placements
+from finality.features.placement.decision_documents import Placement
+from finality.features.placement.past_decisions import SEARCHED, recent_placements
 from finality.features.scaling.decisions import Decision, decisions_in
 from finality.kafka.client.connection import KafkaSettings
 from finality.kafka.notes_topic import read_notes

@@ -7,7 +7,7 @@ from typing import Any, NamedTuple
 
 from finality.core.errors import UsageError
 from finality.core.plurals import counted
-from finality.index.misses import miss_of_result
+from finality.index.miss_definition import miss_of_result
 
 __all__ = ["Findings", "allowed_gaps", "failures"]
 

@@ -20,7 +20,7 @@ from finality.clock import NS_PER_MS
 from finality.core.errors import UsageError
 from finality.core.job_key import is_job_key
 from finality.features.causes.documents import Explanation, Stretch
-from finality.features.causes.timing import span_text
+from finality.features.causes.run_timestamps import span_text
 
 __all__ = ["explain"]
 

@@ -10,12 +10,12 @@ import typer
 from finality.cli.context import context_of
 from finality.cli.output import plain, show_json, show_table
 from finality.clock import show_moment
-from finality.core.contracts.duration_spellings import parse_written_duration
+from finality.core.contracts.parse_durations import parse_written_duration
 from finality.core.errors import UsageError
 from finality.core.names import Names
 from finality.core.plurals import counted
 from finality.features.scaling.decisions import FLEETS
-from finality.features.scaling.processes import state_of, stop_workers
+from finality.features.scaling.local_workers import state_of, stop_workers
 from finality.kafka.client.connection import KafkaSettings
 from finality.kafka.notes_topic import read_notes
 

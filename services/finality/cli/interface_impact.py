@@ -15,17 +15,17 @@ from finality.cli.output import note, plain, show_json
 from finality.core.contracts.contract import Contract
 from finality.core.errors import UsageError
 from finality.core.plurals import counted
-from finality.features.topics.interfaces.contracts import affected_contracts
+from finality.features.topics.interfaces.affected_contracts import affected_contracts
+from finality.features.topics.interfaces.compatibility_rules import BREAK, UNCHECKED, WARNING, listed
 from finality.features.topics.interfaces.document import Interface, interface_of
+from finality.features.topics.interfaces.document_parser import read_tree
 from finality.features.topics.interfaces.impact import Finding, impact_of
-from finality.features.topics.interfaces.rules import BREAK, UNCHECKED, WARNING, listed
 from finality.features.topics.interfaces.store import registered
-from finality.features.topics.interfaces.text import read_tree
 from finality.sources.declared.document import SourceDocument, load_source_documents, read_source_documents
 from finality.sources.declared.presets import preset_names, preset_text
 
 if TYPE_CHECKING:
-    from finality.features.topics.catalog import Applied
+    from finality.features.topics.source_versions import Applied
     from finality.kafka.notes_topic import SharedNotes
 
 __all__ = ["AsJson", "Messages", "applied_source", "impact", "read_interface", "site_notes"]
@@ -105,7 +105,7 @@ def read_interface(path: Path, chosen: Sequence[str]) -> tuple[Any, Interface]:
 def site_notes(ctx: typer.Context) -> tuple[SharedNotes, dict[tuple[str, str], Applied]]:
     """Read the notes topics of all reachable sites, and return them with the applied Sources by tenant and name."""
     from finality.core.names import Names
-    from finality.features.topics.catalog import catalog_of
+    from finality.features.topics.source_versions import catalog_of
     from finality.kafka.client.connection import KafkaSettings
     from finality.kafka.notes_topic import SharedNotes
 

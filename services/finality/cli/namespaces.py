@@ -9,7 +9,7 @@ from functools import cache
 import typer
 
 from finality.cli.recorded_jobs import _NO_SITE
-from finality.core.contracts.resource_form import TenantOf
+from finality.core.contracts.kubernetes_resources import TenantOf
 from finality.core.errors import UsageError
 from finality.settings import CONFIG_VARIABLE, CURRENT, load_context, local_context
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import typer
 
 from finality.cli.output import plain
-from finality.features.placement.documents import NodeScore, Placement
+from finality.features.placement.decision_documents import NodeScore, Placement
 
 __all__ = ["show_placement"]
 

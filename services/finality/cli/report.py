@@ -19,8 +19,8 @@ from finality.clock import moment_of
 from finality.core.errors import DependencyError, UsageError
 from finality.features.objectives.compliance import iso, period_of
 from finality.features.objectives.documents import ComplianceReport, RunCounts
+from finality.features.objectives.report_explanations import contract_notes, uncovered_text
 from finality.features.objectives.report_files import Format
-from finality.features.objectives.report_notes import contract_notes, uncovered_text
 from finality.features.objectives.report_page import coverage_note, percent
 
 __all__ = ["report", "show_figures"]

@@ -15,7 +15,7 @@ from finality.cli.progress import Bar
 from finality.cli.report import show_figures
 from finality.core.errors import IntegrityFault
 from finality.core.plurals import counted
-from finality.features.alerts.outbox.notified import notices_in
+from finality.features.alerts.outbox.receipts_for_report import notices_in
 from finality.features.objectives.verification import UncertifiedPart, read_report, verify_report
 
 __all__ = ["check_report"]

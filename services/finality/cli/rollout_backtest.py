@@ -13,8 +13,8 @@ from finality.core.contracts.contract import Contract
 from finality.core.errors import FinalityError
 from finality.features.contracts.documents import Comparison
 from finality.features.contracts.dry_run import OPEN
-from finality.features.rollouts.judge import comparison, is_worse
-from finality.index.misses import MISS_CAUSES
+from finality.features.rollouts.advance_or_roll_back import comparison, is_worse
+from finality.index.miss_definition import MISS_CAUSES
 
 __all__ = ["backtest"]
 

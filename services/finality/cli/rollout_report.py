@@ -9,8 +9,8 @@ import typer
 from finality.cli.output import note, plain, show_table
 from finality.core.contracts.quantity import format_duration
 from finality.features.alerts.notification import moment
+from finality.features.rollouts.advance_or_roll_back import comparison
 from finality.features.rollouts.documents import BundleConsumer, Measurement, Rollout, RolloutStatus
-from finality.features.rollouts.judge import comparison
 
 __all__ = ["show_status"]
 

@@ -11,11 +11,11 @@ import typer
 
 from finality.cli.context import context_of
 from finality.components.launch import Launch
-from finality.components.reloading.process import Logging, Origin, run_process
+from finality.components.reloading.run_process import Logging, Origin, run_process
 from finality.components.table import COMPONENTS
 from finality.host.host import Host
 from finality.host.runner import Policy, Runner
-from finality.host.shared import Shared
+from finality.host.shared_resources import Shared
 from finality.runtime.run_loop import Loop
 from finality.runtime.service_log import SERVICE_LOG
 from finality.runtime.telemetry.traces import open_traces

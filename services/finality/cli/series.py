@@ -16,7 +16,7 @@ from finality.cli.output import note, plain, show_json, show_table
 from finality.cli.series_monitor import monitor
 from finality.cli.target import Target, routed, with_target
 from finality.client import Finality
-from finality.core.contracts.profile_fields import PROFILE_FIELDS
+from finality.core.contracts.descriptive_fields import PROFILE_FIELDS
 from finality.core.contracts.quantity import format_duration
 from finality.core.error_line import error_line
 from finality.core.errors import UsageError

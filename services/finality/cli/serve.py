@@ -17,15 +17,15 @@ from finality.cli.serve_settings import LocalSettings
 from finality.cli.setup import LogTime
 from finality.cli.stack import DIRECTORY, ended_by_signals
 from finality.components.launch import Launch
-from finality.components.reloading.process import Logging, Origin, run_process
+from finality.components.reloading.run_process import Logging, Origin, run_process
+from finality.components.serve.components_by_role import choose_replica, choose_site, select
 from finality.components.serve.first_start import prepare_site, require_permissions
-from finality.components.serve.plan import choose_replica, choose_site, select
 from finality.components.serve.supervisor import Supervisor
 from finality.components.table import COMPONENTS
 from finality.core.errors import UsageError
 from finality.host.host import Host
 from finality.host.runner import Policy, Runner
-from finality.host.shared import Shared
+from finality.host.shared_resources import Shared
 from finality.runtime.certificates import check_certificate
 from finality.runtime.service_log import SERVICE_LOG
 from finality.runtime.stderr_messages import note
@@ -133,7 +133,7 @@ def _check(context: Context, selected: list[str], addresses: dict[str, str], cer
 
 def _start_local(running: ExitStack, settings: LocalSettings) -> Callable[[], Context]:
     """Start the local stack, and return the function that reads the settings."""
-    from finality.components.serve.local import local_stack
+    from finality.components.serve.local_stack import local_stack
 
     with ended_by_signals("stopped before the local Kafka and Redis were ready"):
         stack = running.enter_context(local_stack(DIRECTORY, note))

@@ -8,8 +8,8 @@ from pathlib import Path
 
 from finality.core.errors import UsageError
 from finality.settings import CONFIG_VARIABLE, Context, folder_context, local_context
-from finality.settings.folder_file import FOLDER_FILE, IgnoredFile
 from finality.settings.local_server import Recorder
+from finality.settings.local_toml_file import FOLDER_FILE, IgnoredFile
 
 __all__ = ["LocalSettings"]
 

@@ -24,8 +24,8 @@ from finality.core.plurals import counted
 from finality.runtime.stderr_messages import note
 from finality.site.active_site import give_command, leading_site
 from finality.site.await_command import await_command
-from finality.site.lag import lag_of
 from finality.site.open_site import OpenSite, open_site
+from finality.site.replication_lag import lag_of
 from finality.site.status import known_fold, rows_of, tips_of
 
 __all__ = ["app", "lag", "lag_of"]

@@ -15,7 +15,7 @@ from finality.index.job_index import JobIndex
 from finality.index.postgres.shared_index import SharedIndex
 from finality.index.read_index import IndexReader, RemoteIndex
 from finality.index.redacting_reader import RedactingReader
-from finality.index.running_index import await_index
+from finality.index.reuse_service_index import await_index
 from finality.site.changes.process_reports import processes_of
 from finality.site.open_site import OpenSite
 

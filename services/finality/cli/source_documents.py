@@ -10,7 +10,7 @@ import typer
 from finality.api.declarations.sources import suggest_from_topic
 from finality.cli.output import note, plain
 from finality.cli.target import Target, with_target
-from finality.core.contracts.resource_form import TenantOf
+from finality.core.contracts.kubernetes_resources import TenantOf
 from finality.core.errors import UsageError
 from finality.sources.declared.document import SourceError, load_source_documents, read_source_documents
 from finality.sources.declared.mapping import Declared, compile_source

@@ -32,7 +32,7 @@ from finality.runtime.stderr_messages import note
 from finality.sources.files import FileRecords
 from finality.sources.lookalike_names import lookalike_series
 from finality.sources.registry import SOURCES
-from finality.sources.suggesting.identity import RunIdentity
+from finality.sources.suggesting.id_uniqueness import RunIdentity
 from finality.sources.unordered_endings import UnorderedEndings
 
 __all__ = ["Zone", "app", "check_files", "name_gap", "source_names"]

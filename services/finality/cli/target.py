@@ -17,7 +17,7 @@ import typer
 
 from finality.cli.output import note, plain, show_notes
 from finality.client import Finality, Refused, Unavailable
-from finality.client.server import stale_text
+from finality.client.http_transport import stale_text
 from finality.core.errors import FinalityError, UsageError
 from finality.features.scripts.api_endpoint import urls_in
 from finality.settings import CONFIG_VARIABLE, CURRENT

@@ -27,10 +27,10 @@ from finality.features.archive.check import require_streams, verify_archived
 from finality.features.archive.store import open_store
 from finality.options import ArchiveOptions
 from finality.settings import Context
-from finality.site.compare import compare_sites
+from finality.site.compare_logs import compare_sites
 from finality.site.open_site import open_site
 from finality.site.verify import check_records, verify_partition
-from finality.verify.parallel import check_all
+from finality.verify.parallel_checks import check_all
 
 __all__ = ["check_records", "compare_sites", "show_comparison", "verify", "verify_partition", "verify_site"]
 

@@ -16,9 +16,9 @@ from finality.api.documents import (
     Summary,
     Verdict,
 )
-from finality.client.changes import Changes
 from finality.client.errors import LostPlace, NotEnded, Refused, Unavailable
 from finality.client.finality import Finality
+from finality.client.job_change_stream import Changes
 from finality.client.script_job import job
 from finality.features.causes.documents import CauseReport, Explanation
 

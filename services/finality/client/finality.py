@@ -26,10 +26,10 @@ from finality.api.documents import (
     Verdict,
 )
 from finality.api.http.limits import OPERATION_BODY
-from finality.client.changes import Changes
 from finality.client.errors import NotEnded, Refused, Unavailable
+from finality.client.http_transport import Server
+from finality.client.job_change_stream import Changes
 from finality.client.operations import Operations
-from finality.client.server import Server
 from finality.client.site_selector import SiteSelector
 from finality.core.errors import UsageError
 from finality.features.causes.documents import CauseReport, Explanation

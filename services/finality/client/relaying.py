@@ -16,7 +16,7 @@ from urllib.parse import quote, urlencode
 import msgspec
 
 from finality.client.errors import Refused, Unavailable
-from finality.client.server import Server
+from finality.client.http_transport import Server
 from finality.core.errors import FinalityError, UsageError
 from finality.features.scripts.api_endpoint import urls_in
 

@@ -14,7 +14,7 @@ from functools import partial, wraps
 from types import TracebackType
 from typing import Any, TypeVar, cast
 
-from finality.features.scripts.run import Run
+from finality.features.scripts.reported_run import Run
 
 __all__ = ["job"]
 

@@ -15,7 +15,7 @@ import msgspec
 
 from finality.api.documents import SiteRow
 from finality.client.errors import Unavailable
-from finality.client.server import Server
+from finality.client.http_transport import Server
 from finality.core.errors import FinalityError
 
 __all__ = ["SiteSelector"]

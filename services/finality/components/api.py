@@ -12,21 +12,21 @@ from finality.core.errors import UsageError
 from finality.core.names import Names
 from finality.features.drills.past_reports import REPORTS, past_drills
 from finality.features.self_monitoring.monitor import Monitor
-from finality.host.shared import Shared
+from finality.host.shared_resources import Shared
 from finality.kafka.client.connection import KafkaSettings
 from finality.kafka.client.read_to_end import read_to_end
 from finality.kafka.intake_heartbeat import BEAT_S, IntakeBeat
 from finality.settings import Context
 
 try:
-    from finality.api.access.issuer_routes import issuer_routes
+    from finality.api.access.oidc_login_routes import issuer_routes
     from finality.api.access.session_routes import session_routes
     from finality.api.access.token_refresher import repeat
     from finality.api.access.token_routes import token_routes
-    from finality.api.backend.served import FollowingBackend
+    from finality.api.backend.server_backend import FollowingBackend
     from finality.api.intake.admission import Admission
     from finality.api.intake.kafka_producer import Outbox
-    from finality.api.intake.open_runs import OpenRuns
+    from finality.api.intake.ping_pairing import OpenRuns
     from finality.api.intake.rate_buckets import RateBuckets
     from finality.api.intake.routes import intake_routes
     from finality.api.intake.script_routes import script_routes

@@ -12,7 +12,7 @@ from finality.features.collectors.api import token_of
 from finality.features.collectors.kafka_output import KafkaOutlet, Routing
 from finality.features.collectors.service import Collectors, Connections
 from finality.kafka.alerts_topic import KafkaAlerts
-from finality.outbound.route import Route
+from finality.outbound.proxy_and_tls import Route
 from finality.runtime.run_loop import Loop
 from finality.runtime.service_log import SERVICE_LOG
 from finality.settings import Context

@@ -9,7 +9,7 @@ from finality.components.launch import Launch
 from finality.core.errors import DependencyError, UsageError
 from finality.runtime.build import copier_of, ingest_of, learner_of, reconciler_of, require_copy, slot_of
 from finality.runtime.build_projector import projector_of
-from finality.runtime.collector_watch import CollectorWatch
+from finality.runtime.collector_lag import CollectorWatch
 from finality.runtime.run_loop import Loop
 from finality.runtime.snapshot_keeper import SnapshotKeeper
 from finality.site.open_site import OpenSite, open_site

@@ -16,14 +16,14 @@ from finality.core.errors import DependencyError, UsageError
 from finality.core.interfaces import Clock
 from finality.core.note_collections import Derived
 from finality.core.notes import Notes
-from finality.features.topics.catalog import VERSIONS
 from finality.features.topics.missing_offsets import complete_versions, incomplete_versions
+from finality.features.topics.source_versions import VERSIONS
 from finality.host.active_site import Epoch
-from finality.host.shared import Shared
-from finality.runtime.failures import FAILURES, describe_error
+from finality.host.shared_resources import Shared
+from finality.runtime.failure_alerts import FAILURES, describe_error
 from finality.site.fork.report import takeover_of
 from finality.site.open_site import open_site
-from finality.site.takeover.complete import COMPLETED, complete_takeover, replicate_commands
+from finality.site.takeover.finish_unattended import COMPLETED, complete_takeover, replicate_commands
 
 __all__ = ["SiteUpkeep"]
 

@@ -6,7 +6,7 @@ from finality.api.access import access_of
 from finality.api.access.authenticator import Gate
 from finality.components.launch import Launch
 from finality.core.errors import DependencyError, UsageError
-from finality.host.shared import Shared
+from finality.host.shared_resources import Shared
 from finality.runtime.telemetry.http_endpoints import Address, address_of
 from finality.settings import Context
 

@@ -6,7 +6,7 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import NamedTuple
 
-from finality.host.shared import Shared
+from finality.host.shared_resources import Shared
 from finality.runtime.telemetry.traces import Traces
 
 __all__ = ["Launch"]

@@ -7,9 +7,9 @@ from pathlib import Path
 
 from finality.clock import SystemClock
 from finality.components.launch import Launch
-from finality.core.contracts.duration_spellings import parse_written_duration
+from finality.core.contracts.parse_durations import parse_written_duration
 from finality.core.errors import UsageError
-from finality.host.shared import Shared
+from finality.host.shared_resources import Shared
 from finality.options import FleetOptions
 from finality.runtime.telemetry.http_endpoints import address_of
 from finality.settings import Context
@@ -17,7 +17,7 @@ from finality.settings import Context
 try:
     from finality.features.scaling.fleet_store import FleetMemory
     from finality.features.scaling.keda_server import KedaServer
-    from finality.features.scaling.processes import Processes, state_of
+    from finality.features.scaling.local_workers import Processes, state_of
     from finality.features.scaling.service import Asked, ScalingService, Workers
 except ModuleNotFoundError as error:
     raise UsageError(f"scaling needs the package {error.name}: install finality[api]") from None

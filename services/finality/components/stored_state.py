@@ -8,10 +8,10 @@ from __future__ import annotations
 import time
 from typing import NamedTuple
 
-from finality.api.access.lockdown import lock
+from finality.api.access.auth_required_marker import lock
 from finality.core.notes import Notes
 from finality.features.actions.request_store import ALL_ACTIONS, PAUSES, Pause
-from finality.features.archive.notes import archived_notes
+from finality.features.archive.notes_topic_copy import archived_notes
 from finality.features.archive.store import Store
 from finality.site.audit.actor import actor
 

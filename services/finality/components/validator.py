@@ -14,12 +14,12 @@ from finality.core.errors import UsageError
 from finality.core.interfaces import Clock
 from finality.core.metrics import Figure
 from finality.core.notes import Followed
+from finality.features.alerts.rate_limited_sender import Senders
 from finality.features.alerts.receivers.factory import kind_of
-from finality.features.alerts.sender import Senders
 from finality.features.alerts.service import Alerting
 from finality.features.alerts.top_causes import TopCauses
 from finality.features.self_monitoring.monitor import Monitor
-from finality.host.shared import Shared
+from finality.host.shared_resources import Shared
 from finality.runtime.telemetry.http_endpoints import Address
 from finality.settings import Context
 

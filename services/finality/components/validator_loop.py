@@ -22,13 +22,13 @@ from finality.core.log.read_entries import CertifiedEntry
 from finality.core.metrics import Figure
 from finality.core.names import Names
 from finality.core.notes import Followed
-from finality.features.across_runs.sender import EvidenceSender
-from finality.features.actions.index_check import IndexCheck
+from finality.features.across_runs.evidence_sender import EvidenceSender
 from finality.features.actions.still_needed_check import Answerer
+from finality.features.actions.still_needed_from_index import IndexCheck
 from finality.features.alerts.rules.drift import Drift
 from finality.features.alerts.service import Alerting
 from finality.features.self_monitoring.monitor import Monitor
-from finality.host.shared import Shared
+from finality.host.shared_resources import Shared
 from finality.index.job_index import Subscriber
 from finality.index.write_index import Change
 from finality.kafka.client.connection import KafkaSettings

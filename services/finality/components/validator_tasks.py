@@ -8,25 +8,25 @@ from contextlib import ExitStack
 from functools import partial
 
 from finality.core.contracts.contract import Contract
-from finality.core.contracts.duration_spellings import parse_written_duration
+from finality.core.contracts.parse_durations import parse_written_duration
 from finality.core.interfaces import Clock
 from finality.core.metrics import Figure
 from finality.core.notes import Followed
-from finality.features.across_runs.input_link import InputLink
-from finality.features.across_runs.sender import EvidenceSender
-from finality.features.across_runs.silent_runs import SilentRuns
+from finality.features.across_runs.evidence_sender import EvidenceSender
+from finality.features.across_runs.kafka_access import InputLink
+from finality.features.across_runs.open_upstream_watch import SilentRuns
 from finality.features.actions.request_history import ORDERS
 from finality.features.alerts.audit_notifications import ChangeSender
 from finality.features.alerts.rules.approvals import Approvals
 from finality.features.alerts.rules.budgets import Budgets
+from finality.features.alerts.rules.downtime_tracking import Outages
 from finality.features.alerts.rules.drift import Drift
+from finality.features.alerts.rules.liveness_probes import Probes
+from finality.features.alerts.rules.misses_from_entries import Problems
 from finality.features.alerts.rules.not_judged import notice_of, withdraw_settled
 from finality.features.alerts.rules.open_jobs import OpenJobAlerts
-from finality.features.alerts.rules.outages import Outages
-from finality.features.alerts.rules.probes import Probes
-from finality.features.alerts.rules.problems import Problems
+from finality.features.alerts.rules.recover_stalled_misses import release_stalled
 from finality.features.alerts.rules.removed_contracts import close_removed, last_version
-from finality.features.alerts.rules.settling import release_stalled
 from finality.features.alerts.service import Alerting
 from finality.features.collectors.collector_lag import CollectorLag
 from finality.features.contracts.apply import applied_contracts
@@ -37,11 +37,11 @@ from finality.features.rollouts.controller import RolloutController, RolloutSite
 from finality.features.rollouts.rollout_state import Ledger
 from finality.features.schedules.checker import ScheduleChecker
 from finality.features.schedules.known_runs import has_scheduled_run, known_runs
-from finality.features.schedules.series_slots import SeriesSlots
-from finality.features.self_monitoring.presence import PRESENCES
-from finality.features.series.registry import Registry
-from finality.features.series.upkeep import end_retirements, expire_excuses
-from finality.host.shared import Shared
+from finality.features.schedules.slot_pauses_and_labels import SeriesSlots
+from finality.features.self_monitoring.monitor_liveness import PRESENCES
+from finality.features.series.retirement_and_excuse_expiry import end_retirements, expire_excuses
+from finality.features.series.settings_lookup import Registry
+from finality.host.shared_resources import Shared
 from finality.runtime.cached_results import KeptAnswer
 from finality.runtime.tasks import Task, TaskTable
 from finality.site.audit.trail import Trail

@@ -18,7 +18,7 @@ from finality.core.log.control_topic import ControlLog, Numbered
 from finality.core.names import Names
 from finality.kafka.client.connection import KafkaSettings
 from finality.kafka.client.connection_check import greet
-from finality.kafka.other_sites import KafkaOtherSites
+from finality.kafka.remote_control_topics import KafkaOtherSites
 from finality.kafka.send_command import read_control
 from finality.settings import Context
 

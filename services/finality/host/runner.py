@@ -19,7 +19,7 @@ from finality import __version__
 from finality.core.alerts import COMPONENT_FAILED
 from finality.core.errors import Disposition, Failed, Fenced, FinalityError, Retry, UsageError
 from finality.core.interfaces import Level
-from finality.runtime.failures import FAILURES, FATAL, describe_error
+from finality.runtime.failure_alerts import FAILURES, FATAL, describe_error
 from finality.runtime.run_loop import Loop, Stop, drain, patiently, run_steps
 from finality.runtime.service_log import SERVICE_LOG, ServiceLog
 from finality.runtime.telemetry.collect import ServiceMetrics
@@ -27,7 +27,12 @@ from finality.runtime.telemetry.health import Pulse
 
 __all__ = ["Interrupted", "Phase", "Policy", "Runner", "collect_closed", "made_progress"]
 
-_SHARED = ("finality.index.job_index", "finality.host.notes", "finality.host.active_site", "finality.host.shared")
+_SHARED = (
+    "finality.index.job_index",
+    "finality.host.shared_notes_consumer",
+    "finality.host.active_site",
+    "finality.host.shared_resources",
+)
 _PAUSED_S = 0.05
 _RESTART_S = (1, 2, 5, 10, 30)
 _STABLE_S = 10.0  # A restarted component has recovered once it has run for this long.

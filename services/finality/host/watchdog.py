@@ -1,7 +1,7 @@
 """Finds a step that does not return: it logs the stack, then interrupts the step, then ends the process.
 
 The watchdog counts its own ticks instead of reading a clock, so a process that was stopped, suspended or starved of CPU
-is not mistaken for a stuck one. `sentinel.py` covers the case in which this thread cannot run either.
+is not mistaken for a stuck one. `watchdog_process.py` covers the case in which this thread cannot run either.
 """
 
 from __future__ import annotations
@@ -120,7 +120,7 @@ class Watchdog:
         """
         with suppress(OSError):
             if self._sentinel is None and self._timeout_s():
-                script = Path(__file__).with_name("sentinel.py")
+                script = Path(__file__).with_name("watchdog_process.py")
                 self._sentinel = subprocess.Popen(
                     [sys.executable, "-I", "-S", str(script), str(os.getpid()), form],
                     stdin=subprocess.PIPE,

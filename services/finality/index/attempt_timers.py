@@ -9,9 +9,9 @@ from __future__ import annotations
 from collections.abc import Collection
 
 from finality.index.database import Database
-from finality.index.members import DAY
 from finality.index.past_entries import set_fact
 from finality.index.rows import LATEST, Row, read_rows
+from finality.index.series_members import DAY
 
 __all__ = ["drop_timer", "due_timers", "is_expired", "overdue_attempts", "set_timer", "set_waiting", "waiting_runs"]
 

@@ -14,7 +14,7 @@ from msgspec.structs import replace
 from finality.core.errors import IntegrityFault, Retry
 from finality.core.log.read_entries import leads_to
 from finality.core.records import Record
-from finality.core.results.read_model import Checkpoint, encode_checkpoint
+from finality.core.results.job_table import Checkpoint, encode_checkpoint
 from finality.core.results.success_rate import Achieved
 from finality.index.write_index import Change, Ended, IndexWriter, change_of, count_ended
 from finality.kafka.client.read_to_end import read_to_end, start_offsets

@@ -13,8 +13,8 @@ from itertools import islice
 from typing import NamedTuple
 
 from finality.index.database import Candidates, Database, sql_list
+from finality.index.filter_groups import Where, is_of_kind, kind_where
 from finality.index.job_query import Cursor, JobQuery
-from finality.index.kinds import Where, is_of_kind, kind_where
 from finality.index.search_text import shares_texts, tag_of
 
 __all__ = [

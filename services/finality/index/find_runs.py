@@ -6,8 +6,8 @@ from typing import Literal, NamedTuple
 
 from finality.index.database import Database
 from finality.index.member_table import member_runs
-from finality.index.members import Member
 from finality.index.search_text import tag_of
+from finality.index.series_members import Member
 from finality.index.series_table import find_series_id
 
 __all__ = ["RunQuery", "find_runs"]

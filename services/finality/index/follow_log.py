@@ -18,12 +18,12 @@ from typing import Protocol
 from finality.clock import show_moment
 from finality.core.interfaces import RecordReader
 from finality.core.log.read_entries import CertifiedEntry, LogStart, LogView
-from finality.core.results.read_model import Checkpoint, decode_checkpoint, encode_checkpoint
+from finality.core.results.job_table import Checkpoint, decode_checkpoint, encode_checkpoint
 from finality.core.results.rows_from_state import entries_of_state
 from finality.core.results.success_rate import Achieved
 from finality.index.backfill import Backfill
+from finality.index.contract_version_cache import SplitLabels
 from finality.index.pending_changes import Batch
-from finality.index.split_labels import SplitLabels
 from finality.index.tables import open_tables
 from finality.index.write_index import Change, Ended, IndexWriter, Mark, remembered
 from finality.index.write_schedule import WriteSchedule

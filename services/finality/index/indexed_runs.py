@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 
 from finality.index.find_runs import RunQuery
-from finality.index.members import Member
 from finality.index.read_index import IndexReader
 from finality.index.runs import Run
+from finality.index.series_members import Member
 
 __all__ = ["IndexedRuns"]
 

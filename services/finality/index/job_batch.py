@@ -9,9 +9,9 @@ import msgspec
 
 from finality.index.attempt_timers import drop_timer
 from finality.index.database import Database, Texts
+from finality.index.filter_groups import KIND, Kind
 from finality.index.job_counts import Tallied, Tallies
 from finality.index.job_query import MISS
-from finality.index.kinds import KIND, Kind
 from finality.index.member_table import bounded_time, miss_time
 from finality.index.packed_entries import unpack
 from finality.index.past_entries import period_time, write_past

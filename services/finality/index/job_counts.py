@@ -7,9 +7,9 @@ from collections import defaultdict
 import msgspec
 
 from finality.index.database import Database
+from finality.index.filter_groups import HOUR, Kind
 from finality.index.job_query import RERUNS
-from finality.index.kinds import HOUR, Kind
-from finality.index.members import DAY
+from finality.index.series_members import DAY
 
 __all__ = ["Tallied", "Tallies", "recount"]
 

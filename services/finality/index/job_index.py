@@ -31,13 +31,13 @@ from finality.core.errors import DependencyError, FinalityError, IntegrityFault,
 from finality.core.interfaces import Clock
 from finality.core.log.read_entries import CertifiedEntry
 from finality.core.metrics import Figure
-from finality.index.backlog import CATCHING_UP, Backlog
+from finality.index.catch_up_status import CATCHING_UP, Backlog
 from finality.index.database import IndexPending, IndexUnusable
 from finality.index.follow_log import LogFollower, follow_site
 from finality.index.postgres.shared_index import UNAVAILABLE, SharedIndex
 from finality.index.read_index import IndexReader
 from finality.index.write_index import Change
-from finality.runtime.failures import FAILURES, describe_error
+from finality.runtime.failure_alerts import FAILURES, describe_error
 from finality.settings import Context
 from finality.site.open_site import OpenSite, open_site
 

@@ -10,9 +10,9 @@ from typing import NamedTuple
 from finality.core.error_excerpt import start_with_error
 from finality.core.job_key import job_key
 from finality.core.results.job_filter import FoundJob, JobFilter
-from finality.core.results.read_model import MAX_ROW_MESSAGE, LatestEntry
+from finality.core.results.job_table import MAX_ROW_MESSAGE, LatestEntry
 from finality.index.database import Candidates, Database, placeholders
-from finality.index.kinds import Where, is_of_kind
+from finality.index.filter_groups import Where, is_of_kind
 from finality.index.rows import Row, rows_by_id
 from finality.index.runs import decode_run
 from finality.index.search_text import searchable

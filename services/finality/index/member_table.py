@@ -7,9 +7,9 @@ from functools import partial
 from typing import Any, NamedTuple
 
 from finality.index.database import Database
-from finality.index.members import DAY, PACE_RUNS, SILENCE, Activity, Member, counts_until
 from finality.index.packed_entries import unpack
 from finality.index.runs import Run, RunState, decode_run
+from finality.index.series_members import DAY, PACE_RUNS, SILENCE, Activity, Member, counts_until
 from finality.index.tables import PLACE_BITS, changed_ms, order_time
 from finality.index.time_limits import missed_limit
 

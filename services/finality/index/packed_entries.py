@@ -2,7 +2,7 @@
 
 A packed entry is a zstd frame without its magic number. It never starts with `{`, which distinguishes it from the plain
 entries of an older index. A frame that names a dictionary needs that row of the table `facts`; see
-`site_dictionary.py`. The others use the built-in one.
+`compression_dictionary.py`. The others use the built-in one.
 """
 
 from __future__ import annotations

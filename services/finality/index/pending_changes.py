@@ -14,8 +14,8 @@ import msgspec
 
 from finality.core.log.read_entries import CertifiedEntry
 from finality.core.results.success_rate import Achieved
-from finality.index.changes import Change, Ended, Mark, count_ended, is_indexed
-from finality.index.entry_head import EntryHead, decode_head
+from finality.index.changes_from_entries import Change, Ended, Mark, count_ended, is_indexed
+from finality.index.partial_entry_decoder import EntryHead, decode_head
 from finality.index.runs import decode_run
 
 __all__ = ["Batch", "PendingPartition", "batch_of"]

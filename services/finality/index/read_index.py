@@ -16,6 +16,7 @@ from finality.core.errors import Retry
 from finality.core.results.success_rate import Achieved
 from finality.index.count_outcomes import Counted, Group, count_since, find_ended
 from finality.index.database import Database
+from finality.index.filter_groups import count_by_contract, count_by_outcome
 from finality.index.find_jobs import find_jobs
 from finality.index.find_runs import RunQuery, find_runs
 from finality.index.find_series import (
@@ -29,9 +30,8 @@ from finality.index.find_series import (
     recent_runs,
 )
 from finality.index.job_query import RERUNS, Cursor, JobQuery
-from finality.index.journal import Journal
-from finality.index.kinds import count_by_contract, count_by_outcome
 from finality.index.member_table import Health, current_members, health_of
+from finality.index.read_in_log_order import Journal
 from finality.index.rows import LATEST, Row, read_rows, rows_by_id, rows_by_key
 from finality.index.runs import RunState
 from finality.index.series_table import find_series_id, rank_of

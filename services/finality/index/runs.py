@@ -12,11 +12,17 @@ import msgspec
 
 from finality.core.event import ENDED
 from finality.core.job_key import parse_job_key
-from finality.core.log.evidence import Findings
-from finality.index.attempts import EarlierResult, apply_earlier_result, inherit_result, is_reopened, pending_cause
-from finality.index.members import EXPECTED, Member, member_of
-from finality.index.misses import miss_cause
+from finality.core.log.cross_run_evidence import Findings
+from finality.index.earlier_attempt_results import (
+    EarlierResult,
+    apply_earlier_result,
+    inherit_result,
+    is_reopened,
+    pending_cause,
+)
+from finality.index.miss_definition import miss_cause
 from finality.index.search_text import searchable, tag_of
+from finality.index.series_members import EXPECTED, Member, member_of
 from finality.index.time_limits import duration_limits
 from finality.index.usage_labels import usage_labels
 
@@ -78,7 +84,7 @@ class Run(msgspec.Struct, gc=False):
     action: str = ""  # The action of a request's entry. The index copies it to the open run that waits for it.
     inherited: tuple[str, ...] = ()  # The values of these fields come from an earlier entry.
 
-    # `attempts.py` explains and sets the remaining fields.
+    # `earlier_attempt_results.py` explains and sets the remaining fields.
     earlier: EarlierResult | None = None
     earlier_message: str = ""
     overdue_ns: int = 0

@@ -32,10 +32,10 @@ from urllib.parse import quote
 from finality.core.errors import Retry, UsageError
 from finality.index.database import IndexUnusable
 from finality.index.job_query import MISS
-from finality.index.members import member_of
 from finality.index.past_entries import add_past_table
 from finality.index.runs import decode_run
 from finality.index.search_text import SHARED_TEXTS
+from finality.index.series_members import member_of
 from finality.index.sqlite_file import SqliteFile
 from finality.index.sqlite_search import END
 

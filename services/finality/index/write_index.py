@@ -9,9 +9,10 @@ from finality.core.contracts.contract import Contract
 from finality.core.event import ENDED, ORDER_LABEL
 from finality.core.results.success_rate import Achieved
 from finality.index.attempt_timers import drop_timer, due_timers, is_expired, set_timer, set_waiting
-from finality.index.attempts import apply_earlier_result, overdue_time
-from finality.index.changes import Change, Ended, Mark, change_of, count_ended, ended_of, remembered
+from finality.index.changes_from_entries import Change, Ended, Mark, change_of, count_ended, ended_of, remembered
+from finality.index.compression_dictionary import SiteDictionary
 from finality.index.database import Database
+from finality.index.earlier_attempt_results import apply_earlier_result, overdue_time
 from finality.index.job_batch import Entry, Job, JobBatch
 from finality.index.job_counts import recount
 from finality.index.job_query import MISS
@@ -20,7 +21,6 @@ from finality.index.past_entries import keep_entry, note_loss, set_fact
 from finality.index.runs import Run, decode_run
 from finality.index.search_text import tag_of
 from finality.index.series_table import adopt_missed, refresh_series
-from finality.index.site_dictionary import SiteDictionary
 from finality.index.tables import END, UNCLASSIFIED, changed_ms, place_of
 
 __all__ = [

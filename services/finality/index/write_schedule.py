@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Sequence
 
 from finality.core.log.read_entries import CertifiedEntry
-from finality.index.changes import Mark
+from finality.index.changes_from_entries import Mark
 from finality.index.pending_changes import Batch, PendingPartition, batch_of
 
 __all__ = ["WriteSchedule"]

@@ -7,7 +7,7 @@ giving up.
 
 If the state is unusable, the reason is reported and the whole input is folded again, provided that it and the whole log
 are still retained. Otherwise the service exits with that reason. If only input is missing, it continues once an
-operator has accepted the loss (`core/quorum/lost_input.py`).
+operator has accepted the loss (`core/quorum/resume_after_input_loss.py`).
 
 A log that ends before an entry known to a saved state or an output topic has lost certified data (L7). Nothing is
 written in that case, even if refolding the input would give the same entries.

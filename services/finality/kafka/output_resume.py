@@ -20,7 +20,7 @@ from finality.core.results.output_record import index_of
 from finality.kafka.client.connection import KafkaSettings
 from finality.kafka.client.read_to_end import end_offsets, last_records, start_offsets
 from finality.kafka.client.transaction import KafkaTransactionSink
-from finality.kafka.retention.input_records import InputRecords
+from finality.kafka.retention.dead_letter_lookup import InputRecords
 from finality.kafka.retention.output_progress import Published, read_progress
 
 __all__ = ["Emptied", "InputRecords", "emptied_outputs", "plain_tail", "resume_plain"]

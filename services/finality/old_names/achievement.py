@@ -6,7 +6,7 @@ from collections.abc import Collection
 
 from finality.core.contracts.document import BUILT_IN
 from finality.core.results.success_rate import Achieved
-from finality.index.misses import miss_cause
+from finality.index.miss_definition import miss_cause
 
 __all__ = ["verdict_of"]
 

@@ -11,14 +11,14 @@ from litestar import Router
 from finality.api.access.authenticator import Gate
 from finality.api.backend.backend import Backend
 from finality.api.backend.notes import NoteStore, read_only
-from finality.api.backend.served import FollowingBackend, ServedBackend
+from finality.api.backend.server_backend import FollowingBackend, ServedBackend
 from finality.api.caller_identity import Access
 from finality.api.routes.alerts import job_alert_routes
 from finality.api.service import HttpService
 from finality.core.metrics import Figure
 from finality.core.note_collections import Write
 from finality.features.alerts.listing import Listing
-from finality.host.shared import Shared
+from finality.host.shared_resources import Shared
 from finality.runtime.telemetry.http_endpoints import Address
 from finality.settings import Context
 

@@ -8,12 +8,12 @@ from typing import Any, NamedTuple
 from msgspec.structs import replace
 
 from finality.api.analysis.pool import InProcess
-from finality.api.backend.commands import CommandPlace, CommandStore
 from finality.api.backend.contracts import ContractStore
+from finality.api.backend.control_commands import CommandPlace, CommandStore
 from finality.api.backend.freshness import Freshness
 from finality.api.backend.notes import NoteStore, read_only
 from finality.api.backend.runs import FollowedRunStore, JobHistory
-from finality.api.backend.served import ServedBackend
+from finality.api.backend.server_backend import ServedBackend
 from finality.api.backend.status import DeadLetterTopics, StatusStore
 from finality.api.http.change_stream import Changes
 from finality.api.placement.placer_client import PlacerLink

@@ -7,7 +7,7 @@ PARAMETERS = {  # module: function: the old and the new name of a parameter
     "finality.api.http.app": {"build_app": _GIVEN},
     "finality.api.routes.contracts": {"contract_routes": _GIVEN},
     "finality.api.routes.drills": {"drill_routes": _GIVEN},
-    "finality.api.routes.expected": {"expected_routes": _GIVEN},
+    "finality.api.routes.expected_runs": {"expected_routes": _GIVEN},
     "finality.api.routes.exports": {"export_routes": _GIVEN},
     "finality.api.routes.job": {"job_routes": _GIVEN, "visible_job": _GIVEN},
     "finality.api.routes.jobs": {"jobs_routes": _GIVEN},
@@ -32,7 +32,7 @@ NAMES = {  # module: old name: new name, with its module where that is another
         "BUILT_IN": "finality.core.contracts.document:BUILT_IN",
         "verdict_of": "finality.old_names.achievement:verdict_of",
     },
-    "finality.verify.refold.folding": {"UNKNOWN_TIME": "finality.verify.refold.events:UNKNOWN_TIME"},
+    "finality.verify.refold.state_machine": {"UNKNOWN_TIME": "finality.verify.refold.parse_events:UNKNOWN_TIME"},
     "finality.api.routes.contracts": {
         "EVENTS_BODY": "finality.api.http.limits:EVENTS_BODY",
         "REHEARSED": "finality.api.http.limits:REHEARSED",
@@ -103,7 +103,7 @@ NAMES = {  # module: old name: new name, with its module where that is another
     "finality.features.schedules.checker": {
         "Minder": "ScheduleChecker",
         "TIMETABLE": "finality.features.schedules.expected_runs:TIMETABLE",
-        "missed_job": "finality.features.schedules.placeholders:missed_job",
+        "missed_job": "finality.features.schedules.missed_run_events:missed_job",
     },
     "finality.cli.api": {"UTC": "datetime:UTC"},
     "finality.site.fork.report": {"UTC": "datetime:UTC"},
@@ -151,7 +151,7 @@ NAMES = {  # module: old name: new name, with its module where that is another
     "finality.core.results.dead_letter": {
         "Origin": "SourceOffset",
     },
-    "finality.core.results.read_model": {
+    "finality.core.results.job_table": {
         "Mark": "Checkpoint",
         "Origin": "ReadModelStart",
         "Word": "LatestEntry",
@@ -245,19 +245,19 @@ NAMES = {  # module: old name: new name, with its module where that is another
         "conditions": "finality.sources.kubernetes.status_strings:conditions",
         "count": "finality.sources.kubernetes.status_strings:count",
         "flink": "finality.sources.kubernetes.operators:flink",
-        "foreign": "finality.sources.kubernetes.custom:foreign",
+        "foreign": "finality.sources.kubernetes.custom_resources:foreign",
         "phase_of": "finality.sources.kubernetes.status_strings:phase_of",
     },
     "finality.core.jobs.job": {
-        "export_extra": "finality.core.jobs.job_state_item:export_extra",
-        "export_job": "finality.core.jobs.job_state_item:export_job",
-        "import_job": "finality.core.jobs.job_state_item:import_job",
-        "text": "finality.core.jobs.job_state_item:text",
+        "export_extra": "finality.core.jobs.serialize_job:export_extra",
+        "export_job": "finality.core.jobs.serialize_job:export_job",
+        "import_job": "finality.core.jobs.serialize_job:import_job",
+        "text": "finality.core.jobs.serialize_job:text",
     },
     "finality.workers.copier.loop": {
         "CopierPorts": "CopierInterfaces",
     },
-    "finality.workers.reconciler.catch_up": {
+    "finality.workers.reconciler.catch_up_progress": {
         "Origin": "ReplicaStart",
         "Recovered": "CatchUp",
         "Recovery": "CatchUps",
@@ -268,7 +268,7 @@ NAMES = {  # module: old name: new name, with its module where that is another
     "finality.workers.reconciler.lease": {
         "Claim": "LeaseHolder",
     },
-    "finality.workers.reconciler.liveness": {
+    "finality.workers.reconciler.reader_liveness": {
         "Feed": "Liveness",
     },
     "finality.lab.simulation.check_invariants": {"RAW": "finality.lab.simulation.workload:RAW"},
@@ -292,9 +292,9 @@ NAMES = {  # module: old name: new name, with its module where that is another
     "finality.core.metrics": {"Meaning": "MetricDefinition"},
     "finality.core.jobs.fold": {"Made": "EmittedEntry"},
     "finality.core.jobs.entries": {"Made": "EmittedEntry"},
-    "finality.core.jobs.unmet_terms": {"Lack": "UnmetTerms"},
+    "finality.core.jobs.unmet_requirements": {"Lack": "UnmetTerms"},
     "finality.core.results.output_record": {"Said": "EntrySummary"},
-    "finality.workers.reconciler.partition": {"Place": "PartitionContext"},
+    "finality.workers.reconciler.partition_state": {"Place": "PartitionContext"},
     "finality.verify.refold.job_lifecycle": {"Life": "JobLifecycle"},
     "finality.runtime.run_loop": {"Together": "CombinedLoop"},
     "finality.features.actions.targets.execution_context": {"Means": "ExecutionContext"},

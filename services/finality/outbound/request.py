@@ -6,8 +6,8 @@ import re
 from urllib.parse import urlsplit
 
 from finality import __version__
-from finality.outbound.messages import InvalidRequest, Request, Response
-from finality.outbound.route import Route
+from finality.outbound.http_messages import InvalidRequest, Request, Response
+from finality.outbound.proxy_and_tls import Route
 
 __all__ = ["send"]
 

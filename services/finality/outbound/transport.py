@@ -13,8 +13,8 @@ from typing import Any
 
 import httpx
 
-from finality.outbound.messages import InvalidRequest, NotSent, PossiblySent, Request, Response
-from finality.outbound.route import Route
+from finality.outbound.http_messages import InvalidRequest, NotSent, PossiblySent, Request, Response
+from finality.outbound.proxy_and_tls import Route
 
 __all__ = ["exchange"]
 

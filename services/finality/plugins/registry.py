@@ -9,8 +9,8 @@ from typing import Any
 
 from finality.core.errors import UsageError
 from finality.options import PluginOptions
-from finality.plugins.managed import ManagedPlugin, Report
 from finality.plugins.process import Reply
+from finality.plugins.process_pool import ManagedPlugin, Report
 from finality.plugins.source import PluginSource
 from finality.sources import registry as sources
 

@@ -14,7 +14,7 @@ from finality.core.errors import Rejected
 from finality.core.event import Event, check_event
 from finality.plugins.process import Reply
 from finality.sources.base import Headers, Keys, Mapped, Reading, SourceSettings
-from finality.sources.reading.documents import read_lines
+from finality.sources.reading.split_records import read_lines
 
 __all__ = ["PluginSource"]
 

@@ -19,9 +19,9 @@ from typing import Any, NamedTuple
 
 from finality.core.errors import DependencyError, FinalityError, UsageError
 from finality.core.names import Names
-from finality.core.results.read_model import MANY, Extension, JobRow
+from finality.core.results.job_table import MANY, Extension, JobRow
 from finality.redis.redis_service import RedisService
-from finality.redis.server import Call, RedisOptions, Script
+from finality.redis.server_connection import Call, RedisOptions, Script
 
 __all__ = ["JOBS", "Head", "RedisReadModel"]
 

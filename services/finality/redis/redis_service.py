@@ -26,7 +26,7 @@ from urllib.parse import urlsplit
 from redis.crc import key_slot
 
 from finality.core.errors import DependencyError, FinalityError, UsageError
-from finality.redis.server import Call, RedisOptions, Server
+from finality.redis.server_connection import Call, RedisOptions, Server
 
 __all__ = ["Reads", "RedisService"]
 

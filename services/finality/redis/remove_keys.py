@@ -7,7 +7,7 @@ from collections.abc import Sequence
 
 from finality.core.names import Names
 from finality.redis.redis_service import RedisService
-from finality.redis.server import RedisOptions
+from finality.redis.server_connection import RedisOptions
 
 __all__ = ["remove_keys"]
 

@@ -6,7 +6,7 @@ import time
 from collections.abc import Callable, Sequence
 
 from finality.redis.redis_service import RedisService
-from finality.redis.server import RedisOptions
+from finality.redis.server_connection import RedisOptions
 
 __all__ = ["RedisClock"]
 

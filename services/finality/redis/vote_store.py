@@ -38,7 +38,7 @@ from finality.core.quorum.votes import (
     merge_rows,
 )
 from finality.redis.redis_service import Reads, RedisService
-from finality.redis.server import Call, RedisOptions, Script
+from finality.redis.server_connection import Call, RedisOptions, Script
 from finality.redis.vote_text import proposal_args, read_lease, read_proposal, read_row, vote_args
 
 __all__ = ["PROPOSAL_TTL_MS", "ROW_TTL_MS", "RedisVoteStore", "Scripts"]

@@ -24,9 +24,9 @@ from finality.kafka.client.concurrent_calls import map_concurrently
 from finality.kafka.client.read_to_end import end_offsets, read_to_end
 from finality.kafka.client.reader import KafkaReader
 from finality.kafka.client.transaction import KafkaTransactionSink
-from finality.kafka.copy_start import Resume, resume_copy
 from finality.kafka.intake_heartbeat import EVIDENCE_BEAT, BeatReader, IntakeWatch
 from finality.kafka.load_state import LoadedReplica, accepted_of, is_being_seeded, recover
+from finality.kafka.replication_resume import Resume, resume_copy
 from finality.kafka.setup import create_topics as admin
 from finality.kafka.setup.permissions import missing_rights, refuse_missing, required_rights
 from finality.kafka.setup.seed_site import Seeder, Side
@@ -44,7 +44,7 @@ from finality.site.voter_keys import signer_of
 from finality.workers.copier import Copier, CopierInterfaces, Tails
 from finality.workers.learner import Learner
 from finality.workers.reconciler import Reconciler, ReconcilerInterfaces, ReconcilerOptions
-from finality.workers.reconciler.catch_up import CatchUps, ReplicaStart
+from finality.workers.reconciler.catch_up_progress import CatchUps, ReplicaStart
 from finality.workers.reconciler.leader import Identity
 
 __all__ = [

@@ -24,7 +24,7 @@ from finality.runtime.start_check import require_start
 from finality.runtime.telemetry.traces import TracedSources, Traces
 from finality.settings import Context
 from finality.settings.scrubbing import secrets_of
-from finality.site.audit.senders import SenderCheck
+from finality.site.audit.sender_signatures import SenderCheck
 from finality.site.changes.fold_switch import FoldSwitch
 from finality.site.open_site import OpenSite
 from finality.sources.applied_contracts import AppliedContracts

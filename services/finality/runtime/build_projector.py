@@ -25,8 +25,8 @@ from finality.runtime.service_log import SERVICE_LOG, tell_troubles
 from finality.runtime.start_check import require_start
 from finality.site.log_reader import origin_of
 from finality.site.open_site import OpenSite, read_model_of
+from finality.workers.job_table_writer import ReadModelWriter
 from finality.workers.projector import Projector
-from finality.workers.read_model_writer import ReadModelWriter
 
 __all__ = ["origin_of", "plain_projector_of", "projector_of", "read_model_writer_of"]
 

@@ -9,7 +9,7 @@ from finality.clock import SystemClock
 from finality.core.alerts import ITEM_SET_ASIDE
 from finality.core.errors import DependencyError
 from finality.core.interfaces import Clock
-from finality.runtime.failures import FAILURES, FATAL, describe_error
+from finality.runtime.failure_alerts import FAILURES, FATAL, describe_error
 
 __all__ = ["SetAside", "report_item"]
 

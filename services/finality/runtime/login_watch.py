@@ -17,7 +17,7 @@ from finality.core.errors import FinalityError
 from finality.kafka.client.connection import KafkaSettings
 from finality.kafka.client.connection_check import log_in
 from finality.kafka.client.logins import LOGINS, LoginKey, LoginRefused, login_key
-from finality.runtime.failures import FAILURES
+from finality.runtime.failure_alerts import FAILURES
 from finality.runtime.service_log import SERVICE_LOG
 
 __all__ = ["LOCKOUT_S", "LOGIN_WATCH", "LoginWatch"]

@@ -11,14 +11,14 @@ from finality.core.interfaces import Clock, LagWatch, NoLagWatch, NoOtherSites, 
 from finality.core.log.source_offsets import least_offsets
 from finality.kafka.client.concurrent_calls import map_concurrently
 from finality.kafka.client.connection import KafkaSettings
-from finality.kafka.other_sites import KafkaOtherSites
+from finality.kafka.remote_control_topics import KafkaOtherSites
 from finality.kafka.retention.reader_warnings import Cluster, RetentionWatch, copy_warnings, reader_warnings
 from finality.kafka.send_command import read_control
 from finality.kafka.source_lag import KafkaLagWatch
 from finality.runtime.service_log import SERVICE_LOG
 from finality.site.fork.divergence_point import follow_new
 from finality.site.fork.epoch_start import find_opening
-from finality.site.fork.partition import KafkaPartition
+from finality.site.fork.partition_reader import KafkaPartition
 from finality.site.fork.report import Takeover
 from finality.site.open_site import OpenSite, open_site
 from finality.site.status import tips_of

@@ -9,7 +9,7 @@ from __future__ import annotations
 import threading
 import time
 
-from finality.core.contracts.duration_spellings import parse_written_duration
+from finality.core.contracts.parse_durations import parse_written_duration
 from finality.core.errors import Failed, FinalityError
 from finality.core.quorum.snapshot import Unreadable
 from finality.kafka.snapshots_topic import last_snapshot_at, read_checkpoint, why_unavailable, write_snapshot

@@ -5,7 +5,7 @@ from __future__ import annotations
 import threading
 from collections.abc import Callable
 
-from finality.runtime.failures import FATAL
+from finality.runtime.failure_alerts import FATAL
 from finality.runtime.service_log import SERVICE_LOG
 from finality.runtime.tasks import TaskTable
 

@@ -9,7 +9,7 @@ from finality.core.alerts import TASK_FAILED
 from finality.core.errors import DependencyError
 from finality.core.interfaces import Clock
 from finality.core.metrics import Figure
-from finality.runtime.failures import FAILURES, FATAL, describe_error
+from finality.runtime.failure_alerts import FAILURES, FATAL, describe_error
 from finality.runtime.service_log import SERVICE_LOG
 
 __all__ = ["STEP_BUDGET_NS", "Task", "TaskTable"]

@@ -34,8 +34,8 @@ from finality.options import (
 from finality.settings.aliases import resolve_aliases
 from finality.settings.checks import check_context, is_private, is_protected
 from finality.settings.file_errors import shape_error, syntax_error
-from finality.settings.folder_file import FOLDER_FILE, IgnoredFile, read_folder_file
 from finality.settings.local_server import LocalServer, running_server
+from finality.settings.local_toml_file import FOLDER_FILE, IgnoredFile, read_folder_file
 from finality.settings.tables import Context, RedisTable, Site
 
 __all__ = [

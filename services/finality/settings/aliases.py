@@ -11,7 +11,7 @@ from typing import Any
 
 import msgspec
 
-from finality.core.contracts.duration_spellings import parse_written_duration
+from finality.core.contracts.parse_durations import parse_written_duration
 from finality.core.errors import UsageError
 from finality.options import ActionOptions, FleetOptions
 

@@ -6,7 +6,7 @@ import re
 from ipaddress import ip_address
 from urllib.parse import SplitResult, unquote, urlsplit
 
-from finality.core.contracts.duration_spellings import parse_written_duration
+from finality.core.contracts.parse_durations import parse_written_duration
 from finality.core.errors import UsageError
 from finality.core.job_key import check_tenant
 from finality.core.names import is_namespace
@@ -19,7 +19,7 @@ from finality.options import (
     ReceiverOptions,
 )
 from finality.outbound.allow_list import is_allowed
-from finality.outbound.route import DIRECT, ENVIRONMENT, is_proxy_url
+from finality.outbound.proxy_and_tls import DIRECT, ENVIRONMENT, is_proxy_url
 from finality.settings.collector_checks import check_collectors
 from finality.settings.kubernetes_checks import check_kubernetes
 from finality.settings.placement_table import check_placement

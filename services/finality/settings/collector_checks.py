@@ -5,10 +5,10 @@ from __future__ import annotations
 import re
 from collections.abc import Callable
 
-from finality.core.contracts.duration_spellings import parse_written_duration
+from finality.core.contracts.parse_durations import parse_written_duration
 from finality.core.errors import UsageError
 from finality.options import GITHUB_URL, CollectorOptions, SourceOptions
-from finality.outbound.route import DIRECT, ENVIRONMENT, is_proxy_url
+from finality.outbound.proxy_and_tls import DIRECT, ENVIRONMENT, is_proxy_url
 from finality.settings.tables import Context
 
 __all__ = ["check_collectors"]

@@ -14,7 +14,7 @@ from typing import Any, get_args, get_origin
 import msgspec
 
 from finality.core.errors import UsageError
-from finality.core.pasted_characters import ODD_SPACES, name_of_space
+from finality.core.unusual_spaces import ODD_SPACES, name_of_space
 from finality.settings.aliases import ACTION_ALIASES, FLEET_ALIASES
 from finality.settings.tables import Context, Site, nearest
 

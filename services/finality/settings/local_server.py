@@ -16,7 +16,7 @@ from threading import Lock
 import msgspec
 from msgspec.structs import replace
 
-from finality.settings.folder_file import FOLDER_FILE
+from finality.settings.local_toml_file import FOLDER_FILE
 
 __all__ = ["LocalServer", "Recorder", "await_reload", "recording", "running_server"]
 

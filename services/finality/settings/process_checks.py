@@ -6,7 +6,7 @@ import re
 
 import msgspec
 
-from finality.core.contracts.duration_spellings import parse_written_duration
+from finality.core.contracts.parse_durations import parse_written_duration
 from finality.core.errors import UsageError
 from finality.settings.tables import Context
 

@@ -9,7 +9,7 @@ from finality.core.errors import FinalityError
 from finality.kafka.client.connection import KafkaSettings
 from finality.kafka.setup.broker_limits import broker_limits
 from finality.kafka.setup.topic_plan import Difference
-from finality.redis.server_facts import ServerFacts, facts_of
+from finality.redis.version_and_clock import ServerFacts, facts_of
 from finality.settings import Context
 from finality.site.open_site import open_site, redis_options, vote_store_of
 

@@ -14,14 +14,14 @@ from typing import Any, NamedTuple
 
 from finality.core.errors import FinalityError
 from finality.core.jobs.describing.entry_fields import described_fields
-from finality.core.jobs.job_state_item import text as time_text
 from finality.core.jobs.outcome import judge
+from finality.core.jobs.serialize_job import text as time_text
 from finality.core.jobs.state import State
 from finality.core.log.accept_blocks import Block, decode_log_record
 from finality.core.log.read_entries import CertifiedEntry, LogStart, entries_of
 from finality.core.plurals import counted
 from finality.core.results.job_filter import FoundJob
-from finality.core.results.read_model import (
+from finality.core.results.job_table import (
     Checkpoint,
     LatestEntry,
     decode_checkpoint,

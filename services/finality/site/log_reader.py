@@ -14,7 +14,7 @@ from finality.core.interfaces import RecordReader, unread_of
 from finality.core.log.accept_blocks import LogTip
 from finality.core.log.read_entries import CertifiedEntry, LogStart, LogView
 from finality.core.records import Record
-from finality.core.results.read_model import Checkpoint, ReadModelStart
+from finality.core.results.job_table import Checkpoint, ReadModelStart
 from finality.core.results.rows_from_state import entries_of_state
 from finality.kafka.client.read_to_end import read_to_end, start_offsets
 from finality.kafka.client.reader import KafkaReader

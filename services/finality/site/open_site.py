@@ -24,7 +24,7 @@ from finality.kafka.mirror_reader import MirrorReader
 from finality.kafka.setup.create_topics import read_genesis
 from finality.kafka.setup.generations import newest_names
 from finality.redis.read_model_store import RedisReadModel
-from finality.redis.server import RedisOptions
+from finality.redis.server_connection import RedisOptions
 from finality.redis.vote_store import RedisVoteStore
 from finality.settings import Context
 from finality.site.voter_keys import require_library

@@ -19,7 +19,7 @@ from finality.site.changes.process_reports import (
     processes_of,
     settings_status,
 )
-from finality.site.changes.readiness import problems_of
+from finality.site.changes.status_problems import problems_of
 from finality.site.fork.query_sites import was_planned
 from finality.site.open_site import OpenSite, open_site
 from finality.site.status import status_of

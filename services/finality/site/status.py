@@ -19,7 +19,7 @@ from finality.kafka.alerts_topic import read_alerts
 from finality.kafka.client.logins import LoginRefused
 from finality.kafka.client.read_to_end import end_offsets
 from finality.settings import Context
-from finality.site.log_tips import tails_of, tips_of
+from finality.site.log_end_positions import tails_of, tips_of
 from finality.site.open_site import OpenSite, open_site, vote_store_of
 from finality.site.status_lines import ACCESS_DENIED
 

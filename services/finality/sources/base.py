@@ -108,7 +108,8 @@ class Source(Protocol):
     - `other_forms`: formats of its system that it does not read, see `reading/unsupported_formats.py`.
 
     `looks_like` should test the top-level members (`reading/top_level_fields.py`), and never rely on text anywhere in
-    the bytes. `read` takes its records from `reading/documents.py`, which opens any file, pipe or compressed stream.
+    the bytes. `read` takes its records from `reading/split_records.py`, which opens any file, pipe or compressed
+    stream.
     """
 
     name: str  # This is stable, because it is the second part of the job keys.

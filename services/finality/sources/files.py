@@ -22,9 +22,9 @@ from finality.sources.declared.paths import Getter, compile_path
 from finality.sources.declared.used_paths import paths_by_type
 from finality.sources.event_rules import RuleSettings, with_rules
 from finality.sources.legacy_series_names import Dependants
-from finality.sources.reading.documents import read_json
 from finality.sources.reading.input_file import InputFile
 from finality.sources.reading.lenient_json import text_of
+from finality.sources.reading.split_records import read_json
 from finality.sources.reading.unsupported_formats import remedy, shown_path
 from finality.sources.registry import SOURCES, build, detect, source_by_name
 from finality.sources.suggesting.matching_preset import preset_advice

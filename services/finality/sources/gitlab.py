@@ -32,9 +32,9 @@ from finality.core.errors import Rejected
 from finality.core.event import ENDED, Event
 from finality.sources.base import NOTHING, Headers, Keys, Mapped, Reading, SourceSettings
 from finality.sources.reading.descriptions import message_of, series_of, url_of, with_placement, with_trigger
-from finality.sources.reading.documents import read_json
-from finality.sources.reading.items import first_members, map_items, rows_of
+from finality.sources.reading.list_entries import first_members, map_items, rows_of
 from finality.sources.reading.payload import clip, count_of, json_value, number_text, object_at, text_at
+from finality.sources.reading.split_records import read_json
 from finality.sources.reading.times import iso
 from finality.sources.reading.unsupported_formats import OtherForm
 

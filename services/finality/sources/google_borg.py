@@ -39,9 +39,9 @@ from finality.core.event import MAX_TIME, Event, phase_rank
 from finality.core.job_key import MAX_KEY_BYTES
 from finality.sources.base import NOTHING, Headers, Keys, Mapped, Reading, SourceSettings
 from finality.sources.reading.descriptions import series_of, with_placement
-from finality.sources.reading.documents import read_lines
 from finality.sources.reading.lenient_json import text_of
 from finality.sources.reading.payload import clip
+from finality.sources.reading.split_records import read_lines
 
 __all__ = ["GoogleBorg"]
 

@@ -11,7 +11,7 @@ from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable
 
 from finality.core.contracts.contract import Contract
-from finality.core.contracts.selectors import SelectorIndex
+from finality.core.contracts.selector_index import SelectorIndex
 from finality.core.event import Event
 from finality.core.job_key import parse_job_key
 from finality.sources.base import Headers, Mapped, Source

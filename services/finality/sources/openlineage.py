@@ -58,7 +58,6 @@ from finality.core.event import MAX_ATTEMPT, MAX_SERIES, Event
 from finality.sources.base import Headers, Keys, Mapped, Reading, SourceSettings
 from finality.sources.reading.cleared_dag_runs import dag_run_of, first_run
 from finality.sources.reading.descriptions import message_of, series_of, with_placement, with_trigger
-from finality.sources.reading.documents import read_json
 from finality.sources.reading.lineage_facets import (
     WANTED,
     is_presumed_failure,
@@ -70,6 +69,7 @@ from finality.sources.reading.lineage_facets import (
 from finality.sources.reading.payload import PartReader, clip, count_of, object_at, text_at
 from finality.sources.reading.rerun_marks import airflow_mark, marked
 from finality.sources.reading.spark_facets import launcher_of, puts_application_in_doubt, spark_error
+from finality.sources.reading.split_records import read_json
 from finality.sources.reading.times import iso, zone_of
 from finality.sources.reading.top_level_fields import members
 from finality.sources.reading.unsupported_formats import OtherForm

@@ -42,8 +42,8 @@ from finality.core.errors import Rejected
 from finality.core.event import ENDED, MAX_TIME, Event
 from finality.sources.base import Headers, Keys, Mapped, Reading, SourceSettings
 from finality.sources.reading.descriptions import message_of, series_of, with_trigger
-from finality.sources.reading.documents import read_json
 from finality.sources.reading.payload import MAX_BYTES, clip, count_of, json_value, number_text, object_at, text_at
+from finality.sources.reading.split_records import read_json
 from finality.sources.reading.times import iso
 from finality.sources.reading.top_level_fields import members
 from finality.sources.reading.unsupported_formats import OtherForm

@@ -9,8 +9,8 @@ from typing import Any, NamedTuple
 
 from finality.core.quorum.snapshot import Snapshot, Unreadable
 from finality.core.quorum.state_topic import CommitRecord
-from finality.verify.refold.accepting import Log, LogRow, Rule, rules_of
 from finality.verify.refold.hashing import digest_of
+from finality.verify.refold.validate_records import Log, LogRow, Rule, rules_of
 
 __all__ = ["Claims", "snapshot_fault"]
 

@@ -18,10 +18,10 @@ from finality.core.quorum.snapshot import Snapshot, Unreadable
 from finality.core.records import Record
 from finality.verify.check_snapshots import Claims, snapshot_fault
 from finality.verify.refold import Refold
-from finality.verify.refold.accepting import Input, Log, LogRow, Rule, rules_of
-from finality.verify.refold.checking import damage_in, difference_of
+from finality.verify.refold.find_first_difference import damage_in, difference_of
 from finality.verify.refold.hashing import stream_of
-from finality.verify.refold.log_walk import HEAD_WINDOW, LogWalk, walk_from_head
+from finality.verify.refold.validate_certified_log import HEAD_WINDOW, LogWalk, walk_from_head
+from finality.verify.refold.validate_records import Input, Log, LogRow, Rule, rules_of
 
 __all__ = ["Run", "Stored", "verify_history"]
 

@@ -20,7 +20,7 @@ from finality.core.log.genesis import decode_genesis
 from finality.core.log.read_entries import LogStart, LogView
 from finality.core.metrics import Figure, by_label
 from finality.core.plurals import counted
-from finality.core.quorum.compare_entries import Comparison
+from finality.core.quorum.compare_learner_entries import Comparison
 from finality.core.quorum.state_topic import CommitRecord
 
 __all__ = ["Learner", "LearnerStart"]

@@ -7,7 +7,7 @@ import tempfile
 from pathlib import Path
 from types import SimpleNamespace
 
-from finality.runtime.failures import FAILURES
+from finality.runtime.failure_alerts import FAILURES
 from promises.configuration import Setup
 from promises.day import Day
 from promises.model import Fault

@@ -4,12 +4,12 @@ import sys
 
 from finality.core.contracts.contract import Contract
 from finality.features.alerts.outbox import grouping, receipts
-from finality.features.alerts.outbox.machine import Outbox
-from finality.features.alerts.rules import problems
-from finality.features.alerts.rules.series_facts import SeriesFacts
+from finality.features.alerts.outbox.state_machine import Outbox
+from finality.features.alerts.rules import misses_from_entries
+from finality.features.alerts.rules.series_run_queries import SeriesFacts
 from finality.features.alerts.silences import Silence
 from finality.features.schedules.timetable import Timetable
-from finality.index.members import Member
+from finality.index.series_members import Member
 from promises.playing import Stage, kinds_in
 from promises.run import stories_of
 from promises.stories.draw import draw_story
@@ -27,7 +27,7 @@ def send_no_updates():
 
 
 def ignore_upstream_runs():
-    problems.upstream_of = lambda *_: []
+    misses_from_entries.upstream_of = lambda *_: []
 
 
 def recover_on_any_success():

@@ -16,7 +16,7 @@ from finality.core.results.output_record import index_of
 from finality.features.topics.catalog_follower import FollowedCatalog
 from finality.features.topics.lag import scopes_of
 from finality.features.topics.service import _Cluster as ExistingTopics
-from finality.host.shared import Shared
+from finality.host.shared_resources import Shared
 from finality.kafka.intake_heartbeat import EVIDENCE_BEAT, BeatReader, IntakeWatch
 from finality.lab.simulation.models.consumer_group import ModelLag
 from finality.lab.simulation.models.network import NetworkLink

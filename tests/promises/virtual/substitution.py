@@ -33,7 +33,7 @@ from finality.features.alerts.smtp_post import Reply
 from finality.features.scripts.background import RETRY_S
 from finality.lab.simulation.models.votes import ModelVoteStore
 from finality.lab.simulation.recover_replica import begin
-from finality.outbound.messages import PossiblySent, Response
+from finality.outbound.http_messages import PossiblySent, Response
 from finality.runtime.run_loop import spare_collector
 from promises.virtual import kafka
 
@@ -121,8 +121,8 @@ def _kafka(installation):
         "reader:KafkaReader": kafka.Reader,
         "appender:KafkaAppender": kafka.Appender,
         "group_reader:KafkaGroupReader": kafka.GroupReader.of_own_topics,
-        "existing_topics:ExistingTopicReader": kafka.GroupReader.of_existing_topics,
-        "existing_topics:visible_topics": kafka.Cluster.visible_topics,
+        "external_topic_reader:ExistingTopicReader": kafka.GroupReader.of_existing_topics,
+        "external_topic_reader:visible_topics": kafka.Cluster.visible_topics,
         "connection:open_consumer": lambda cluster, *_: (kafka.Consumer(cluster), None),
         "connection:open_admin": _refuse,
         "connection:open_producer": _refuse,
@@ -157,7 +157,7 @@ def _threads(installation):
         "runtime.task_thread:repeat": repeat,
         "features.scripts.background:Background": background,
         "features.alerts.sender_thread:SenderThread": _Postman,
-        "features.topics.registry.watch:SchemaWatch": lambda *_: None,  # It only warns about changed schemas.
+        "features.topics.registry.schema_checks:SchemaWatch": lambda *_: None,  # It only warns about changed schemas.
     }
 
 

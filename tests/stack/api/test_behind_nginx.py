@@ -11,7 +11,7 @@ import httpx
 from litestar import Litestar
 
 from finality.api.access.session_routes import session_routes
-from finality.api.http.problems import HANDLERS
+from finality.api.http.error_responses import HANDLERS
 from finality.api.http.serve import Server
 from finality.lab.stack.tcp_ports import choose_ports
 from finality.runtime.telemetry.http_endpoints import Address

@@ -10,7 +10,7 @@ import httpx
 from litestar import Litestar
 from litestar.testing import TestClient
 
-from finality.api.http.problems import HANDLERS
+from finality.api.http.error_responses import HANDLERS
 from finality.api.intake.kafka_producer import Outbox
 from finality.api.intake.routes import intake_routes
 from finality.core.names import Names

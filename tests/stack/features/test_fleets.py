@@ -11,7 +11,7 @@ import grpc
 import pytest
 
 from finality.features.scaling.keda_server import message
-from finality.features.scaling.processes import workers_in
+from finality.features.scaling.local_workers import workers_in
 from finality.lab.stack import Stack
 from finality.lab.stack.tcp_ports import choose_ports
 from support.api.served_site import ServedSite

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from finality.core.errors import Retry
-from finality.kafka.client.existing_topics import ExistingTopicReader
+from finality.kafka.client.external_topic_reader import ExistingTopicReader
 from finality.kafka.client.group_reader import KafkaGroupReader, committed_offset
 from finality.kafka.client.read_to_end import describe
 from support.waiting import until

@@ -21,7 +21,7 @@ from finality.core.quorum.votes import (
     VoteWrite,
 )
 from finality.redis.acl_users import acl_lines, redis_user
-from finality.redis.server import RedisOptions
+from finality.redis.server_connection import RedisOptions
 from finality.redis.vote_store import RedisVoteStore
 from support.servers.ledger_conformance import VOTERS, LedgerConformance, hash_of, owner, see, vote
 from support.servers.redis_servers import RedisServer, flavours

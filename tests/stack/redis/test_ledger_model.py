@@ -25,7 +25,7 @@ from finality.core.quorum.votes import (
     VoteWrite,
     Write,
 )
-from finality.redis.server import RedisOptions, Script
+from finality.redis.server_connection import RedisOptions, Script
 from finality.redis.vote_store import RedisVoteStore, Scripts
 from support.servers.ledger_conformance import VOTERS
 from support.servers.redis_servers import RedisServer, flavours

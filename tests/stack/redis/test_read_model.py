@@ -17,7 +17,7 @@ from finality.core.errors import DependencyError, UsageError
 from finality.core.log.read_entries import LogView
 from finality.core.names import Names
 from finality.core.records import Record
-from finality.core.results.read_model import (
+from finality.core.results.job_table import (
     ReadModelStart,
     decode_checkpoint,
     is_being_begun,
@@ -26,9 +26,9 @@ from finality.core.results.read_model import (
 )
 from finality.redis.acl_users import read_model_lines, redis_user
 from finality.redis.read_model_store import RedisReadModel
-from finality.redis.server import RedisOptions
+from finality.redis.server_connection import RedisOptions
 from finality.redis.vote_store import RedisVoteStore
-from finality.workers.read_model_writer import ReadModelOptions, ReadModelWriter
+from finality.workers.job_table_writer import ReadModelOptions, ReadModelWriter
 from support.cases.workload import Workload, borg_rows
 from support.histories.borg_history import HOME, written
 from support.histories.log_history import MemoryLog, attested_log

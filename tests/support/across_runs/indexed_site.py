@@ -10,7 +10,7 @@ from finality.core.hashing import encode
 from finality.core.job_key import partition_of
 from finality.core.log.read_entries import CertifiedEntry
 from finality.core.records import EVENT, EVIDENCE, TICK
-from finality.features.across_runs.sender import EvidenceSender
+from finality.features.across_runs.evidence_sender import EvidenceSender
 from finality.index.job_batch import JobBatch
 from finality.index.read_index import IndexReader
 from finality.index.tables import open_tables

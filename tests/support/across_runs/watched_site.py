@@ -5,18 +5,18 @@ from __future__ import annotations
 from functools import partial
 from types import SimpleNamespace
 
-from finality.api.http.show_series import series_page
+from finality.api.http.series_responses import series_page
 from finality.core.contracts.contract_set import ContractSet
 from finality.core.names import Names
 from finality.core.records import KIND, Record
 from finality.features.alerts.rules.budgets import Budgets
-from finality.features.alerts.rules.problems import Problems
+from finality.features.alerts.rules.misses_from_entries import Problems
 from finality.features.schedules import checker, input_runs
 from finality.features.schedules.known_runs import has_scheduled_run, known_runs
-from finality.features.schedules.series_slots import SeriesSlots
+from finality.features.schedules.slot_pauses_and_labels import SeriesSlots
 from finality.features.series.overview import Overview, Selection
-from finality.features.series.registry import Registry
-from finality.features.series.upkeep import end_retirements
+from finality.features.series.retirement_and_excuse_expiry import end_retirements
+from finality.features.series.settings_lookup import Registry
 from finality.index.find_series import SeriesQuery
 from support.across_runs.dependent_runs import MINUTE, SECOND, run
 from support.across_runs.indexed_site import IndexedSite

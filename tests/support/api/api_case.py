@@ -15,7 +15,7 @@ from finality.api.backend.notes import NoteStore
 from finality.api.caller_identity import EVERYBODY, Visitor
 from finality.api.http.app import build_app
 from finality.api.http.change_stream import Changes
-from finality.api.http.show_jobs import job_of_change
+from finality.api.http.job_responses import job_of_change
 from finality.core.log.read_entries import CertifiedEntry, LogView
 from finality.index.follow_log import LogFollower
 from finality.index.read_index import IndexReader

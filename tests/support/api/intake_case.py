@@ -7,12 +7,12 @@ from typing import Any
 
 from litestar import Litestar
 
-from finality.api.http.problems import HANDLERS
+from finality.api.http.error_responses import HANDLERS
 from finality.api.http.serve import Server
 from finality.api.intake.admission import Admission
-from finality.api.intake.open_runs import OpenRuns
+from finality.api.intake.ping_pairing import OpenRuns
 from finality.api.intake.rate_buckets import RateBuckets
-from finality.api.intake.records import Sent
+from finality.api.intake.request_to_records import Sent
 from finality.api.intake.routes import intake_routes
 from finality.api.intake.script_routes import script_routes
 from finality.core.errors import DependencyError

@@ -18,7 +18,7 @@ from math import ceil
 from typing import NamedTuple
 
 from finality.core.results.success_rate import Achieved
-from finality.features.scaling.governor import Governor, Limits, Seen
+from finality.features.scaling.decide_fleet_size import Governor, Limits, Seen
 from finality.lab.demo import packaged
 
 __all__ = ["DAY_S", "Day", "Result", "by_contracts", "by_cpu", "by_lag", "day_of_jobs", "played"]

@@ -9,7 +9,7 @@ from finality.api.http.serve import Server
 from finality.api.routes.alerts import alert_routes
 from finality.core.contracts.read_yaml import load_contract
 from finality.core.event import Event
-from finality.features.alerts.rules.problems import Problems
+from finality.features.alerts.rules.misses_from_entries import Problems
 from finality.runtime.telemetry.http_endpoints import Address
 from support.api.alert_case import MINUTE, AlertCase
 from support.api.api_case import ApiCase

@@ -7,10 +7,10 @@ from typing import Any
 
 from finality.core.interfaces import RawRecord, SourcePartition
 from finality.core.records import Record
-from finality.features.actions.action import Action, read_action
+from finality.features.actions.action_file import Action, read_action
 from finality.features.actions.action_request import Order
-from finality.features.actions.limits import Limits
-from finality.features.actions.loop import Executor
+from finality.features.actions.executor_loop import Executor
+from finality.features.actions.rate_limits import Limits
 from finality.features.actions.request_store import Memory
 from finality.features.actions.targets import ExecutionContext, Result, carry_out
 from finality.runtime.service_log import ServiceLog, plain_lines

@@ -5,9 +5,9 @@ from __future__ import annotations
 from finality.core.notes import Notes
 from finality.features.objectives.compliance import compliance_report
 from finality.features.objectives.documents import ReportScope
-from finality.features.objectives.inputs import NotedFacts, ReportInputs
 from finality.features.objectives.report_files import FILES, report_file
-from finality.index.period_jobs import PeriodJobs
+from finality.features.objectives.report_inputs import NotedFacts, ReportInputs
+from finality.index.report_queries import PeriodJobs
 from finality.site.contract_commands import ContractChange, ContractHistory
 
 

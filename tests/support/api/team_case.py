@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from finality.features.alerts.outbox.records import MISSES
+from finality.features.alerts.outbox.miss_records import MISSES
 from finality.features.series.destinations import DESTINATIONS, Choice, Subject
 from finality.settings import ReceiverOptions
 from support.api.alert_case import AlertCase, problem

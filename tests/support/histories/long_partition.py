@@ -8,7 +8,7 @@ from typing import Any
 from finality.core.jobs.fold import Fold
 from finality.core.jobs.state import State
 from finality.core.log.genesis import encode_genesis
-from finality.verify.refold.folding import Folding
+from finality.verify.refold.state_machine import Folding
 from support.histories.small_partition import Partition
 
 SECOND = 10**9

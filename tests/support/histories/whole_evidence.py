@@ -5,9 +5,9 @@ from __future__ import annotations
 import re
 from typing import Any
 
-from finality.verify.refold.describing import LABELS, LONGEST, TEXTS
-from finality.verify.refold.events import ENDED
-from finality.verify.refold.evidence import ATTEMPTS, CONDITIONS, METRICS, PARTS, RIVALS, Claim, Observation, Order
+from finality.verify.refold.job_description import LABELS, LONGEST, TEXTS
+from finality.verify.refold.merge_events import ATTEMPTS, CONDITIONS, METRICS, PARTS, RIVALS, Claim, Observation, Order
+from finality.verify.refold.parse_events import ENDED
 
 __all__ = ["WholeDescription", "WholeEvidence"]
 

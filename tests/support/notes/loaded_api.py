@@ -9,11 +9,11 @@ from finality.core.interfaces import Delivery
 from finality.core.names import Names
 from finality.core.notes import Notes
 from finality.core.results.agent_reports import INTERVENTIONS, Interventions
-from finality.core.results.nodes import NODES, NodeReport
+from finality.core.results.node_reports import NODES, NodeReport
 from finality.features.actions.request_history import ORDERS, Done
 from finality.features.alerts.alert_state import ALERTS, StoredAlert
 from finality.features.alerts.silences import SILENCES, Silence
-from finality.host.notes import NotesHub
+from finality.host.shared_notes_consumer import NotesHub
 from finality.kafka.notes_topic import FollowedNotes
 
 

@@ -15,7 +15,7 @@ from random import Random
 from typing import NamedTuple
 
 from finality.features.placement.engine import Engine
-from finality.features.placement.evidence import Run
+from finality.features.placement.node_performance import Run
 from finality.features.placement.nodes import Use, node_of
 from finality.features.placement.request import Request
 from finality.settings.placement_table import PlacementOptions

@@ -7,7 +7,7 @@ from itertools import count
 import msgspec
 
 from finality.features.placement.engine import Engine
-from finality.features.placement.evidence import Run
+from finality.features.placement.node_performance import Run
 from finality.features.placement.nodes import Use, node_of
 from finality.features.placement.policy import PolicySpec, policy_of
 from finality.features.placement.request import Request

@@ -9,13 +9,13 @@ import msgspec
 
 from finality.api.placement.placer_client import PlacerLink
 from finality.core.errors import Failed
-from finality.features.placement.claims import ClaimAsked
-from finality.features.placement.documents import STATUS, iso_time
-from finality.features.placement.evidence import Run
+from finality.features.placement.claim_documents import ClaimAsked
+from finality.features.placement.decision_documents import STATUS, iso_time
+from finality.features.placement.node_performance import Run
 from finality.features.placement.nodes import Use, node_of
-from finality.features.placer.claims import ClaimsFront
+from finality.features.placer.claim_handler import ClaimsFront
 from finality.features.placer.extender import Extender
-from finality.features.placer.reporting import Reporting
+from finality.features.placer.policy_and_status_sync import Reporting
 from finality.features.placer.server import PlacerServer
 from finality.features.placer.service import routes_of
 from finality.features.placer.shared_state import PlacerState

@@ -74,7 +74,7 @@ SUITES = {
             "kafka/setup/refused_settings.py",
             "kafka/setup/topic_plan.py",
             "runtime/login_watch.py",
-            "redis/server.py",
+            "redis/server_connection.py",
             "redis/redis_service.py",
             "index/postgres/connection.py",
         ),
@@ -102,7 +102,7 @@ SUITES = {
         ("tests/systems/spark",),
         (
             "features/scripts",
-            "api/intake/launched_applications.py",
+            "api/intake/spark_failure_events.py",
             "sources/openlineage.py",
             "sources/reading/spark_facets.py",
             "../../docs/sources/SPARK.md",

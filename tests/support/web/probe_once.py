@@ -5,7 +5,7 @@ from __future__ import annotations
 from concurrent.futures import ThreadPoolExecutor
 
 from finality.core.contracts.contract import contract_of_tree
-from finality.features.alerts.rules.probes import Probes
+from finality.features.alerts.rules.liveness_probes import Probes
 from finality.settings import Context
 
 __all__ = ["probe"]

@@ -8,7 +8,7 @@ import pytest
 
 from finality.index.postgres.connection import Connection
 from finality.redis.redis_service import RedisService
-from finality.redis.server import RedisOptions
+from finality.redis.server_connection import RedisOptions
 from systems.managed.token_provider import OUTAGE, TOKEN_S
 
 

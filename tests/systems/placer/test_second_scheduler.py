@@ -20,7 +20,7 @@ import pytest
 import yaml
 
 from finality.core.notes import note_key
-from finality.core.results.nodes import NODES, NodeReport
+from finality.core.results.node_reports import NODES, NodeReport
 from finality.kafka.notes_topic import SharedNotes
 from support.servers.environments import clean_variables, conda_programs
 from support.systems.daemons import Daemons

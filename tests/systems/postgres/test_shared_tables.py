@@ -11,7 +11,7 @@ import msgspec
 import pytest
 
 from finality.core.errors import Retry
-from finality.index.changes import Change, Mark
+from finality.index.changes_from_entries import Change, Mark
 from finality.index.database import IndexUnusable
 from finality.index.find_series import SeriesQuery
 from finality.index.job_query import JobQuery

@@ -20,8 +20,8 @@ from jgo.config import GlobalSettings
 from jgo.maven import MavenContext
 
 from finality.core.contracts.document import Expect
-from finality.core.contracts.schedule_form import MACROS
-from finality.features.schedules.schedule import fault_of, slots
+from finality.core.contracts.normalize_schedule import MACROS
+from finality.features.schedules.validation_and_slots import fault_of, slots
 from support.engine.installing import install_packages
 from support.systems.drawn_schedules import ZONES, calendar_event, cron_line
 

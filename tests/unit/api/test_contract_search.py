@@ -8,7 +8,7 @@ from contextlib import closing
 import pytest
 
 from finality.api.backend.notes import NoteStore
-from finality.core.results.nodes import NODES, NodeReport
+from finality.core.results.node_reports import NODES, NodeReport
 from finality.options import FleetOptions
 from support.api.gate_case import GateCase
 from support.api.many_contracts import many_contracts

@@ -8,7 +8,7 @@ import msgspec
 import pytest
 
 from finality.api.change_feed import ChangeFeed
-from finality.api.http.show_jobs import job_of_change
+from finality.api.http.job_responses import job_of_change
 from finality.api.operations.monitor_description import _past_miss
 from support.api.api_case import ApiCase
 from support.api.recurring_jobs import current_fold

@@ -26,7 +26,7 @@ from finality.client.operations import Operations
 from finality.core.contracts.read_yaml import MAX_FILE
 from finality.core.errors import Forbidden, UsageError
 from finality.features.alerts.silences import Silence
-from finality.features.folders.documents import read_documents
+from finality.features.folders.read_documents import read_documents
 from finality.features.topics.clusters import is_pattern_allowed
 from finality.formats.document_files import folder_files
 

@@ -6,8 +6,8 @@ from types import SimpleNamespace
 
 import pytest
 
-from finality.api.intake import open_runs
-from finality.api.intake.open_runs import OpenRuns, Started
+from finality.api.intake import ping_pairing
+from finality.api.intake.ping_pairing import OpenRuns, Started
 from finality.core.hashing import encode
 from finality.core.notes import Note, note_key
 from finality.core.records import Record
@@ -23,8 +23,8 @@ class Topic:
         self.reads = 0
         self.now = 1_800_000_000_000 * MS
         clock = SimpleNamespace(monotonic_ns=self.tick, time_ns=self.tick)
-        monkeypatch.setattr(open_runs, "time", clock)
-        monkeypatch.setattr(open_runs, "asyncio", SimpleNamespace(Lock=asyncio.Lock, sleep=self.sleep))
+        monkeypatch.setattr(ping_pairing, "time", clock)
+        monkeypatch.setattr(ping_pairing, "asyncio", SimpleNamespace(Lock=asyncio.Lock, sleep=self.sleep))
 
     def tick(self):
         self.now += MS

@@ -11,16 +11,16 @@ from msgspec.structs import replace
 
 from finality.api.caller_identity import Visitor
 from finality.api.http.change_stream import news_of
-from finality.api.http.shared_slots import SharedSlots
+from finality.api.http.tenant_concurrency_limit import SharedSlots
 from finality.api.routes import exports
 from finality.core.errors import Retry, UsageError
 from finality.core.note_collections import CollectionFull
 from finality.core.notes import Notes
 from finality.core.results.agent_reports import INTERVENTIONS, Interventions
-from finality.core.results.nodes import NODES, NodeReport
+from finality.core.results.node_reports import NODES, NodeReport
 from finality.features.rollouts.commands import stable_of
 from finality.features.topics import apply
-from finality.features.topics.catalog import Applied, Catalog
+from finality.features.topics.source_versions import Applied, Catalog
 from finality.index.job_query import JobQuery
 from support.api.api_case import ApiCase, model_events
 from unit.features.topics.test_source_versions import CONTEXT, version

@@ -16,7 +16,7 @@ from finality.core.errors import UsageError
 from finality.core.hashing import encode
 from finality.core.log.read_entries import CertifiedEntry
 from finality.core.notes import Notes
-from finality.core.results.read_model import latest_entry_of, read_row, row_of
+from finality.core.results.job_table import latest_entry_of, read_row, row_of
 from finality.site.jobs import LatestEntries
 from support.command import Ended, faults_of, finality
 from support.histories.small_partition import BASE, JOB, Partition

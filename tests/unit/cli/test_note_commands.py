@@ -12,7 +12,7 @@ from finality.core.note_collections import CollectionFull
 from finality.core.notes import Notes
 from finality.features.alerts.silences import SILENCES, Silence
 from finality.settings import Context
-from finality.site.audit.notes import noted_changes
+from finality.site.audit.stored_changes import noted_changes
 
 SILENCE = "silence --contract nightly --reason disks"
 

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 from litestar import Litestar
 
-from finality.api.http.problems import HANDLERS
+from finality.api.http.error_responses import HANDLERS
 from finality.api.http.serve import Server
 from finality.api.routes.receivers import receiver_routes
 from finality.cli.serve_settings import LocalSettings

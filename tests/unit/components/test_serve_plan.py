@@ -8,8 +8,8 @@ import sys
 import msgspec
 import pytest
 
-from finality.components.serve.plan import choose_replica, choose_site, select, tasks_of
-from finality.components.serve.role import Kind, Role
+from finality.components.serve.components_by_role import choose_replica, choose_site, select, tasks_of
+from finality.components.serve.site_role import Kind, Role
 from finality.components.table import COMPONENTS
 from finality.core.errors import UsageError
 from finality.core.log.accept_input import Home

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import time
 
-from finality.api.access.lockdown import is_locked
+from finality.api.access.auth_required_marker import is_locked
 from finality.components.stored_state import NOTES, TOPICS, notes_to_restore
 from finality.core.names import Names
 from finality.features.actions.request_store import ALL_ACTIONS, PAUSES

@@ -10,7 +10,7 @@ import pytest
 
 from finality.api.access.tokens import TOKENS
 from finality.core.errors import DependencyError
-from finality.site.audit.notes import noted_changes
+from finality.site.audit.stored_changes import noted_changes
 from support.notes.loaded_api import LoadedApi
 
 

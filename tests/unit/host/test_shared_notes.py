@@ -6,7 +6,7 @@ import pytest
 
 from finality.core.errors import DependencyError
 from finality.core.notes import Notes, note_key
-from finality.host.notes import NotesHub
+from finality.host.shared_notes_consumer import NotesHub
 
 
 class Topic:

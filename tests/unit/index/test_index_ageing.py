@@ -29,9 +29,9 @@ from finality.core.log.read_entries import LogView
 from finality.core.names import Names
 from finality.core.notes import Notes
 from finality.core.quorum.replica import Replica
-from finality.features.objectives import recompute
+from finality.features.objectives import temporary_index
 from finality.features.objectives.documents import LogPosition
-from finality.index import backfill, backlog, follow_log, job_index
+from finality.index import backfill, catch_up_status, follow_log, job_index
 from finality.index.job_index import JobIndex
 from finality.index.job_query import JobQuery
 from finality.index.write_index import IndexWriter
@@ -147,7 +147,7 @@ def test_the_lag_counts_what_is_read_but_not_yet_written(site: Site, tmp_path: P
     """One fetch returns the whole log, as it does after an import."""
     monkeypatch.setattr(follow_log, "_RECORDS", 1_000)
     monkeypatch.setattr(follow_log, "_ENTRIES", 8)
-    monkeypatch.setattr(backlog, "_FAR_ENTRIES", 20)
+    monkeypatch.setattr(catch_up_status, "_FAR_ENTRIES", 20)
     write, seen = IndexWriter.write, []
 
     def watched(*words):
@@ -252,15 +252,15 @@ def test_a_report_is_recomputed_from_a_log_without_a_head(site: Any, tmp_path: P
     site.cut_before(20)
     view = LogView(site.genesis_value, 0, HOME)
     blocks = [entries for record in site.log[:-1] if (entries := view.read(record)) and record.offset >= site.head]
-    monkeypatch.setattr(recompute, "blocks_before", lambda *_: reversed(blocks))
+    monkeypatch.setattr(temporary_index, "blocks_before", lambda *_: reversed(blocks))
     site.name, site.records = "primary", lambda kind, partition, offset: site.log[offset:]
     with index_in(tmp_path) as index:
         catch_up(index)
         report = report_and_files(index.jobs, (10, 100))[0]
-    with recompute.index_up_to(site, report.positions, lambda count: None) as again:
+    with temporary_index.index_up_to(site, report.positions, lambda count: None) as again:
         computed = report_and_files(again, (10, 100))[0]
     assert (computed.contracts, computed.without_contract) == (report.contracts, report.without_contract) != ([], [])
     assert computed.complete_since == report.complete_since != ""
     expired = [LogPosition(partition=0, index=1, chain="")]
-    with pytest.raises(Failed, match="has expired"), recompute.index_up_to(site, expired, lambda count: None):
+    with pytest.raises(Failed, match="has expired"), temporary_index.index_up_to(site, expired, lambda count: None):
         pass

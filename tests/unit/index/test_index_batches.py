@@ -13,9 +13,9 @@ import pytest
 from finality.core.interfaces import End
 from finality.core.log.read_entries import CertifiedEntry
 from finality.index import follow_log, runs, write_schedule
-from finality.index.entry_head import decode_head
 from finality.index.find_runs import RunQuery, find_runs
 from finality.index.packed_entries import unpack
+from finality.index.partial_entry_decoder import decode_head
 from finality.index.tables import open_tables
 from finality.index.write_index import IndexWriter
 from finality.site import log_reader

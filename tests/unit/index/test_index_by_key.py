@@ -10,7 +10,7 @@ import pytest
 
 from finality.core.log.read_entries import CertifiedEntry
 from finality.core.results.job_filter import JobFilter, find_jobs
-from finality.core.results.read_model import latest_entry_of
+from finality.core.results.job_table import latest_entry_of
 from finality.index import jobs_by_key
 from finality.index.jobs_by_key import count_by_origin, first_jobs, newest_first
 from finality.index.read_index import IndexReader

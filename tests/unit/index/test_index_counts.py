@@ -8,11 +8,11 @@ import pytest
 
 from finality.index import find_jobs
 from finality.index.job_query import JobQuery
-from finality.index.members import DAY
 from finality.index.packed_entries import Packer, unpack
 from finality.index.past_entries import period_time
-from finality.index.period_jobs import PeriodJobs
 from finality.index.read_index import IndexReader
+from finality.index.report_queries import PeriodJobs
+from finality.index.series_members import DAY
 from finality.index.tables import open_tables
 from finality.index.write_index import IndexWriter, count_ended
 from support.api.written_runs import HOUR, T0, back_to_form_4, change_of_entry, index_runs, run_entry

@@ -9,7 +9,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from finality.index import packed_entries, site_dictionary
+from finality.index import compression_dictionary, packed_entries
 from finality.index.job_query import JobQuery
 from finality.index.packed_entries import Packer
 from finality.index.read_index import IndexReader
@@ -78,7 +78,7 @@ def test_a_dictionary_has_no_text_of_a_single_run(tmp_path):
 
 def test_an_index_of_form_5_stays_readable_for_the_previous_release_for_six_hours(tmp_path, monkeypatch):
     clock = SimpleNamespace(monotonic=lambda: 0)
-    monkeypatch.setattr(site_dictionary, "time", clock)
+    monkeypatch.setattr(compression_dictionary, "time", clock)
     with closing(open_tables(tmp_path / "i", "h")) as base:
         base.execute("update facts set text = '5' where name = 'form'")
     changes = changes_of(range(1_500))
@@ -98,7 +98,7 @@ def test_an_index_of_form_5_stays_readable_for_the_previous_release_for_six_hour
 @pytest.mark.outside_data
 @pytest.mark.parametrize("release", ["5c6b0b2b", "53d7e4ed"])
 def test_the_index_of_a_release_keeps_its_runs(tmp_path, monkeypatch, outside_data, release):
-    monkeypatch.setattr(site_dictionary, "_ROLLBACK_S", 0)
+    monkeypatch.setattr(compression_dictionary, "_ROLLBACK_S", 0)
     sample = outside_data / "stored" / release
     with tarfile.open(sample / "stack.tgz") as archive:
         members = [member for member in archive if "finality.primary.sqlite" in member.name]

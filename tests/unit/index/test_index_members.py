@@ -16,7 +16,7 @@ from finality.core.log.read_entries import CertifiedEntry
 from finality.core.notes import Notes
 from finality.features.contracts.apply import Applied
 from finality.features.contracts.last_selected import record_selected
-from finality.index import follow_log, split_labels, tables
+from finality.index import contract_version_cache, follow_log, tables
 from finality.index.find_series import SeriesQuery
 from finality.index.job_query import JobQuery
 from finality.index.read_index import IndexReader
@@ -57,10 +57,12 @@ def test_no_entry_is_lost_while_the_contracts_cannot_be_read(tmp_path, monkeypat
     certified = CertifiedEntry(1, 1, 0, json.dumps(entry).encode(), b"", b"", 0, 1, 1, ())
     block = (SimpleNamespace(partition=0, timestamp=1, offset=0), [certified], SimpleNamespace(index=1))
     commands = [SimpleNamespace(command=SimpleNamespace(op="contract", document=split.document))]
-    monkeypatch.setattr(split_labels.ControlTail, "read", Mock(side_effect=[DependencyError("away"), commands]))
+    monkeypatch.setattr(
+        contract_version_cache.ControlTail, "read", Mock(side_effect=[DependencyError("away"), commands])
+    )
     monkeypatch.setattr(follow_log, "LogReader", lambda *_: Mock(poll=Mock(side_effect=[[block], []])))
     monkeypatch.setattr(follow_log, "encode_checkpoint", lambda _: b"")
-    writer = IndexWriter(tables.open_tables(tmp_path / "i", "h"), split_labels.SplitLabels(None))
+    writer = IndexWriter(tables.open_tables(tmp_path / "i", "h"), contract_version_cache.SplitLabels(None))
     with closing(follow_log.LogFollower(writer, {}, None, Mock())) as follower:
         with pytest.raises(DependencyError):
             follower.step()

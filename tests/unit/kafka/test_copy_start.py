@@ -8,7 +8,7 @@ import pytest
 
 from finality.core.errors import DependencyError, IntegrityFault
 from finality.core.records import COPY, CopyMark, Record, encode_copy
-from finality.kafka import copy_start
+from finality.kafka import replication_resume
 
 IGNORED = None  # a record that has no place, such as a repetition
 
@@ -35,13 +35,13 @@ def resume(monkeypatch):
     def read(site, name, partition, first, upto=None):
         return iter(site.records[first:upto])
 
-    monkeypatch.setattr(copy_start, "read_to_end", read)
-    monkeypatch.setattr(copy_start, "start_offsets", lambda site, name, partitions: {0: 0})
-    monkeypatch.setattr(copy_start, "end_offsets", lambda site, name, partitions: {0: len(site.records)})
+    monkeypatch.setattr(replication_resume, "read_to_end", read)
+    monkeypatch.setattr(replication_resume, "start_offsets", lambda site, name, partitions: {0: 0})
+    monkeypatch.setattr(replication_resume, "end_offsets", lambda site, name, partitions: {0: len(site.records)})
 
     def source_offset(source, target):
         sites = (SimpleNamespace(records=records, servers="broker") for records in (source, target))
-        return copy_start.resume_copy(*sites, ("input", "input"), 0, Tail(), 0).source
+        return replication_resume.resume_copy(*sites, ("input", "input"), 0, Tail(), 0).source
 
     return source_offset
 

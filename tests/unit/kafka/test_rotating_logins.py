@@ -20,7 +20,7 @@ from finality.kafka.client.oidc_login import with_oidc_login
 from finality.kafka.client.shared_token import SharedToken, Token
 from finality.kafka.client.switch_interval import SWITCH_INTERVAL, SwitchInterval
 from finality.kafka.client.transaction import _in_doubt
-from finality.runtime.failures import FAILURES
+from finality.runtime.failure_alerts import FAILURES
 from finality.runtime.login_watch import LoginWatch
 
 OWN = {"bootstrap.servers": "127.0.0.1:1"}

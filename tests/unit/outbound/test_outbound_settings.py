@@ -11,7 +11,7 @@ import pytest
 
 from clusters.secured import Authority
 from finality.api.access.code_flow import Attempt, Endpoints, exchanged
-from finality.api.access.issuer import Issuer
+from finality.api.access.oidc_token_validator import Issuer
 from finality.core.errors import DependencyError, UsageError
 from finality.features.actions.action_request import read_order
 from finality.features.actions.http_client import Away

@@ -16,9 +16,9 @@ from pathlib import Path
 import pytest
 
 from clusters.secured import Authority
-from finality.outbound.messages import InvalidRequest, NotSent, PossiblySent, Request, Response
+from finality.outbound.http_messages import InvalidRequest, NotSent, PossiblySent, Request, Response
+from finality.outbound.proxy_and_tls import ENVIRONMENT, Route
 from finality.outbound.request import send
-from finality.outbound.route import ENVIRONMENT, Route
 from support.waiting import PATIENCE_S
 from support.web.raw_servers import ProxyServer, RawServer, loopback_only, response
 
@@ -214,6 +214,6 @@ def test_a_bad_proxy_variable_is_reported_without_its_password(monkeypatch: pyte
 @pytest.mark.slow
 def test_httpx_is_not_imported_before_the_first_request() -> None:
     modules = "finality.cli.main, finality.features.alerts.service, "
-    modules += "finality.features.actions.service, finality.features.alerts.rules.probes"
+    modules += "finality.features.actions.service, finality.features.alerts.rules.liveness_probes"
     program = f"import sys, {modules}; finality.cli.main.command_line(); sys.exit('httpx' in sys.modules)"
     assert subprocess.run([sys.executable, "-c", program], check=False).returncode == 0

@@ -5,9 +5,9 @@ from __future__ import annotations
 import pytest
 from redis.connection import Connection
 
-from finality.core.results.read_model import JobRow
+from finality.core.results.job_table import JobRow
 from finality.redis.read_model_store import _arguments
-from finality.redis.server import Call, Script, _packed
+from finality.redis.server_connection import Call, Script, _packed
 
 
 @pytest.mark.parametrize("is_loaded", [False, True])

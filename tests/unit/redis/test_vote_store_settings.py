@@ -12,7 +12,7 @@ from finality.cli import setup
 from finality.core.errors import UsageError
 from finality.core.names import Names
 from finality.redis.acl_users import acl_lines
-from finality.redis.server import RedisOptions, Server
+from finality.redis.server_connection import RedisOptions, Server
 from finality.redis.vote_store import RedisVoteStore, Scripts
 from support.engine.redis_attempts import users_of
 

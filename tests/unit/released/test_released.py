@@ -75,7 +75,7 @@ def test_an_old_path_is_the_new_module() -> None:
     ("package", "child", "new"),
     [
         ("alerting", "postman", "features.alerts.sender_thread"),
-        ("alerting", "audience", "features.alerts.audience"),
+        ("alerting", "silences", "features.alerts.silences"),
         ("alerting.receivers", "mail", "features.alerts.receivers.mail"),
         ("validator", "service", "components.validator_loop"),
         ("validator.expected", "timetable", "features.schedules.timetable"),

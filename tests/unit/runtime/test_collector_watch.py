@@ -11,8 +11,8 @@ from finality.core.errors import Retry
 from finality.core.notes import Notes
 from finality.features.self_monitoring.checks import check_collectors
 from finality.options import CollectorOptions, KubernetesOptions
-from finality.runtime import collector_watch
-from finality.runtime.collector_watch import CollectorHolds, CollectorWatch, expected_collectors
+from finality.runtime import collector_lag
+from finality.runtime.collector_lag import CollectorHolds, CollectorWatch, expected_collectors
 from finality.site.collector_positions import Position, save_position
 
 BEGIN, SCOPE = 1_800_000_000, "collector:acme/slurm"
@@ -83,7 +83,7 @@ def test_a_collector_whose_process_is_down_raises_the_alert_after_max_lag():
 
 
 def test_a_voter_holds_the_configured_collectors_until_it_has_read_their_positions(monkeypatch):
-    monkeypatch.setattr(collector_watch, "threading", Mock())
+    monkeypatch.setattr(collector_lag, "threading", Mock())
     site, launch, ports = Mock(), Mock(), Mock()
     site.context.topics.allow, launch.shared.context = (), CONTEXT
     _with_watches(site, launch, ports)
@@ -99,7 +99,7 @@ def test_the_watch_reads_the_positions_and_distrusts_an_answer_that_it_cannot_re
     leader.save(0)
     tail = Mock(notes=leader.notes, catch_up=Mock(side_effect=[None, Retry("no broker responds")]))
     for name, stand_in in {"threading": Mock(), "time": Mock(), "NotesTail": Mock(return_value=tail)}.items():
-        monkeypatch.setattr(collector_watch, name, stand_in)
+        monkeypatch.setattr(collector_lag, name, stand_in)
     watch = CollectorWatch(Mock(), lambda: CONTEXT, clock)
     watch._wanted.wait.side_effect = [True, True, False]
     watch._run()

@@ -4,7 +4,7 @@ import pytest
 
 from finality.core.errors import Fenced, IntegrityFault, Retry
 from finality.runtime.failed_items import SetAside
-from finality.runtime.failures import Failures
+from finality.runtime.failure_alerts import Failures
 from finality.runtime.tasks import Task, TaskTable
 from finality.runtime.tenant_queue import in_turns
 

@@ -8,7 +8,7 @@ import pytest
 from finality.core.errors import Rejected
 from finality.features.alerts.service import Alerting
 from finality.options import AlertOptions, PluginOptions, ReceiverOptions
-from finality.plugins.managed import ManagedPlugin
+from finality.plugins.process_pool import ManagedPlugin
 from finality.plugins.registry import PLUGINS
 from finality.sources.base import SourceSettings
 from finality.sources.registry import source_by_name

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from finality.core.results.read_model import read_row
+from finality.core.results.job_table import read_row
 from finality.site.jobs import Coverage, LatestEntries
 
 OLD = b'3,7[12,"SUCCEEDED","SATISFIED","nightly",{},["GAP"]]'

@@ -15,7 +15,7 @@ from finality.core.log.genesis import decode_genesis
 from finality.core.log.read_entries import LogView
 from finality.core.names import Names
 from finality.core.records import GENESIS, KIND, Record
-from finality.site import await_command, log_reader, log_tips
+from finality.site import await_command, log_end_positions, log_reader
 from support.api.api_case import CONTRACT, model_events
 from support.histories.borg_history import HOME
 from support.histories.control_in_memory import KAFKA
@@ -43,13 +43,15 @@ class Site:
         control = ControlLog()
         control.read(Record(0, 0, None, self.genesis_value, ((KIND, GENESIS),)))
         for name, value in {"_known": {}, "_TAIL": TAIL, "_SHORT_TAIL": SHORT_TAIL}.items():
-            monkeypatch.setattr(log_tips, name, value)
-        monkeypatch.setattr(log_tips, "read_control", lambda *_: control)
-        monkeypatch.setattr(log_tips, "last_records", lambda *where: self._read(max(0, len(self.log) - where[-1])))
+            monkeypatch.setattr(log_end_positions, name, value)
+        monkeypatch.setattr(log_end_positions, "read_control", lambda *_: control)
+        monkeypatch.setattr(
+            log_end_positions, "last_records", lambda *where: self._read(max(0, len(self.log) - where[-1]))
+        )
         monkeypatch.setattr(await_command, "start_offsets", lambda *_: {0: 0})
-        for module in (log_tips, await_command):
+        for module in (log_end_positions, await_command):
             monkeypatch.setattr(module, "end_offsets", lambda *_: {0: len(self.log)})
-        for module in (log_tips, await_command, log_reader):
+        for module in (log_end_positions, await_command, log_reader):
             monkeypatch.setattr(module, "read_to_end", self._read)
 
     def _read(self, *where: Any, upto: int | None = None) -> list[Record]:
@@ -64,7 +66,7 @@ class Site:
 
     def cost_of_tip(self: Any, log: list[Record]) -> int:
         self.log, self.fetched = [msgspec.structs.replace(row, offset=at) for at, row in enumerate(log)], 0
-        tip, true = log_tips.tips_of(self)[0], self.true_tip()
+        tip, true = log_end_positions.tips_of(self)[0], self.true_tip()
         assert (tip.index, tip.chain, tip.term, tip.sites) == (true.index, true.chain, true.term, true.sites)
         return int(self.fetched)
 

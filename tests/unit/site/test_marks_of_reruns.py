@@ -15,7 +15,7 @@ import pytest
 from finality.core.event import ORDER_LABEL
 from finality.core.interfaces import RawRecord, SourcePartition
 from finality.core.records import EVENT, Record
-from finality.features.schedules.placeholders import missed_job
+from finality.features.schedules.missed_run_events import missed_job
 from finality.features.schedules.started_runs import BegunRuns, selectors_of
 from finality.options import RedactOptions
 from finality.sources.event_rules import RuleSettings, with_rules

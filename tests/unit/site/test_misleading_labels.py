@@ -15,7 +15,7 @@ from finality.core.log.read_entries import LogView
 from finality.core.quorum.check_saved_state import find_block
 from finality.site.fork.diverged_outcomes import SharedLog, outcomes_behind
 from finality.site.jobs import speaks_of
-from finality.verify.drill_report.history import Partition, Site
+from finality.verify.drill_report.read_site_logs import Partition, Site
 from finality.verify.refold import Refold
 from support.histories.borg_history import HOME, event_records, head, written
 from support.histories.log_history import attested_log

@@ -3,7 +3,7 @@
 import pytest
 
 from finality.core.records import Record
-from finality.site.fork import partition
+from finality.site.fork import partition_reader
 
 
 @pytest.fixture
@@ -16,10 +16,10 @@ def opened(monkeypatch):
             reads.append(upto - first)
             return (Record(0, offset, None, bytes(size), ()) for offset in range(first, upto))
 
-        monkeypatch.setattr(partition, "read_to_end", read)
-        monkeypatch.setattr(partition, "start_offsets", lambda *_: {0: start})
-        monkeypatch.setattr(partition, "end_offsets", lambda *_: {0: end})
-        return partition.KafkaPartition(None, "log", 0), reads
+        monkeypatch.setattr(partition_reader, "read_to_end", read)
+        monkeypatch.setattr(partition_reader, "start_offsets", lambda *_: {0: start})
+        monkeypatch.setattr(partition_reader, "end_offsets", lambda *_: {0: end})
+        return partition_reader.KafkaPartition(None, "log", 0), reads
 
     return open_partition
 

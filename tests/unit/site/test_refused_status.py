@@ -10,7 +10,7 @@ from finality.cli.site_status import judge
 from finality.core.errors import FinalityError
 from finality.kafka.client.errors import translate
 from finality.kafka.client.logins import Logins
-from finality.redis import server
+from finality.redis import server_connection
 from finality.site import status
 
 CONTEXT = SimpleNamespace(site=lambda name: SimpleNamespace(voters=("r1",)))
@@ -44,7 +44,7 @@ def test_a_refusal_by_kafka_is_no_outage(monkeypatch, error, expected):
 
 @pytest.mark.parametrize(("error", "expected"), [(AuthenticationError, (2, True)), (OSError, (3, False))])
 def test_a_refusal_by_redis_is_no_outage(monkeypatch, error, expected):
-    line = str(server.translate(error("no"), "127.0.0.1:1"))
+    line = str(server_connection.translate(error("no"), "127.0.0.1:1"))
     assert result_of(document_after(monkeypatch, DOWN) | {"unreachable": [line]}) == expected
 
 

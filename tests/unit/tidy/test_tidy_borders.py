@@ -71,7 +71,7 @@ THREADS = {
     "kafka/source_lag.py": "asking for the names of all topics blocks, and a leader must not wait",
     "kafka/client/watch.py": "the type of the admin client's answers; nothing is started",
     "runtime/service_log.py": "a lock only: Kafka's client speaks from threads of its own",
-    "runtime/collector_watch.py": "reading the collectors' positions blocks, and a leader must not wait",
+    "runtime/collector_lag.py": "reading the collectors' positions blocks, and a leader must not wait",
     "runtime/snapshot_keeper.py": "copying a whole state must not hold up the reconciler",
     "runtime/serve_grpc.py": "the server answers while the loop waits for Kafka",
     "runtime/telemetry/http_endpoints.py": "answers about a loop must come while that loop hangs",
@@ -80,8 +80,8 @@ THREADS = {
     "features/alerts/service.py": "a lock: one thread delivers while another reports problems",
     "tests/unit/components/test_delivery_thread.py": "a task blocks the validator's loop while alerts are delivered",
     "features/alerts/sender_thread.py": "a receiver of alerts may take its time, and nothing else waits for it",
-    "features/alerts/sender.py": "locks: the validator and the monitor share the sender of a receiver",
-    "api/http/shared_slots.py": "a lock: requests in several threads take and return slots",
+    "features/alerts/rate_limited_sender.py": "locks: the validator and the monitor share the sender of a receiver",
+    "api/http/tenant_concurrency_limit.py": "a lock: requests in several threads take and return slots",
     "api/operations/actions.py": "a lock: of two decisions about one request, the second is rejected",
     "api/operations/series.py": "a lock: two changes to one series must not overwrite each other",
     "api/analysis/pool.py": "requests wait for a free worker process",
@@ -94,7 +94,7 @@ THREADS = {
     "api/http/change_stream.py": "the server's own loop: streams wait for news there",
     "api/http/serve.py": "the server answers while the loop waits for Kafka",
     "index/read_index.py": "a queue of free connections",
-    "api/backend/served.py": "the pool for questions to sites",
+    "api/backend/server_backend.py": "the pool for questions to sites",
     "api/backend/kafka_reachability.py": "a probe of the brokers must not hold up the loop",
     "api/backend/contracts.py": "a lock: requests and the background share one ledger",
     "api/backend/status.py": "the type of the backend's pool",
@@ -103,26 +103,26 @@ THREADS = {
     "api/access/token_routes.py": "a lock: one token is checked and stored at a time",
     "api/routes/receivers.py": "a lock: tests of receivers are limited",
     "api/intake/kafka_producer.py": "the server's own loop: a delivery waits there until Kafka has it",
-    "api/intake/open_runs.py": "a lock: requests that wait together share one read of the notes",
+    "api/intake/ping_pairing.py": "a lock: requests that wait together share one read of the notes",
     "host/active_site.py": "a lock: all components ask the one check",
     "host/host.py": "components start and end on their own threads",
-    "host/notes.py": "a lock: all components share one consumer",
+    "host/shared_notes_consumer.py": "a lock: all components share one consumer",
     "host/runner.py": "each component has a thread, so that one that waits stalls no other",
     "host/watchdog.py": "it must run while a component is stuck",
-    "components/reloading/process.py": "a reload waits for components, and reports go on meanwhile",
-    "components/reloading/reports.py": "a lock: the last report comes from the main thread",
-    "plugins/managed.py": "a lock: several threads call one plugin",
+    "components/reloading/run_process.py": "a reload waits for components, and reports go on meanwhile",
+    "components/reloading/process_status_reports.py": "a lock: the last report comes from the main thread",
+    "plugins/process_pool.py": "a lock: several threads call one plugin",
     "tests/systems/settings/loaded_site.py": "jobs keep arriving while the test changes files",
-    "host/shared.py": "locks: the first component that needs a resource creates it",
+    "host/shared_resources.py": "locks: the first component that needs a resource creates it",
     "index/job_index.py": "one component runs the step while the others wait for its result",
     "features/archive/service.py": "one write can take hours, and the health checks must not wait for it",
     "features/collectors/worker.py": "a poll can wait an hour for a rate limit",
-    "features/actions/loop.py": "orders take as long as their targets",
+    "features/actions/executor_loop.py": "orders take as long as their targets",
     "features/scaling/keda_server.py": "the server's own loop: streams look there for news",
     "features/scaling/service.py": "a question to the site takes seconds",
-    "features/alerts/rules/probes.py": "a probe may take seconds",
+    "features/alerts/rules/liveness_probes.py": "a probe may take seconds",
     "components/validator_tasks.py": "the type of the validator's pool",
-    "runtime/failures.py": "a lock: every component reports its failures here",
+    "runtime/failure_alerts.py": "a lock: every component reports its failures here",
     "components/validator_loop.py": "the pool for probes, and for questions to sites",
     "api/stream/server.py": "the server's own loop: streams wait for news there",
     "client/script_job.py": "the caller's event loop must not wait for a report",
@@ -131,8 +131,8 @@ THREADS = {
     "client/prefect_relay.py": "Prefect's event client is asynchronous",
     "client/airflow.py": "the loop of Airflow's triggerer, which must not wait for an answer",
     "features/placer/shared_state.py": "the lock that makes the placer a single writer",
-    "features/placer/journal.py": "requests wait until a thread has read their claims back",
-    "features/placer/cluster.py": "the count of Pods must stay current while the loop waits for Kafka",
+    "features/placer/claims_journal.py": "requests wait until a thread has read their claims back",
+    "features/placer/cluster_watch.py": "the count of Pods must stay current while the loop waits for Kafka",
     "features/placer/server.py": "schedulers must not wait for the loop",
     "api/placement/policy_routes.py": "a lock: one policy is checked and stored at a time",
     "tests/systems/placer/test_concurrent_claims.py": "32 clients claim at once",
@@ -142,14 +142,14 @@ THREADS = {
     "features/kubernetes/lease.py": "the Lease must be renewed while the leader waits for Kafka",
     "features/kubernetes/webhook.py": "the API server must not wait for the leader's work",
     "features/topics/service.py": "a cluster that does not respond must not delay the others",
-    "features/topics/registry/watch.py": "checking a schema must not delay ingest",
+    "features/topics/registry/schema_checks.py": "checking a schema must not delay ingest",
     "tests/unit/features/topics/interfaces/test_schema_watch.py": "an event holds back the answer of the registry",
     "features/topics/lag.py": "a leader must not wait for the notes topic",
     "features/scripts/delivery.py": "a site that never responds must not keep a report from the other one",
-    "features/scripts/run.py": "an event ends the retries of the start",
+    "features/scripts/reported_run.py": "an event ends the retries of the start",
     "kafka/intake_heartbeat.py": "reading the heartbeats blocks, and a leader must not wait",
     "features/scripts/background.py": "a script must not wait for Finality, or for a slow reader",
-    "verify/parallel.py": "a refold on each core, in processes of their own",
+    "verify/parallel_checks.py": "a refold on each core, in processes of their own",
     "tests/unit/verify/test_parallel_checks.py": "checks that no worker process is left",
     "tests/systems/kubelet/service_network.py": "answers DNS queries and relays connections while the test waits",
     "lab/proxy.py": "bytes pass while its owner does other things",
@@ -242,7 +242,7 @@ def test_the_core_runs_nothing_async() -> None:
 
 def test_the_refold_shares_no_module_with_the_fold() -> None:
     """A proof by the same code proves nothing: of ours, the refold uses itself and the borders to two libraries."""
-    allowed = ("finality.verify.refold", "finality.core.cel", "finality.core.signing")
+    allowed = ("finality.verify.refold", "finality.core.cel", "finality.core.vote_signatures")
     wrong = [
         f"{name_of(path)}: {module}"
         for path in core_files()
@@ -253,7 +253,7 @@ def test_the_refold_shares_no_module_with_the_fold() -> None:
     assert wrong == []
 
 
-@pytest.mark.parametrize("name", ["cel", "signing"])
+@pytest.mark.parametrize("name", ["cel", "vote_signatures"])
 def test_the_borders_to_libraries_know_nothing_else_of_us(name: str) -> None:
     """Fold and refold both stand on them, so nothing of either may hide behind them."""
     modules = set(imports(tree_of(PACKAGE / "core" / f"{name}.py")))

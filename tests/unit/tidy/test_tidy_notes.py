@@ -18,7 +18,7 @@ ALLOWED = {
     "api/access/authenticator.py": {"say"},
     "api/backend/notes.py": {"note_key", "say"},
     "old_names/note_commands.py": {"note_key", "say"},
-    "api/intake/open_runs.py": {"note_key"},
+    "api/intake/ping_pairing.py": {"note_key"},
     "kafka/notes_tail.py": {"note_key"},
 }
 

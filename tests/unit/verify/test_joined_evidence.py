@@ -8,10 +8,10 @@ from random import Random
 
 import pytest
 
-from finality.verify.refold.events import ENDED, STEPS, read_event
-from finality.verify.refold.evidence import Observation
 from finality.verify.refold.hashing import Digests, digest_of
-from finality.verify.refold.jobs import Job
+from finality.verify.refold.job_state import Job
+from finality.verify.refold.merge_events import Observation
+from finality.verify.refold.parse_events import ENDED, STEPS, read_event
 from finality.verify.refold.requirements.contracts import built_in
 from support.histories.whole_evidence import WholeDescription, WholeEvidence
 

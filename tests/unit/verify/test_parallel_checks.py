@@ -11,8 +11,8 @@ from multiprocessing.context import SpawnProcess
 import pytest
 
 from finality.core.errors import Retry
-from finality.verify import parallel
-from finality.verify.parallel import check_all
+from finality.verify import parallel_checks
+from finality.verify.parallel_checks import check_all
 from finality.verify.resource_limits import is_short_of_memory, usable_cores
 from support.histories.shared_checks import check_beside_a_worker
 from support.waiting import until
@@ -20,7 +20,7 @@ from support.waiting import until
 
 @pytest.fixture(autouse=True)
 def _enough_memory(monkeypatch):
-    monkeypatch.setattr(parallel, "is_short_of_memory", lambda: False)
+    monkeypatch.setattr(parallel_checks, "is_short_of_memory", lambda: False)
     before = set(active_children())
     yield
     assert set(active_children()) <= before

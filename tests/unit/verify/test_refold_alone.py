@@ -31,11 +31,11 @@ def test_it_shares_no_module_with_what_it_checks(path: Path) -> None:
     """An error of a shared module would be an error of both."""
     for name in imported(path):
         own = name.startswith("finality.verify.refold")
-        shared = name in ("finality.core.cel", "finality.core.signing")
+        shared = name in ("finality.core.cel", "finality.core.vote_signatures")
         assert own or shared or name.split(".")[0] in sys.stdlib_module_names, name
 
 
-@pytest.mark.parametrize("name", ["cel.py", "signing.py"])
+@pytest.mark.parametrize("name", ["cel.py", "vote_signatures.py"])
 def test_what_it_shares_imports_nothing_of_ours(name: str) -> None:
     """The bindings bring no other module along."""
     binding = Path(str(core.__file__)).parent / name

@@ -6,7 +6,7 @@ import re
 
 from finality.core.quorum import check_saved_state
 from finality.core.quorum.check_saved_state import REASONS
-from finality.workers.reconciler.catch_up import CatchUp, CatchUps, ReplicaStart
+from finality.workers.reconciler.catch_up_progress import CatchUp, CatchUps, ReplicaStart
 
 
 def test_a_first_start_says_that_there_was_no_state_to_go_on_from() -> None:

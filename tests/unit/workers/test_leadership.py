@@ -19,8 +19,8 @@ from finality.core.quorum.votes import LeaderLease, LeaseWrite, PartitionView, V
 from finality.core.records import EVENT, GENESIS, KIND, Record
 from finality.workers.reconciler.leader import Identity, Leadership, Role
 from finality.workers.reconciler.lease import LeaseHolder
-from finality.workers.reconciler.liveness import Liveness
 from finality.workers.reconciler.raise_alerts import Alarms
+from finality.workers.reconciler.reader_liveness import Liveness
 from finality.workers.reconciler.voter_clocks import Clocks
 from support.histories.logs import PRIMARY, VOTERS, two_sites
 

@@ -8,9 +8,9 @@ import pytest
 
 from finality.clock import SystemClock
 from finality.core.log.read_entries import LogView
-from finality.core.results.read_model import Extension, LatestEntry, ReadModelStart, latest_entry_of, read_row
+from finality.core.results.job_table import Extension, LatestEntry, ReadModelStart, latest_entry_of, read_row
 from finality.lab.simulation.models.job_rows import ModelRows
-from finality.workers.read_model_writer import ReadModelOptions, ReadModelWriter
+from finality.workers.job_table_writer import ReadModelOptions, ReadModelWriter
 from support.cases.workload import Workload, borg_rows
 from support.histories.borg_history import HOME, written
 from support.histories.log_history import MemoryLog, attested_log

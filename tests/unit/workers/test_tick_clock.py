@@ -8,7 +8,7 @@ import pytest
 
 from finality.core.quorum.votes import VoterState
 from finality.redis import server_clock
-from finality.redis.server import RedisOptions
+from finality.redis.server_connection import RedisOptions
 from finality.workers.reconciler.tick_clock import TickClock
 from finality.workers.reconciler.voter_clocks import Clocks
 from support.histories.long_partition import DAY, HOUR, MINUTE, SECOND, START, YEAR

@@ -18,9 +18,9 @@ from urllib.parse import quote, quote_plus, unquote, urlencode
 import msgspec
 
 from finality.core.errors import DependencyError, Retry
-from finality.outbound.messages import Request, RequestFailed
+from finality.outbound.http_messages import Request, RequestFailed
+from finality.outbound.proxy_and_tls import Route
 from finality.outbound.request import send
-from finality.outbound.route import Route
 from finality.runtime.service_log import SERVICE_LOG
 from finality.settings import IssuerOptions, is_protected
 

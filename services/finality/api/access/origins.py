@@ -33,7 +33,8 @@ def is_foreign(headers: Mapping[str, str]) -> bool:
 def is_direct(headers: Mapping[str, str]) -> bool:
     """Whether the request is addressed to this machine and shows no sign of a proxy.
 
-    A proxy may add no header of its own, so the server adds `Via` when the connection reveals one (`proxies.py`).
+    A proxy may add no header of its own, so the server adds `Via` when the connection reveals one
+    (`proxy_detection.py`).
     """
     if any(name in _PROXY_HEADERS or name.startswith(_PROXY_PREFIXES) for name in headers):
         return False

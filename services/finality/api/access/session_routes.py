@@ -14,8 +14,8 @@ from litestar.params import JSONBody
 from finality.api.access.authenticator import COOKIE, Gate
 from finality.api.access.origins import is_direct, is_foreign
 from finality.api.caller_identity import Role, Visitor
+from finality.api.http.error_responses import may_answer
 from finality.api.http.options_method import with_options
-from finality.api.http.problems import may_answer
 from finality.api.http.security_schemes import ANYBODY
 
 __all__ = ["SIGNED_IN", "Me", "SignIn", "cookies_of", "is_local", "session_routes"]

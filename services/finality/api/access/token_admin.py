@@ -5,12 +5,12 @@ from __future__ import annotations
 import time
 from collections.abc import Collection, Sequence
 
-from finality.api.access.lockdown import lock
+from finality.api.access.auth_required_marker import lock
 from finality.api.access.tokens import SESSIONS, TOKENS, Grade, Made, Token, make
 from finality.api.access.valid_tokens import Register
 from finality.api.documents.settings import ALL, CreatedToken, TokenList, TokenRequest, TokenRow
 from finality.clock import rfc3339
-from finality.core.contracts.duration_spellings import parse_written_duration
+from finality.core.contracts.parse_durations import parse_written_duration
 from finality.core.errors import UsageError
 from finality.core.job_key import check_tenant
 from finality.core.names import Names

@@ -11,7 +11,7 @@ import threading
 from collections.abc import Callable
 from typing import Any
 
-from finality.api.access.lockdown import is_locked, lock
+from finality.api.access.auth_required_marker import is_locked, lock
 from finality.api.access.tokens import USES, Use
 from finality.api.access.valid_tokens import Register
 from finality.api.backend.notes import NoteStore

@@ -16,9 +16,9 @@ from finality.api.access.authenticator import Gate
 from finality.api.access.token_admin import ExceedsOwnAccess, TokenAdmin, UnknownToken
 from finality.api.documents.settings import CreatedToken, TokenList, TokenRequest
 from finality.api.http.auth_guard import acting_for, doorkeeper, must_be, visitor_of
+from finality.api.http.error_responses import may_answer
 from finality.api.http.options_method import with_options
-from finality.api.http.problems import may_answer
-from finality.core.contracts.duration_spellings import parse_written_duration
+from finality.core.contracts.parse_durations import parse_written_duration
 
 __all__ = ["token_routes"]
 

@@ -16,7 +16,7 @@ import msgspec
 
 from finality.core.note_collections import Collection, Expiry, after_days
 from finality.features.alerts.notification import iso
-from finality.site.audit.notes import audited_as
+from finality.site.audit.stored_changes import audited_as
 
 __all__ = [
     "GRADES",

@@ -11,8 +11,8 @@ from finality.api.caller_identity import Visitor
 from finality.api.documents import Rehearsal, RehearsalAsked, RehearsedJob
 from finality.api.http.limits import REHEARSED
 from finality.core.contracts.contract import Contract, Fault
+from finality.core.contracts.kubernetes_resources import TenantOf
 from finality.core.contracts.read_yaml import load_contracts
-from finality.core.contracts.resource_form import TenantOf
 from finality.core.error_line import error_line
 from finality.core.errors import Forbidden, UsageError
 from finality.features.contracts.admission import faults_alone
@@ -21,7 +21,7 @@ from finality.features.contracts.dry_run_notes import left_out_of_files, objecti
 from finality.features.contracts.preview import preview
 from finality.features.contracts.spark_warning import spark_notes, spark_runs_in
 from finality.features.contracts.stored_runs import Effort, period_of
-from finality.index.misses import miss_of_result
+from finality.index.miss_definition import miss_of_result
 from finality.index.read_index import IndexReader
 from finality.sources.event_rules import RuleSettings
 from finality.sources.files import FileRecords

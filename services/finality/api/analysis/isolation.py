@@ -7,8 +7,8 @@ from functools import partial
 from pkgutil import resolve_name
 from typing import Any
 
-from finality.api.analysis.documents import run_comparison, try_parsing
 from finality.api.analysis.pool import InProcess
+from finality.api.analysis.worker_file_tasks import run_comparison, try_parsing
 from finality.api.backend.backend import Backend
 from finality.api.backend.freshness import Freshness
 from finality.api.declarations.folders import compare_folder

@@ -7,15 +7,15 @@ from collections.abc import Callable
 from functools import cached_property
 from typing import NamedTuple, TypeVar
 
-from finality.api.backend.commands import CommandStore
 from finality.api.backend.contracts import ContractStore
+from finality.api.backend.control_commands import CommandStore
 from finality.api.backend.notes import DirectNoteStore, NoteStore
 from finality.api.backend.runs import RunStore
 from finality.api.backend.status import StatusStore
 from finality.clock import NS_PER_MS
 from finality.features.causes.report import MOST_RUNS
-from finality.features.placement.documents import Placement
-from finality.features.placement.history import placements_of
+from finality.features.placement.decision_documents import Placement
+from finality.features.placement.past_decisions import placements_of
 from finality.settings import Context
 from finality.site.active_site import leading_site
 from finality.site.open_site import OpenSite, open_site

@@ -11,13 +11,13 @@ from functools import cached_property, partial
 from typing import Any, NoReturn, TypeVar
 
 from finality.api.backend.freshness import Freshness
-from finality.api.nodes.summaries import SUMMARIES_OF_JOB
+from finality.api.nodes.usage_summaries import SUMMARIES_OF_JOB
 from finality.core.errors import UsageError
 from finality.core.names import Names
 from finality.core.note_collections import Collection, Derived, Index, Write
 from finality.core.notes import Notes, note_key
 from finality.core.results.agent_reports import INTERVENTIONS, Interventions
-from finality.core.results.nodes import NODES, NodeReport
+from finality.core.results.node_reports import NODES, NodeReport
 from finality.features.actions.known_actions import KnownActions, actions_in
 from finality.features.actions.request_history import ORDERS, Done, with_decisions
 from finality.features.alerts.acknowledgements import ACKNOWLEDGEMENTS, Acknowledgement
@@ -27,9 +27,9 @@ from finality.features.redaction.records import redacted_in
 from finality.features.rollouts.status import CONSUMERS, MEASUREMENTS, RolloutNotes
 from finality.features.scaling.decisions import DECISIONS, FLEETS, Decision, FleetState, decisions_in
 from finality.features.schedules.expected_runs import TIMETABLES, Decided
-from finality.features.series.registry import Registry
-from finality.features.topics.catalog import VERSIONS, Catalog, catalog_of
+from finality.features.series.settings_lookup import Registry
 from finality.features.topics.clusters import is_allowed
+from finality.features.topics.source_versions import VERSIONS, Catalog, catalog_of
 from finality.kafka.client.connection import KafkaSettings
 from finality.kafka.notes_topic import SharedNotes, read_notes
 from finality.settings import Context

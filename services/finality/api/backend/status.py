@@ -12,8 +12,8 @@ from finality.api.backend.freshness import Freshness, report_stale
 from finality.api.backend.notes import NoteStore
 from finality.core.errors import FinalityError
 from finality.core.results.dead_letter import Letter
-from finality.features.topics.catalog import Catalog
 from finality.features.topics.existing_topics import ExistingTopics
+from finality.features.topics.source_versions import Catalog
 from finality.kafka.client.connection import KafkaSettings
 from finality.kafka.client.connection_check import greet
 from finality.kafka.replay_dead_letters import Sent, reoffer, source_topics
@@ -21,8 +21,8 @@ from finality.runtime.cached_results import PATIENCE_S, KeptAnswer
 from finality.settings import Context
 from finality.site.dead_letters import letters_of
 from finality.site.fork import takeovers_of
-from finality.site.lag import lag_of
 from finality.site.open_site import OpenSite, open_site
+from finality.site.replication_lag import lag_of
 from finality.site.roles import statuses_of
 
 __all__ = ["DeadLetterTopics", "FollowedStatusStore", "StatusStore"]

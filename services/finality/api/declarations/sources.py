@@ -5,7 +5,7 @@ from typing import Annotated, TypedDict
 import msgspec
 
 from finality.api.declarations.operation import operation
-from finality.features.topics.catalog import Version
+from finality.features.topics.source_versions import Version
 from finality.formats.document_files import DocumentFiles
 
 __all__ = [

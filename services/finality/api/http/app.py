@@ -12,7 +12,7 @@ from litestar.openapi.plugins import JsonRenderPlugin
 from litestar.openapi.spec import Components, Server
 
 from finality.api.access.session_routes import SignIn
-from finality.api.backend.served import ServedBackend
+from finality.api.backend.server_backend import ServedBackend
 from finality.api.caller_identity import Access
 from finality.api.declarations.operation import all_operations
 from finality.api.documents import (
@@ -25,9 +25,9 @@ from finality.api.documents import (
 )
 from finality.api.documents.settings import ReceiverTestRequest, TokenRequest
 from finality.api.http.auth_guard import doorkeeper
-from finality.api.http.key_paths import KeyPaths
+from finality.api.http.error_responses import HANDLERS
+from finality.api.http.job_key_routing import KeyPaths
 from finality.api.http.limits import BODY
-from finality.api.http.problems import HANDLERS
 from finality.api.http.security_schemes import SCHEMES, VISITORS
 from finality.api.http.stale_header import StaleHeader
 from finality.api.nodes.routes import node_routes
@@ -41,12 +41,12 @@ from finality.api.routes.contract_search import contract_search_routes
 from finality.api.routes.contracts import contract_routes
 from finality.api.routes.downloads import download_routes
 from finality.api.routes.drills import drill_routes
-from finality.api.routes.expected import expected_routes
+from finality.api.routes.expected_runs import expected_routes
 from finality.api.routes.exports import export_routes
+from finality.api.routes.features_in_use import navigation_routes
 from finality.api.routes.forecasts import forecast_routes
 from finality.api.routes.job import job_routes
 from finality.api.routes.jobs import jobs_routes
-from finality.api.routes.navigation import navigation_routes
 from finality.api.routes.objectives import document_formats, objective_routes
 from finality.api.routes.operations import operation_routes
 from finality.api.routes.pages import page_routes
@@ -55,7 +55,7 @@ from finality.api.routes.series import series_routes
 from finality.api.routes.sites import site_routes
 from finality.api.routes.streams import stream_routes
 from finality.api.routes.summary import summary_routes
-from finality.features.placement.claims import ClaimAsked
+from finality.features.placement.claim_documents import ClaimAsked
 from finality.features.placement.policy import PolicyConstraints, PreemptibleFallback, TopologyAware
 
 __all__ = ["ROOT", "build_app"]

@@ -13,8 +13,8 @@ from litestar.exceptions import NotAuthorizedException, PermissionDeniedExceptio
 from litestar.handlers.base import BaseRouteHandler
 
 from finality.api.caller_identity import Access, Role, Visitor
+from finality.api.http.error_responses import VISITOR
 from finality.api.http.limits import Rate
-from finality.api.http.problems import VISITOR
 from finality.api.operations.caller import Caller
 from finality.core.errors import DependencyError
 from finality.site.audit.actor import acting_as

@@ -23,7 +23,7 @@ import msgspec
 from finality.api.caller_identity import Visitor
 from finality.api.documents import Job
 from finality.api.http.limits import STREAMS
-from finality.api.http.shared_slots import SharedSlots
+from finality.api.http.tenant_concurrency_limit import SharedSlots
 
 __all__ = ["AT_ONCE", "Changes", "Missed", "News", "news_of", "stream_of"]
 

@@ -12,7 +12,7 @@ import sys
 import time
 from collections.abc import Mapping
 from contextlib import suppress
-from typing import Any
+from typing import Any, cast
 
 from uvicorn.protocols.http.h11_impl import H11Protocol
 
@@ -33,7 +33,7 @@ class TimedProtocol(H11Protocol):
     def data_received(self, data: bytes) -> None:
         """Record the arrival time of a ping. Other requests skip the system call."""
         super().data_received(data)
-        scope = self.scope or {}
+        scope = cast("dict[str, Any]", self.scope or {})
         path = scope.get("path", "")
         if _KEY not in scope and ("/ping/" in path or "/hc/" in path):
             scope[_KEY] = time.time_ns() - _waited_ns(self.transport.get_extra_info("socket"))

@@ -12,7 +12,7 @@ from typing import Any
 
 import uvicorn
 
-from finality.api.access.proxies import MarkProxied
+from finality.api.access.proxy_detection import MarkProxied
 from finality.api.http.limits import OPERATIONS
 from finality.api.http.ping_arrival_time import TimedProtocol
 from finality.core.errors import UsageError

@@ -8,7 +8,7 @@ from typing import Any
 
 from finality.api.backend.freshness import track_staleness
 from finality.api.documents import STALE_HEADER
-from finality.api.http.problems import VISITOR
+from finality.api.http.error_responses import VISITOR
 
 __all__ = ["StaleHeader"]
 

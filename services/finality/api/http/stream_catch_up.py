@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from finality.api.documents import Job
 from finality.api.http.change_stream import AT_ONCE
-from finality.api.http.show_jobs import job_of
+from finality.api.http.job_responses import job_of
 from finality.index.read_index import IndexReader
 
 __all__ = ["MissedJobs"]

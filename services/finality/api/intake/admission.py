@@ -23,11 +23,11 @@ from finality.api.http.limits import Rate
 from finality.api.intake.bodies import TooLarge
 from finality.api.intake.kafka_producer import Outbox
 from finality.api.intake.rate_buckets import RateBuckets
-from finality.api.intake.records import Foreign, Sent
+from finality.api.intake.request_to_records import Foreign, Sent
 from finality.core.errors import DependencyError, Rejected, UsageError
 from finality.core.note_collections import Write
 from finality.core.records import ADMITTED
-from finality.site.audit.senders import signer
+from finality.site.audit.sender_signatures import signer
 
 __all__ = ["Admission", "refusals"]
 

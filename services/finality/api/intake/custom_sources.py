@@ -7,12 +7,12 @@ from time import time_ns
 
 from finality.api.caller_identity import Visitor
 from finality.api.intake.bodies import MAX_EVENTS, cloudevent_headers
-from finality.api.intake.records import BATCH, Foreign, Sent, values_in
+from finality.api.intake.request_to_records import BATCH, Foreign, Sent, values_in
 from finality.core.errors import Rejected, UsageError
 from finality.core.event import encode_event
 from finality.core.log.genesis import FOLD_VERSIONS
-from finality.features.topics.catalog import Catalog
 from finality.features.topics.mapper import Mapper
+from finality.features.topics.source_versions import Catalog
 from finality.settings import Context
 from finality.sources.declared.mapping import Declared
 

@@ -14,7 +14,7 @@ from typing import NamedTuple
 
 from litestar.concurrency import sync_to_thread
 
-from finality.api.intake.records import Sent
+from finality.api.intake.request_to_records import Sent
 from finality.core.errors import DependencyError, FinalityError, Rejected, Retry
 from finality.core.job_key import partition_of
 from finality.core.names import Names

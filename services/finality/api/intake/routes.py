@@ -16,20 +16,20 @@ from litestar.params import FromPath, FromQuery
 
 from finality.api.access.authenticator import Gate
 from finality.api.documents import Problem
-from finality.api.http.problems import PROBLEM, may_answer
+from finality.api.http.error_responses import PROBLEM, may_answer
 from finality.api.http.security_schemes import SENDERS
 from finality.api.intake.admission import Admission, refusals
 from finality.api.intake.bodies import BODY, gunzip
 from finality.api.intake.custom_sources import DeclaredIntake
 from finality.api.intake.kafka_producer import Outbox
 from finality.api.intake.rate_buckets import RateBuckets
-from finality.api.intake.records import JSON, LINES, records_in
+from finality.api.intake.request_to_records import JSON, LINES, records_in
 from finality.api.intake.webhook_signatures import is_signed
 from finality.clock import SystemClock
 from finality.core.names import Names
 from finality.core.records import HISTORY
 from finality.kafka.client.connection import KafkaSettings
-from finality.kafka.other_sites import KafkaOtherSites
+from finality.kafka.remote_control_topics import KafkaOtherSites
 from finality.settings import Context
 from finality.sources.base import SourceSettings
 from finality.sources.for_tenant import TenantSources

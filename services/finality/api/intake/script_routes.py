@@ -22,22 +22,22 @@ from litestar.handlers import HTTPRouteHandler
 from litestar.params import FromQuery
 
 from finality.api.caller_identity import Visitor
+from finality.api.http.error_responses import may_answer
 from finality.api.http.options_method import with_options
 from finality.api.http.ping_arrival_time import arrival_of
-from finality.api.http.problems import may_answer
 from finality.api.http.security_schemes import SENDERS
 from finality.api.intake.admission import Admission, refusals
 from finality.api.intake.bodies import BODY
-from finality.api.intake.launched_applications import application_records, has_failed_application, query_ending
-from finality.api.intake.open_runs import OpenRuns, Started
+from finality.api.intake.ping_pairing import OpenRuns, Started
 from finality.api.intake.routes import Accepted, body_of
 from finality.api.intake.script_runs import RUN_ID, ScriptReport, record_of
+from finality.api.intake.spark_failure_events import application_records, has_failed_application, query_ending
 from finality.core.error_excerpt import end_with_error, tail_of
 from finality.core.error_line import without_colours
 from finality.core.event import MAX_MESSAGE
 from finality.core.job_key import tenant_fault
 from finality.core.scrubber import Scrubber
-from finality.features.scripts.run import check_name
+from finality.features.scripts.reported_run import check_name
 from finality.sources.event_rules import EventRules, RuleSettings
 
 __all__ = ["script_routes"]

@@ -7,11 +7,11 @@ from typing import Annotated, Literal
 
 import msgspec
 
-from finality.api.intake.records import Sent
+from finality.api.intake.request_to_records import Sent
 from finality.core.errors import Rejected, UsageError
 from finality.core.event import DELAYED, ORDER_LABEL, UNREADABLE, Event, check_event, encode_event
 from finality.core.job_key import job_key
-from finality.features.scripts.run import check_labels, check_name
+from finality.features.scripts.reported_run import check_labels, check_name
 
 __all__ = ["RUN_ID", "ScriptReport", "record_of", "script_key"]
 

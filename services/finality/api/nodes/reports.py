@@ -8,11 +8,11 @@ from collections.abc import Collection, Iterator
 from msgspec.structs import replace
 
 from finality.api.backend.freshness import Freshness
-from finality.api.backend.served import ServedBackend
+from finality.api.backend.server_backend import ServedBackend
 from finality.api.caller_identity import Visitor
-from finality.api.intake.records import Sent
-from finality.api.nodes.matching import find_job
-from finality.api.nodes.summaries import PEAK, combined
+from finality.api.intake.request_to_records import Sent
+from finality.api.nodes.match_reported_jobs import find_job
+from finality.api.nodes.usage_summaries import PEAK, combined
 from finality.core.contracts.contract import Contract
 from finality.core.contracts.quantity import parse_duration
 from finality.core.event import ENDED, Event, encode_event
@@ -27,7 +27,7 @@ from finality.core.results.agent_reports import (
     JobReport,
     interventions_id,
 )
-from finality.core.results.nodes import NODES, NodeReport
+from finality.core.results.node_reports import NODES, NodeReport
 from finality.index.runs import Run
 from finality.runtime.service_log import SERVICE_LOG
 

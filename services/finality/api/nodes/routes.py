@@ -14,17 +14,17 @@ from litestar.exceptions import ClientException
 from litestar.handlers import HTTPRouteHandler
 from litestar.params import Parameter
 
-from finality.api.backend.served import ServedBackend
+from finality.api.backend.server_backend import ServedBackend
 from finality.api.caller_identity import Visitor
 from finality.api.http.auth_guard import visitor_of
-from finality.api.http.problems import may_answer
+from finality.api.http.error_responses import may_answer
 from finality.api.http.security_schemes import SENDERS
 from finality.api.http.timestamps import time_of_ms
 from finality.api.intake.admission import Admission
 from finality.api.intake.routes import body_of
 from finality.api.nodes.reports import take_report
 from finality.core.results.agent_reports import Action, AgentReport, JobAnswer
-from finality.core.results.nodes import NodeReport, Pressure
+from finality.core.results.node_reports import NodeReport, Pressure
 
 __all__ = ["agent_routes", "node_routes"]
 

@@ -17,7 +17,7 @@ from finality.features.actions.request_store import ALL_ACTIONS, PAUSES, pause_o
 from finality.features.actions.request_store import Pause as StoredPause
 from finality.settings.scrubbing import scrub
 from finality.site.audit.actor import is_verified
-from finality.site.audit.notes import record_change
+from finality.site.audit.stored_changes import record_change
 
 __all__ = [
     "action_request_document",

@@ -17,14 +17,14 @@ from finality.api.documents import Acknowledged
 from finality.api.http.timestamps import time_of_ms
 from finality.api.operations.caller import Caller, implements, requires
 from finality.api.operations.jobs import find_run
-from finality.core.contracts.duration_spellings import parse_written_duration
 from finality.core.contracts.glob import Glob
+from finality.core.contracts.parse_durations import parse_written_duration
 from finality.core.errors import Forbidden, NotFound, UsageError
 from finality.features.alerts.acknowledgements import ACKNOWLEDGEMENTS, Acknowledgement
 from finality.features.alerts.checkpoints import position_of
 from finality.features.alerts.explain_notifications import JobNotifications, notifications_of
 from finality.features.alerts.listing import Listed, alert_row
-from finality.features.alerts.outbox.records import CLOSINGS
+from finality.features.alerts.outbox.miss_records import CLOSINGS
 from finality.features.alerts.request_validation import check_silence, closing_of, exactly
 from finality.features.alerts.silences import SILENCES, Silence
 from finality.features.alerts.try_receivers import Tried, try_receivers

@@ -10,9 +10,9 @@ from finality.api.operations.caller import Caller, ShowProgress, requires
 from finality.api.operations.contracts import visible_contracts
 from finality.core.contracts.contract import Contract
 from finality.core.errors import DependencyError, NotFound
+from finality.features.causes.critical_path_graph import explain
 from finality.features.causes.documents import CauseReport, Explanation
 from finality.features.causes.from_index import entries_of
-from finality.features.causes.graph import explain
 from finality.features.causes.report import counted_runs, report_of
 from finality.features.contracts.documents import Suggestions
 from finality.features.contracts.stored_runs import Effort, Period, period_of

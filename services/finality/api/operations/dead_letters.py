@@ -21,7 +21,7 @@ from finality.api.operations.caller import Caller, implements
 from finality.clock import MS_PER_S
 from finality.core.errors import NotFound, UsageError
 from finality.core.results.dead_letter import Letter, codes_of, place_of, raw_headers, remedy, ways_out
-from finality.site.audit.notes import record_change
+from finality.site.audit.stored_changes import record_change
 from finality.sources.registry import NAMED, source_by_name
 
 __all__ = ["list_dead_letters", "replay_dead_letters", "show_dead_letter", "topic_name", "visible_dead_letters"]

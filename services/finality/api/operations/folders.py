@@ -14,8 +14,8 @@ from finality.api.operations.sources import check_remote_sources
 from finality.core.errors import UsageError
 from finality.core.notes import Notes
 from finality.core.plurals import counted
-from finality.features.folders.documents import Documents, read_documents
 from finality.features.folders.plan import Plan
+from finality.features.folders.read_documents import Documents, read_documents
 from finality.features.kubernetes.owners import owners_in
 from finality.formats.document_files import DocumentFiles
 

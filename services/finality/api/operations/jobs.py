@@ -32,15 +32,15 @@ from finality.core.log.commands import CommandRecord
 from finality.core.log.read_entries import CertifiedEntry
 from finality.core.plurals import counted
 from finality.core.results.job_filter import FoundJob
-from finality.core.results.read_model import latest_entry_of
+from finality.core.results.job_table import latest_entry_of
 from finality.features.actions.known_actions import actions_in
-from finality.features.actions.reruns import rerun_command
+from finality.features.actions.manual_rerun import rerun_command
 from finality.features.series.documents import excuse_document
 from finality.features.series.records import Excuse
-from finality.features.series.registry import Registry
+from finality.features.series.settings_lookup import Registry
 from finality.index.redaction import hide_fields, proof_text
 from finality.index.runs import Run
-from finality.index.waiting import waits_for, with_pending_miss
+from finality.index.waiting_reasons import waits_for, with_pending_miss
 from finality.site.await_command import Answers
 
 __all__ = [

@@ -8,12 +8,12 @@ from finality.clock import rfc3339
 from finality.core.contracts.quantity import format_duration
 from finality.core.error_line import error_line
 from finality.core.plurals import counted
+from finality.features.alerts.run_description import what_happened, what_missed
 from finality.features.alerts.tenant_receivers import routable
-from finality.features.alerts.wording import what_happened, what_missed
 from finality.features.contracts.documents import Suggestion
 from finality.features.contracts.suggest import Proposal
-from finality.features.schedules.schedule import next_slots
-from finality.features.self_monitoring.presence import has_receivers
+from finality.features.schedules.validation_and_slots import next_slots
+from finality.features.self_monitoring.monitor_liveness import has_receivers
 from finality.features.series.destinations import allowed
 from finality.index.runs import Run
 

@@ -17,7 +17,7 @@ from finality.api.operations.contracts import store_contracts, visible_contracts
 from finality.api.operations.monitor_description import describe_monitor
 from finality.api.operations.series import current_overview, editor_for, series_tenant
 from finality.core.contracts.contract import Contract
-from finality.core.contracts.selectors import SelectorIndex
+from finality.core.contracts.selector_index import SelectorIndex
 from finality.core.errors import DependencyError, NotFound, UsageError
 from finality.core.job_key import parse_job_key
 from finality.features.contracts.stored_runs import Effort, Period, period_of

@@ -9,11 +9,11 @@ from finality.api.declarations import open_jobs as declared
 from finality.api.declarations.open_jobs import ClosedJobs, JobLimit, SilentJob
 from finality.api.operations.caller import Caller, implements
 from finality.clock import NS_PER_S
-from finality.core.contracts.duration_spellings import parse_written_duration
+from finality.core.contracts.parse_durations import parse_written_duration
 from finality.core.errors import Rejected, UsageError
 from finality.core.job_key import check_tenant, job_key, partition_of
 from finality.core.jobs.ageing.tenant_limits import share_of
-from finality.core.results.open_jobs import OpenJob, close_batches, describe_job, silent_jobs
+from finality.core.results.jobs_to_close import OpenJob, close_batches, describe_job, silent_jobs
 from finality.site.open_jobs.commands import close_batch, limits_of, require_version_3, set_limit
 from finality.site.open_jobs.current_state import current_state
 from finality.site.open_site import OpenSite

@@ -8,12 +8,12 @@ from contextlib import contextmanager
 from finality.api.backend.backend import Backend
 from finality.api.operations.caller import Caller
 from finality.clock import NS_PER_S
-from finality.features.alerts.outbox.notified import notices_in
+from finality.features.alerts.outbox.receipts_for_report import notices_in
 from finality.features.objectives.compliance import compliance_report
 from finality.features.objectives.documents import ReportScope
-from finality.features.objectives.inputs import NotedFacts, ReportInputs
 from finality.features.objectives.report_files import Format, report_file
-from finality.index.period_jobs import PeriodJobs, Span
+from finality.features.objectives.report_inputs import NotedFacts, ReportInputs
+from finality.index.report_queries import PeriodJobs, Span
 from finality.site.contract_commands import ContractHistory
 
 __all__ = ["open_report"]

@@ -9,7 +9,7 @@ from finality.api.declarations.rollouts import AbortedRollout, PlannedRollout, P
 from finality.api.operations.caller import Caller, implements
 from finality.clock import NS_PER_S
 from finality.core.contracts.contract import Contract
-from finality.core.contracts.duration_spellings import parse_written_duration
+from finality.core.contracts.parse_durations import parse_written_duration
 from finality.core.errors import NotProcessed, UsageError
 from finality.features.contracts.admission import admit
 from finality.features.contracts.files import load

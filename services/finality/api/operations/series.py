@@ -9,7 +9,7 @@ from finality.api.backend.backend import Backend
 from finality.api.backend.freshness import Freshness
 from finality.api.declarations import series as declared
 from finality.api.documents import SeriesPage
-from finality.api.http.show_series import series_page
+from finality.api.http.series_responses import series_page
 from finality.api.operations.caller import Caller, implements, requires
 from finality.core.contracts.contract_set import ContractSet
 from finality.core.errors import DependencyError, NotFound, UsageError

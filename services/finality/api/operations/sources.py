@@ -14,10 +14,10 @@ from finality.api.declarations.sources import SourceChange, SourceGap, Suggested
 from finality.api.operations.caller import Caller, implements
 from finality.core.errors import Forbidden, NotFound, UsageError
 from finality.features.topics.apply import Change, apply_changes
-from finality.features.topics.catalog import Applied, Version
 from finality.features.topics.clusters import clusters_of, is_allowed, is_pattern_allowed
 from finality.features.topics.missing_offsets import require_visible
 from finality.features.topics.samples import sample_topic
+from finality.features.topics.source_versions import Applied, Version
 from finality.formats.document_files import DocumentFiles
 from finality.site.close_gap import close_gap
 from finality.sources.declared.document import SourceDocument, encode_document, read_source_documents

@@ -11,12 +11,12 @@ import msgspec
 
 from finality.core.errors import Failed, Retry, UsageError
 from finality.core.names import Names
-from finality.features.placement.documents import Placement
-from finality.features.placement.history import placements_of, recent_placements
+from finality.features.placement.decision_documents import Placement
+from finality.features.placement.past_decisions import placements_of, recent_placements
 from finality.kafka.client.connection import KafkaSettings
-from finality.outbound.messages import Request, RequestFailed
+from finality.outbound.http_messages import Request, RequestFailed
+from finality.outbound.proxy_and_tls import Route
 from finality.outbound.request import send
-from finality.outbound.route import Route
 from finality.settings import Context
 
 __all__ = ["PlacerLink"]

@@ -14,14 +14,13 @@ from litestar.handlers import HTTPRouteHandler
 from litestar.params import JSONBody, Parameter
 
 from finality.api.backend.freshness import Freshness
-from finality.api.backend.served import ServedBackend
+from finality.api.backend.server_backend import ServedBackend
 from finality.api.http.auth_guard import acting_for, visitor_of
+from finality.api.http.error_responses import may_answer
 from finality.api.http.options_method import with_options
-from finality.api.http.problems import may_answer
 from finality.api.placement.routes import operator_of
 from finality.api.routes.jobs import Word
 from finality.core.errors import UsageError
-from finality.features.placement.admission import LIMIT_S, admit_policies, capacity_in
 from finality.features.placement.policy import (
     POLICIES,
     Policy,
@@ -31,6 +30,7 @@ from finality.features.placement.policy import (
     policy_of,
     scope_fault,
 )
+from finality.features.placement.policy_validation import LIMIT_S, admit_policies, capacity_in
 
 __all__ = ["PolicyAsked", "policy_routes"]
 

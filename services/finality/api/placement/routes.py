@@ -12,14 +12,14 @@ from litestar.exceptions import HTTPException, NotFoundException, PermissionDeni
 from litestar.handlers import HTTPRouteHandler
 from litestar.params import JSONBody, Parameter
 
-from finality.api.backend.served import ServedBackend
+from finality.api.backend.server_backend import ServedBackend
 from finality.api.http.auth_guard import must_be, visitor_of
+from finality.api.http.error_responses import may_answer
 from finality.api.http.options_method import with_options
-from finality.api.http.problems import may_answer
 from finality.api.routes.jobs import Word
 from finality.core.errors import Failed
-from finality.features.placement.claims import CLAIM_ID, ClaimAsked, ClaimGranted
-from finality.features.placement.documents import Placement, Rebalancing, TenantQuota, ZoneUse, status_in
+from finality.features.placement.claim_documents import CLAIM_ID, ClaimAsked, ClaimGranted
+from finality.features.placement.decision_documents import Placement, Rebalancing, TenantQuota, ZoneUse, status_in
 
 __all__ = ["operator_of", "placement_routes"]
 

@@ -19,9 +19,9 @@ from litestar.handlers import HTTPRouteHandler
 from litestar.openapi.datastructures import ResponseSpec
 from litestar.params import JSONBody, Parameter
 
-from finality.api.backend.served import ServedBackend
+from finality.api.backend.server_backend import ServedBackend
 from finality.api.http.auth_guard import still_counts, visitor_of
-from finality.api.http.problems import may_answer
+from finality.api.http.error_responses import may_answer
 from finality.api.rollouts.signed_bundles import Bundle, SignedBundles
 from finality.core.errors import Retry
 from finality.core.note_collections import CollectionFull

@@ -11,9 +11,9 @@ from litestar.handlers import HTTPRouteHandler
 from litestar.params import Parameter
 
 from finality.api.backend.freshness import Freshness
-from finality.api.backend.served import ServedBackend
+from finality.api.backend.server_backend import ServedBackend
 from finality.api.http.auth_guard import caller_of
-from finality.api.http.problems import may_answer
+from finality.api.http.error_responses import may_answer
 from finality.api.operations import rollouts as operations
 from finality.api.operations.caller import Caller
 from finality.features.rollouts.documents import RolloutStatus

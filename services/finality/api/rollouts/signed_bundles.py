@@ -11,7 +11,7 @@ from typing import Any, NamedTuple
 import jwt
 
 from finality.core.errors import DependencyError, UsageError
-from finality.features.rollouts.bundles import bundle_data, pack_bundle, revision_of
+from finality.features.rollouts.opa_bundles import bundle_data, pack_bundle, revision_of
 from finality.features.rollouts.rollout_state import Standing
 
 __all__ = ["Bundle", "SignedBundles"]

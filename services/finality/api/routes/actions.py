@@ -11,11 +11,11 @@ from litestar.exceptions import NotFoundException
 from litestar.handlers import HTTPRouteHandler
 from litestar.params import JSONBody, Parameter
 
-from finality.api.backend.served import ServedBackend
+from finality.api.backend.server_backend import ServedBackend
 from finality.api.documents import ActionRow, ApprovalAsked, Job, OrderRow, RerunAsked
 from finality.api.http.auth_guard import caller_of, must_be, visitor_of
-from finality.api.http.problems import may_answer
-from finality.api.http.show_jobs import job_of, order_of
+from finality.api.http.error_responses import may_answer
+from finality.api.http.job_responses import job_of, order_of
 from finality.api.operations.actions import decide_action_request, find_action_requests
 from finality.api.operations.jobs import request_rerun
 from finality.api.routes.job import Key, visible_job

@@ -16,12 +16,12 @@ from finality.api.caller_identity import Access
 from finality.api.declarations.alerts import ListedAlert
 from finality.api.documents import AcknowledgementAsked, JobAlert, SilenceAsked, SilenceRow
 from finality.api.http.auth_guard import caller_of, doorkeeper
+from finality.api.http.error_responses import may_answer
 from finality.api.http.options_method import with_options
-from finality.api.http.problems import may_answer
 from finality.api.operations import alerts as operations
 from finality.api.routes.jobs import Word
 from finality.core.errors import UsageError
-from finality.features.alerts.history import MAX_ENDED
+from finality.features.alerts.ended_alerts import MAX_ENDED
 from finality.features.alerts.listing import Listing, silence_row
 from finality.features.alerts.request_validation import exactly
 from finality.features.alerts.silences import Silence

@@ -9,16 +9,16 @@ from litestar import Request, get
 from litestar.handlers import HTTPRouteHandler
 from litestar.params import Parameter
 
-from finality.api.backend.served import ServedBackend
+from finality.api.backend.server_backend import ServedBackend
 from finality.api.http.auth_guard import caller_of, visitor_of
-from finality.api.http.problems import may_answer
+from finality.api.http.error_responses import may_answer
 from finality.api.http.timestamps import moment
 from finality.api.operations.analyses import explain_run, find_causes
 from finality.api.routes.job import Key, require_current, visible_job
 from finality.api.routes.jobs import InSeries, Since, Until, Word
 from finality.clock import NS_PER_MS
 from finality.features.causes.documents import CauseReport, Explanation
-from finality.features.causes.timing import MOST_THRESHOLD_MS, THRESHOLD
+from finality.features.causes.run_timestamps import MOST_THRESHOLD_MS, THRESHOLD
 from finality.index.job_query import JobQuery
 
 __all__ = ["cause_routes"]

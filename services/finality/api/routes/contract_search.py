@@ -12,12 +12,12 @@ from litestar import Request, get
 from litestar.handlers import HTTPRouteHandler
 from litestar.params import Parameter
 
-from finality.api.backend.served import ServedBackend
+from finality.api.backend.server_backend import ServedBackend
 from finality.api.documents import ExpectedRuns
 from finality.api.http.auth_guard import visitor_of
+from finality.api.http.contract_responses import ObjectiveCache, expected_runs_of
+from finality.api.http.error_responses import may_answer
 from finality.api.http.limits import PAGE
-from finality.api.http.problems import may_answer
-from finality.api.http.show_contracts import ObjectiveCache, expected_runs_of
 from finality.api.http.timestamps import time_of
 from finality.api.routes.jobs import Word
 from finality.core.contracts.contract import Contract

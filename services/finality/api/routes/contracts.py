@@ -13,17 +13,17 @@ from litestar.exceptions import PermissionDeniedException
 from litestar.handlers import HTTPRouteHandler
 from litestar.params import JSONBody
 
-from finality.api.analysis.checks import check_contracts, fault_row
+from finality.api.analysis.contract_checks import check_contracts, fault_row
 from finality.api.analysis.dry_runs import sound_contract
-from finality.api.backend.served import ServedBackend
+from finality.api.backend.server_backend import ServedBackend
 from finality.api.documents import (
     CheckedContract,
     ContractRow,
     ContractText,
 )
 from finality.api.http.auth_guard import caller_of, must_be, visitor_of
+from finality.api.http.error_responses import may_answer
 from finality.api.http.options_method import with_options
-from finality.api.http.problems import may_answer
 from finality.api.http.timestamps import time_of
 from finality.api.operations.contracts import store_contracts, visible_contracts
 from finality.api.routes.dry_runs import dry_run_routes

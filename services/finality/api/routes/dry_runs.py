@@ -11,12 +11,12 @@ from litestar.handlers import HTTPRouteHandler
 from litestar.params import JSONBody, QueryParameter
 
 from finality.api.analysis.dry_runs import on_events, on_history
-from finality.api.backend.served import ServedBackend
+from finality.api.backend.server_backend import ServedBackend
 from finality.api.caller_identity import Visitor
 from finality.api.documents import Rehearsal, RehearsalAsked
 from finality.api.http.auth_guard import caller_of, visitor_of
+from finality.api.http.error_responses import may_answer
 from finality.api.http.limits import EVENTS_BODY
-from finality.api.http.problems import may_answer
 from finality.api.operations.analyses import suggest_contracts
 from finality.core.contracts.contract import Contract
 from finality.core.errors import UsageError

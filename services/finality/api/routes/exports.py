@@ -13,13 +13,13 @@ from litestar.handlers import HTTPRouteHandler
 from litestar.openapi.datastructures import ResponseSpec
 from litestar.response import Stream
 
-from finality.api.backend.served import ServedBackend
+from finality.api.backend.server_backend import ServedBackend
 from finality.api.documents import Job
 from finality.api.http.auth_guard import visitor_of
+from finality.api.http.error_responses import may_answer
+from finality.api.http.job_responses import job_of
 from finality.api.http.limits import EXPORT_S, EXPORTS
-from finality.api.http.problems import may_answer
-from finality.api.http.shared_slots import SharedSlots
-from finality.api.http.show_jobs import job_of
+from finality.api.http.tenant_concurrency_limit import SharedSlots
 from finality.api.routes.jobs import FILTERS, Filters
 from finality.formats.spreadsheet import csv_rows
 from finality.index.job_query import JobQuery

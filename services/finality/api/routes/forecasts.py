@@ -9,9 +9,9 @@ from typing import Any
 from litestar import Request, get
 from litestar.handlers import HTTPRouteHandler
 
-from finality.api.backend.served import ServedBackend
+from finality.api.backend.server_backend import ServedBackend
 from finality.api.http.auth_guard import visitor_of
-from finality.api.http.problems import may_answer
+from finality.api.http.error_responses import may_answer
 from finality.api.routes.jobs import InSeries, Word
 from finality.api.routes.series import Name
 from finality.core.contracts.contract import Contract

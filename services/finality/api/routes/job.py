@@ -13,14 +13,13 @@ from litestar.handlers import HTTPRouteHandler
 from litestar.params import Parameter
 
 from finality.api.backend.freshness import Freshness
-from finality.api.backend.served import ServedBackend
+from finality.api.backend.server_backend import ServedBackend
 from finality.api.caller_identity import Visitor
 from finality.api.documents import ContractState, HistoryEntry, OrderRow, Verdict
 from finality.api.http.auth_guard import caller_of, visitor_of
-from finality.api.http.key_paths import readings_of
-from finality.api.http.problems import may_answer
-from finality.api.http.shared_slots import SharedSlots
-from finality.api.http.show_jobs import (
+from finality.api.http.error_responses import may_answer
+from finality.api.http.job_key_routing import readings_of
+from finality.api.http.job_responses import (
     history_entry,
     order_of,
     proof_of,
@@ -29,6 +28,7 @@ from finality.api.http.show_jobs import (
     unproven_state_of,
     with_excuse,
 )
+from finality.api.http.tenant_concurrency_limit import SharedSlots
 from finality.api.operations.actions import find_action_requests
 from finality.api.operations.alerts import explain_notifications
 from finality.api.operations.caller import Caller

@@ -11,13 +11,13 @@ from litestar.handlers import HTTPRouteHandler
 from litestar.openapi.spec import OpenAPIType, Schema
 from litestar.params import Parameter, SkipValidation
 
-from finality.api.backend.served import ServedBackend
+from finality.api.backend.server_backend import ServedBackend
 from finality.api.caller_identity import Visitor
 from finality.api.documents import JobPage
 from finality.api.http.auth_guard import visitor_of
+from finality.api.http.error_responses import may_answer
+from finality.api.http.job_responses import job_with_excuse
 from finality.api.http.limits import PAGE, PAGE_MOST
-from finality.api.http.problems import may_answer
-from finality.api.http.show_jobs import job_with_excuse
 from finality.api.http.timestamps import moment
 from finality.core.errors import UsageError
 from finality.index.job_query import CURSOR, JobQuery, decode_cursor, encode_cursor, text_of

@@ -15,12 +15,12 @@ from litestar.openapi.spec import OpenAPIMediaType, OpenAPIType, Schema
 from litestar.params import QueryParameter
 from litestar.response import Stream
 
-from finality.api.backend.served import ServedBackend
+from finality.api.backend.server_backend import ServedBackend
 from finality.api.http.auth_guard import caller_of, visitor_of
+from finality.api.http.contract_responses import ObjectiveCache
+from finality.api.http.error_responses import may_answer
 from finality.api.http.limits import EXPORT_S, EXPORTS
-from finality.api.http.problems import may_answer
-from finality.api.http.shared_slots import SharedSlots
-from finality.api.http.show_contracts import ObjectiveCache
+from finality.api.http.tenant_concurrency_limit import SharedSlots
 from finality.api.http.timestamps import moment
 from finality.api.operations.reports import open_report
 from finality.api.routes.job import require_current

@@ -16,11 +16,11 @@ from litestar.handlers import HTTPRouteHandler
 from litestar.params import Body, QueryParameter
 
 from finality.api.analysis.isolation import run_guarded
-from finality.api.backend.served import ServedBackend
+from finality.api.backend.server_backend import ServedBackend
 from finality.api.declarations.operation import Operation, all_operations
 from finality.api.http.auth_guard import caller_of
+from finality.api.http.error_responses import may_answer, operation_problem
 from finality.api.http.limits import HEAVY_OPERATIONS, OPERATION_BODY, OPERATIONS, OPERATIONS_OF_CALLER
-from finality.api.http.problems import may_answer, operation_problem
 from finality.api.operations.caller import Caller
 from finality.core.errors import FinalityError
 from finality.core.fair_share import has_room

@@ -23,8 +23,8 @@ from finality.api.documents.settings import (
     ReceiverTestResult,
 )
 from finality.api.http.auth_guard import acting_for, doorkeeper, must_be, visitor_of
-from finality.api.http.problems import may_answer
-from finality.api.http.shared_slots import SharedSlots
+from finality.api.http.error_responses import may_answer
+from finality.api.http.tenant_concurrency_limit import SharedSlots
 from finality.api.http.timestamps import time_of_ms
 from finality.core.errors import UsageError
 from finality.features.alerts.tenant_receivers import RECEIVER_TESTS, ReceiverTest, deliveries_of, routable

@@ -10,11 +10,11 @@ from litestar import Request, get
 from litestar.handlers import HTTPRouteHandler
 from litestar.params import Parameter
 
-from finality.api.backend.served import ServedBackend
+from finality.api.backend.server_backend import ServedBackend
 from finality.api.caller_identity import Visitor
 from finality.api.documents import AchievedRow, Achievement, DecisionRow, FleetRow, RuleRow
 from finality.api.http.auth_guard import visitor_of
-from finality.api.http.problems import may_answer
+from finality.api.http.error_responses import may_answer
 from finality.api.http.timestamps import moment, time_of, time_of_ms
 from finality.api.routes.jobs import Word
 from finality.core.contracts.quantity import format_duration, parse_duration

@@ -13,20 +13,20 @@ from litestar.exceptions import NotFoundException
 from litestar.handlers import HTTPRouteHandler
 from litestar.params import Parameter
 
-from finality.api.backend.served import ServedBackend
+from finality.api.backend.server_backend import ServedBackend
 from finality.api.documents import SeriesAction, SeriesDay, SeriesDetail, SeriesPage
 from finality.api.http.auth_guard import caller_of, visitor_of
+from finality.api.http.error_responses import may_answer
+from finality.api.http.job_responses import order_of
 from finality.api.http.limits import PAGE, SERIES_MOST
-from finality.api.http.problems import may_answer
-from finality.api.http.show_jobs import order_of
-from finality.api.http.show_series import limits_of, member_of_row, series_of
+from finality.api.http.series_responses import limits_of, member_of_row, series_of
 from finality.api.operations import series as operations
 from finality.api.routes.job import require_current
 from finality.api.routes.jobs import Word
-from finality.core.contracts.profile_fields import MAX_OWNER
+from finality.core.contracts.descriptive_fields import MAX_OWNER
 from finality.features.series.documents import SharedSeries
 from finality.features.series.profile import parse_labels
-from finality.features.series.successor import successor_of
+from finality.features.series.rename_detection import successor_of
 from finality.index.read_index import SeriesRuns
 
 __all__ = ["Name", "series_routes"]

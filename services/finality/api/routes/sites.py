@@ -10,12 +10,12 @@ from litestar import Request, get
 from litestar.handlers import HTTPRouteHandler
 
 from finality.api.backend.freshness import Freshness
-from finality.api.backend.served import ServedBackend
+from finality.api.backend.server_backend import ServedBackend
 from finality.api.documents import Alert, DeadLetterRow, Partition, SiteRow, TakeoverRow
 from finality.api.http.auth_guard import caller_of, visitor_of
+from finality.api.http.error_responses import may_answer
 from finality.api.http.limits import LETTERS
-from finality.api.http.problems import may_answer
-from finality.api.http.show_sites import alerts_of, partition_of_row, sites_for, takeovers_for
+from finality.api.http.site_responses import alerts_of, partition_of_row, sites_for, takeovers_for
 from finality.api.http.timestamps import time_of_ms
 from finality.api.operations.dead_letters import topic_name, visible_dead_letters
 from finality.api.operations.site import show_site_status

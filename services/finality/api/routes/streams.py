@@ -13,11 +13,11 @@ from litestar.openapi.datastructures import ResponseSpec
 from litestar.params import HeaderParameter
 from litestar.response import Stream
 
-from finality.api.backend.served import ServedBackend
+from finality.api.backend.server_backend import ServedBackend
 from finality.api.http.auth_guard import still_counts, visitor_of
 from finality.api.http.change_stream import stream_of
+from finality.api.http.error_responses import may_answer
 from finality.api.http.limits import STREAMS
-from finality.api.http.problems import may_answer
 from finality.api.http.stream_catch_up import MissedJobs
 
 __all__ = ["stream_routes"]

@@ -11,13 +11,13 @@ from litestar import Request, get
 from litestar.handlers import HTTPRouteHandler
 from litestar.params import Parameter
 
-from finality.api.backend.served import ServedBackend
+from finality.api.backend.server_backend import ServedBackend
 from finality.api.caller_identity import Visitor
 from finality.api.documents import BrokenContract, Job, Summary
 from finality.api.http.auth_guard import visitor_of
-from finality.api.http.problems import may_answer
-from finality.api.http.show_jobs import job_with_excuse
-from finality.api.http.show_sites import alerts_of, sites_for
+from finality.api.http.error_responses import may_answer
+from finality.api.http.job_responses import job_with_excuse
+from finality.api.http.site_responses import alerts_of, sites_for
 from finality.core.errors import DependencyError
 from finality.index.job_query import JobQuery
 

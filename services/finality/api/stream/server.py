@@ -15,15 +15,15 @@ from typing import Any, NamedTuple
 import grpc
 import msgspec
 
-from finality.api.access.proxies import VIA, is_service_account, owner_of
+from finality.api.access.proxy_detection import VIA, is_service_account, owner_of
 from finality.api.caller_identity import Access, Visitor
 from finality.api.documents import Job
 from finality.api.http.change_stream import Changes, news_of
+from finality.api.http.job_responses import job_of
 from finality.api.http.limits import STREAMS
-from finality.api.http.show_jobs import job_of
 from finality.api.http.stream_catch_up import MissedJobs
 from finality.api.stream.messages import SERVICE, message, message_of
-from finality.api.stream.outcome_filter import HASHES, OutcomeFilter
+from finality.api.stream.outcome_bloom_filter import HASHES, OutcomeFilter
 from finality.core.errors import DependencyError, FinalityError
 from finality.index.read_index import IndexReader
 from finality.runtime.certificates import check_certificate

@@ -8,7 +8,7 @@ import msgspec
 
 from finality.api.caller_identity import Access
 from finality.api.change_feed import ChangeFeed
-from finality.api.stream.outcome_filter import OutcomeFilter
+from finality.api.stream.outcome_bloom_filter import OutcomeFilter
 from finality.api.stream.server import Streamed, StreamServer
 from finality.core.errors import FinalityError
 from finality.core.job_key import parse_job_key

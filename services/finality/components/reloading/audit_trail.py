@@ -16,7 +16,7 @@ from finality.core.note_collections import Collection, after_days
 from finality.core.notes import Followed, Notes
 from finality.settings.fingerprints import shared_settings
 from finality.settings.flattened import Flat, changed, masked, name_of
-from finality.site.audit.notes import record_change
+from finality.site.audit.stored_changes import record_change
 
 __all__ = ["Trail", "difference"]
 

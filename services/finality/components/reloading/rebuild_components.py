@@ -7,7 +7,7 @@ from collections.abc import Callable, Collection, Mapping, Sequence
 
 from finality.host.host import Host
 from finality.host.runner import Phase, Runner, collect_closed
-from finality.plugins.managed import ManagedPlugin
+from finality.plugins.process_pool import ManagedPlugin
 from finality.settings.reloadable import EVERY
 
 __all__ = ["SUPERVISOR", "Stopping", "Swap", "component_of"]

@@ -15,8 +15,8 @@ from finality.components.reloading.validate import check_files, check_values, pr
 from finality.core.errors import FinalityError, UsageError
 from finality.core.metrics import Figure, by_label
 from finality.host.host import Host
-from finality.host.shared import Shared
-from finality.plugins.managed import ManagedPlugin
+from finality.host.shared_resources import Shared
+from finality.plugins.process_pool import ManagedPlugin
 from finality.plugins.registry import PLUGINS
 from finality.runtime.certificates import check_certificate
 from finality.runtime.service_log import SERVICE_LOG

@@ -16,12 +16,12 @@ from finality.core.names import Names
 from finality.kafka.client.connection import KafkaSettings, open_producer
 from finality.kafka.client.connection_check import greet
 from finality.kafka.setup.permissions import missing_rights, refuse_missing, required_rights
-from finality.outbound.route import Route
+from finality.outbound.proxy_and_tls import Route
 from finality.plugins.registry import require_free_names
 from finality.redis.redis_service import RedisService
 from finality.settings import Context
 from finality.settings.flattened import Key
-from finality.settings.rules import evaluate_rules, rules_file_of
+from finality.settings.policy_rules import evaluate_rules, rules_file_of
 from finality.site.open_site import redis_options
 from finality.sources.base import Keys, SourceSettings
 from finality.sources.event_rules import EventRules, RuleSettings

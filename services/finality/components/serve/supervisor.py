@@ -7,8 +7,8 @@ from collections.abc import Callable, Mapping, Sequence
 from math import inf
 
 from finality.components.launch import Launch
-from finality.components.serve.plan import VOTER, Task, tasks_of
-from finality.components.serve.role import Kind, Role, role_of
+from finality.components.serve.components_by_role import VOTER, Task, tasks_of
+from finality.components.serve.site_role import Kind, Role, role_of
 from finality.components.table import COMPONENTS
 from finality.core.interfaces import ActiveSite
 from finality.core.metrics import Figure

@@ -19,9 +19,9 @@ from msgspec import inspect
 
 from finality.core.cel import Predicate, compile_predicate
 from finality.core.contracts.document import BUILT_IN, Document
-from finality.core.contracts.duration_spellings import parse_written_duration
-from finality.core.contracts.pattern_cost import PatternCost
+from finality.core.contracts.parse_durations import parse_written_duration
 from finality.core.contracts.quantity import format_duration, parse_bound, parse_duration
+from finality.core.contracts.regex_cost import PatternCost
 from finality.core.errors import UsageError
 from finality.core.hashing import encode
 

@@ -24,13 +24,13 @@ from finality.core.cel import Predicate
 from finality.core.contracts.across_runs import term_faults, terms_of
 from finality.core.contracts.alert_rules import AlertRules, alert_rules
 from finality.core.contracts.check import Check, ContractError, Fault
+from finality.core.contracts.descriptive_fields import PROFILE_FIELDS
 from finality.core.contracts.document import API_VERSION, BUILT_IN, KIND, Document, Metadata, Selector, Spec
 from finality.core.contracts.glob import Glob
+from finality.core.contracts.kubernetes_resources import with_on
+from finality.core.contracts.normalize_schedule import newer_fields, plain_schedule, schedule_faults
 from finality.core.contracts.phases import accepted_phases, phase_verdicts
-from finality.core.contracts.profile_fields import PROFILE_FIELDS
 from finality.core.contracts.quantity import MAX_DURATION, Bound, format_duration, parse_bound, parse_duration
-from finality.core.contracts.resource_form import with_on
-from finality.core.contracts.schedule_form import newer_fields, plain_schedule, schedule_faults
 from finality.core.event import PHASES
 from finality.core.hashing import encode
 
@@ -309,7 +309,7 @@ def version_faults(contract: Contract, version: int) -> list[Fault]:
 def contract_of_tree(tree: Any, limit_cost: bool = False) -> tuple[Contract | None, list[Fault]]:
     """Compile a contract from a parsed tree. Return it, or None if it is rejected, with all errors and warnings.
 
-    `limit_cost` also applies the limits of `pattern_cost.py`.
+    `limit_cost` also applies the limits of `regex_cost.py`.
     """
     tree, renamed, doubled = with_on(tree)
     tree, clashing = plain_schedule(tree)

@@ -15,6 +15,7 @@ import msgspec
 from msgspec import Meta
 
 from finality.core.contracts.agent_fields import Cores, CpuQuota, PriorityClass
+from finality.core.contracts.descriptive_fields import Description, Owner, Runbook, Severity
 from finality.core.contracts.field_types import (
     DURATION,
     BoundText,
@@ -42,7 +43,6 @@ from finality.core.contracts.field_types import (
     Word,
     Zone,
 )
-from finality.core.contracts.profile_fields import Description, Owner, Runbook, Severity
 from finality.core.contracts.schedule_fields import (
     Dialect,
     FinishBy,

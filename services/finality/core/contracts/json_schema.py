@@ -18,8 +18,8 @@ import msgspec
 import yaml
 
 from finality.core.contracts.document import API_VERSION, DURATION, KIND, Document
-from finality.core.contracts.duration_spellings import SPELLINGS
-from finality.core.contracts.resource_form import add_resource_fields
+from finality.core.contracts.kubernetes_resources import add_resource_fields
+from finality.core.contracts.parse_durations import SPELLINGS
 
 __all__ = ["contract_schemas"]
 

@@ -12,7 +12,7 @@ The formatted strings are hashed, so they are canonical. A number has no exponen
 is `<comparator> <number>[ <unit>]` with an ASCII comparator. A duration lists its non-zero units from d to ns
 (`1h30m`), or is `0s`.
 
-Arithmetic on units and SI multiples such as kB are not supported. `duration_spellings.py` reads other spellings of a
+Arithmetic on units and SI multiples such as kB are not supported. `parse_durations.py` reads other spellings of a
 duration.
 """
 

@@ -24,8 +24,8 @@ from msgspec.structs import replace
 
 from finality.core.contracts.check import MAX_FAULTS, Check, Fault, Place
 from finality.core.contracts.contract import MAX_DOCUMENT, Contract, contract_of_tree
-from finality.core.contracts.resource_form import TenantOf, is_ignored, is_list, own_document
-from finality.core.contracts.yaml_causes import Cause, cause_of_error, odd_space_in
+from finality.core.contracts.kubernetes_resources import TenantOf, is_ignored, is_list, own_document
+from finality.core.contracts.yaml_whitespace_errors import Cause, cause_of_error, odd_space_in
 
 __all__ = [
     "MAX_DEPTH",

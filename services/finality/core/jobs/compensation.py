@@ -20,11 +20,11 @@ from hashlib import sha256
 from finality.core.contracts.contract import Compensation, Contract
 from finality.core.event import DELAYED, ENDED, Answer
 from finality.core.jobs.entries import CommandEntry, Entry
+from finality.core.jobs.entry_flags import GAP_IN_REPORTS, is_history
 from finality.core.jobs.job import NO_TIME, RERUN, Job
-from finality.core.jobs.job_state_item import text
-from finality.core.jobs.marks import GAP_IN_REPORTS, is_history
 from finality.core.jobs.missing_reports import RECHECK, is_behind, may_have_lost_report
 from finality.core.jobs.outcome import marks_of
+from finality.core.jobs.serialize_job import text
 from finality.core.jobs.state import State
 from finality.core.jobs.timers import COMMAND
 

@@ -12,8 +12,8 @@ from __future__ import annotations
 import msgspec
 
 from finality.core.hashing import encode
-from finality.core.jobs.marks import CUT_SHORT
-from finality.core.log.evidence import Findings
+from finality.core.jobs.entry_flags import CUT_SHORT
+from finality.core.log.cross_run_evidence import Findings
 
 __all__ = [
     "RANKS",

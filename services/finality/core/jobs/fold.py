@@ -34,9 +34,9 @@ from finality.core.jobs.accelerated.events import FastEvents, Settled
 from finality.core.jobs.accelerated.state import FastState, state_class
 from finality.core.jobs.across_runs.apply_evidence import take_evidence
 from finality.core.jobs.ageing.close_silent_jobs import close_jobs, pass_milestone
+from finality.core.jobs.ageing.entry_index_times import LEAP
 from finality.core.jobs.ageing.event_clock import follow_event, in_own_time
 from finality.core.jobs.ageing.eviction import date_of_event
-from finality.core.jobs.ageing.timeline import LEAP
 from finality.core.jobs.apply_commands import Control
 from finality.core.jobs.describing.entry_fields import fitted
 from finality.core.jobs.entries import (
@@ -57,12 +57,12 @@ from finality.core.jobs.job import NO_TIME, Job
 from finality.core.jobs.job_rules import JobRules
 from finality.core.jobs.missing_reports import take_tick
 from finality.core.jobs.quarantine import dispute
-from finality.core.jobs.reruns.attempts import request_rerun, take_rerun
+from finality.core.jobs.reruns.merge_and_request import request_rerun, take_rerun
 from finality.core.jobs.state import State
 from finality.core.jobs.timers import COMMAND as COMMAND_WAIT
 from finality.core.jobs.timers import HOLD, SETTLE
-from finality.core.log.arrivals import Arrival, read_arrivals
-from finality.core.log.evidence import decode_evidence
+from finality.core.log.arrival_header import Arrival, read_arrivals
+from finality.core.log.cross_run_evidence import decode_evidence
 from finality.core.log.genesis import Genesis
 from finality.core.log.packs import Pack, read_pack
 from finality.core.log.ticks import read_tick

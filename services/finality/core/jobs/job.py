@@ -29,8 +29,8 @@ import msgspec
 from finality.core.contracts.contract import Contract
 from finality.core.event import ENDED, OPEN, TRIGGER, UNSCHEDULED, Event, phase_rank
 from finality.core.jobs.describing.description import Description, describe
-from finality.core.jobs.latest_values import Values, current_metrics, merge_values
-from finality.core.log.evidence import Findings
+from finality.core.jobs.latest_metric_values import Values, current_metrics, merge_values
+from finality.core.log.cross_run_evidence import Findings
 
 __all__ = [
     "ENDED_PLACE",

@@ -55,11 +55,11 @@ from finality.core.jobs.job import (
 )
 from finality.core.jobs.job_lease import fold_lease, lose
 from finality.core.jobs.rollouts.canaries import adopt_new_version, return_to_stable
-from finality.core.jobs.selection import contract_of, open_job, select_again
+from finality.core.jobs.select_contract import contract_of, open_job, select_again
 from finality.core.jobs.state import State
 from finality.core.jobs.time_limits import wait_after_pause
 from finality.core.jobs.timers import CASCADE, COMMAND, DEADLINE, HOLD, LEASE, SETTLE
-from finality.core.jobs.unmet_terms import UnmetTerms, lack_of
+from finality.core.jobs.unmet_requirements import UnmetTerms, lack_of
 
 __all__ = ["LIFE", "MAX_CASCADE", "JobRules"]
 

@@ -11,6 +11,7 @@ from finality.core.contracts.evaluate import Evidence, evaluate
 from finality.core.contracts.finish_time import finish_time
 from finality.core.contracts.schedule_fields import FINISH_METRIC
 from finality.core.event import ENDED
+from finality.core.jobs.entry_flags import GAP_IN_REPORTS, HISTORY, OVERDUE
 from finality.core.jobs.job import (
     AWAITING,
     BEYOND_LIMIT,
@@ -29,9 +30,8 @@ from finality.core.jobs.job import (
     STALE,
     Job,
 )
-from finality.core.jobs.latest_values import judged_labels
-from finality.core.jobs.marks import GAP_IN_REPORTS, HISTORY, OVERDUE
-from finality.core.log.evidence import MAY_BE_LOST
+from finality.core.jobs.latest_metric_values import judged_labels
+from finality.core.log.cross_run_evidence import MAY_BE_LOST
 
 __all__ = [
     "OUTCOMES",

@@ -19,18 +19,18 @@ from typing import Any
 import msgspec
 
 from finality.core.contracts.contract import Contract, default_contract
-from finality.core.contracts.selectors import TenantContracts
+from finality.core.contracts.selector_index import TenantContracts
 from finality.core.hashing import DIGEST_BITS, encode, item_sum
+from finality.core.jobs.ageing.entry_index_times import Timeline
 from finality.core.jobs.ageing.eviction import forget_by_log_time, forget_by_source_time
 from finality.core.jobs.ageing.tenant_limits import TenantLimits
-from finality.core.jobs.ageing.timeline import Timeline
+from finality.core.jobs.compressed_merge_sort import MANY, SortedRuns
 from finality.core.jobs.families.open_children import OpenChildren
 from finality.core.jobs.finished_jobs import FinishedJobs
 from finality.core.jobs.job import CLOSED, QUARANTINED, STALE, Job
-from finality.core.jobs.job_state_item import export_job, import_job
-from finality.core.jobs.other_state_items import export_header, export_item, import_header, import_item
 from finality.core.jobs.reruns.requests import Requests
-from finality.core.jobs.sorted_runs import MANY, SortedRuns
+from finality.core.jobs.serialize_job import export_job, import_job
+from finality.core.jobs.serialize_state_items import export_header, export_item, import_header, import_item
 from finality.core.jobs.timers import CASCADE, COMMAND, DEADLINE, HOLD, LEASE, SETTLE, Timers
 from finality.core.log.accept_input import Home
 from finality.core.log.genesis import Genesis, Voters

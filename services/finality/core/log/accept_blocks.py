@@ -30,10 +30,10 @@ from msgspec.structs import replace
 
 from finality.core.hashing import MAX_INT, ZERO_HASH, chain_next, chain_zero, encode, stream_id
 from finality.core.log.accept_input import Home
-from finality.core.log.block_rows import MAX_ENTRY_BYTES, follow_rows
+from finality.core.log.check_block_entries import MAX_ENTRY_BYTES, follow_rows
 from finality.core.log.genesis import Genesis, Voters
 from finality.core.records import COPY, Record, decode_copy
-from finality.core.signing import is_signed, statement
+from finality.core.vote_signatures import is_signed, statement
 
 __all__ = [
     "MAX_BLOCK_BYTES",

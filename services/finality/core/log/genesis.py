@@ -14,7 +14,7 @@ import msgspec
 from finality.core.errors import UsageError
 from finality.core.hashing import encode
 from finality.core.plurals import counted
-from finality.core.signing import is_key
+from finality.core.vote_signatures import is_key
 
 __all__ = ["FOLD_VERSION", "FOLD_VERSIONS", "Genesis", "Parameters", "Voters", "decode_genesis", "encode_genesis"]
 

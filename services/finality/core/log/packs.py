@@ -22,7 +22,7 @@ from typing import NamedTuple
 from msgspec.structs import replace
 
 from finality.core.errors import Rejected
-from finality.core.log.arrivals import ARRIVALS, arrivals_header, read_arrivals
+from finality.core.log.arrival_header import ARRIVALS, arrivals_header, read_arrivals
 from finality.core.records import (
     EVENT,
     KIND,

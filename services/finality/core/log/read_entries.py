@@ -20,7 +20,7 @@ from finality.core.errors import IntegrityFault
 from finality.core.hashing import chain_next
 from finality.core.log.accept_blocks import Block, LogTip, decode_log_record, first_tip
 from finality.core.log.accept_input import Home
-from finality.core.log.checked_blocks import CHECKED
+from finality.core.log.block_validation_cache import CHECKED
 from finality.core.log.genesis import decode_genesis
 from finality.core.records import COPY, KIND, SEED, Record
 

@@ -47,7 +47,7 @@ from finality.core.log.accept_blocks import (
 )
 from finality.core.log.accept_input import Home, InputTip, accept_input
 from finality.core.log.genesis import FOLD_VERSIONS, Genesis, decode_genesis
-from finality.core.quorum.block_end import BlockEnd
+from finality.core.quorum.block_boundary import BlockEnd
 from finality.core.quorum.state_topic import CommitRecord
 from finality.core.quorum.votes import HashAtIndex
 from finality.core.records import COMMAND, COPY, Record

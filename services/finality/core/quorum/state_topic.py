@@ -23,7 +23,7 @@ from hashlib import sha256
 import msgspec
 
 from finality.core.hashing import encode
-from finality.core.jobs.sorted_runs import MANY, SortedRuns
+from finality.core.jobs.compressed_merge_sort import MANY, SortedRuns
 from finality.core.log.accept_blocks import LogTip
 from finality.core.log.accept_input import InputTip
 from finality.core.records import Record

@@ -9,7 +9,7 @@ import msgspec
 from msgspec import Meta
 
 from finality.core.note_collections import Collection, Limit, after_days
-from finality.core.results.nodes import NODE_NAME, NodeReport
+from finality.core.results.node_reports import NODE_NAME, NodeReport
 
 __all__ = [
     "INTERVENTIONS",

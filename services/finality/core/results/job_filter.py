@@ -16,7 +16,7 @@ from finality.core.errors import Rejected, UsageError
 from finality.core.event import MAX_SERIES
 from finality.core.job_key import MAX_KEY_BYTES, is_job_key, job_key
 from finality.core.jobs.outcome import OUTCOMES
-from finality.core.results.read_model import LatestEntry
+from finality.core.results.job_table import LatestEntry
 
 __all__ = ["OPEN", "FoundJob", "JobFilter", "find_jobs"]
 

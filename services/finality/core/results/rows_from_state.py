@@ -13,11 +13,11 @@ from itertools import chain
 from finality.core.error_excerpt import start_with_error
 from finality.core.heartbeat_probe import PROBE_PREFIX
 from finality.core.jobs.describing.entry_fields import names_of
-from finality.core.jobs.job_state_item import text
 from finality.core.jobs.outcome import judge, marks_of, outcome_of
+from finality.core.jobs.serialize_job import text
 from finality.core.jobs.state import State
-from finality.core.jobs.unmet_terms import missed_deadline
-from finality.core.results.read_model import MAX_ROW_MESSAGE, LatestEntry
+from finality.core.jobs.unmet_requirements import missed_deadline
+from finality.core.results.job_table import MAX_ROW_MESSAGE, LatestEntry
 
 __all__ = ["entries_of_state"]
 

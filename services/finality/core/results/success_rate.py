@@ -4,7 +4,7 @@ Each first outcome counts once, in the second of log time in which it was certif
 therefore reports the same rate for the same period. Later amendments do not change it, so it reflects what was known
 when the job ended.
 
-`index/changes.py` does the counting, with the definition of a miss in `index/misses.py`.
+`index/changes_from_entries.py` does the counting, with the definition of a miss in `index/miss_definition.py`.
 """
 
 from __future__ import annotations

@@ -9,7 +9,7 @@ from statistics import median
 from finality.core.contracts.across_runs import baseline_runs
 from finality.core.contracts.document import Relative
 from finality.core.contracts.quantity import format_duration
-from finality.core.log.evidence import Finding
+from finality.core.log.cross_run_evidence import Finding
 from finality.core.plurals import counted
 from finality.index.runs import History, Run
 

@@ -8,7 +8,7 @@ from __future__ import annotations
 from msgspec.structs import replace
 
 from finality.core.contracts.document import After
-from finality.core.log.evidence import MAY_BE_LOST, Finding
+from finality.core.log.cross_run_evidence import MAY_BE_LOST, Finding
 from finality.features.across_runs.upstream_and_follow_up import HasGap, after_finding
 from finality.index.runs import History, Run
 

@@ -14,11 +14,11 @@ from finality.core.cel import Facts, Predicate
 from finality.core.contracts.document import After, FollowedBy
 from finality.core.contracts.quantity import format_duration, parse_duration
 from finality.core.event import ENDED, TRIGGER
-from finality.core.jobs.marks import GAP_IN_REPORTS
-from finality.core.log.evidence import MAY_BE_LOST, Finding
-from finality.features.across_runs.instances import preferred_member
-from finality.index.members import DAY
+from finality.core.jobs.entry_flags import GAP_IN_REPORTS
+from finality.core.log.cross_run_evidence import MAY_BE_LOST, Finding
+from finality.features.across_runs.preferred_instance import preferred_member
 from finality.index.runs import LATEST, History, Run
+from finality.index.series_members import DAY
 
 __all__ = ["STILL_OPEN", "HasGap", "WasOpen", "after_finding", "follow_up_finding", "no_gap", "period_start"]
 

@@ -12,9 +12,9 @@ from typing import Any, NamedTuple
 
 import msgspec
 
-from finality.outbound.messages import InvalidRequest, PossiblySent, Request, RequestFailed, Response
+from finality.outbound.http_messages import InvalidRequest, PossiblySent, Request, RequestFailed, Response
+from finality.outbound.proxy_and_tls import Route
 from finality.outbound.request import send
-from finality.outbound.route import Route
 from finality.settings.scrubbing import scrub
 
 __all__ = ["Answer", "Away", "Http", "InDoubt", "Refused"]

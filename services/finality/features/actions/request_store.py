@@ -13,7 +13,7 @@ from finality.core.notes import Followed, Notes
 from finality.features.actions.action_request import Order
 from finality.features.actions.known_actions import ACTIONS, LOADED, KnownActions
 from finality.features.actions.request_history import APPROVALS, ORDERS, Approval, Done
-from finality.site.audit.notes import audited_as
+from finality.site.audit.stored_changes import audited_as
 
 __all__ = ["ALL_ACTIONS", "PAUSE", "PAUSES", "Memory", "Pause", "pause_of"]
 

@@ -14,20 +14,20 @@ from finality.core.errors import UsageError
 from finality.core.interfaces import NoStepHook, StepHook
 from finality.core.notes import Notes
 from finality.core.plurals import counted
-from finality.features.actions.action import Action, read_actions
+from finality.features.actions.action_file import Action, read_actions
 from finality.features.actions.action_request import Order
-from finality.features.actions.limits import Limits
-from finality.features.actions.loop import Executor
-from finality.features.actions.namespaces import namespace_owners
+from finality.features.actions.executor_loop import Executor
+from finality.features.actions.namespace_owners import namespace_owners
+from finality.features.actions.permitted_values import scope_warning
+from finality.features.actions.rate_limits import Limits
 from finality.features.actions.request_store import Memory
-from finality.features.actions.scope import scope_warning
 from finality.features.actions.still_needed_check import NeedCheck, Question, ask_validator
 from finality.features.actions.targets.dispatch import ExecutionContext, Result, carry_out
-from finality.host.shared import Shared
+from finality.host.shared_resources import Shared
 from finality.kafka.client.group_reader import KafkaGroupReader
 from finality.kafka.client.read_to_end import start_offsets
 from finality.kafka.send_command import read_control
-from finality.outbound.route import Route
+from finality.outbound.proxy_and_tls import Route
 from finality.runtime.service_log import SERVICE_LOG
 from finality.settings import Context
 from finality.site.internal_events import OwnEvents
@@ -80,7 +80,7 @@ def executor_of(
 
     @cache
     def ask_index() -> Callable[[Question], str | None]:
-        from finality.features.actions.index_check import IndexCheck
+        from finality.features.actions.still_needed_from_index import IndexCheck
 
         return IndexCheck(shared.index(), notes.notes, clock).answer
 

@@ -16,7 +16,7 @@ from finality.core.interfaces import Clock
 from finality.core.note_collections import Collection, Expiry
 from finality.core.notes import Notes
 from finality.features.actions.action_request import Order
-from finality.runtime.failures import FAILURES
+from finality.runtime.failure_alerts import FAILURES
 
 __all__ = ["BEHIND", "UNMARKED", "WAITING", "Answerer", "NeedCheck", "Question", "ask_validator"]
 

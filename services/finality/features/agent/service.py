@@ -15,19 +15,19 @@ from finality.core.metrics import Figure
 from finality.core.results.agent_reports import Action, AgentReport, Intervention
 from finality.features.agent.api_link import ApiLink
 from finality.features.agent.cgroups import read, root_cgroup
-from finality.features.agent.discovery import Discovery, is_foreign_job
 from finality.features.agent.ebpf.write_probe import NoProbe, WriteProbe
 from finality.features.agent.exec_socket import ExecSocket
-from finality.features.agent.guard import Guard
-from finality.features.agent.job import WatchedJob
-from finality.features.agent.node import Node
-from finality.features.agent.outbox import Outbox
+from finality.features.agent.job_cgroup_discovery import Discovery, is_foreign_job
+from finality.features.agent.limit_and_freeze import Guard
+from finality.features.agent.node_sampler import Node
 from finality.features.agent.owned_cgroups import OwnTree
+from finality.features.agent.report_queue import Outbox
 from finality.features.agent.settings import AgentSettings
 from finality.features.agent.state_file import State, StateFile, lock
 from finality.features.agent.systemd_units import MOVE, must_stay, run_in
 from finality.features.agent.thaw_on_exit import ThawOnExit
 from finality.features.agent.watchdog import Watchdog
+from finality.features.agent.watched_job import WatchedJob
 from finality.features.agent.watched_jobs import MAX_WATCHED, WatchedJobs
 from finality.features.scripts.systemd_unit import managed_path, unit_in
 from finality.runtime.service_log import SERVICE_LOG

@@ -10,8 +10,8 @@ from pathlib import Path
 import msgspec
 
 from finality.core.errors import UsageError
-from finality.features.agent.outbox import Entry
-from finality.features.agent.stability import History
+from finality.features.agent.node_stability import History
+from finality.features.agent.report_queue import Entry
 from finality.features.agent.systemd_units import UnitRun
 from finality.runtime.service_log import SERVICE_LOG
 

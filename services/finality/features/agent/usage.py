@@ -7,8 +7,8 @@ from collections.abc import Callable
 from operator import add
 
 from finality.features.agent.block_devices import traffic
+from finality.features.agent.cgroup_tree_counter import NestedCounter
 from finality.features.agent.cgroups import V2, Cgroup, field, number, read, stall_us
-from finality.features.agent.nested_counter import NestedCounter
 
 __all__ = ["Usage"]
 

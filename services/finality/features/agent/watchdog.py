@@ -6,10 +6,10 @@ import signal
 from collections.abc import Callable
 from functools import partial
 
-from finality.features.agent.guard import Record
-from finality.features.agent.job import WatchedJob
+from finality.features.agent.limit_and_freeze import Record
 from finality.features.agent.owned_cgroups import OwnTree
 from finality.features.agent.processes import signal_all
+from finality.features.agent.watched_job import WatchedJob
 
 __all__ = ["Watchdog"]
 

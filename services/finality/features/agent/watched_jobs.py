@@ -11,13 +11,13 @@ from contextlib import suppress
 
 from finality.core.results.agent_reports import JobReference
 from finality.features.agent.cgroups import V2, Cgroup
-from finality.features.agent.discovery import Discovery
 from finality.features.agent.ebpf.write_probe import WriteProbe
-from finality.features.agent.job import WatchedJob
+from finality.features.agent.job_cgroup_discovery import Discovery
 from finality.features.agent.numa import numa_nodes
-from finality.features.agent.outbox import Entry, Outbox
 from finality.features.agent.owned_cgroups import JOB_CGROUP, OwnTree
+from finality.features.agent.report_queue import Entry, Outbox
 from finality.features.agent.systemd_units import UnitRun
+from finality.features.agent.watched_job import WatchedJob
 from finality.runtime.service_log import SERVICE_LOG
 
 __all__ = ["MAX_WATCHED", "WatchedJobs"]

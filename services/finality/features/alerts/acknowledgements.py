@@ -6,7 +6,7 @@ import msgspec
 
 from finality.clock import rfc3339
 from finality.core.note_collections import Collection, Expiry
-from finality.site.audit.notes import audited_as
+from finality.site.audit.stored_changes import audited_as
 
 __all__ = ["ACKNOWLEDGEMENTS", "Acknowledgement"]
 

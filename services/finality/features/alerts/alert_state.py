@@ -22,9 +22,9 @@ import msgspec
 from finality.core.error_line import error_line
 from finality.core.note_collections import Collection, Expiry
 from finality.features.alerts.problem import ENDINGS, NOTICES, Problem
-from finality.features.alerts.requirements import unmet_in_words
-from finality.features.alerts.times import readable_times
-from finality.features.alerts.wording import excerpt, join_clauses, one_line
+from finality.features.alerts.run_description import excerpt, join_clauses, one_line
+from finality.features.alerts.time_format import readable_times
+from finality.features.alerts.unmet_requirement_text import unmet_in_words
 from finality.features.series.profile import NO_PROFILE, Profile, combined, with_texts_of
 
 __all__ = [

@@ -17,14 +17,14 @@ from finality.core.note_collections import Collection
 from finality.core.notes import Notes
 from finality.features.alerts.http_post import Answer, receiver_route
 from finality.features.alerts.notification import AlertNotification
+from finality.features.alerts.rate_limited_sender import Senders, retry_pause_ms
 from finality.features.alerts.receivers.factory import kind_of
 from finality.features.alerts.receivers.interface import Verdict
-from finality.features.alerts.sender import Senders, retry_pause_ms
 from finality.runtime.failed_items import SetAside
 from finality.runtime.service_log import SERVICE_LOG
 from finality.settings import AlertOptions
 from finality.site.audit.changes import Change
-from finality.site.audit.notes import AUDIT
+from finality.site.audit.stored_changes import AUDIT
 
 __all__ = ["ChangeSender", "news_of_change"]
 

@@ -10,7 +10,7 @@ from collections import defaultdict
 from collections.abc import Callable, Mapping
 
 from finality.features.alerts.alert_state import DeliveryState, StoredAlert
-from finality.features.alerts.outbox.machine import Outbox
+from finality.features.alerts.outbox.state_machine import Outbox
 from finality.features.alerts.receiver_delivery import Line, ReceiverHealth
 from finality.features.alerts.receivers.interface import Verdict
 from finality.features.series.destinations import is_destination, receiver_for

@@ -6,16 +6,16 @@ from typing import Literal
 
 import msgspec
 
-from finality.core.contracts.duration_spellings import parse_written_duration
-from finality.core.jobs.marks import is_history
+from finality.core.contracts.parse_durations import parse_written_duration
+from finality.core.jobs.entry_flags import is_history
 from finality.core.note_collections import Index
 from finality.core.notes import Notes
 from finality.features.alerts.alert_state import ALERTS
 from finality.features.alerts.checkpoints import MARKS
 from finality.features.alerts.notification import iso, moment
-from finality.features.alerts.outbox.records import MAX_MISSES, MISSES, Miss, Receipt
+from finality.features.alerts.outbox.miss_records import MAX_MISSES, MISSES, Miss, Receipt
 from finality.features.alerts.silences import SILENCES
-from finality.features.series.registry import Registry
+from finality.features.series.settings_lookup import Registry
 from finality.index.launched_spark_runs import is_left_to_launcher
 from finality.index.runs import Run
 

@@ -13,9 +13,9 @@ from typing import NamedTuple
 from urllib.parse import unquote, urlsplit
 
 from finality.options import AlertOptions
-from finality.outbound.messages import PossiblySent, Request, RequestFailed
+from finality.outbound.http_messages import PossiblySent, Request, RequestFailed
+from finality.outbound.proxy_and_tls import ENVIRONMENT, Route
 from finality.outbound.request import send
-from finality.outbound.route import ENVIRONMENT, Route
 from finality.plugins.registry import PLUGINS
 
 __all__ = ["Answer", "Post", "http_post", "receiver_route"]

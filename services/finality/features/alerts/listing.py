@@ -11,15 +11,15 @@ from finality.core.contracts.quantity import format_duration
 from finality.core.note_collections import Index
 from finality.core.notes import Notes
 from finality.features.alerts.alert_state import ALERTS, BrokenJob, StoredAlert
+from finality.features.alerts.ended_alerts import ended_alerts
 from finality.features.alerts.explain_notifications import MISSES_OF_JOB
-from finality.features.alerts.history import ended_alerts
 from finality.features.alerts.notification import iso, news_of
-from finality.features.alerts.outbox.records import CLOSINGS
-from finality.features.alerts.recovery import Recoveries, Recovery
+from finality.features.alerts.outbox.miss_records import CLOSINGS
+from finality.features.alerts.recovered_open_alerts import Recoveries, Recovery
 from finality.features.alerts.redacted import redacted_alert
 from finality.features.alerts.silences import SILENCES, Silence, silence_of_alert
 from finality.features.series.profile import Profile
-from finality.features.series.registry import Registry
+from finality.features.series.settings_lookup import Registry
 
 __all__ = ["Listed", "Listing", "alert_row", "silence_row"]
 

@@ -7,7 +7,7 @@ from textwrap import indent
 from finality.features.alerts.alert_state import BrokenJob
 from finality.features.alerts.notification import AlertNotification, brief_of
 from finality.features.alerts.problem import NOTICES
-from finality.features.alerts.times import moment
+from finality.features.alerts.time_format import moment
 
 __all__ = ["mail_text"]
 

@@ -9,9 +9,9 @@ from urllib.parse import quote, urlencode
 from finality.clock import rfc3339
 from finality.features.alerts.alert_state import ANY_CONTRACT, BrokenJob, StoredAlert
 from finality.features.alerts.problem import ENDINGS, NOTICES
-from finality.features.alerts.times import moment
+from finality.features.alerts.run_description import join_clauses, one_line
+from finality.features.alerts.time_format import moment
 from finality.features.alerts.title import title_of
-from finality.features.alerts.wording import join_clauses, one_line
 from finality.features.series.profile import NO_PROFILE, Profile, with_texts_of
 from finality.site.audit.changes import Change
 

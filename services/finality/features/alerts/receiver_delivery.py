@@ -13,14 +13,20 @@ from msgspec.structs import replace
 from finality.clock import NS_PER_MS
 from finality.core.interfaces import Clock, Log
 from finality.features.alerts.alert_state import DeliveryState, StoredAlert
-from finality.features.alerts.audience import mismatch
 from finality.features.alerts.http_post import Answer, Post
 from finality.features.alerts.notification import AlertNotification, news_of
-from finality.features.alerts.outbox.delivery import GIVEN_UP_MS, Backlog, condition_backlog, is_repeat, next_message
+from finality.features.alerts.outbox.next_message import (
+    GIVEN_UP_MS,
+    Backlog,
+    condition_backlog,
+    is_repeat,
+    next_message,
+)
+from finality.features.alerts.rate_limited_sender import Channel, Senders, retry_pause_ms
+from finality.features.alerts.receiver_matching import mismatch
 from finality.features.alerts.receivers.interface import BatchKind, Kind, Verdict
-from finality.features.alerts.sender import Channel, Senders, retry_pause_ms
 from finality.features.alerts.slack_threads import Threads
-from finality.outbound.route import Route
+from finality.outbound.proxy_and_tls import Route
 from finality.runtime.failed_items import SetAside
 from finality.settings import ReceiverOptions
 

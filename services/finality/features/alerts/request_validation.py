@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import re
 
-from finality.core.contracts.profile_fields import MAX_OWNER
+from finality.core.contracts.descriptive_fields import MAX_OWNER
 from finality.core.errors import UsageError
 from finality.core.event import MAX_SERIES
 from finality.core.job_key import check_tenant
 from finality.features.alerts.listing import Listed
-from finality.features.alerts.outbox.records import Closing
-from finality.features.alerts.recurrence import every_of
+from finality.features.alerts.outbox.miss_records import Closing
+from finality.features.alerts.recurring_silence_times import every_of
 from finality.features.alerts.silences import Silence
 from finality.features.series.profile import check_labels
 from finality.sources.reading.times import zone_of

@@ -6,7 +6,7 @@ from queue import Empty, SimpleQueue
 from threading import Thread
 
 from finality.features.alerts.http_post import Answer, Post, http_post
-from finality.outbound.route import Route
+from finality.outbound.proxy_and_tls import Route
 from finality.runtime.failed_items import report_item
 
 __all__ = ["SenderThread"]

@@ -16,7 +16,7 @@ from typing import Concatenate, ParamSpec, TypeVar
 
 from msgspec.structs import replace
 
-from finality.core.contracts.duration_spellings import parse_written_duration
+from finality.core.contracts.parse_durations import parse_written_duration
 from finality.core.errors import DependencyError
 from finality.core.interfaces import Clock
 from finality.core.metrics import Figure
@@ -24,28 +24,28 @@ from finality.core.note_collections import Derived
 from finality.core.notes import Followed
 from finality.features.alerts.acknowledgements import ACKNOWLEDGEMENTS
 from finality.features.alerts.alert_state import ALERTS, DeliveryState, StoredAlert, short_name
-from finality.features.alerts.audience import route_for
 from finality.features.alerts.checkpoints import MARKS, Mark
 from finality.features.alerts.destination_delivery import DestinationLines
 from finality.features.alerts.http_post import receiver_route
-from finality.features.alerts.message_editor import MessageEditor
 from finality.features.alerts.notification import AlertNotification
-from finality.features.alerts.outbox.delivery import Backlog, condition_backlog
-from finality.features.alerts.outbox.digest import describe_news, describe_present
-from finality.features.alerts.outbox.machine import Outbox
+from finality.features.alerts.outbox.alert_content import describe_news, describe_present
+from finality.features.alerts.outbox.miss_records import CLOSINGS, MISSES, RETENTION_MS, miss_of
+from finality.features.alerts.outbox.next_message import Backlog, condition_backlog
 from finality.features.alerts.outbox.receipts import Receiver
-from finality.features.alerts.outbox.records import CLOSINGS, MISSES, RETENTION_MS, miss_of
-from finality.features.alerts.outbox.team_choices import TeamChoices
+from finality.features.alerts.outbox.state_machine import Outbox
+from finality.features.alerts.outbox.team_destinations import TeamChoices
 from finality.features.alerts.problem import CAUSES, ENDINGS, Problem
+from finality.features.alerts.rate_limited_sender import Channel, Senders
 from finality.features.alerts.receiver_delivery import GIVEN_UP_MS, Line, ReceiverHealth
+from finality.features.alerts.receiver_matching import route_for
 from finality.features.alerts.receivers.factory import key_of, kind_of
 from finality.features.alerts.receivers.slack_bot import SlackBot
 from finality.features.alerts.redacted import redacted_news
-from finality.features.alerts.sender import Channel, Senders
 from finality.features.alerts.silences import Silence, silences_of
+from finality.features.alerts.slack_message_editor import MessageEditor
 from finality.features.alerts.slack_threads import Threads
 from finality.features.series.destinations import DESTINATIONS
-from finality.features.series.registry import Registry
+from finality.features.series.settings_lookup import Registry
 from finality.runtime.failed_items import SetAside, report_item
 from finality.runtime.service_log import SERVICE_LOG, ServiceLog
 from finality.settings import AlertOptions

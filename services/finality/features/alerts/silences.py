@@ -18,9 +18,9 @@ from finality.core.note_collections import Collection, Expiry, Limit
 from finality.core.notes import Notes
 from finality.features.alerts.alert_state import StoredAlert
 from finality.features.alerts.notification import iso
-from finality.features.alerts.recurrence import Every, every_of
+from finality.features.alerts.recurring_silence_times import Every, every_of
 from finality.features.series.profile import NO_PROFILE, Profile
-from finality.site.audit.notes import audited_as
+from finality.site.audit.stored_changes import audited_as
 from finality.sources.reading.times import zone_of
 
 __all__ = ["SILENCE", "SILENCES", "Silence", "silence_of_alert", "silence_over", "silences_of"]

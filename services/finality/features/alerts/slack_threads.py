@@ -1,7 +1,7 @@
 """Keeps one Slack message for each incident and channel, and posts later notifications in its thread.
 
 The notes topic stores where each message is and what it should show, so another validator or site can continue.
-`message_editor.py` edits the messages in Slack to match.
+`slack_message_editor.py` edits the messages in Slack to match.
 """
 
 from __future__ import annotations

@@ -11,7 +11,7 @@ from email.utils import getaddresses
 from typing import NamedTuple
 from urllib.parse import unquote, urlsplit
 
-from finality.outbound.route import Route
+from finality.outbound.proxy_and_tls import Route
 
 __all__ = ["Reply", "smtp_post"]
 

@@ -15,7 +15,7 @@ from finality.features.alerts.alert_state import ALERTS
 from finality.features.alerts.notification import iso
 from finality.features.series.destinations import receiver_for
 from finality.options import AlertOptions, ReceiverOptions
-from finality.site.audit.notes import audited_as
+from finality.site.audit.stored_changes import audited_as
 
 __all__ = [
     "RECEIVER_TESTS",

@@ -7,12 +7,12 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from finality.core.contracts.duration_words import rounded_duration
+from finality.core.contracts.format_durations import rounded_duration
 from finality.core.plurals import counted
 from finality.features.alerts.alert_state import KNOWN, BrokenJob
 from finality.features.alerts.problem import ENDINGS, NOTICES, PROBE_SAYS
-from finality.features.alerts.times import moment
-from finality.features.alerts.wording import as_clause
+from finality.features.alerts.run_description import as_clause
+from finality.features.alerts.time_format import moment
 
 if TYPE_CHECKING:
     from finality.features.alerts.notification import AlertNotification

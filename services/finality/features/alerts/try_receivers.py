@@ -17,7 +17,7 @@ from finality.features.alerts.receivers.alertmanager import Alertmanager
 from finality.features.alerts.receivers.factory import kind_of
 from finality.features.alerts.receivers.interface import Verdict
 from finality.features.alerts.tenant_receivers import routable
-from finality.outbound.route import Route
+from finality.outbound.proxy_and_tls import Route
 from finality.settings import AlertOptions
 
 __all__ = ["Tried", "post_test", "require_testable", "sample_news", "try_receivers"]

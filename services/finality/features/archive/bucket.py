@@ -15,7 +15,7 @@ from botocore.config import Config
 from botocore.exceptions import BotoCoreError, ClientError
 
 from finality.core.errors import DependencyError, UsageError
-from finality.features.archive.versions import Version, VersionReport, alterations_in
+from finality.features.archive.bucket_tamper_check import Version, VersionReport, alterations_in
 from finality.options import ArchiveOptions
 
 __all__ = ["BucketStore"]

@@ -11,7 +11,7 @@ from finality.core.log.commands import decode_command
 from finality.core.log.control_topic import ControlLog
 from finality.core.log.input_loss import loss_in
 from finality.features.archive.layout import Span, Stream, Track, control_of, streams_in
-from finality.features.archive.notes import note_tracks
+from finality.features.archive.notes_topic_copy import note_tracks
 from finality.features.archive.store import Store, open_store
 from finality.options import ArchiveOptions
 from finality.verify.history import Run, Stored, verify_history

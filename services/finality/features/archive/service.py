@@ -8,7 +8,7 @@ from __future__ import annotations
 import threading
 import time
 
-from finality.core.contracts.duration_spellings import parse_written_duration
+from finality.core.contracts.parse_durations import parse_written_duration
 from finality.core.errors import FinalityError, Retry
 from finality.core.metrics import Figure
 from finality.features.archive.store import open_store, options_of

@@ -12,7 +12,7 @@ from typing import Protocol
 from msgspec.structs import replace
 
 from finality.core.errors import DependencyError, UsageError
-from finality.features.archive.versions import VersionReport
+from finality.features.archive.bucket_tamper_check import VersionReport
 from finality.options import ArchiveOptions
 from finality.settings import Context
 

@@ -14,20 +14,20 @@ from hashlib import sha256
 from itertools import islice, takewhile
 
 from finality.core.alerts import TASK_FAILED
-from finality.core.contracts.duration_spellings import parse_written_duration
+from finality.core.contracts.parse_durations import parse_written_duration
 from finality.core.errors import DependencyError, IntegrityFault, Retry, UsageError
 from finality.core.interfaces import Log
 from finality.core.quorum.snapshot import Snapshot, Unreadable
 from finality.core.quorum.state_topic import decode_commit
 from finality.core.records import Record
 from finality.features.archive.layout import FORMAT, SEGMENT_BYTES, Span, Stream, Track, line_of, streams_in
-from finality.features.archive.notes import NotesWriter
+from finality.features.archive.notes_topic_copy import NotesWriter
 from finality.features.archive.store import Store
 from finality.kafka.client.errors import TopicAbsent
 from finality.kafka.client.read_to_end import describe, end_offsets, last_records, read_to_end, start_offsets
 from finality.kafka.setup.permissions import Right, missing_rights
 from finality.kafka.snapshots_topic import continued_snapshots, read_checkpoint
-from finality.runtime.failures import FAILURES
+from finality.runtime.failure_alerts import FAILURES
 from finality.settings import Context
 from finality.site.active_site import leading_site
 from finality.site.open_site import OpenSite, open_site

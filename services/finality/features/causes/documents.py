@@ -7,7 +7,7 @@ from typing import Literal
 import msgspec
 
 from finality.clock import rfc3339
-from finality.features.placement.documents import Placement
+from finality.features.placement.decision_documents import Placement
 
 __all__ = [
     "Cause",

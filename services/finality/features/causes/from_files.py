@@ -10,8 +10,8 @@ from tempfile import TemporaryDirectory
 
 from finality.core.contracts.contract import Contract
 from finality.core.jobs.fold import EmittedEntry
+from finality.features.causes.critical_path_graph import explain
 from finality.features.causes.documents import Explanation
-from finality.features.causes.graph import explain
 from finality.features.contracts.dry_run import Rehearsal
 from finality.index.read_index import IndexReader
 from finality.index.runs import Run, decode_run

@@ -8,7 +8,7 @@ from typing import cast
 
 from finality.features.causes.documents import CauseReport
 from finality.features.causes.report import report_of
-from finality.features.causes.timing import THRESHOLD
+from finality.features.causes.run_timestamps import THRESHOLD
 from finality.index.job_query import JobQuery
 from finality.index.read_index import IndexReader, Row
 from finality.index.runs import Run

@@ -9,7 +9,7 @@ from itertools import compress
 
 from finality.features.causes.documents import HeatMap, HeatRow, iso_time
 from finality.features.causes.host_lists import is_host_label, members_of
-from finality.features.causes.table import NO_TIME, RunTable
+from finality.features.causes.run_table import NO_TIME, RunTable
 
 __all__ = ["heat_map"]
 

@@ -9,16 +9,25 @@ from itertools import compress
 
 from finality.core.event import DELAYED, ORDER_LABEL
 from finality.core.plurals import counted
-from finality.features.causes.dependants import is_dependant
 from finality.features.causes.documents import Cause, CauseReport, MissGroup, iso_time
-from finality.features.causes.errors import dominant_error
+from finality.features.causes.dominant_error import dominant_error
+from finality.features.causes.downstream_misses import is_dependant
 from finality.features.causes.heat_map import heat_map
-from finality.features.causes.patterns import Patterns
+from finality.features.causes.miss_classification import Patterns
+from finality.features.causes.run_table import (
+    LABEL,
+    NO_TIME,
+    Miss,
+    Observation,
+    RunTable,
+    message_pattern,
+    union,
+    where,
+)
+from finality.features.causes.run_timestamps import THRESHOLD
 from finality.features.causes.sample import Sample
 from finality.features.causes.search import Finding, search
 from finality.features.causes.significance import change_point
-from finality.features.causes.table import LABEL, NO_TIME, Miss, Observation, RunTable, message_pattern, union, where
-from finality.features.causes.timing import THRESHOLD
 from finality.features.causes.write_errors import WriteErrors
 from finality.index.runs import Run
 

@@ -14,8 +14,8 @@ from operator import or_
 from random import Random
 
 from finality.features.causes.host_lists import is_host_label, members_of
+from finality.features.causes.run_table import NO_TIME, RunTable
 from finality.features.causes.significance import Cell
-from finality.features.causes.table import NO_TIME, RunTable
 
 __all__ = ["PERIODS", "Sample", "Strata"]
 

@@ -16,13 +16,13 @@ from itertools import combinations, product
 from math import ceil, comb, log, prod
 from typing import NamedTuple
 
+from finality.features.causes.run_table import LABEL, When
 from finality.features.causes.sample import PERIODS, Sample, Strata
 from finality.features.causes.significance import risk_ratio, strength, surprise, tail_strength
-from finality.features.causes.table import LABEL, When
 
 __all__ = ["LEAST_MISSES", "LEAST_SHARE", "LEVEL", "Finding", "search"]
 
-LEVEL = 0.008  # of each of the four families here, and of the errors in `errors.py`
+LEVEL = 0.008  # of each of the four families here, and of the errors in `dominant_error.py`
 LEAST_MISSES, LEAST_SHARE = 3, 0.02
 _LEAST_RATIO = 1.5
 _PART_NEEDED = -log(0.002)  # Each half of a pair must matter among the runs that have the other half.

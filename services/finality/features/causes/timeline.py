@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Any, NamedTuple
 
-from finality.features.causes.timing import MOVED, ns_of, times_of
+from finality.features.causes.run_timestamps import MOVED, ns_of, times_of
 from finality.index.runs import Run
 
 __all__ = ["Moment", "life_of", "moves_of", "stretch_name"]

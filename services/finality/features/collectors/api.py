@@ -17,9 +17,9 @@ from finality.core.errors import DependencyError, UsageError
 from finality.features.collectors.etag_cache import KeptPages
 from finality.features.collectors.systems.base import Pause
 from finality.options import GITHUB_URL, CollectorOptions
-from finality.outbound.messages import Request, RequestFailed, Response
+from finality.outbound.http_messages import Request, RequestFailed, Response
+from finality.outbound.proxy_and_tls import Route
 from finality.outbound.request import send
-from finality.outbound.route import Route
 
 __all__ = ["MAX_PAGES", "Api", "NotFound", "TooLarge", "token_of"]
 

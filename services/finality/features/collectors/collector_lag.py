@@ -7,7 +7,7 @@ from functools import lru_cache
 from typing import NamedTuple
 
 from finality.core.contracts.contract import Contract
-from finality.core.contracts.duration_spellings import parse_written_duration
+from finality.core.contracts.parse_durations import parse_written_duration
 from finality.core.job_key import parse_job_key
 from finality.core.metrics import Figure
 from finality.core.notes import Notes

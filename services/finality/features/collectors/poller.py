@@ -11,7 +11,7 @@ from typing import Protocol
 
 from msgspec.structs import replace
 
-from finality.core.contracts.duration_spellings import parse_written_duration
+from finality.core.contracts.parse_durations import parse_written_duration
 from finality.features.collectors.systems.base import RawRecord, System, Window
 from finality.options import CollectorOptions
 from finality.site.collector_positions import Position

@@ -8,7 +8,7 @@ from contextlib import suppress
 from typing import NamedTuple
 
 from finality.core.alerts import Alert
-from finality.core.contracts.duration_spellings import parse_written_duration
+from finality.core.contracts.parse_durations import parse_written_duration
 from finality.core.errors import FinalityError
 from finality.core.interfaces import Alerts, Clock
 from finality.core.metrics import Figure

@@ -16,17 +16,17 @@ from msgspec import structs
 
 from finality.core.contracts.contract import Contract, Fault, select, version_faults
 from finality.core.contracts.contract_set import Place
-from finality.core.contracts.pattern_cost import MAX_TENANT_SIZE, PatternCost, tenant_size
 from finality.core.contracts.quantity import format_duration, parse_duration
+from finality.core.contracts.regex_cost import MAX_TENANT_SIZE, PatternCost, tenant_size
 from finality.core.errors import UsageError
 from finality.core.notes import Notes
-from finality.features.across_runs.admission import term_faults_alone
+from finality.features.across_runs.term_validation import term_faults_alone
 from finality.features.actions.known_actions import KnownActions, action_faults, actions_at, actions_in
 from finality.features.contracts.known_names import name_warnings
 from finality.features.contracts.related_contracts import Neighbours
 from finality.features.contracts.spark_warning import spark_warnings
 from finality.features.schedules.example_job import example_job, example_series
-from finality.features.schedules.schedule import SHORT_SETTLE, fault_of, schedule_warnings
+from finality.features.schedules.validation_and_slots import SHORT_SETTLE, fault_of, schedule_warnings
 
 if TYPE_CHECKING:
     from finality.site.open_site import OpenSite

@@ -15,7 +15,7 @@ from zoneinfo import ZoneInfo
 
 from finality.core.contracts.quantity import parse_duration
 from finality.features.contracts.draft import Draft
-from finality.features.contracts.limits import duration_text, quantile, round_up
+from finality.features.contracts.limit_inference import duration_text, quantile, round_up
 from finality.features.contracts.stored_runs import is_placeholder
 from finality.index.runs import Run
 

@@ -23,9 +23,9 @@ from finality.core.jobs.fold import EmittedEntry, Fold
 from finality.core.log.genesis import FOLD_VERSION, Genesis, Parameters, Voters
 from finality.core.plurals import counted
 from finality.core.records import COMMAND, EVENT, EVIDENCE
-from finality.features.across_runs.recorded import RecordedTerms
-from finality.features.contracts.near_misses import near_misses
-from finality.features.schedules.recorded_schedules import RecordedSchedules
+from finality.features.across_runs.dry_run_terms import RecordedTerms
+from finality.features.contracts.invisible_characters import near_misses
+from finality.features.schedules.dry_run_schedules import RecordedSchedules
 from finality.sources.files import FileRecords
 from finality.sources.unordered_endings import UnorderedEndings
 

@@ -13,7 +13,7 @@ from finality.core.contracts.contract import Contract, compile_contract
 from finality.features.contracts.documents import ObjectiveResult
 from finality.features.objectives.budget import Tally, target_of
 from finality.index.count_outcomes import Counted
-from finality.index.misses import miss_of_result
+from finality.index.miss_definition import miss_of_result
 
 __all__ = ["left_out_of_files", "left_out_of_history", "objectives_of", "replayable", "unstored_items"]
 

@@ -12,8 +12,8 @@ from typing import NamedTuple
 from msgspec.structs import replace
 
 from finality.core.contracts.contract import Contract, Fault
+from finality.core.contracts.kubernetes_resources import TenantOf
 from finality.core.contracts.read_yaml import MAX_FILE, load_contract, load_contracts
-from finality.core.contracts.resource_form import TenantOf
 from finality.core.errors import DependencyError, UsageError
 from finality.features.contracts.admission import faults_alone
 from finality.formats.document_files import DocumentFile, Readable, content_of, read_files

@@ -24,7 +24,7 @@ from finality.core.note_collections import Collection
 from finality.core.notes import Notes
 from finality.features.series.overview import named_series
 from finality.features.series.records import SHARES
-from finality.features.series.registry import Registry
+from finality.features.series.settings_lookup import Registry
 from finality.index.read_index import IndexReader
 from finality.index.series_queries import series_names
 from finality.options import ReceiverOptions

@@ -10,7 +10,7 @@ from typing import Any
 from finality.core.errors import Rejected, UsageError
 from finality.core.event import Event
 from finality.features.contracts.draft import Draft
-from finality.features.contracts.limits import duration_text, quantile, round_up
+from finality.features.contracts.limit_inference import duration_text, quantile, round_up
 from finality.index.runs import Run
 from finality.sources.reading.payload import json_value
 

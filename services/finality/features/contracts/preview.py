@@ -16,8 +16,8 @@ from finality.features.contracts.replay import is_misdated, replay
 from finality.features.contracts.spark_warning import spark_notes
 from finality.features.contracts.stored_runs import Effort, Period, StoredRuns, is_placeholder, tenant_of
 from finality.features.objectives.compliance import iso
-from finality.features.schedules.recorded_schedules import MOST_MISSED
-from finality.index.misses import miss_of_result
+from finality.features.schedules.dry_run_schedules import MOST_MISSED
+from finality.index.miss_definition import miss_of_result
 from finality.index.read_index import IndexReader
 from finality.index.runs import Run
 

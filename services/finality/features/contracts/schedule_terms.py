@@ -12,8 +12,8 @@ import msgspec
 from finality.core.contracts.document import API_VERSION, KIND, Expect
 from finality.core.contracts.quantity import parse_duration
 from finality.core.contracts.read_yaml import load_contract
-from finality.features.contracts.limits import duration_text, round_up
-from finality.features.schedules.schedule import fault_of, slots
+from finality.features.contracts.limit_inference import duration_text, round_up
+from finality.features.schedules.validation_and_slots import fault_of, slots
 
 __all__ = ["deadline_for", "scheduled_expect", "shortest_gap"]
 

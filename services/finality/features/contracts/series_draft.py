@@ -8,11 +8,11 @@ from itertools import pairwise
 from typing import Any, NamedTuple
 
 from finality.core.contracts.quantity import parse_duration
-from finality.features.contracts.cadence import Cadence, cadence_of
 from finality.features.contracts.draft import Draft
-from finality.features.contracts.limits import duration_limit, duration_text, metric_bounds, quantile, round_up
+from finality.features.contracts.limit_inference import duration_limit, duration_text, metric_bounds, quantile, round_up
 from finality.features.contracts.replay import Applied, own_slot
 from finality.features.contracts.run_starts import is_ending, scheduled_starts
+from finality.features.contracts.schedule_inference import Cadence, cadence_of
 from finality.features.contracts.schedule_terms import deadline_for, scheduled_expect
 from finality.features.contracts.spark_warning import reports_only_complete
 from finality.index.runs import Run

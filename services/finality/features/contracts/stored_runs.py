@@ -15,9 +15,9 @@ from finality.features.objectives.compliance import iso
 from finality.features.schedules.started_runs import selectors_of
 from finality.index.find_runs import RunQuery
 from finality.index.job_query import JobQuery
-from finality.index.members import is_placeholder_key
 from finality.index.read_index import IndexReader
 from finality.index.runs import Run
+from finality.index.series_members import is_placeholder_key
 from finality.index.tables import changed_ms
 
 __all__ = ["Effort", "Period", "StoredRuns", "is_placeholder", "period_of", "tenant_of"]

@@ -20,13 +20,13 @@ from finality.features.contracts.backtest import Backtest
 from finality.features.contracts.documents import SkippedSeries, Suggestion, Suggestions
 from finality.features.contracts.draft import Draft, free_name
 from finality.features.contracts.dry_run import Rehearsal
-from finality.features.contracts.limits import quantile
+from finality.features.contracts.limit_inference import quantile
 from finality.features.contracts.lineage import Lineage
 from finality.features.contracts.replay import Applied, is_misdated, replay
 from finality.features.contracts.series_draft import LEAST_RUNS, Given, draft_series, successful
 from finality.features.contracts.stored_runs import Effort, Period, StoredRuns, is_placeholder, tenant_of
 from finality.index.find_runs import RunQuery
-from finality.index.misses import miss_of_entry
+from finality.index.miss_definition import miss_of_entry
 from finality.index.read_index import IndexReader
 from finality.index.runs import Run
 

@@ -16,10 +16,10 @@ from finality.core.log.commands import decode_command
 from finality.core.log.genesis import decode_genesis
 from finality.core.quorum.replica import Replica
 from finality.core.records import COMMAND, FORCED, GENESIS, KIND, Record
-from finality.features.drills.histories import InputHistory, LogHistory
-from finality.features.drills.raw_records import Raw
-from finality.features.drills.saved_state import STATE_FILE, replicas_from
-from finality.features.drills.start_position import Since, since_of
+from finality.features.drills.partition_histories import InputHistory, LogHistory
+from finality.features.drills.report_checkpoint_file import STATE_FILE, replicas_from
+from finality.features.drills.report_start_checkpoint import Since, since_of
+from finality.features.drills.topic_dumps import Raw
 
 __all__ = ["OF_TAKEOVERS", "Ordered", "figures_of", "orders_of"]
 

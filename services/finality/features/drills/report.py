@@ -15,8 +15,8 @@ from finality.core.hashing import encode
 from finality.features.drills.measurements import OF_TAKEOVERS, figures_of
 from finality.features.drills.notification_goals import witness_goals
 from finality.features.drills.page import page_of
-from finality.features.drills.raw_records import Raw, hashes_of
 from finality.features.drills.scenario import ScenarioFile
+from finality.features.drills.topic_dumps import Raw, hashes_of
 from finality.site.voter_keys import make_key, public_key, signer_of
 
 __all__ = ["KEY", "TAG", "new_folder", "report_of", "signing_key", "write_report"]

@@ -15,15 +15,15 @@ from typing import NamedTuple
 from finality.core.errors import Failed, FinalityError
 from finality.core.names import Names
 from finality.core.plurals import counted
-from finality.features.drills.followed_log import Followed
 from finality.features.drills.journal import Journal
 from finality.features.drills.load import Load
 from finality.features.drills.notification_check import Witness
-from finality.features.drills.raw_records import keep_topics, write_rows
+from finality.features.drills.pending_work_tracker import Followed
 from finality.features.drills.scenario import ScenarioFile
 from finality.features.drills.servers import DrillServers
-from finality.features.drills.services import Services
+from finality.features.drills.service_supervisor import Services
 from finality.features.drills.steps import Operator
+from finality.features.drills.topic_dumps import keep_topics, write_rows
 from finality.kafka.client.connection import KafkaSettings
 from finality.kafka.notes_tail import NotesTail
 from finality.kafka.setup.whole_namespace import settings_of

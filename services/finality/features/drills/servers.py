@@ -23,7 +23,7 @@ from finality.features.drills.load import SOURCE, TENANT
 from finality.features.drills.scenario import Scenario
 from finality.lab.proxy import FaultProxy, Mode
 from finality.lab.stack import Stack
-from finality.lab.stack.guard import Guard
+from finality.lab.stack.cleanup_guard import Guard
 from finality.lab.stack.redis_server import empty
 from finality.lab.stack.stack_folder import alone
 from finality.lab.stack.tcp_ports import HOST

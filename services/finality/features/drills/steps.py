@@ -18,7 +18,7 @@ from finality.features.drills.load import Load
 from finality.features.drills.notification_check import Witness
 from finality.features.drills.scenario import SITES, Scenario, Step, seconds
 from finality.features.drills.servers import DrillServers
-from finality.features.drills.services import Command, Services
+from finality.features.drills.service_supervisor import Command, Services
 from finality.site.open_site import open_site
 
 __all__ = ["Operator"]

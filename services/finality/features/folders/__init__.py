@@ -1,4 +1,4 @@
 """Compares a folder of contracts, Sources and policies with a site, and makes the site match it.
 
-Start with `plan.py`, which lists and applies the differences. `documents.py` reads the folder.
+Start with `plan.py`, which lists and applies the differences. `read_documents.py` reads the folder.
 """

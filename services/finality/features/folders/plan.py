@@ -13,12 +13,12 @@ from finality.core.errors import UsageError
 from finality.core.notes import Notes
 from finality.features.contracts.admission import Admission
 from finality.features.contracts.apply import applied_set, remove_contracts, store_contracts, tree_differences
-from finality.features.folders.documents import Documents
+from finality.features.folders.read_documents import Documents
 from finality.features.folders.steps import Field, Kind, Step
-from finality.features.placement.admission import admit_policies, capacity_in, has_solver
 from finality.features.placement.policy import POLICIES, policies_in
+from finality.features.placement.policy_validation import admit_policies, capacity_in, has_solver
 from finality.features.topics.apply import Change, apply_changes, read_catalog
-from finality.features.topics.catalog import Catalog
+from finality.features.topics.source_versions import Catalog
 from finality.kafka.notes_topic import write_notes
 from finality.site.open_site import OpenSite
 from finality.sources.declared.document import encode_document

@@ -13,15 +13,15 @@ import msgspec
 from finality.clock import rfc3339
 from finality.core.contracts.contract import Contract
 from finality.core.contracts.quantity import parse_duration
-from finality.core.contracts.selectors import SelectorIndex
+from finality.core.contracts.selector_index import SelectorIndex
 from finality.core.event import ENDED, TRIGGER, UNSCHEDULED
-from finality.core.jobs.marks import HISTORY as IMPORTED
+from finality.core.jobs.entry_flags import HISTORY as IMPORTED
 from finality.features.across_runs.upstream_and_follow_up import after_finding
 from finality.features.forecast.documents import AtRisk
 from finality.features.forecast.durations import HISTORY, LEAST, Durations
 from finality.features.schedules.calendar.compiled import schedule_of
 from finality.features.schedules.known_runs import has_scheduled_run
-from finality.features.schedules.schedule import next_slots
+from finality.features.schedules.validation_and_slots import next_slots
 from finality.index.find_runs import RunQuery
 from finality.index.indexed_runs import IndexedRuns
 from finality.index.read_index import IndexReader, Row
@@ -117,7 +117,7 @@ class Forecast:
         )
 
     def _fills_slot(self, run: Run, contract: Contract) -> bool:
-        """Whether a run counts as a scheduled run of its contract, by the rule in `schedules/triggers.py`."""
+        """Whether a run is a scheduled run of its contract, by the rule in `schedules/unscheduled_triggers.py`."""
         trigger = run.labels.get(TRIGGER)
         if contract.expect is None or trigger in UNSCHEDULED:
             return False

@@ -11,9 +11,9 @@ from finality.core.errors import DependencyError
 from finality.core.event import Event, encode_event
 from finality.kafka.event_writer import EventWriter
 from finality.options import KubernetesOptions
-from finality.outbound.messages import Request, RequestFailed
+from finality.outbound.http_messages import Request, RequestFailed
+from finality.outbound.proxy_and_tls import Route
 from finality.outbound.request import send
-from finality.outbound.route import Route
 from finality.site.open_site import OpenSite
 
 __all__ = ["HttpOutlet", "KafkaOutlet", "Outlet"]

@@ -16,7 +16,7 @@ from finality.settings.scrubbing import secrets_of
 from finality.sources.base import SourceSettings
 from finality.sources.event_rules import EventRules, RuleSettings
 from finality.sources.kubernetes.source import Kubernetes
-from finality.sources.reading.items import rows_of
+from finality.sources.reading.list_entries import rows_of
 from finality.sources.reading.rerun_marks import with_repairs
 
 __all__ = ["JobEvents", "instance_of", "lost_events"]

@@ -10,7 +10,7 @@ from msgspec.structs import replace
 from finality.core.event import ENDED, Event
 from finality.features.kubernetes.client import Box
 from finality.sources.kubernetes.status_strings import code, conditions
-from finality.sources.reading.items import rows_of
+from finality.sources.reading.list_entries import rows_of
 from finality.sources.reading.payload import clip, object_at, text_at
 
 __all__ = ["PodFacts", "facts_of", "ordered", "with_pods"]

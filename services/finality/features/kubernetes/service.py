@@ -6,7 +6,7 @@ import time
 from collections import Counter
 from contextlib import ExitStack
 
-from finality.core.contracts.duration_spellings import parse_written_duration
+from finality.core.contracts.parse_durations import parse_written_duration
 from finality.core.errors import Retry
 from finality.core.metrics import Figure, by_label
 from finality.features.kubernetes.checkpoint import Checkpoints
@@ -18,7 +18,7 @@ from finality.features.kubernetes.lease import Lease
 from finality.features.kubernetes.login import login_of
 from finality.features.kubernetes.site_link import SiteLink
 from finality.features.kubernetes.webhook import Webhook
-from finality.host.shared import Shared
+from finality.host.shared_resources import Shared
 from finality.runtime.service_log import SERVICE_LOG
 from finality.site.changes.fold_switch import FoldSwitch
 

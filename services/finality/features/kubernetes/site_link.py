@@ -19,7 +19,7 @@ from finality.features.kubernetes.job_events import instance_of
 from finality.features.kubernetes.leader_term import Term
 from finality.features.kubernetes.owners import Owners
 from finality.features.kubernetes.statuses import Statuses
-from finality.host.shared import Shared
+from finality.host.shared_resources import Shared
 from finality.runtime.service_log import SERVICE_LOG
 from finality.site.collector_positions import KUBERNETES, Position, position_in, save_position
 from finality.site.open_site import OpenSite

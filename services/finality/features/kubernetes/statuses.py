@@ -13,13 +13,13 @@ from finality.core.job_key import parse_job_key
 from finality.features.kubernetes.client import MERGE, SOURCES, STATEFUL_JOBS, Box, Client, Refusal, Resource
 from finality.features.kubernetes.controller import Result
 from finality.features.objectives.budget import Tally
-from finality.features.schedules.schedule import next_slots
+from finality.features.schedules.validation_and_slots import next_slots
 from finality.index.count_outcomes import Counted
 from finality.index.job_index import Subscriber
 from finality.index.job_query import JobQuery
-from finality.index.members import is_placeholder_key
 from finality.index.read_index import IndexReader
 from finality.index.runs import Run
+from finality.index.series_members import is_placeholder_key
 from finality.index.write_index import Change
 from finality.options import KubernetesOptions
 

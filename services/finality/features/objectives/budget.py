@@ -12,8 +12,8 @@ from finality.core.contracts.quantity import format_duration, parse_duration
 from finality.features.objectives.budget_slots import budget_slots
 from finality.features.objectives.documents import Burn, ObjectiveStatus
 from finality.index.count_outcomes import Counted
-from finality.index.period_jobs import PeriodJobs
 from finality.index.read_index import IndexReader
+from finality.index.report_queries import PeriodJobs
 
 __all__ = ["Tally", "status_of", "target_of"]
 

@@ -7,8 +7,8 @@ from msgspec.structs import replace
 from finality.core.contracts.document import Expect
 from finality.features.schedules.calendar.compiled import schedule_of
 from finality.features.schedules.calendar.days_off import local_time
-from finality.features.schedules.schedule import fault_of
 from finality.features.schedules.slot_counts import count_slots
+from finality.features.schedules.validation_and_slots import fault_of
 
 __all__ = ["budget_slots", "due_slots"]
 

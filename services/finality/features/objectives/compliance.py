@@ -11,12 +11,12 @@ from finality.clock import rfc3339
 from finality.core.contracts.document import BUILT_IN
 from finality.core.errors import UsageError
 from finality.core.hashing import ZERO_HASH
-from finality.features.objectives.accounting import ContractRuns
 from finality.features.objectives.contract_row import contract_row
 from finality.features.objectives.documents import ComplianceReport, LogPosition, UncoveredRuns
-from finality.features.objectives.inputs import ReportInputs
+from finality.features.objectives.report_inputs import ReportInputs
+from finality.features.objectives.run_categories import ContractRuns
 from finality.index.job_query import OPEN
-from finality.index.period_jobs import PeriodJobs, Place
+from finality.index.report_queries import PeriodJobs, Place
 
 __all__ = ["MOST_DAYS", "checksum_of", "compliance_report", "iso", "period_of"]
 

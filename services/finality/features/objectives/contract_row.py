@@ -8,8 +8,7 @@ from fractions import Fraction
 from math import ceil
 
 from finality.clock import rfc3339
-from finality.core.jobs.marks import HISTORY
-from finality.features.objectives.accounting import COUNTS_AS, ContractRuns, CountedRun
+from finality.core.jobs.entry_flags import HISTORY
 from finality.features.objectives.budget import Tally
 from finality.features.objectives.documents import (
     AmendedRun,
@@ -22,11 +21,12 @@ from finality.features.objectives.documents import (
     UnjudgedSlot,
     Verdict,
 )
-from finality.features.objectives.inputs import NotedFacts, Notice, ReportInputs
 from finality.features.objectives.objective_history import Term, Terms
+from finality.features.objectives.report_inputs import NotedFacts, Notice, ReportInputs
+from finality.features.objectives.run_categories import COUNTS_AS, ContractRuns, CountedRun
 from finality.features.series.overview import named_series
-from finality.index.members import DAY
-from finality.index.period_jobs import PeriodJobs, Place
+from finality.index.report_queries import PeriodJobs, Place
+from finality.index.series_members import DAY
 from finality.index.tables import changed_ms
 
 __all__ = ["MAX_AMENDMENTS", "amendments_of", "contract_row", "notice_of"]

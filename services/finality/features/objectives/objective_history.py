@@ -12,7 +12,7 @@ from finality.core.contracts.contract import Contract, ContractError, compile_co
 from finality.core.contracts.document import Expect
 from finality.features.objectives.budget import target_of
 from finality.features.objectives.budget_slots import budget_slots, due_slots
-from finality.index.period_jobs import Span
+from finality.index.report_queries import Span
 from finality.site.contract_changes import ContractChange
 
 __all__ = ["Term", "Terms", "version_of"]

@@ -8,10 +8,10 @@ from typing import Literal
 import msgspec
 
 from finality.features.objectives.documents import ComplianceReport
-from finality.features.objectives.inputs import ReportInputs
+from finality.features.objectives.report_csv import figures_csv, runs_csv
+from finality.features.objectives.report_inputs import ReportInputs
 from finality.features.objectives.report_page import report_page
-from finality.features.objectives.report_tables import figures_csv, runs_csv
-from finality.index.period_jobs import PeriodJobs
+from finality.index.report_queries import PeriodJobs
 
 __all__ = ["FILES", "Format", "report_file"]
 

@@ -12,15 +12,15 @@ from msgspec.structs import asdict
 
 from finality.core.contracts.document import BUILT_IN
 from finality.core.plurals import counted
-from finality.features.objectives.accounting import ContractRuns, CountedRun
 from finality.features.objectives.compliance import iso
 from finality.features.objectives.documents import Compliance, ComplianceReport, RunCounts
-from finality.features.objectives.inputs import ReportInputs
+from finality.features.objectives.report_csv import run_url, unmet_text
 from finality.features.objectives.report_evidence import change_tables, how_to_check
-from finality.features.objectives.report_notes import contract_notes, uncovered_text
-from finality.features.objectives.report_tables import run_url, unmet_text
+from finality.features.objectives.report_explanations import contract_notes, uncovered_text
+from finality.features.objectives.report_inputs import ReportInputs
+from finality.features.objectives.run_categories import ContractRuns, CountedRun
 from finality.formats.markup import Part, element, table, users, written
-from finality.index.period_jobs import PeriodJobs
+from finality.index.report_queries import PeriodJobs
 
 __all__ = ["coverage_note", "percent", "report_page"]
 

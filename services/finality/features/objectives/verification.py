@@ -14,12 +14,12 @@ from finality.core.errors import Failed, UsageError
 from finality.core.notes import Notes
 from finality.features.objectives.compliance import checksum_of, compliance_report, period_of
 from finality.features.objectives.documents import Compliance, ComplianceReport, ExcusedRun
-from finality.features.objectives.inputs import NotedFacts, Notice, ReportInputs
 from finality.features.objectives.objective_history import Terms
-from finality.features.objectives.recompute import RESTORE_ADVICE, index_up_to
+from finality.features.objectives.report_inputs import NotedFacts, Notice, ReportInputs
+from finality.features.objectives.temporary_index import RESTORE_ADVICE, index_up_to
 from finality.features.series.records import EXCUSES
-from finality.features.series.registry import had_begun
-from finality.index.period_jobs import PeriodJobs, Place
+from finality.features.series.settings_lookup import had_begun
+from finality.index.report_queries import PeriodJobs, Place
 from finality.index.runs import Run
 from finality.site.contract_commands import contract_history
 from finality.site.open_site import OpenSite

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
 
-from finality.features.placement.evidence import SeriesView
+from finality.features.placement.node_performance import SeriesView
 from finality.features.placement.nodes import Ability, NodeClass
 from finality.features.placement.policy import Policy
 

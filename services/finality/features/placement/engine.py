@@ -11,15 +11,15 @@ from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
 from typing import NamedTuple
 
-from finality.core.results.nodes import STALE_MS, NodeReport
+from finality.core.results.node_reports import STALE_MS, NodeReport
 from finality.features.placement.capacity_ledger import CapacityLedger, Claim, ZoneId
 from finality.features.placement.constraints import class_objections
-from finality.features.placement.evidence import Evidence, SeriesView
+from finality.features.placement.node_performance import Evidence, SeriesView
 from finality.features.placement.nodes import Node
 from finality.features.placement.policy import Policy, TopologyAware
+from finality.features.placement.quota_enforcement import WAIT_S, Sharing
 from finality.features.placement.ranking import Ranking, health_of
 from finality.features.placement.request import Request
-from finality.features.placement.sharing import WAIT_S, Sharing
 from finality.settings.placement_table import PlacementOptions
 
 __all__ = ["Engine"]

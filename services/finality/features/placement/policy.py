@@ -17,7 +17,7 @@ from finality.core.contracts.glob import Glob
 from finality.core.contracts.read_yaml import MAX_FILE, _placed, _Reader, _Refused, fastest_parser
 from finality.core.note_collections import Collection, Limit
 from finality.core.notes import Notes
-from finality.site.audit.notes import audited_as
+from finality.site.audit.stored_changes import audited_as
 
 __all__ = [
     "MAX_POLICIES",

@@ -6,8 +6,8 @@ from collections.abc import Mapping, Sequence
 from heapq import nlargest
 from typing import Any
 
-from finality.core.results.nodes import NodeReport
-from finality.features.placement.documents import FilteredNodes, NodeScore, Placement, iso_time
+from finality.core.results.node_reports import NodeReport
+from finality.features.placement.decision_documents import FilteredNodes, NodeScore, Placement, iso_time
 from finality.features.placement.nodes import Node
 from finality.features.placement.request import Request
 

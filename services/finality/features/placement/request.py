@@ -9,7 +9,7 @@ from typing import NamedTuple
 import msgspec
 
 from finality.core.errors import UsageError
-from finality.core.results.nodes import NodeReport
+from finality.core.results.node_reports import NodeReport
 
 __all__ = ["Request", "Stability", "stability_of"]
 

@@ -15,7 +15,7 @@ from finality.core.errors import Failed, FinalityError, UsageError
 from finality.features.kubernetes.client import Box, Client, Refusal, Resource
 from finality.features.placement.ranking import Ranking
 from finality.features.placement.request import stability_of
-from finality.features.placer.objects import annotations_of, request_of
+from finality.features.placer.parse_nodes_and_pods import annotations_of, request_of
 from finality.features.placer.shared_state import PlacerState
 
 __all__ = ["Extender"]

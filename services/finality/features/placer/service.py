@@ -17,17 +17,17 @@ from finality.features.contracts.apply import applied_contracts
 from finality.features.kubernetes.client import Client
 from finality.features.kubernetes.job_events import instance_of
 from finality.features.kubernetes.login import Login, login_of
-from finality.features.placement.claims import ClaimAsked
+from finality.features.placement.claim_documents import ClaimAsked
 from finality.features.placement.nodes import Use, node_of
-from finality.features.placer.claims import ClaimsFront
-from finality.features.placer.cluster import ClusterWatch
+from finality.features.placer.claim_handler import ClaimsFront
+from finality.features.placer.claims_journal import Journal
+from finality.features.placer.cluster_watch import ClusterWatch
 from finality.features.placer.extender import Extender
-from finality.features.placer.journal import Journal
-from finality.features.placer.outcomes import Outcomes
-from finality.features.placer.reporting import Reporting
+from finality.features.placer.outcome_feedback import Outcomes
+from finality.features.placer.policy_and_status_sync import Reporting
 from finality.features.placer.server import PlacerServer, Routes
 from finality.features.placer.shared_state import PlacerState
-from finality.host.shared import Shared
+from finality.host.shared_resources import Shared
 from finality.kafka.client.connection import KafkaSettings
 from finality.kafka.client.errors import TopicAbsent
 from finality.runtime.service_log import SERVICE_LOG

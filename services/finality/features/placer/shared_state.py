@@ -8,11 +8,11 @@ from collections import Counter
 
 from finality.core.errors import Retry
 from finality.core.metrics import Spread
-from finality.features.placement.documents import Placement
+from finality.features.placement.decision_documents import Placement
 from finality.features.placement.engine import Engine
 from finality.features.placement.ranking import Ranking
 from finality.features.placement.request import Request
-from finality.features.placer.journal import Journal
+from finality.features.placer.claims_journal import Journal
 from finality.settings.placement_table import PlacementOptions
 
 __all__ = ["PlacerState"]

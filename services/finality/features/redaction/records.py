@@ -10,7 +10,7 @@ import msgspec
 from finality.core.errors import UsageError
 from finality.core.note_collections import Collection, Derived, Limit
 from finality.core.notes import Notes
-from finality.site.audit.notes import audited_as
+from finality.site.audit.stored_changes import audited_as
 
 if TYPE_CHECKING:
     from finality.site.open_site import OpenSite

@@ -12,7 +12,7 @@ import msgspec
 from finality.core.alerts import Alert
 from finality.core.errors import DependencyError, FinalityError
 from finality.core.log.accept_blocks import LogTip
-from finality.core.quorum.compare_entries import Difference
+from finality.core.quorum.compare_learner_entries import Difference
 from finality.core.quorum.snapshot import Snapshot
 from finality.kafka.client.read_to_end import start_offsets
 from finality.kafka.snapshots_topic import continued_snapshots, read_checkpoint

@@ -14,9 +14,9 @@ from finality.core.errors import FinalityError
 from finality.core.interfaces import Clock
 from finality.core.metrics import Figure
 from finality.core.notes import Notes
+from finality.features.rollouts.advance_or_roll_back import judge
 from finality.features.rollouts.commands import Build, abort, advance
 from finality.features.rollouts.documents import Measurement
-from finality.features.rollouts.judge import judge
 from finality.features.rollouts.measure import measure
 from finality.features.rollouts.rollout_state import ROLLED_BACK, Running, Standing
 from finality.features.rollouts.status import MEASUREMENTS

@@ -18,7 +18,7 @@ from finality.features.contracts.stored_runs import Effort, Period, StoredRuns, 
 from finality.features.rollouts.documents import MOST_RUNS, Measurement, NewMiss
 from finality.features.rollouts.rollout_state import Place, Running
 from finality.index.job_query import JobQuery
-from finality.index.misses import miss_of_entry
+from finality.index.miss_definition import miss_of_entry
 from finality.index.read_index import IndexReader
 from finality.index.runs import Run
 

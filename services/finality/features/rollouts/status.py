@@ -8,8 +8,8 @@ from typing import Any, NamedTuple
 from msgspec.structs import replace
 
 from finality.core.note_collections import Collection, Expiry, Limit, after_days
-from finality.features.rollouts.bundles import bundle_data, revision_of
 from finality.features.rollouts.documents import BundleConsumer, Measurement, RolloutStatus
+from finality.features.rollouts.opa_bundles import bundle_data, revision_of
 from finality.features.rollouts.rollout_state import Standing
 
 __all__ = ["CONSUMERS", "MEASUREMENTS", "RolloutNotes", "status_of"]

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from fnmatch import fnmatchcase
 
-from finality.core.contracts.duration_spellings import parse_written_duration
+from finality.core.contracts.parse_durations import parse_written_duration
 from finality.core.results.success_rate import Achieved
-from finality.features.scaling.governor import Limits, Seen
+from finality.features.scaling.decide_fleet_size import Limits, Seen
 from finality.index.read_index import IndexReader, JobKind
 from finality.options import FleetOptions
 

@@ -8,8 +8,8 @@ from math import inf
 import msgspec
 
 from finality.features.placement.quotas import Quotas, divide
+from finality.features.scaling.decide_fleet_size import Governor
 from finality.features.scaling.decisions import Decision, Rule
-from finality.features.scaling.governor import Governor
 from finality.options import FleetOptions
 from finality.settings.placement_table import PlacementOptions, SlaClass
 

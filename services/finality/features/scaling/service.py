@@ -20,12 +20,12 @@ from finality.core.interfaces import Clock
 from finality.core.metrics import Figure
 from finality.core.names import Names
 from finality.core.plurals import counted
+from finality.features.scaling.decide_fleet_size import Governor, Seen
 from finality.features.scaling.decisions import Decision, FleetState
 from finality.features.scaling.fleet_store import FleetMemory
-from finality.features.scaling.governor import Governor, Seen
 from finality.features.scaling.observations import limits_of, seen_by
 from finality.features.scaling.pools import Pools
-from finality.host.shared import Shared
+from finality.host.shared_resources import Shared
 from finality.index.job_index import Subscriber
 from finality.index.write_index import Change
 from finality.kafka.client.connection import KafkaSettings

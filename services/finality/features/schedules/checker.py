@@ -5,8 +5,8 @@ its contract. The miss therefore has an outcome and a proof like any other, and 
 its slot if a deadline counts from there, and its finish time under `finishBy`. An event that is sent again changes
 nothing. A checkpoint in the notes topic records how far the slots were decided, so that another validator can continue.
 
-`versions.py` tracks which version of a contract was in force when, `periods.py` assigns each slot and run to one
-version, and `contract_schedule.py` holds the state of one contract. Times are ns UTC.
+`contract_versions.py` tracks which version of a contract was in force when, `schedule_version_periods.py` assigns each
+slot and run to one version, and `contract_schedule.py` holds the state of one contract. Times are ns UTC.
 """
 
 from __future__ import annotations
@@ -15,21 +15,21 @@ from collections.abc import Callable, Hashable, Iterable, Iterator
 from contextlib import contextmanager
 
 from finality.core.contracts.contract import Contract
-from finality.core.contracts.selectors import SelectorIndex
+from finality.core.contracts.selector_index import SelectorIndex
 from finality.core.errors import IntegrityFault
 from finality.core.interfaces import Clock
 from finality.core.log.ticks import Gap
 from finality.core.notes import Followed
 from finality.features.schedules.contract_schedule import ContractSchedule, Surroundings
+from finality.features.schedules.contract_versions import Place
 from finality.features.schedules.expected_runs import RETIRED_NS, TIMETABLES, Decided, decided_in, timetable_id
-from finality.features.schedules.gap_slots import NotJudged
 from finality.features.schedules.input_runs import InputRuns, read_runs
+from finality.features.schedules.outage_slots import NotJudged
 from finality.features.schedules.rereader import Rereader
-from finality.features.schedules.schedule import fault_of
-from finality.features.schedules.series_slots import SeriesSlots
+from finality.features.schedules.slot_pauses_and_labels import SeriesSlots
 from finality.features.schedules.started_runs import Begun
 from finality.features.schedules.timetable import Run
-from finality.features.schedules.versions import Place
+from finality.features.schedules.validation_and_slots import fault_of
 from finality.features.schedules.wake_queue import WakeQueue
 from finality.runtime.failed_items import SetAside
 from finality.runtime.service_log import SERVICE_LOG

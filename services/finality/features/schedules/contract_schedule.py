@@ -9,24 +9,24 @@ from functools import partial
 from typing import Any
 
 from finality.core.contracts.contract import Contract
-from finality.core.contracts.selectors import SelectorIndex
+from finality.core.contracts.selector_index import SelectorIndex
 from finality.core.errors import Retry, UsageError
 from finality.core.interfaces import Clock
 from finality.core.log.ticks import Completeness, Gap
 from finality.core.notes import Followed
 from finality.features.schedules.calendar.days_off import NEVER
+from finality.features.schedules.contract_versions import ContractVersions, Place
 from finality.features.schedules.expected_runs import Decided, timetable_id
-from finality.features.schedules.gap_slots import NotJudged, ends_earlier_slot, gap_over, slot_filled_late
+from finality.features.schedules.missed_run_events import is_selected, missed_run, under_version
+from finality.features.schedules.outage_slots import NotJudged, ends_earlier_slot, gap_over, slot_filled_late
 from finality.features.schedules.per_series import MOST_OWNERS, PerSeries, owners_of
-from finality.features.schedules.periods import Period, Periods
-from finality.features.schedules.placeholders import is_selected, missed_run, under_version
-from finality.features.schedules.series_slots import SeriesSlots
-from finality.features.schedules.slot_record import SlotRecord
+from finality.features.schedules.recent_missed_slots import SlotRecord
+from finality.features.schedules.schedule_version_periods import Period, Periods
+from finality.features.schedules.slot_pauses_and_labels import SeriesSlots
 from finality.features.schedules.started_runs import evidence_for
 from finality.features.schedules.timetable import Owner, Run, Timetable
-from finality.features.schedules.triggers import ScheduledSeries
 from finality.features.schedules.unjudged_slots import record_unjudged
-from finality.features.schedules.versions import ContractVersions, Place
+from finality.features.schedules.unscheduled_triggers import ScheduledSeries
 from finality.runtime.failed_items import report_item
 from finality.runtime.service_log import SERVICE_LOG
 

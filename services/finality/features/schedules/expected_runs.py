@@ -20,11 +20,11 @@ from finality.core.note_collections import Collection, Expiry
 from finality.core.notes import Notes
 from finality.features.schedules.calendar.compiled import is_rolling, schedule_of
 from finality.features.schedules.calendar.days_off import NEVER
-from finality.features.schedules.gap_slots import GapSlot
+from finality.features.schedules.outage_slots import GapSlot
 from finality.features.schedules.per_series import OwnerNote
-from finality.features.schedules.schedule import fault_of, next_slots
+from finality.features.schedules.validation_and_slots import fault_of, next_slots
 from finality.features.series.overview import named_series
-from finality.features.series.registry import Registry
+from finality.features.series.settings_lookup import Registry
 from finality.settings import Context
 
 __all__ = [

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Mapping
 
 from finality.core.batch_size import Portion
-from finality.core.contracts.selectors import SelectorIndex
+from finality.core.contracts.selector_index import SelectorIndex
 from finality.core.interfaces import RecordReader
 from finality.core.log.packs import single_records
 from finality.core.log.ticks import Completeness

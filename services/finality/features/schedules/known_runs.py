@@ -5,15 +5,15 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from finality.core.contracts.contract import Contract
-from finality.core.contracts.selectors import SelectorIndex
+from finality.core.contracts.selector_index import SelectorIndex
 from finality.core.event import TRIGGER, UNSCHEDULED
 from finality.core.job_key import parse_job_key
 from finality.features.schedules.per_series import MOST_OWNERS
 from finality.features.schedules.timetable import Run
 from finality.index.find_runs import RunQuery
-from finality.index.members import is_placeholder_key, member_of
 from finality.index.read_index import IndexReader
 from finality.index.runs import Run as StoredRun
+from finality.index.series_members import is_placeholder_key, member_of
 
 __all__ = ["has_scheduled_run", "known_runs"]
 

@@ -11,7 +11,7 @@ from finality.core.contracts.contract import Contract
 from finality.features.schedules.calendar.days_off import NEVER
 from finality.features.schedules.intervals import timetable_of
 from finality.features.schedules.timetable import AT_ONCE, Owner, Run, Timetable
-from finality.index.members import SILENCE, SILENT_SLOTS
+from finality.index.series_members import SILENCE, SILENT_SLOTS
 
 __all__ = ["MOST_OWNERS", "OwnerNote", "PerSeries", "owners_of", "timetable_for"]
 

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from finality.core.contracts.selectors import SelectorIndex
+from finality.core.contracts.selector_index import SelectorIndex
 from finality.core.errors import IntegrityFault
 from finality.core.interfaces import Clock
+from finality.features.schedules.contract_versions import Place
 from finality.features.schedules.input_runs import InputRuns, read_runs
 from finality.features.schedules.started_runs import Begun
-from finality.features.schedules.versions import Place
 from finality.site.open_site import OpenSite
 
 __all__ = ["Rereader"]

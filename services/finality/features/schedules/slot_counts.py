@@ -7,8 +7,8 @@ from itertools import pairwise, takewhile
 
 from finality.core.contracts.document import Expect
 from finality.features.schedules.calendar.compiled import schedule_of
-from finality.features.schedules.schedule import fault_of, slots
-from finality.index.members import DAY
+from finality.features.schedules.validation_and_slots import fault_of, slots
+from finality.index.series_members import DAY
 
 __all__ = ["count_slots"]
 

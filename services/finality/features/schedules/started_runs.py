@@ -2,7 +2,7 @@
 
 A job belongs to the contract that selects it, and is selected again when its name or series arrives, as in the fold. It
 has started once an event reports that it runs or ran; one that only waits in a queue, or is suspended, has not. A
-manual run, a backfill or a rerun never fills a slot, and `triggers.py` decides about other triggers. Under
+manual run, a backfill or a rerun never fills a slot, and `unscheduled_triggers.py` decides about other triggers. Under
 `successEvery`, only the event that reports the target phase counts, whatever started the run. A date more than a day
 after the event arrived is ignored. The validator and dry runs share this module.
 """
@@ -19,14 +19,14 @@ from msgspec.structs import replace
 
 from finality.core.contracts.contract import Contract
 from finality.core.contracts.schedule_fields import FINISH_METRIC
-from finality.core.contracts.selectors import SelectorIndex
+from finality.core.contracts.selector_index import SelectorIndex
 from finality.core.errors import Rejected
 from finality.core.event import ENDED, ORDER_LABEL, TRIGGER, UNSCHEDULED, is_time
 from finality.core.job_key import JobKey, parse_job_key
 from finality.core.jobs.describing.description import MAX_TEXT
-from finality.features.schedules.packed_runs import PackedRuns
+from finality.features.schedules.compressed_run_store import PackedRuns
 from finality.features.schedules.timetable import Run, Timetable
-from finality.index.members import is_placeholder_key, member_of
+from finality.index.series_members import is_placeholder_key, member_of
 
 __all__ = ["Begun", "BegunRuns", "evidence_for", "selectors_of"]
 

@@ -22,7 +22,7 @@ from finality.core.contracts.contract import Contract
 from finality.core.hashing import encode
 from finality.features.schedules.calendar.compiled import schedule_of
 from finality.features.schedules.calendar.days_off import NEVER
-from finality.features.schedules.schedule import slots
+from finality.features.schedules.validation_and_slots import slots
 
 __all__ = ["AT_ONCE", "Owner", "Run", "Timetable"]
 
@@ -64,7 +64,7 @@ class Run(NamedTuple):
     - `is_ending`: no start was reported, so `at` is its end.
     - `labels`: its values of the `splitBy` labels.
     - `seen`: when its first event was stored.
-    - `has_other_cause`: its trigger is another cause, such as a push; see `triggers.py`.
+    - `has_other_cause`: its trigger is another cause, such as a push; see `unscheduled_triggers.py`.
     - `created`: for a run without a reported start, the time after which it started, or 0.
     """
 

@@ -15,9 +15,9 @@ from finality.core.errors import DependencyError, UsageError
 from finality.features.scripts.agent_link import AgentLink
 from finality.features.scripts.arguments import Arguments, seconds
 from finality.features.scripts.child import ENDING, Child, Exit
-from finality.features.scripts.error_tail import ErrorTail
-from finality.features.scripts.run import Run
+from finality.features.scripts.reported_run import Run
 from finality.features.scripts.spark_link import link_spark
+from finality.features.scripts.stderr_tail import ErrorTail
 from finality.features.scripts.systemd_unit import timed_out_unit
 
 __all__ = ["execute", "flush"]

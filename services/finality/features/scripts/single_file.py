@@ -15,8 +15,8 @@ _CORE = (
     "core/error_excerpt.py",
     "core/error_line.py",
     "core/errors.py",
-    "core/launched_runs.py",
-    "core/contracts/duration_spellings.py",
+    "core/spark_launcher_ids.py",
+    "core/contracts/parse_durations.py",
     "core/contracts/quantity.py",
 )
 _MAIN = b"""\

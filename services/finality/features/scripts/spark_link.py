@@ -13,7 +13,7 @@ import os
 from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 
-from finality.core.launched_runs import LAUNCHER_NAMESPACE, application_uuid, launcher_uuid
+from finality.core.spark_launcher_ids import LAUNCHER_NAMESPACE, application_uuid, launcher_uuid
 from finality.features.scripts.spark_submit import Submission, read_start, submission_in
 
 __all__ = ["SparkLink", "link_spark"]

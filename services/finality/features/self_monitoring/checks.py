@@ -9,11 +9,11 @@ from finality.core.alerts import FAILURE_NAMES, Failure
 from finality.core.log.ticks import COLLECTOR, EVERY_SOURCE, VALIDATOR, Tick, read_tick
 from finality.core.notes import Notes
 from finality.core.records import KIND, TICK
-from finality.features.self_monitoring.findings import Finding
-from finality.features.self_monitoring.presence import stopped
+from finality.features.self_monitoring.monitor_liveness import stopped
+from finality.features.self_monitoring.problem_grouping import Finding
 from finality.kafka.alerts_topic import read_alerts
 from finality.kafka.client.read_to_end import end_offsets, offsets_at, read_to_end
-from finality.runtime.collector_watch import expected_collectors
+from finality.runtime.collector_lag import expected_collectors
 from finality.settings import Context
 from finality.site.changes.process_reports import current_reports, missing_components
 from finality.site.collector_positions import position_in

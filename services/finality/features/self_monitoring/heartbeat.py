@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from finality.features.alerts.http_post import receiver_route
 from finality.options import AlertOptions
-from finality.outbound.messages import Request, RequestFailed
+from finality.outbound.http_messages import Request, RequestFailed
 from finality.outbound.request import send
 
 __all__ = ["call_heartbeat"]

@@ -22,18 +22,18 @@ from finality.core.interfaces import Clock
 from finality.core.metrics import Figure
 from finality.features.alerts.checkpoints import UNWANTED
 from finality.features.alerts.notification import moment
+from finality.features.alerts.rate_limited_sender import Senders
 from finality.features.alerts.receiver_delivery import ReceiverHealth
-from finality.features.alerts.sender import Senders
 from finality.features.alerts.service import Alerting
 from finality.features.self_monitoring.checks import check_collectors, check_log_time, check_processes, failure_findings
-from finality.features.self_monitoring.findings import Finding, group_findings
 from finality.features.self_monitoring.heartbeat import call_heartbeat
+from finality.features.self_monitoring.monitor_liveness import PRESENCES, Presence, missing_parts, sender_of
 from finality.features.self_monitoring.notifier import SYSTEM_ALERTS, Notifier
-from finality.features.self_monitoring.presence import PRESENCES, Presence, missing_parts, sender_of
 from finality.features.self_monitoring.probe import Place, Probe
-from finality.host.shared import Shared
+from finality.features.self_monitoring.problem_grouping import Finding, group_findings
+from finality.host.shared_resources import Shared
 from finality.kafka.client.read_to_end import end_offsets
-from finality.runtime.failures import FAILURES, describe_error
+from finality.runtime.failure_alerts import FAILURES, describe_error
 from finality.runtime.login_watch import LOGIN_WATCH
 from finality.runtime.service_log import SERVICE_LOG
 from finality.runtime.task_thread import repeat

@@ -14,13 +14,13 @@ from finality.core.interfaces import Clock
 from finality.core.note_collections import Collection, Expiry
 from finality.core.notes import Notes
 from finality.features.alerts.alert_state import StoredAlert
-from finality.features.alerts.audience import mismatch
 from finality.features.alerts.http_post import receiver_route
 from finality.features.alerts.problem import Problem
+from finality.features.alerts.rate_limited_sender import Senders
 from finality.features.alerts.receiver_delivery import GIVEN_UP_MS, Line, ReceiverHealth
+from finality.features.alerts.receiver_matching import mismatch
 from finality.features.alerts.receivers.factory import kind_of
-from finality.features.alerts.sender import Senders
-from finality.features.self_monitoring.findings import Finding
+from finality.features.self_monitoring.problem_grouping import Finding
 from finality.options import AlertOptions
 from finality.runtime.service_log import SERVICE_LOG, ServiceLog
 

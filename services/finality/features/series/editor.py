@@ -10,8 +10,8 @@ from typing import Any, TypeVar
 
 from msgspec.structs import replace
 
-from finality.core.contracts.duration_spellings import parse_written_duration
-from finality.core.contracts.profile_fields import MAX_DESCRIPTION, MAX_OWNER, MAX_RUNBOOK, RUNBOOK
+from finality.core.contracts.descriptive_fields import MAX_DESCRIPTION, MAX_OWNER, MAX_RUNBOOK, RUNBOOK
+from finality.core.contracts.parse_durations import parse_written_duration
 from finality.core.errors import DependencyError, UsageError
 from finality.core.job_key import parse_job_key
 from finality.core.note_collections import Collection, Write
@@ -39,7 +39,7 @@ from finality.features.series.records import (
     Share,
     series_id,
 )
-from finality.features.series.registry import Registry
+from finality.features.series.settings_lookup import Registry
 from finality.index.read_index import IndexReader
 from finality.index.runs import Run
 from finality.index.series_queries import first_runs_after
@@ -47,7 +47,7 @@ from finality.options import ReceiverOptions
 from finality.settings.scrubbing import scrub
 from finality.site.audit.actor import actor
 from finality.site.audit.changes import Change, change_of
-from finality.site.audit.notes import AUDIT
+from finality.site.audit.stored_changes import AUDIT
 
 __all__ = ["Editor"]
 

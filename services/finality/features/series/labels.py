@@ -6,9 +6,9 @@ from collections.abc import Mapping, Sequence
 
 from finality.core.event import DELAYED, ORDER_LABEL, TRIGGER
 from finality.core.job_key import parse_job_key
-from finality.index.members import is_placeholder_key
 from finality.index.read_index import IndexReader
 from finality.index.runs import Run
+from finality.index.series_members import is_placeholder_key
 from finality.index.series_queries import latest_real_run_of_contract, latest_real_runs
 
 __all__ = ["labels_of_run", "recent_labels"]

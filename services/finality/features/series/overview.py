@@ -12,14 +12,14 @@ from finality.core.contracts.contract_set import ContractSet
 from finality.features.series.destinations import Subject, chosen
 from finality.features.series.documents import SeriesSettings, SharedSeries, break_document
 from finality.features.series.records import BREAKS, EXCUSES, SETTINGS, SHARES
-from finality.features.series.registry import Registry
-from finality.features.series.successor import successor_of
+from finality.features.series.rename_detection import successor_of
+from finality.features.series.settings_lookup import Registry
 from finality.index.find_series import SeriesQuery
 from finality.index.member_table import MOST_MEMBERS
-from finality.index.members import is_placeholder_key
 from finality.index.read_index import IndexReader, Row, SeriesRuns
 from finality.index.runs import LATEST, Run, RunState
 from finality.index.search_text import searchable, tag_of
+from finality.index.series_members import is_placeholder_key
 from finality.index.series_queries import SeriesHead, first_runs_after, latest_real_runs, series_heads
 from finality.index.series_table import STATUS_OF, rank_of_state
 

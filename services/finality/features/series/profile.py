@@ -7,7 +7,7 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 
 import msgspec
 
-from finality.core.contracts.profile_fields import PROFILE_FIELDS
+from finality.core.contracts.descriptive_fields import PROFILE_FIELDS
 from finality.core.errors import UsageError
 from finality.index.search_text import tag_of
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from datetime import UTC, datetime
 
 from finality.core.job_key import parse_job_key
-from finality.index.members import EXPECTED
+from finality.index.series_members import EXPECTED
 
 __all__ = ["contract_of_slot", "slot_id"]
 

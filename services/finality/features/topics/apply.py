@@ -23,11 +23,19 @@ from finality.core.errors import DependencyError, FinalityError, UsageError
 from finality.core.fair_share import has_room
 from finality.core.interfaces import SourcePartition
 from finality.core.names import Names
-from finality.features.topics.catalog import MAX_VERSIONS, PENDING_NS, VERSIONS, Applied, Catalog, Version, catalog_of
 from finality.features.topics.clusters import clusters_of, is_allowed, permission_for
+from finality.features.topics.source_versions import (
+    MAX_VERSIONS,
+    PENDING_NS,
+    VERSIONS,
+    Applied,
+    Catalog,
+    Version,
+    catalog_of,
+)
 from finality.kafka.client.connection import KafkaSettings
 from finality.kafka.client.connection_check import greet
-from finality.kafka.client.existing_topics import visible_topics
+from finality.kafka.client.external_topic_reader import visible_topics
 from finality.kafka.client.read_to_end import describe, end_offsets, offsets_at, start_offsets
 from finality.kafka.notes_topic import SharedNotes, read_notes, write_notes
 from finality.settings import Context

@@ -7,8 +7,8 @@ from collections.abc import Iterable
 from functools import partial
 
 from finality.core.names import Names
-from finality.features.topics.catalog import VERSIONS, Catalog, catalog_of
 from finality.features.topics.clusters import is_allowed
+from finality.features.topics.source_versions import VERSIONS, Catalog, catalog_of
 from finality.kafka.client.connection import KafkaSettings
 from finality.kafka.notes_tail import NotesTail
 from finality.settings import Context

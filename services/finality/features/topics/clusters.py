@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from fnmatch import fnmatchcase
 
-from finality.features.topics.catalog import Catalog
+from finality.features.topics.source_versions import Catalog
 from finality.kafka.client.connection import KafkaSettings
 from finality.settings import Context
 

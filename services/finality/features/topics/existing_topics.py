@@ -12,13 +12,13 @@ from finality.core.event import encode_event
 from finality.core.interfaces import SourcePartition
 from finality.core.records import Record
 from finality.core.results.dead_letter import Letter, SourceOffset
-from finality.features.topics.catalog import Catalog
 from finality.features.topics.clusters import clusters_of
 from finality.features.topics.mapper import Mapper
 from finality.features.topics.resume import Resume
+from finality.features.topics.source_versions import Catalog
 from finality.kafka.client.connection import KafkaSettings
 from finality.kafka.client.connection_check import greet
-from finality.kafka.client.existing_topics import standing_of, visible_topics
+from finality.kafka.client.external_topic_reader import standing_of, visible_topics
 from finality.kafka.client.group_reader import committed_offset
 from finality.kafka.client.read_to_end import describe, start_offsets
 from finality.kafka.replay_dead_letters import Sent, SourceRecords, reoffer

@@ -12,10 +12,10 @@ from collections.abc import Mapping
 from finality.clock import SystemClock
 from finality.core.errors import FinalityError
 from finality.core.log.ticks import EVERY_SOURCE
-from finality.features.topics.catalog import Catalog
 from finality.features.topics.catalog_follower import FollowedCatalog
 from finality.features.topics.clusters import clusters_of, is_read
 from finality.features.topics.resume import group_of
+from finality.features.topics.source_versions import Catalog
 from finality.kafka.send_command import read_control
 from finality.kafka.source_lag import NOT_KNOWN_YET, KafkaLagWatch
 from finality.runtime.service_log import SERVICE_LOG

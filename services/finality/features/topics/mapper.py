@@ -11,7 +11,7 @@ import msgspec
 
 from finality.core.errors import Rejected, Retry, UsageError
 from finality.core.records import Record
-from finality.features.topics.catalog import Applied
+from finality.features.topics.source_versions import Applied
 from finality.settings import Context
 from finality.settings.scrubbing import secrets_of
 from finality.sources.base import Mapped
@@ -21,7 +21,7 @@ from finality.sources.legacy_series_names import Dependants
 
 if TYPE_CHECKING:
     from finality.features.topics.registry.decoder import Decoder
-    from finality.features.topics.registry.watch import SchemaWatch
+    from finality.features.topics.registry.schema_checks import SchemaWatch
 
 __all__ = ["Mapper", "decoded_record", "decoder_of"]
 

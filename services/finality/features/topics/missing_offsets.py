@@ -16,10 +16,10 @@ from finality.core.errors import Retry
 from finality.core.names import Names
 from finality.core.notes import Notes
 from finality.features.topics.apply import LATEST_S, require_idle, with_offsets
-from finality.features.topics.catalog import VERSIONS, Applied, Version, catalog_of
+from finality.features.topics.source_versions import VERSIONS, Applied, Version, catalog_of
 from finality.kafka.client.connection import KafkaSettings
 from finality.kafka.client.errors import TopicAbsent
-from finality.kafka.client.existing_topics import visible_topics
+from finality.kafka.client.external_topic_reader import visible_topics
 from finality.kafka.client.read_to_end import describe
 from finality.kafka.notes_topic import read_notes, write_notes
 from finality.settings import Context

@@ -14,11 +14,11 @@ from time import monotonic
 from finality.core.errors import Rejected, Retry
 from finality.core.interfaces import Log, RawRecord, SourcePartition
 from finality.core.metrics import Figure
-from finality.features.topics.catalog import Applied, Catalog
 from finality.features.topics.catalog_follower import FollowedCatalog
 from finality.features.topics.clusters import is_allowed, is_read
 from finality.features.topics.mapper import Mapper
-from finality.kafka.client.existing_topics import ExistingTopicReader
+from finality.features.topics.source_versions import Applied, Catalog
+from finality.kafka.client.external_topic_reader import ExistingTopicReader
 from finality.settings import Context
 from finality.sources.base import NOTHING, Mapped
 from finality.workers.ingest import PartitionKey, by_job, by_root

@@ -14,10 +14,10 @@ from finality.core.hashing import stream_id
 from finality.core.interfaces import SourcePartition
 from finality.core.log.control_topic import ControlLog
 from finality.core.log.source_offsets import Marks
-from finality.features.topics.catalog import Catalog
+from finality.features.topics.source_versions import Catalog
 from finality.kafka.recover_source_offsets import offset_behind
 from finality.site.fork.epoch_start import find_opening
-from finality.site.fork.partition import KafkaPartition
+from finality.site.fork.partition_reader import KafkaPartition
 from finality.site.open_site import OpenSite
 
 __all__ = ["Resume", "group_of"]

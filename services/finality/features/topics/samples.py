@@ -15,7 +15,7 @@ from finality.kafka.client.read_to_end import end_offsets, read_to_end, start_of
 from finality.settings import Context
 from finality.settings.tables import nearest
 from finality.site.active_site import leading_site
-from finality.sources.declared.decoded import as_json
+from finality.sources.declared.decoded_to_json import as_json
 from finality.sources.reading.payload import json_value
 
 __all__ = ["Sample", "sample_topic"]

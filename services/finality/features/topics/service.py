@@ -19,9 +19,9 @@ from finality.features.topics.catalog_follower import FollowedCatalog
 from finality.features.topics.clusters import clusters_of
 from finality.features.topics.mapper import Mapper
 from finality.features.topics.reader import MappingReader
-from finality.features.topics.registry.watch import SchemaWatch
+from finality.features.topics.registry.schema_checks import SchemaWatch
 from finality.features.topics.resume import Resume
-from finality.kafka.client.existing_topics import ExistingTopicReader, visible_topics
+from finality.kafka.client.external_topic_reader import ExistingTopicReader, visible_topics
 from finality.kafka.send_command import read_control
 from finality.runtime.build_ingest import input_appender, options_of, roles_of
 from finality.runtime.run_loop import Loop, Stop

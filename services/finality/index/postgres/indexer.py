@@ -7,15 +7,15 @@ from contextlib import suppress
 
 from finality.core.errors import DependencyError, IntegrityFault, Retry
 from finality.core.metrics import Figure
-from finality.core.results.read_model import Checkpoint, encode_checkpoint
-from finality.index.backlog import Backlog
+from finality.core.results.job_table import Checkpoint, encode_checkpoint
+from finality.index.catch_up_status import Backlog
+from finality.index.contract_version_cache import SplitLabels
 from finality.index.database import IndexUnusable
 from finality.index.follow_log import LogFollower, follow_partitions, log_identity
 from finality.index.postgres.connection import Connection
 from finality.index.postgres.leases import LeaseLost, Leases
 from finality.index.postgres.schema import prepare_schema
 from finality.index.postgres.shared_index import SharedIndex
-from finality.index.split_labels import SplitLabels
 from finality.index.write_index import IndexWriter, Mark
 from finality.runtime.service_log import SERVICE_LOG
 from finality.settings import Context

@@ -43,6 +43,6 @@ class SharedIndex(NamedTuple):
 
     def watch(self, site: OpenSite, tell: Tell, other: Other) -> LogFollower:
         """A follower that reports what the indexers write from now on. Raises `DependencyError`."""
-        from finality.index.postgres.watcher import watch_site
+        from finality.index.postgres.change_notifier import watch_site
 
         return watch_site(site, self.connect(), tell, other)

@@ -22,9 +22,9 @@ import msgspec
 from finality.core.errors import DependencyError
 from finality.kafka.client.logins import login_key
 from finality.kafka.client.shared_token import Token, shared_token
-from finality.outbound.messages import Request
+from finality.outbound.http_messages import Request
+from finality.outbound.proxy_and_tls import ENVIRONMENT, Route
 from finality.outbound.request import send
-from finality.outbound.route import ENVIRONMENT, Route
 
 __all__ = ["with_oidc_login"]
 

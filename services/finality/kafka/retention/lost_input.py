@@ -17,8 +17,8 @@ from finality.core.log.input_loss import InputLoss
 from finality.core.log.read_entries import CertifiedEntry, entries_of
 from finality.core.log.source_offsets import predecessors
 from finality.core.names import Names
-from finality.core.quorum.lost_input import start_after_loss
 from finality.core.quorum.replica import AcceptedBlock, Start
+from finality.core.quorum.resume_after_input_loss import start_after_loss
 from finality.core.records import GENESIS, KIND
 from finality.kafka.client.connection import KafkaSettings
 from finality.kafka.client.read_to_end import read_to_end

@@ -19,7 +19,7 @@ from finality.core.records import COPY, CopyMark, decode_copy, encode_copy
 from finality.kafka.client.appender import KafkaAppender
 from finality.kafka.client.connection import KafkaSettings
 from finality.kafka.client.read_to_end import end_offsets, read_to_end, start_offsets
-from finality.kafka.log_head import LogHead
+from finality.kafka.oldest_readable_block import LogHead
 from finality.kafka.setup.topic_plan import copy_limit
 
 __all__ = ["LogCopy", "Side"]

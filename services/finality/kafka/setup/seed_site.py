@@ -38,7 +38,7 @@ from finality.kafka.client.delete_records import delete_before
 from finality.kafka.client.read_to_end import end_offsets, first_record, read_to_end, start_offsets
 from finality.kafka.client.transaction import KafkaTransactionSink
 from finality.kafka.load_state import is_being_seeded, verified_state
-from finality.kafka.log_head import log_head
+from finality.kafka.oldest_readable_block import log_head
 from finality.kafka.setup.permissions import require_rights
 from finality.kafka.setup.seed_log import LogCopy, Side
 from finality.kafka.setup.topic_plan import copy_limit

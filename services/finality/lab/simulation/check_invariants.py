@@ -27,8 +27,8 @@ from msgspec.structs import replace
 from finality.core.event import ORDER_LABEL, decode_event, encode_event
 from finality.core.log.read_entries import CertifiedEntry, LogView
 from finality.core.records import COPY, Coordinate, Record
+from finality.core.results.job_table import read_row
 from finality.core.results.output_record import INDEX
-from finality.core.results.read_model import read_row
 from finality.lab.simulation.models.job_rows import ModelRows
 from finality.lab.simulation.models.kafka import ModelCluster, Partition
 from finality.lab.simulation.simulated_site import PARTITIONS, PROCESSES, Place, Projection, SimulatedSite

@@ -42,8 +42,8 @@ from finality.sources.base import Source, SourceSettings
 from finality.sources.canonical import Canonical
 from finality.sources.event_rules import RuleSettings, with_rules
 from finality.workers.ingest import Ingest, IngestOptions, Roles
+from finality.workers.job_table_writer import ReadModelWriter
 from finality.workers.projector import Projector
-from finality.workers.read_model_writer import ReadModelWriter
 from finality.workers.reconciler import Reconciler, ReconcilerInterfaces, ReconcilerOptions
 from finality.workers.reconciler.leader import Identity
 

@@ -18,7 +18,7 @@ from pathlib import Path
 
 import msgspec
 
-from finality.lab.stack.install.archive import ClassArchive
+from finality.lab.stack.install.class_data_archive import ClassArchive
 from finality.lab.stack.ready import await_all, knows, knows_itself
 from finality.lab.stack.server_process import ServerProcess
 from finality.lab.stack.stack_plan import BrokerPlan, StackPlan, new_cluster_id, write_file

@@ -16,7 +16,7 @@ from types import TracebackType
 
 from finality.core.errors import UsageError
 from finality.lab.stack.broker import SMALL_JVM, Broker, KafkaProgram
-from finality.lab.stack.guard import Guard
+from finality.lab.stack.cleanup_guard import Guard
 from finality.lab.stack.install.jars import JarCache, cache_folders, local_repository
 from finality.lab.stack.install.java import find_java
 from finality.lab.stack.install.lock import load_lock

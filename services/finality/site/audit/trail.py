@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from finality.core.notes import Notes
 from finality.site.audit.changes import Change
-from finality.site.audit.commands import CommandChanges, requests_in
+from finality.site.audit.changes_from_commands import CommandChanges, requests_in
 from finality.site.audit.control_tail import ControlTail
-from finality.site.audit.notes import noted_changes
+from finality.site.audit.stored_changes import noted_changes
 from finality.site.open_site import OpenSite
 
 __all__ = ["Trail"]

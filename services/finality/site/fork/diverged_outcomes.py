@@ -14,7 +14,7 @@ from finality.core.log.accept_blocks import Block, decode_log_record
 from finality.core.log.read_entries import CertifiedEntry, entries_of
 from finality.core.records import COPY, Record
 from finality.site.fork.epoch_start import Opening
-from finality.site.fork.partition import Partition
+from finality.site.fork.partition_reader import Partition
 from finality.verify import FarLog
 
 __all__ = ["DivergedOutcome", "SharedLog", "outcomes_behind", "shared_log"]

@@ -19,7 +19,7 @@ from finality.core.log.accept_input import Home, InputTip, read_epoch_command
 from finality.core.log.partition_copy import InputTail
 from finality.core.records import COMMAND, COPY, KIND, CopyMark, Record, decode_copy
 from finality.site.fork.epoch_start import Certified, Opening
-from finality.site.fork.partition import Partition
+from finality.site.fork.partition_reader import Partition
 
 __all__ = ["NewSide", "Sides", "follow_new", "follow_old"]
 

@@ -16,7 +16,7 @@ from finality.core.log.accept_blocks import Block, Leader, decode_log_record
 from finality.core.log.read_entries import CertifiedEntry, entries_of
 from finality.core.log.source_offsets import Marks
 from finality.core.records import COPY, Coordinate, Record
-from finality.site.fork.partition import Partition
+from finality.site.fork.partition_reader import Partition
 
 __all__ = ["Certified", "Opening", "find_opening"]
 

@@ -17,7 +17,7 @@ from finality.kafka.replay_dead_letters import source_topics
 from finality.kafka.send_command import read_control
 from finality.kafka.unread_sources import UnreadSource, unread_sources
 from finality.settings import Context
-from finality.site.fork.partition import KafkaPartition
+from finality.site.fork.partition_reader import KafkaPartition
 from finality.site.fork.report import Histories, Keep, Progress, Takeover, opening_of, report_of, takeover_of
 from finality.site.jobs import history_of
 from finality.site.open_site import KnownSites, OpenSite

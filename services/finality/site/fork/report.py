@@ -21,11 +21,11 @@ from finality.core.log.genesis import decode_genesis
 from finality.core.log.partition_copy import InputTail
 from finality.core.records import FORCED, Record
 from finality.kafka.unread_sources import UnreadSource
-from finality.site.fork.commands import find_commands
 from finality.site.fork.diverged_outcomes import DivergedOutcome, outcomes_behind, shared_log
 from finality.site.fork.divergence_point import Sides, follow_new, follow_old
 from finality.site.fork.epoch_start import Opening, find_opening
-from finality.site.fork.partition import Partition
+from finality.site.fork.partition_reader import Partition
+from finality.site.fork.unreplicated_commands import find_commands
 from finality.site.fork.unreplicated_records import FATES, Beyond, Orphan, find_earlier, orphans_of
 
 __all__ = ["Histories", "Keep", "Progress", "Takeover", "opening_of", "report_of", "takeover_of"]

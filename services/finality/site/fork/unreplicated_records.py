@@ -44,7 +44,7 @@ from finality.core.records import (
     decode_copy,
     decode_place,
 )
-from finality.site.fork.partition import Partition
+from finality.site.fork.partition_reader import Partition
 
 __all__ = ["FATES", "Beyond", "Orphan", "find_earlier", "orphans_of"]
 

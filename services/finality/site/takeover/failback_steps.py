@@ -16,8 +16,8 @@ from finality.kafka.setup.generations import create_generation
 from finality.settings import Context
 from finality.site.fork.query_sites import fork_of, newest_control, was_planned
 from finality.site.fork.report import Progress, Takeover
-from finality.site.lag import lag_of
 from finality.site.open_site import KnownSites, OpenSite
+from finality.site.replication_lag import lag_of
 from finality.site.status import rows_of, tips_of
 from finality.site.takeover.failback import View, left_by
 

@@ -11,8 +11,8 @@ from finality.core.log.control_topic import ControlLog
 from finality.kafka.client.concurrent_calls import map_concurrently
 from finality.kafka.client.read_to_end import read_to_end
 from finality.settings import Context
-from finality.site.lag import lag_of
 from finality.site.open_site import OpenSite, open_site
+from finality.site.replication_lag import lag_of
 from finality.site.status import known_fold, rows_of, tips_of
 from finality.site.takeover.preconditions import ObservedSite
 

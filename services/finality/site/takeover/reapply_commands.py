@@ -27,7 +27,7 @@ from finality.site.audit.actor import actor_headers
 from finality.site.audit.control_tail import ControlTail
 from finality.site.fork.divergence_point import follow_new
 from finality.site.fork.epoch_start import find_opening
-from finality.site.fork.partition import KafkaPartition
+from finality.site.fork.partition_reader import KafkaPartition
 from finality.site.fork.report import takeover_of
 from finality.site.open_site import OpenSite
 

@@ -43,9 +43,9 @@ from finality.core.event import Event
 from finality.sources.base import NOTHING, Headers, Keys, Mapped, Reading, SourceSettings
 from finality.sources.dbt.artifacts import is_artifact, results_of
 from finality.sources.reading.descriptions import message_of, series_of
-from finality.sources.reading.documents import read_json
 from finality.sources.reading.payload import clip, decimal_text, json_object, object_at, text_at
 from finality.sources.reading.rerun_marks import dbt_mark, marked
+from finality.sources.reading.split_records import read_json
 from finality.sources.reading.times import iso
 from finality.sources.reading.top_level_fields import members
 from finality.sources.reading.unsupported_formats import OtherForm

@@ -19,7 +19,7 @@ from finality.core.errors import Rejected, UsageError
 from finality.sources.base import Headers, Reading
 from finality.sources.declared.schema import Spec
 from finality.sources.declared.used_paths import used_paths
-from finality.sources.reading.documents import read_lines
+from finality.sources.reading.split_records import read_lines
 from finality.sources.reading.unsupported_formats import shown_path
 
 __all__ = ["TITLES_HEADER", "Table", "plain_name"]

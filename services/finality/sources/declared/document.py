@@ -14,13 +14,13 @@ import msgspec
 from msgspec import inspect
 
 from finality.core.contracts.check import Check, Fault, Place
+from finality.core.contracts.kubernetes_resources import TenantOf, add_resource_fields
 from finality.core.contracts.read_yaml import MAX_FILE, _placed, _Reader, _Refused, fastest_parser
-from finality.core.contracts.resource_form import TenantOf, add_resource_fields
 from finality.core.errors import DependencyError, Rejected
 from finality.formats.document_files import Readable, content_of
 from finality.sources.declared.mapping import compile_source
-from finality.sources.declared.problems import SourceError
 from finality.sources.declared.schema import Metadata, SourceDocument, Spec
+from finality.sources.declared.validation_errors import SourceError
 from finality.sources.reading.payload import json_value
 
 __all__ = [

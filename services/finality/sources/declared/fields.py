@@ -32,10 +32,10 @@ from finality.sources.base import Keys
 from finality.sources.declared import conversions
 from finality.sources.declared.conversions import Convert, id_text
 from finality.sources.declared.paths import Context, Getter, compile_path, embedded, scalar_text
-from finality.sources.declared.problems import Problems
 from finality.sources.declared.run_times import apply_duration, duration_reader, ending_paths
 from finality.sources.declared.schema import Fields, Spec, Take, Value
 from finality.sources.declared.times import time_reader
+from finality.sources.declared.validation_errors import Problems
 from finality.sources.declared.values import as_take, compile_condition, compile_origin, compile_value, lookup
 from finality.sources.reading.descriptions import MAX_ERROR_TEXT
 from finality.sources.reading.payload import clip

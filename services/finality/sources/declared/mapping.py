@@ -15,12 +15,12 @@ import orjson
 from finality.core.errors import Rejected
 from finality.sources.base import NOTHING, Headers, Mapped, Reading, Source, SourceSettings
 from finality.sources.declared.csv_tables import TITLES_HEADER, Table
-from finality.sources.declared.decoded import as_json
+from finality.sources.declared.decoded_to_json import as_json
 from finality.sources.declared.paths import Context
-from finality.sources.declared.problems import Problems, SourceError
 from finality.sources.declared.read_files import MAX_RECORD_BYTES, read_export
 from finality.sources.declared.records import RecordMapper
 from finality.sources.declared.schema import Csv, Fields, SourceDocument, Spec
+from finality.sources.declared.validation_errors import Problems, SourceError
 from finality.sources.event_rules import EventRules, RuleSettings, with_rules
 from finality.sources.older_fold_versions import before_version_3
 from finality.sources.reading.limits import size_text

@@ -9,8 +9,8 @@ from pathlib import Path
 from finality.core.errors import UsageError
 from finality.sources.base import Reading
 from finality.sources.declared.csv_tables import Table
-from finality.sources.reading.documents import read_documents
 from finality.sources.reading.input_file import InputFile, fetch
+from finality.sources.reading.split_records import read_documents
 from finality.sources.reading.unsupported_formats import shown_path
 
 __all__ = ["MAX_RECORD_BYTES", "read_export"]

@@ -12,8 +12,8 @@ from finality.core.event import Event
 from finality.sources.base import NOTHING, Headers, Keys, Mapped, SourceSettings
 from finality.sources.declared.fields import DEFAULT_KIND, Builder, EventCompiler
 from finality.sources.declared.paths import MEMBER_NAME, MEMBERS, Context, Getter, compile_path, embedded, scalar_text
-from finality.sources.declared.problems import Problems
 from finality.sources.declared.schema import Condition, Fields, SourceDocument, Take
+from finality.sources.declared.validation_errors import Problems
 from finality.sources.declared.values import Test, compile_condition
 from finality.sources.reading.payload import clip
 

@@ -1,7 +1,7 @@
 """Reads the times of a declared source.
 
 Without a `format` or `unit`, only spellings with one possible meaning are read: ISO 8601, those of
-`spelled_times.py`, and numbers whose length tells their unit. Anything else rejects the record, which can be replayed
+`non_iso_times.py`, and numbers whose length tells their unit. Anything else rejects the record, which can be replayed
 once the mapping is corrected.
 
 A valid local time that has no zone, or that a clock change makes ambiguous, is left out of the event and counted as
@@ -20,13 +20,13 @@ from msgspec.structs import replace
 
 from finality.core.errors import Rejected
 from finality.core.event import MAX_TIME
-from finality.core.pasted_characters import ODD_SPACES
+from finality.core.unusual_spaces import ODD_SPACES
 from finality.sources.canonical_parsing.key import shown
 from finality.sources.declared.conversions import NULLS
 from finality.sources.declared.paths import scalar_text
 from finality.sources.declared.schema import Take
+from finality.sources.reading.non_iso_times import MONTH_NUMBERS, as_iso
 from finality.sources.reading.payload import clip
-from finality.sources.reading.spelled_times import MONTH_NUMBERS, as_iso
 from finality.sources.reading.times import UNKNOWN_TIME, is_iso, iso, zone_of
 
 __all__ = ["TimeReader", "compile_pattern", "time_reader"]

@@ -10,7 +10,7 @@ from msgspec.structs import replace
 from finality.core.event import Event
 from finality.sources.github.gh_cli_output import RUN_EVENT
 from finality.sources.reading.descriptions import message_of, series_of, url_of, with_placement, with_trigger
-from finality.sources.reading.items import rows_of
+from finality.sources.reading.list_entries import rows_of
 from finality.sources.reading.payload import number_text, text_at
 
 __all__ = ["described"]

@@ -35,9 +35,9 @@ from finality.sources.base import NOTHING, Headers, Keys, Mapped, Reading, Sourc
 from finality.sources.github.descriptions import described
 from finality.sources.github.gh_cli_output import MARKS, as_answer, is_from_cli
 from finality.sources.github.statuses import COMMIT_STATES, DEPLOYMENT_STATES, NO_STATES, by_state, by_status
-from finality.sources.reading.documents import read_json
-from finality.sources.reading.items import first_members, map_items
+from finality.sources.reading.list_entries import first_members, map_items
 from finality.sources.reading.payload import clip, count_of, json_value, number_text, object_at, text_at
+from finality.sources.reading.split_records import read_json
 from finality.sources.reading.times import UNKNOWN_TIME, iso
 from finality.sources.reading.unsupported_formats import OtherForm
 

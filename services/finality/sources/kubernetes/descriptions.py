@@ -9,10 +9,10 @@ from __future__ import annotations
 import re
 
 from finality.core.event import TRIGGER
-from finality.sources.kubernetes.custom import is_plan
+from finality.sources.kubernetes.custom_resources import is_plan
 from finality.sources.kubernetes.status_strings import Box, conditions
 from finality.sources.reading.descriptions import series_of
-from finality.sources.reading.items import rows_of
+from finality.sources.reading.list_entries import rows_of
 from finality.sources.reading.payload import number_text, object_at, text_at
 from finality.sources.reading.times import iso
 

@@ -12,8 +12,8 @@ ignored. An object without a status has not been seen by its controller yet and 
 timestamp gets none, because using the start time would report a false duration of zero. `deletionTimestamp` only sets
 the condition `deleting`, because the object keeps reporting its state until it is gone.
 
-The per-kind readers are in `states.py`, `operators.py` and `custom.py`, and those for workflows and their nodes in
-`argo.py`. Deployments and other long-running resources are ignored.
+The per-kind readers are in `states.py`, `operators.py` and `custom_resources.py`, and those for workflows and their
+nodes in `argo.py`. Deployments and other long-running resources are ignored.
 
 Rejection codes: those of `payload` and of job keys; NO_KIND (the kind is missing and cannot be inferred); NO_ID;
 NOT_AN_OBJECT; BAD_NODES.
@@ -35,7 +35,7 @@ from finality.core.errors import Rejected
 from finality.core.event import ENDED, MAX_TIME, Event
 from finality.sources.base import NOTHING, Headers, Keys, Mapped, Reading, SourceSettings
 from finality.sources.kubernetes.argo import Node, nodes_of, workflow
-from finality.sources.kubernetes.custom import foreign, is_plan
+from finality.sources.kubernetes.custom_resources import foreign, is_plan
 from finality.sources.kubernetes.descriptions import (
     BACKUP_SCHEDULE,
     backup_series,
@@ -49,9 +49,9 @@ from finality.sources.kubernetes.state_corrections import corrected
 from finality.sources.kubernetes.states import KINDS
 from finality.sources.kubernetes.status_strings import MOST_ATTEMPTS, Box, State, guess
 from finality.sources.reading.descriptions import message_of, seconds_of, with_placement, with_trigger
-from finality.sources.reading.documents import read_json
-from finality.sources.reading.items import map_items
+from finality.sources.reading.list_entries import map_items
 from finality.sources.reading.payload import clip, json_object, number_text, object_at, text_at
+from finality.sources.reading.split_records import read_json
 from finality.sources.reading.times import epoch, iso
 from finality.sources.reading.top_level_fields import Members, members
 

@@ -8,7 +8,7 @@ from __future__ import annotations
 import re
 
 from finality.sources.kubernetes.status_strings import Box, State, conditions, count
-from finality.sources.reading.items import rows_of
+from finality.sources.reading.list_entries import rows_of
 from finality.sources.reading.payload import object_at, text_at
 from finality.sources.reading.times import iso
 

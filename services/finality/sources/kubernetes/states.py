@@ -4,8 +4,8 @@ A reader returns a `State` with the phase, the source status and unparsed timest
 controller documents as the state, never side effects. For example, `FailureTarget` and `SuccessCriteriaMet` on a Job
 mean that pods are being stopped, and the Job has not ended until `Failed` or `Complete` is set.
 
-Custom resources that are not in the table are read by the common controller conventions in `custom.py`. Other built-in
-kinds, such as Deployments and volumes, are not jobs.
+Custom resources that are not in the table are read by the common controller conventions in `custom_resources.py`. Other
+built-in kinds, such as Deployments and volumes, are not jobs.
 
 Source: Kubernetes API reference (batch/v1 Job, core/v1 Pod), Tekton "Monitoring execution status" and `v1` types, Argo
 Rollouts and Workflows `types.go`, spark-operator `types.go`, OpenKruise BroadcastJob, AWX resource operator.
@@ -25,7 +25,7 @@ from finality.sources.kubernetes.status_strings import (
     count,
     from_word,
 )
-from finality.sources.reading.items import rows_of
+from finality.sources.reading.list_entries import rows_of
 from finality.sources.reading.payload import clip, number_text, object_at, text_at
 
 __all__ = ["KINDS", "by_words", "job", "pod", "tekton"]

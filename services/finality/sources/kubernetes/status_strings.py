@@ -6,7 +6,7 @@ Job controllers share a few dozen statuses and build others from the same words 
 "Finished", "Done" and "Processed" give no outcome, so on their own they are INCONCLUSIVE. Many controllers use
 "Completed" as the opposite of "Failed", so it means success unless another field contradicts it.
 
-Source: `types.go` of the controllers named in `states.py`, `operators.py` and `custom.py`.
+Source: `types.go` of the controllers named in `states.py`, `operators.py` and `custom_resources.py`.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ import re
 from typing import Any, NamedTuple
 
 from finality.core.event import ENDED
-from finality.sources.reading.items import rows_of
+from finality.sources.reading.list_entries import rows_of
 from finality.sources.reading.payload import clip, number_text, object_at, text_at
 
 __all__ = [

@@ -27,9 +27,9 @@ import orjson
 
 from finality.accelerator import ACCELERATOR
 from finality.core.errors import Rejected
-from finality.sources.reading.documents import read_json, read_lines
 from finality.sources.reading.lenient_json import lenient_value, text_of, unique
 from finality.sources.reading.limits import MAX_BYTES, MAX_DEPTH, MAX_FILE_BYTES, MAX_PARTS, size_text
+from finality.sources.reading.split_records import read_json, read_lines
 
 __all__ = [
     "MAX_BYTES",

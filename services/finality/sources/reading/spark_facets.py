@@ -10,7 +10,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from finality.core.job_key import job_key
-from finality.core.launched_runs import LAUNCHER_NAMESPACE, application_uuid, launcher_id
+from finality.core.spark_launcher_ids import LAUNCHER_NAMESPACE, application_uuid, launcher_id
 from finality.sources.reading.payload import object_at, text_at
 
 __all__ = ["launcher_of", "puts_application_in_doubt", "spark_error"]

@@ -46,17 +46,17 @@ from finality.core.event import ENDED, Event, phase_rank
 from finality.core.job_key import MAX_KEY_BYTES, job_key
 from finality.sources.base import NOTHING, Headers, Mapped, Reading, SourceSettings
 from finality.sources.reading.descriptions import message_of, seconds_of, series_of, with_placement, with_trigger
-from finality.sources.reading.documents import read_lines
 from finality.sources.reading.lenient_json import text_of
+from finality.sources.reading.non_iso_times import as_iso
 from finality.sources.reading.payload import MAX_BYTES, clip, json_object, number_text
-from finality.sources.reading.spelled_times import as_iso
+from finality.sources.reading.split_records import read_lines
 from finality.sources.reading.times import UNKNOWN_TIME, epoch, is_iso, iso, zone_of
 from finality.sources.reading.top_level_fields import members
 from finality.sources.reading.unsupported_formats import OtherForm
 from finality.sources.slurm.arrays import is_range, tasks_of
 from finality.sources.slurm.jobcomp_messages import is_message, messages_of, row_of
-from finality.sources.slurm.recurring import run_in, scripted_run, with_runs
 from finality.sources.slurm.rows import COLUMNS, COLUMNS_HEADER, cells_of, doubts_of, is_title, rows_of, titles_of
+from finality.sources.slurm.scrontab_runs import run_in, scripted_run, with_runs
 
 __all__ = ["COLUMNS", "Slurm"]
 

@@ -9,8 +9,8 @@ from msgspec.structs import replace
 
 from finality.core.errors import Rejected
 from finality.sources.declared.mapping import Declared
-from finality.sources.suggesting.fields import Guess
-from finality.sources.suggesting.identity import RunIdentity
+from finality.sources.suggesting.guess_fields import Guess
+from finality.sources.suggesting.id_uniqueness import RunIdentity
 
 __all__ = ["tested_lines"]
 

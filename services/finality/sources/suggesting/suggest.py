@@ -14,7 +14,7 @@ import orjson
 from finality.core.errors import Rejected, UsageError
 from finality.sources.base import Reading
 from finality.sources.declared.csv_tables import Table
-from finality.sources.declared.decoded import as_json
+from finality.sources.declared.decoded_to_json import as_json
 from finality.sources.declared.document import load_source_documents
 from finality.sources.declared.mapping import Declared, compile_source, unframed
 from finality.sources.declared.paths import MEMBER_NAME
@@ -25,7 +25,7 @@ from finality.sources.reading.payload import json_value
 from finality.sources.reading.unsupported_formats import shown_path
 from finality.sources.registry import SOURCES, build, detect
 from finality.sources.suggesting.columns import columns_of, keyed_in, lists_in, quoted
-from finality.sources.suggesting.fields import Guess
+from finality.sources.suggesting.guess_fields import Guess
 from finality.sources.suggesting.id_trials import tested_lines
 from finality.sources.suggesting.matching_preset import preset_for
 

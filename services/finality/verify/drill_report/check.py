@@ -9,10 +9,10 @@ from pathlib import Path
 from typing import Any
 
 from finality.core.errors import UsageError
-from finality.core.signing import is_key, is_signed
-from finality.verify.drill_report.folder import MOST_OF_REPORT, Folder
+from finality.core.vote_signatures import is_key, is_signed
 from finality.verify.drill_report.journal import Journal
 from finality.verify.drill_report.measurements import compute
+from finality.verify.drill_report.read_report_folder import MOST_OF_REPORT, Folder
 
 __all__ = ["check_report"]
 

@@ -5,8 +5,8 @@ from __future__ import annotations
 from typing import Any
 
 from finality.core.errors import Failed
-from finality.verify.drill_report.folder import Folder
 from finality.verify.drill_report.observed_notifications import Witnessed
+from finality.verify.drill_report.read_report_folder import Folder
 
 __all__ = ["JOURNAL", "Journal"]
 

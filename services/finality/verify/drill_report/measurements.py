@@ -6,12 +6,12 @@ from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
-from finality.verify.drill_report.epochs import Commands, Home, Takeover
-from finality.verify.drill_report.folder import Folder
-from finality.verify.drill_report.history import Site
-from finality.verify.drill_report.jobs import Jobs
+from finality.verify.drill_report.active_site_history import Commands, Home, Takeover
+from finality.verify.drill_report.compare_outcomes import Jobs
 from finality.verify.drill_report.journal import Journal
-from finality.verify.drill_report.sites import Sources, read_sites, site_names
+from finality.verify.drill_report.read_report_folder import Folder
+from finality.verify.drill_report.read_site_logs import Site
+from finality.verify.drill_report.sites_and_sources import Sources, read_sites, site_names
 
 __all__ = ["compute"]
 

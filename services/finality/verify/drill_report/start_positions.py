@@ -9,10 +9,10 @@ import json
 import re
 from typing import Any, NamedTuple
 
-from finality.verify.refold.accepting import Input, Log, rules_of
 from finality.verify.refold.commands import LARGEST, has_sound_keys, voters_row
 from finality.verify.refold.hashing import stream_of
 from finality.verify.refold.strict_json import BadJson, document_of, is_list, is_text, is_whole, list_of, shaped
+from finality.verify.refold.validate_records import Input, Log, rules_of
 
 __all__ = ["Since", "since_of"]
 

@@ -7,7 +7,7 @@ byte for byte.
 Kafka, Redis, voting and publishing need no independent check, and are not reimplemented.
 """
 
-from finality.verify.refold.checking import check_partition
-from finality.verify.refold.partition import Refold, Verdict
+from finality.verify.refold.find_first_difference import check_partition
+from finality.verify.refold.recompute_partition import Refold, Verdict
 
 __all__ = ["Refold", "Verdict", "check_partition"]

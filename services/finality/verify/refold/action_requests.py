@@ -5,7 +5,7 @@ from __future__ import annotations
 from hashlib import sha256
 from typing import Any
 
-from finality.verify.refold.jobs import RERUN, Job
+from finality.verify.refold.job_state import RERUN, Job
 from finality.verify.refold.missing_reports import POSTPONEMENT
 from finality.verify.refold.partition_interface import World
 from finality.verify.refold.requirements.contracts import Contract

@@ -8,10 +8,9 @@ from __future__ import annotations
 import re
 from typing import Any
 
-from finality.verify.refold import timing
+from finality.verify.refold import time_limits
 from finality.verify.refold.action_requests import Orders
-from finality.verify.refold.events import contents_of, read_event
-from finality.verify.refold.jobs import (
+from finality.verify.refold.job_state import (
     AWAITING,
     BEYOND_LIMIT,
     CANARY,
@@ -25,14 +24,21 @@ from finality.verify.refold.jobs import (
 )
 from finality.verify.refold.leases import lease_step
 from finality.verify.refold.missing_reports import POSTPONEMENT, settling_time
+from finality.verify.refold.parse_events import contents_of, read_event
 from finality.verify.refold.partition_interface import World
 from finality.verify.refold.requirements.await_evidence import must_wait, outdate, read_evidence
 from finality.verify.refold.requirements.canaries import is_chosen, review_trial, try_new_version
 from finality.verify.refold.requirements.contracts import Contract
-from finality.verify.refold.requirements.entries import described, is_overdue, lateness, outcome_entry, say_delta
+from finality.verify.refold.requirements.deltas_and_outcomes import (
+    described,
+    is_overdue,
+    lateness,
+    outcome_entry,
+    say_delta,
+)
 from finality.verify.refold.requirements.evaluate import finish_of
 from finality.verify.refold.requirements.schedules import FINISH
-from finality.verify.refold.requirements.selecting import revealed
+from finality.verify.refold.requirements.select_contract import revealed
 
 __all__ = ["FAMILY", "JobLifecycle"]
 
@@ -72,7 +78,7 @@ class JobLifecycle:
         if job.contract.cascade or job.contract.needs_labels or CANARY in job.flags:
             self._meet_family(job, event)
         if job.contract.deadline:
-            timing.start_deadline(self.world, job, event)
+            time_limits.start_deadline(self.world, job, event)
 
     def _select_again(self, job: Job, event: dict[str, Any]) -> None:
         world = self.world
@@ -85,8 +91,10 @@ class JobLifecycle:
             job.timers |= {"deadline": 0, "settle": 0}
             self._begin(job, event)
             if contract.deadline and job.begun is not None and (used := world.log_time - job.begun) > 0:
-                job.timers["deadline"] = world.start(job.key, "deadline", max(timing.MINUTE, contract.deadline - used))
-            timing.reschedule(world, job, None)
+                job.timers["deadline"] = world.start(
+                    job.key, "deadline", max(time_limits.MINUTE, contract.deadline - used)
+                )
+            time_limits.reschedule(world, job, None)
 
     def next(self, job: Job, event: dict[str, Any]) -> str:
         """Merge another event into an open job. Return a rejection code or ""."""
@@ -101,7 +109,7 @@ class JobLifecycle:
         before, size = outcome_entry(self.world, job), job.description.size
         if job.is_v4:
             self._select_again(job, event)
-            timing.prepare(self.world, job, event)
+            time_limits.prepare(self.world, job, event)
         job.observe(event, self.world.fold_version)
         review_trial(self.world, job)
         after = outcome_entry(self.world, job)
@@ -154,11 +162,11 @@ class JobLifecycle:
         code, counts = lease_step(self.world, job, event) if contract.lease is not None else ("", True)
         awaited = self.orders.awaited(job)
         if job.is_v4:
-            timing.prepare(self.world, job, event)
+            time_limits.prepare(self.world, job, event)
         scheduled = job.scheduled_end if job.is_v4 else None
         moved = job.observe(event, self.world.fold_version, counts)
         if job.is_v4:
-            timing.reschedule(self.world, job, scheduled)
+            time_limits.reschedule(self.world, job, scheduled)
         elif contract.deadline and job.slot_counts(event, self.world.fold_version):
             due = (job.evidence.slot or 0) + contract.deadline
             job.timers["deadline"] = self.world.alarm(job.key, "deadline", due)
@@ -233,7 +241,7 @@ class JobLifecycle:
             job.command = ""
             job.timers["settle"] = job.timers["command"] = 0
             if job.is_v4:
-                timing.watch(self.world, job)
+                time_limits.watch(self.world, job)
             say_delta(self.world, job)
         return ""
 
@@ -260,7 +268,7 @@ class JobLifecycle:
         contract, seen = job.contract, job.evidence
         outdate(job, moved)
         if job.is_v4:
-            timing.watch(self.world, job)
+            time_limits.watch(self.world, job)
         if DISPUTED in job.flags:
             say_delta(self.world, job)
             return

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from finality.verify.refold.jobs import LEASE_LOST, Job
+from finality.verify.refold.job_state import LEASE_LOST, Job
 from finality.verify.refold.partition_interface import World
 
 __all__ = ["lease_step"]

@@ -5,8 +5,8 @@ from __future__ import annotations
 import re
 from typing import Any
 
-from finality.verify.refold.events import is_long
-from finality.verify.refold.jobs import AWAITING, OPEN_IN_GAP, Job
+from finality.verify.refold.job_state import AWAITING, OPEN_IN_GAP, Job
+from finality.verify.refold.parse_events import is_long
 from finality.verify.refold.strict_json import BadJson, document_of, is_text, list_of, shaped
 
 __all__ = ["POSTPONEMENT", "Silence", "settling_time"]

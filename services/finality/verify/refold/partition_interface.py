@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from typing import Any, Protocol
 
-from finality.verify.refold.jobs import Job
+from finality.verify.refold.job_state import Job
 from finality.verify.refold.missing_reports import Silence
 from finality.verify.refold.requirements.contracts import Contract
-from finality.verify.refold.requirements.selecting import Catalog
+from finality.verify.refold.requirements.select_contract import Catalog
 
 __all__ = ["World"]
 

@@ -6,10 +6,10 @@ import re
 from typing import Any
 
 from finality.verify.refold.action_requests import command_id
-from finality.verify.refold.events import ENDED, key_of_order, read_event
 from finality.verify.refold.hashing import canonical
 from finality.verify.refold.job_lifecycle import JobLifecycle
-from finality.verify.refold.jobs import RERUN, Job
+from finality.verify.refold.job_state import RERUN, Job
+from finality.verify.refold.parse_events import ENDED, key_of_order, read_event
 
 __all__ = ["ask_for_rerun", "repair"]
 

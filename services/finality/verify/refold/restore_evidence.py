@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Any
 
-from finality.verify.refold.describing import TEXTS
-from finality.verify.refold.events import ENDED, read_event, step_of, time_of
-from finality.verify.refold.evidence import Observation
+from finality.verify.refold.job_description import TEXTS
+from finality.verify.refold.merge_events import Observation
+from finality.verify.refold.parse_events import ENDED, read_event, step_of, time_of
 
 __all__ = ["observations_in"]
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 
-from finality.verify.refold.packs import Headers
+from finality.verify.refold.event_packs import Headers
 
 __all__ = ["PLACE", "senders_of"]
 

@@ -1,6 +1,6 @@
 """The ingest service, which converts source records to events and appends them to the input log.
 
-`loop.py` is the service, `map_batch.py` builds its records, and `commits.py` decides which source offsets it may
+`loop.py` is the service, `map_batch.py` builds its records, and `offset_commits.py` decides which source offsets it may
 commit.
 """
 

@@ -1,7 +1,7 @@
 """The ingest loop, which converts source records to input records, at least once and without gaps.
 
 It uses no transactions. A gapless idempotent producer writes in order. The group offsets are committed, as a hint, when
-all records are acknowledged and no change of active site can have preceded them (`commits.py`).
+all records are acknowledged and no change of active site can have preceded them (`offset_commits.py`).
 
 Each record carries its source coordinates. Within a *session* of a source partition, it also carries the coordinate of
 the previous record sent to the same input partition, so that the fold drops duplicates and records after a gap.
@@ -40,11 +40,11 @@ from finality.core.log.control_topic import ControlLog
 from finality.core.metrics import Figure, Spread
 from finality.core.records import Headers
 from finality.sources.base import Source
-from finality.workers.ingest.commits import Commits
 from finality.workers.ingest.delays import Delays
+from finality.workers.ingest.identify_senders import CheckSenders, Senders
 from finality.workers.ingest.map_batch import BatchMapper, Out, PartitionKey, RecordMapper, Session, by_job, by_root
+from finality.workers.ingest.offset_commits import Commits
 from finality.workers.ingest.rate_windows import RateWindows
-from finality.workers.ingest.senders import CheckSenders, Senders
 
 __all__ = ["Ingest", "IngestOptions", "PartitionKey", "Roles", "by_job", "by_root"]
 

@@ -30,7 +30,7 @@ from finality.core.errors import Rejected
 from finality.core.event import MAX_EVENT_BYTES, Event, check_event, decode_event, encode_event
 from finality.core.interfaces import RawRecord, SourcePartition
 from finality.core.job_key import partition_of
-from finality.core.log.arrivals import Arrival, arrivals_header
+from finality.core.log.arrival_header import Arrival, arrivals_header
 from finality.core.log.packs import Pack, encode_pack, is_packable_trace
 from finality.core.records import (
     CAUSE,
@@ -48,11 +48,11 @@ from finality.core.records import (
     encode_source,
 )
 from finality.sources.base import Mapped, Source
-from finality.workers.ingest.arrivals import before_version_4, with_arrival
 from finality.workers.ingest.delays import Delays
-from finality.workers.ingest.pack_sizes import cuts
+from finality.workers.ingest.identify_senders import Senders
 from finality.workers.ingest.rate_windows import RateWindows
-from finality.workers.ingest.senders import Senders
+from finality.workers.ingest.split_into_packs import cuts
+from finality.workers.ingest.stamp_arrival_time import before_version_4, with_arrival
 
 __all__ = ["BatchMapper", "Out", "PartitionKey", "RecordMapper", "Session", "by_job", "by_root"]
 

@@ -1,7 +1,7 @@
 """The reconciler, which folds the input of its partitions, votes with its peers, and publishes certified entries.
 
-`loop.py` is the service. `leader.py` handles one partition's leadership, `liveness.py` detects stuck readers,
-`flusher.py` saves the state, and `catch_up.py` reports on recovery after a start.
+`loop.py` is the service. `leader.py` handles one partition's leadership, `reader_liveness.py` detects stuck readers,
+`flusher.py` saves the state, and `catch_up_progress.py` reports on recovery after a start.
 """
 
 from finality.workers.reconciler.loop import Reconciler, ReconcilerInterfaces, ReconcilerOptions

@@ -39,8 +39,8 @@ from finality.core.log.genesis import Voters
 from finality.core.quorum.replica import Replica
 from finality.core.quorum.votes import PartitionView, Proposal, Vote, VoterState, certify
 from finality.core.records import BLOCK, KIND, LEADER
-from finality.core.signing import is_signed, statement
-from finality.workers.reconciler.liveness import Liveness
+from finality.core.vote_signatures import is_signed, statement
+from finality.workers.reconciler.reader_liveness import Liveness
 
 __all__ = ["Identity", "Leadership", "Role"]
 

@@ -7,7 +7,7 @@ immediately, and waits for one lease period:
 | reason for being unfit | detected by |
 | --- | --- |
 | it is quarantined, or behind the accepted tip | its own comparison with the log |
-| its input or log reader is stuck | `liveness.py` |
+| its input or log reader is stuck | `reader_liveness.py` |
 | a quorum of other voters has a different result | their votes |
 | no reader accepts its blocks | `leader.py` |
 | its fold has long been behind a quorum of other voters | their votes |
@@ -26,7 +26,7 @@ from finality.core.log.genesis import Voters
 from finality.core.quorum.replica import Replica
 from finality.core.quorum.votes import LeaseWrite, PartitionView, is_outvoted, quorum_index
 from finality.workers.reconciler.leader import Identity
-from finality.workers.reconciler.liveness import Liveness
+from finality.workers.reconciler.reader_liveness import Liveness
 
 __all__ = ["LeaseHolder"]
 

@@ -40,18 +40,18 @@ from finality.core.quorum.votes import (
     VoteStore,
     Write,
 )
-from finality.workers.reconciler.catch_up import CatchUps
-from finality.workers.reconciler.checkpoints import LastSave, renew_checkpoint
+from finality.workers.reconciler.catch_up_progress import CatchUps
 from finality.workers.reconciler.failover import Succession
 from finality.workers.reconciler.flusher import Flusher, OpenState
-from finality.workers.reconciler.input_writer import InputWriter
 from finality.workers.reconciler.leader import Identity, Leadership, Role
 from finality.workers.reconciler.lease import LeaseHolder
-from finality.workers.reconciler.liveness import Liveness
-from finality.workers.reconciler.partition import PartitionContext
+from finality.workers.reconciler.partition_state import PartitionContext
 from finality.workers.reconciler.raise_alerts import Alarms
+from finality.workers.reconciler.reader_liveness import Liveness
+from finality.workers.reconciler.shutdown_checkpoint import LastSave, renew_checkpoint
 from finality.workers.reconciler.tick_contents import TickContents
 from finality.workers.reconciler.voting import Voting
+from finality.workers.reconciler.write_ticks_and_commands import InputWriter
 
 __all__ = ["Reconciler", "ReconcilerInterfaces", "ReconcilerOptions"]
 

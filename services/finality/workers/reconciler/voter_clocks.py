@@ -13,7 +13,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 
 from finality.core.quorum.votes import VoterState
-from finality.workers.reconciler.liveness import WINDOW_NS
+from finality.workers.reconciler.reader_liveness import WINDOW_NS
 from finality.workers.reconciler.tick_clock import TickClock
 
 __all__ = ["Clocks", "ReferenceClock"]

@@ -11,9 +11,9 @@ from finality.core.interfaces import ActiveSite
 from finality.core.metrics import Spread
 from finality.core.quorum.replica import Replica
 from finality.core.quorum.votes import PartitionView, Proposal, ProposeWrite, Vote, VoterState, VoteWrite, Write
-from finality.workers.reconciler.input_writer import InputWriter
 from finality.workers.reconciler.leader import Identity, Role
-from finality.workers.reconciler.partition import PartitionContext
+from finality.workers.reconciler.partition_state import PartitionContext
+from finality.workers.reconciler.write_ticks_and_commands import InputWriter
 
 if TYPE_CHECKING:
     from finality.workers.reconciler.loop import ReconcilerInterfaces, ReconcilerOptions

@@ -10,9 +10,9 @@ from typing import Any
 import pytest
 from litestar.testing import TestClient
 
-from finality.api.access.issuer_routes import issuer_routes
+from finality.api.access.oidc_login_routes import issuer_routes
 from finality.api.access.session_routes import session_routes
-from finality.api.http.problems import PROBLEM
+from finality.api.http.error_responses import PROBLEM
 from finality.api.intake.kafka_producer import Outbox
 from finality.api.intake.routes import intake_routes
 from finality.api.routes.alerts import alert_routes

@@ -12,7 +12,7 @@ from litestar.testing import TestClient
 from finality.api.access.authenticator import COOKIE
 from finality.api.access.session_routes import session_routes
 from finality.api.access.tokens import Made
-from finality.api.http.problems import PROBLEM
+from finality.api.http.error_responses import PROBLEM
 from finality.api.intake.kafka_producer import Outbox
 from finality.api.intake.routes import intake_routes
 from finality.api.routes.alerts import alert_routes

@@ -12,14 +12,14 @@ from typing import Any
 import pytest
 from litestar import Litestar
 
-from finality.api.access import access_of, proxies, startup
+from finality.api.access import access_of, build_authenticator, proxy_detection
 from finality.api.access.authenticator import Gate
 from finality.api.access.session_routes import session_routes
 from finality.api.access.token_refresher import TokenRefresher
 from finality.api.access.tokens import TOKEN
 from finality.api.caller_identity import EVERYBODY
 from finality.api.http import serve
-from finality.api.http.problems import HANDLERS
+from finality.api.http.error_responses import HANDLERS
 from finality.core.errors import DependencyError
 from finality.core.notes import Notes, note_key
 from finality.kafka.notes_topic import NotesAbsent
@@ -88,8 +88,8 @@ def test_a_site_stays_closed_until_it_has_read_the_other_sites_notes(
             raise NotesAbsent("the topic is missing")
         return other.kept.notes, {}
 
-    monkeypatch.setattr(startup, "read_notes", read_notes)
-    monkeypatch.setattr(startup, "_ASK_S", 0.01)
+    monkeypatch.setattr(build_authenticator, "read_notes", read_notes)
+    monkeypatch.setattr(build_authenticator, "_ASK_S", 0.01)
     site = Site({"bootstrap.servers": "unused"})
     gate = access_of(Context(sites={"primary": site, "dr": site}), "dr", is_local=True, notes=KeptNotes())
     try:
@@ -113,7 +113,7 @@ class Served:
     def __init__(self, monkeypatch: pytest.MonkeyPatch) -> None:
         self.case = GateCase(is_local=True)
         self.user: int | None = None
-        monkeypatch.setattr(serve, "MarkProxied", lambda app: proxies.MarkProxied(app, lambda *_: self.user))
+        monkeypatch.setattr(serve, "MarkProxied", lambda app: proxy_detection.MarkProxied(app, lambda *_: self.user))
         app = Litestar([session_routes(self.case.gate)], exception_handlers=HANDLERS, logging_config=None)
         self.server = serve.Server(app, Address("127.0.0.1", 0))
 
@@ -151,24 +151,24 @@ def test_a_proxy_without_forwarding_headers_gets_no_anonymous_access_and_secure_
 def test_one_socket_is_looked_up_without_the_table_and_with_its_result(monkeypatch: pytest.MonkeyPatch) -> None:
     with socket.create_server(("127.0.0.1", 0)) as server, socket.create_connection(server.getsockname()) as client:
         ends = client.getsockname(), server.getsockname()
-        listed = proxies.owner_of(ends[0][1], ends[1][1])
-        assert proxies.look_up(ends[1], ends[1]) is None, "a listener is not a connection"
-        if (found := proxies.look_up(*ends)) is not None:
+        listed = proxy_detection.owner_of(ends[0][1], ends[1][1])
+        assert proxy_detection.look_up(ends[1], ends[1]) is None, "a listener is not a connection"
+        if (found := proxy_detection.look_up(*ends)) is not None:
             assert found.inode == os.fstat(client.fileno()).st_ino
-            monkeypatch.setattr(proxies, "_TABLES", ())
-        assert proxies.owner_at(*ends) == listed
+            monkeypatch.setattr(proxy_detection, "_TABLES", ())
+        assert proxy_detection.owner_at(*ends) == listed
         client.close()
-        assert proxies.is_service_account(proxies.owner_at(*ends)) == (sys.platform == "linux")
+        assert proxy_detection.is_service_account(proxy_detection.owner_at(*ends)) == (sys.platform == "linux")
 
 
 def test_the_table_is_read_where_one_socket_cannot_be_looked_up(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(proxies, "look_up", lambda *_: None)
-    monkeypatch.setattr(proxies, "owner_of", lambda *ports: WWW_DATA if ports == (1, 2) else None)
-    assert proxies.owner_at(("127.0.0.1", 1), ("127.0.0.1", 2)) == WWW_DATA
+    monkeypatch.setattr(proxy_detection, "look_up", lambda *_: None)
+    monkeypatch.setattr(proxy_detection, "owner_of", lambda *ports: WWW_DATA if ports == (1, 2) else None)
+    assert proxy_detection.owner_at(("127.0.0.1", 1), ("127.0.0.1", 2)) == WWW_DATA
 
 
 def test_the_owner_of_a_loopback_connection_is_found_on_linux() -> None:
     with socket.create_server(("127.0.0.1", 0)) as server, socket.create_connection(server.getsockname()) as client:
-        owner = proxies.owner_of(client.getsockname()[1], server.getsockname()[1])
+        owner = proxy_detection.owner_of(client.getsockname()[1], server.getsockname()[1])
     assert (owner is not None) == (sys.platform == "linux")
-    assert not proxies.is_service_account(owner)
+    assert not proxy_detection.is_service_account(owner)

@@ -13,7 +13,7 @@ import pytest
 from litestar import Litestar
 from litestar.testing import TestClient
 
-from finality.api.http.problems import HANDLERS, PROBLEM
+from finality.api.http.error_responses import HANDLERS, PROBLEM
 from finality.api.intake.kafka_producer import Outbox
 from finality.api.intake.routes import BODY, intake_routes
 from finality.core.names import Names

@@ -14,7 +14,7 @@ from litestar.testing import TestClient
 
 from finality.api.intake.bodies import BODY
 from finality.core.notes import note_key
-from finality.features.topics.catalog import VERSIONS, Version
+from finality.features.topics.source_versions import VERSIONS, Version
 from support.api.intake_case import IntakeCase
 
 BATCH = {"content-type": "application/cloudevents-batch+json"}

@@ -8,8 +8,8 @@ from collections.abc import Iterator
 import jwt
 import pytest
 
-from finality.api.access import issuer as module
-from finality.api.access.issuer import Issuer
+from finality.api.access import oidc_token_validator as module
+from finality.api.access.oidc_token_validator import Issuer
 from finality.api.caller_identity import Visitor
 from finality.core.errors import Retry
 from finality.settings import IssuerOptions

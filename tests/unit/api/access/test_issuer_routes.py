@@ -12,10 +12,10 @@ from litestar import Litestar
 from litestar.testing import TestClient
 
 from finality.api.access.code_flow import is_own_place
-from finality.api.access.issuer import Issuer
-from finality.api.access.issuer_routes import ATTEMPT, issuer_routes
+from finality.api.access.oidc_login_routes import ATTEMPT, issuer_routes
+from finality.api.access.oidc_token_validator import Issuer
 from finality.api.access.session_routes import session_routes
-from finality.api.http.problems import HANDLERS
+from finality.api.http.error_responses import HANDLERS
 from finality.runtime.service_log import SERVICE_LOG
 from finality.settings import IssuerOptions
 from support.api.gate_case import GateCase

@@ -9,12 +9,12 @@ from litestar import Litestar
 from litestar.testing import TestClient
 from msgspec.structs import replace
 
-from finality.api.http.problems import HANDLERS
+from finality.api.http.error_responses import HANDLERS
 from finality.api.routes.receivers import receiver_routes
 from finality.core.errors import UsageError
 from finality.features.alerts.try_receivers import try_receivers
 from finality.options import AlertOptions, ReceiverOptions
-from finality.site.audit.notes import noted_changes
+from finality.site.audit.stored_changes import noted_changes
 from support.api.alert_case import AlertCase, problem
 from support.api.gate_case import GateCase
 from support.web.alert_receivers import SECRET, Fault, Refused

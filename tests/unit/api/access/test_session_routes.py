@@ -10,7 +10,7 @@ from litestar.testing import TestClient
 
 from finality.api.access.authenticator import COOKIE
 from finality.api.access.session_routes import SIGNED_IN, session_routes
-from finality.api.http.problems import HANDLERS, PROBLEM
+from finality.api.http.error_responses import HANDLERS, PROBLEM
 from support.api.gate_case import GateCase
 
 PLACE = "/api/v1/session"

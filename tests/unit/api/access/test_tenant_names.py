@@ -9,7 +9,7 @@ from litestar.testing import TestClient
 from finality.core.contracts.read_yaml import load_contract
 from finality.core.errors import Rejected, UsageError
 from finality.core.job_key import job_key
-from finality.features.actions.action import read_action
+from finality.features.actions.action_file import read_action
 from finality.settings import load_context
 from finality.sources.base import SourceSettings
 from finality.sources.canonical import Canonical

@@ -11,9 +11,9 @@ import pytest
 from litestar import Litestar
 from litestar.testing import TestClient
 
-from finality.api.http.problems import HANDLERS
+from finality.api.http.error_responses import HANDLERS
 from finality.api.intake.rate_buckets import RateBuckets
-from finality.api.intake.records import Sent
+from finality.api.intake.request_to_records import Sent
 from finality.api.intake.routes import intake_routes
 from finality.core.errors import DependencyError
 from finality.core.records import ADMITTED

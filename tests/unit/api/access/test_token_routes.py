@@ -13,9 +13,9 @@ from finality.api.access.token_admin import MAX_TOKENS
 from finality.api.access.token_routes import token_routes
 from finality.api.access.valid_tokens import Guest
 from finality.api.caller_identity import Visitor
-from finality.api.http.problems import HANDLERS
+from finality.api.http.error_responses import HANDLERS
 from finality.clock import rfc3339
-from finality.site.audit.notes import noted_changes
+from finality.site.audit.stored_changes import noted_changes
 from support.api.gate_case import DAY_NS, GateCase
 
 PATH = "/api/v1/tokens"

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from hashlib import sha256
 
-from finality.api.stream.outcome_filter import HASHES, Layer, OutcomeFilter
+from finality.api.stream.outcome_bloom_filter import HASHES, Layer, OutcomeFilter
 
 KEYS = [f"acme/canonical/prod/nightly/{number}" for number in range(20_000)]
 

@@ -11,7 +11,7 @@ import pytest
 
 from finality.api.caller_identity import Visitor
 from finality.api.stream.messages import SERVICE, message
-from finality.api.stream.outcome_filter import Layer, OutcomeFilter
+from finality.api.stream.outcome_bloom_filter import Layer, OutcomeFilter
 from finality.api.stream.server import Streamed, StreamServer
 from finality.core.errors import UsageError
 from finality.core.job_key import parse_job_key

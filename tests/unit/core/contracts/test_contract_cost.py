@@ -8,8 +8,8 @@ from typing import Any
 import pytest
 
 from finality.core.cel import compiled_pattern
-from finality.core.contracts.pattern_cost import width_of
 from finality.core.contracts.read_yaml import load_contract
+from finality.core.contracts.regex_cost import width_of
 from finality.features.contracts import admission
 from finality.features.contracts.admission import faults_alone, faults_beside
 from support.contract_documents import contract

@@ -4,9 +4,9 @@ import json
 
 import pytest
 
-from finality.core.log.evidence import MAY_BE_LOST
+from finality.core.log.cross_run_evidence import MAY_BE_LOST
 from finality.core.records import EVENT, EVIDENCE, TICK
-from finality.index.misses import miss_cause
+from finality.index.miss_definition import miss_cause
 from support.histories.long_partition import HOUR, MINUTE, SECOND, START, LongPartition, key
 
 JOB = key(1)

@@ -12,7 +12,7 @@ from finality.core.log.accept_blocks import MAX_ENTRY_BYTES
 from finality.core.log.genesis import encode_genesis
 from finality.core.records import EVENT, EVIDENCE
 from finality.sources.registry import source_by_name
-from finality.verify.refold.restoring import restored
+from finality.verify.refold.restore_snapshot import restored
 from support.histories.long_partition import HOUR, MINUTE, SECOND, LongPartition, key
 
 JOB, ITEM = key(1), "after.import"

@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 from finality.core.jobs.ageing import eviction
-from finality.verify.refold import ageing
+from finality.verify.refold import evict_old_jobs
 from support.histories.long_partition import DAY, HOUR, START, YEAR, LongPartition, key
 
 MODES = pytest.mark.parametrize("mode", ["ticks", "events"])
@@ -73,7 +73,7 @@ def test_a_retired_source_is_forgotten_and_later_its_horizon_too(mode: str) -> N
 
 def test_the_sources_that_were_used_last_are_kept(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(eviction, "MAX_SOURCES", 3)
-    monkeypatch.setattr(ageing, "SOURCES", 3)
+    monkeypatch.setattr(evict_old_jobs, "SOURCES", 3)
     part = LongPartition()
     for name in "edcba":
         part.event("SUCCEEDED", key(1, name), at=part.time)

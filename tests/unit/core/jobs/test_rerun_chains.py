@@ -12,7 +12,7 @@ from finality.core.hashing import encode
 from finality.core.log.accept_blocks import MAX_ENTRY_BYTES
 from finality.core.log.genesis import encode_genesis
 from finality.core.log.reissued_commands import to_give_again
-from finality.verify.refold.restoring import restored
+from finality.verify.refold.restore_snapshot import restored
 from support.histories.long_partition import DAY, HOUR, MINUTE, SECOND, LongPartition, key
 from support.histories.small_partition import kinds
 

@@ -5,11 +5,11 @@ import json
 import pytest
 
 from finality.core.jobs.fold import Fold
-from finality.core.log.arrivals import ARRIVALS
+from finality.core.log.arrival_header import ARRIVALS
 from finality.core.log.genesis import Genesis, Parameters, Voters, encode_genesis
 from finality.core.log.packs import Pack, encode_pack
 from finality.core.records import PACK, TICK, Coordinate, SourceMark
-from finality.verify.refold.folding import Folding
+from finality.verify.refold.state_machine import Folding
 
 NOBODY = [(None, None)] * 2
 

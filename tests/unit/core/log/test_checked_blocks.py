@@ -6,9 +6,9 @@ import pytest
 from msgspec.structs import replace
 
 from bench.path_records import borg_log
-from finality.core.log import checked_blocks, read_entries
+from finality.core.log import block_validation_cache, read_entries
 from finality.core.log.accept_input import Home
-from finality.core.log.checked_blocks import CheckedBlocks
+from finality.core.log.block_validation_cache import CheckedBlocks
 from finality.core.log.read_entries import LogView
 
 
@@ -20,8 +20,8 @@ def history():
 @pytest.fixture
 def checks(monkeypatch):
     monkeypatch.setattr(read_entries, "CHECKED", CheckedBlocks())
-    monkeypatch.setattr(checked_blocks, "accept_decoded", Mock(wraps=checked_blocks.accept_decoded))
-    return checked_blocks.accept_decoded
+    monkeypatch.setattr(block_validation_cache, "accept_decoded", Mock(wraps=block_validation_cache.accept_decoded))
+    return block_validation_cache.accept_decoded
 
 
 def read(view, records):

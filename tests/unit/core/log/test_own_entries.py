@@ -7,7 +7,7 @@ from typing import Any
 import msgspec
 import pytest
 
-from finality.core.log import accept_blocks, block_rows
+from finality.core.log import accept_blocks, check_block_entries
 from finality.core.log.accept_blocks import Block, Leader, VoterRow, accept_log, encode_log_record
 from finality.core.quorum.replica import Replica
 from finality.core.records import BLOCK, COPY, KIND, LEADER, Record
@@ -35,8 +35,8 @@ def block_of(replica: Replica, **changes: Any) -> bytes:
 def test_no_entry_is_hashed_twice(replica: Replica, monkeypatch: pytest.MonkeyPatch) -> None:
     value, hashed = block_of(replica), []
     right = accept_log(value, replica.tip, HOME)
-    link = block_rows.chain_next
-    monkeypatch.setattr(block_rows, "chain_next", lambda *parts: (hashed.append(parts), link(*parts))[1])
+    link = check_block_entries.chain_next
+    monkeypatch.setattr(check_block_entries, "chain_next", lambda *parts: (hashed.append(parts), link(*parts))[1])
     assert accept_log(value, replica.tip, HOME, own=replica.window) == right
     assert len(hashed) == 1  # it shows that both chains are one
     assert replica.read_log(Record(0, 1, None, value, [(KIND, BLOCK)]))

@@ -8,7 +8,7 @@ from collections import deque
 import pytest
 
 from finality.core.log.accept_blocks import MAX_BLOCK_BYTES, OwnEntry
-from finality.core.quorum.block_end import BlockEnd
+from finality.core.quorum.block_boundary import BlockEnd
 
 
 def slowly(window: deque[OwnEntry]) -> int:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from finality.core.quorum.compare_entries import Comparison, Difference
+from finality.core.quorum.compare_learner_entries import Comparison, Difference
 
 
 def entry(job: str, outcome: str, kind: str = "outcome") -> bytes:

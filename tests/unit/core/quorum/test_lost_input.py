@@ -14,8 +14,8 @@ from finality.core.log.accept_blocks import LogTip
 from finality.core.log.control_topic import ControlLog, Numbered
 from finality.core.log.genesis import decode_genesis
 from finality.core.log.read_entries import CertifiedEntry
-from finality.core.quorum.lost_input import start_after_loss
 from finality.core.quorum.replica import AcceptedBlock
+from finality.core.quorum.resume_after_input_loss import start_after_loss
 from finality.core.records import KIND
 from support.histories.drawn import Shape, build
 

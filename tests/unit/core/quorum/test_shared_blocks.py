@@ -13,7 +13,7 @@ from finality.core.log.control_topic import ControlLog
 from finality.core.quorum.replica import Replica
 from finality.core.records import COMMAND, EVENT, GENESIS, KIND, Record
 from finality.verify.refold import Refold
-from finality.workers.reconciler.input_writer import InputWriter
+from finality.workers.reconciler.write_ticks_and_commands import InputWriter
 from support.histories.logs import PRIMARY, LogWriter, two_sites
 
 REMOVAL = {"op": "contract-delete", "tenant": "default", "name": "a"}

@@ -14,7 +14,7 @@ from finality.core.log.accept_blocks import Block, EpochProof, VoterRow, encode_
 from finality.core.log.genesis import decode_genesis, encode_genesis
 from finality.core.quorum.replica import Replica
 from finality.core.records import COMMAND, EVENT, GENESIS, KIND, Record
-from finality.core.signing import statement
+from finality.core.vote_signatures import statement
 from finality.verify.refold import Refold
 from support.histories.logs import PRIMARY, VOTERS, LogWriter, two_sites
 

@@ -5,8 +5,8 @@ from contextlib import closing
 import pytest
 
 from finality.core.contracts.document import After
-from finality.features.across_runs import sender
-from finality.features.across_runs.step_history import StepHistory
+from finality.features.across_runs import evidence_sender
+from finality.features.across_runs.history_cache import StepHistory
 from finality.features.across_runs.upstream_and_follow_up import after_finding
 from finality.index.runs import LATEST, Run
 from support.across_runs.dependent_runs import MINUTE, SECOND, contract, run
@@ -86,7 +86,7 @@ def test_a_step_ends_with_its_time_budget_and_serves_every_tenant(tmp_path, monk
             evaluated.append(key.partition("/")[0])
             site.time += SECOND // 10
 
-        monkeypatch.setattr(sender.EvidenceSender, "_evaluate", slowly)
+        monkeypatch.setattr(evidence_sender.EvidenceSender, "_evaluate", slowly)
         assert site.sender.step() <= 3
         assert "other" in evaluated
         site.validate(30)

@@ -4,8 +4,8 @@ from types import SimpleNamespace
 
 import pytest
 
-from finality.core.log.evidence import Findings
-from finality.features.across_runs.findings import decide
+from finality.core.log.cross_run_evidence import Findings
+from finality.features.across_runs.evaluate_terms import decide
 from finality.index.runs import LATEST, Run
 from support.across_runs.dependent_runs import MINUTE, contract
 

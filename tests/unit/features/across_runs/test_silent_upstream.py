@@ -5,8 +5,8 @@ from contextlib import closing
 import pytest
 
 from finality.core.records import KIND, Record
-from finality.features.across_runs.sender import EvidenceSender
-from finality.features.across_runs.silent_runs import SilentRuns
+from finality.features.across_runs.evidence_sender import EvidenceSender
+from finality.features.across_runs.open_upstream_watch import SilentRuns
 from support.across_runs.dependent_runs import MINUTE, SECOND, contract, key, run
 from support.across_runs.indexed_site import IndexedSite
 

@@ -3,7 +3,7 @@
 import pytest
 
 from finality.core.contracts.document import After
-from finality.core.log.evidence import MAY_BE_LOST
+from finality.core.log.cross_run_evidence import MAY_BE_LOST
 from finality.features.across_runs.upstream_and_follow_up import after_finding
 from finality.index.runs import LATEST, Run
 

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from finality.core.errors import UsageError
-from finality.features.actions.action import read_action, read_actions
+from finality.features.actions.action_file import read_action, read_actions
 
 HEAD = "apiVersion: finality.dev/v1alpha1\nkind: Action\nmetadata: {name: rerun}\n"
 

@@ -7,10 +7,10 @@ import pytest
 from finality.api.access.tokens import TOKENS
 from finality.components.executor import stored_tenants
 from finality.core.notes import Notes, note_key
-from finality.features.actions.action import read_action
+from finality.features.actions.action_file import read_action
 from finality.features.actions.action_request import Order
-from finality.features.actions.namespaces import namespace_owners
-from finality.features.actions.scope import scope_warning
+from finality.features.actions.namespace_owners import namespace_owners
+from finality.features.actions.permitted_values import scope_warning
 from finality.features.actions.targets import ExecutionContext, carry_out
 from finality.options import KubernetesOptions
 from finality.settings import ActionOptions, Context

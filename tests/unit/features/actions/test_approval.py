@@ -20,12 +20,12 @@ from finality.api.operations.caller import Caller
 from finality.cli import actions as commands
 from finality.core.errors import DependencyError, Forbidden, UsageError
 from finality.core.notes import note_key
+from finality.features.actions.executor_loop import Executor
 from finality.features.actions.known_actions import KnownAction, KnownActions, actions_in
-from finality.features.actions.loop import Executor
+from finality.features.actions.manual_rerun import check_answers, rerun_command
 from finality.features.actions.request_history import APPROVALS, Approval, Done, decide, orders_in
-from finality.features.actions.reruns import check_answers, rerun_command
 from finality.features.contracts import admission
-from finality.site.audit.notes import noted_changes
+from finality.site.audit.stored_changes import noted_changes
 from support.api.order_case import OrderCase, action_of, order_of
 from support.command import faults_of
 from support.contract_documents import contract

@@ -18,7 +18,7 @@ from finality.features.actions.action_request import Order
 from finality.features.actions.http_client import Away
 from finality.features.actions.request_history import orders_in
 from finality.features.actions.targets import ExecutionContext, Result, carry_out
-from finality.outbound.route import Route
+from finality.outbound.proxy_and_tls import Route
 from finality.settings import ActionOptions
 from support.api.order_case import Killed, OrderCase, action_of, order_of
 from support.waiting import until

@@ -5,9 +5,9 @@ from contextlib import closing
 import pytest
 
 from finality.features.actions.action_request import Order
-from finality.features.actions.outdated import reason_to_withdraw
 from finality.features.actions.request_history import orders_in
 from finality.features.actions.still_needed_check import NeedCheck, Question
+from finality.features.actions.withdrawal_reasons import reason_to_withdraw
 from finality.index.read_index import IndexReader
 from support.api.order_case import OrderCase, action_of, order_of
 from support.api.written_runs import HOUR, T0, index_runs, run_entry

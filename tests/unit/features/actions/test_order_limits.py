@@ -5,8 +5,8 @@ from __future__ import annotations
 import pytest
 from msgspec.structs import replace
 
-from finality.features.actions.action import Action
-from finality.features.actions.limits import Limits
+from finality.features.actions.action_file import Action
+from finality.features.actions.rate_limits import Limits
 from finality.options import ActionOptions
 from support.api.order_case import action_of
 

@@ -10,7 +10,7 @@ from typing import Any
 
 import pytest
 
-from finality.features.actions.action import read_actions
+from finality.features.actions.action_file import read_actions
 from finality.features.actions.action_request import Order
 from finality.features.actions.request_history import orders_in
 from finality.features.actions.targets import ExecutionContext, Result, carry_out

@@ -13,11 +13,11 @@ from finality.core.errors import DependencyError, Retry
 from finality.core.event import Event
 from finality.core.log.genesis import decode_genesis
 from finality.core.names import Names
-from finality.features.actions import index_check
+from finality.features.actions import still_needed_from_index
 from finality.features.actions.action_request import Order
-from finality.features.actions.index_check import IndexCheck
 from finality.features.actions.request_history import orders_in
 from finality.features.actions.still_needed_check import BEHIND, NeedCheck, Question, ask_validator
+from finality.features.actions.still_needed_from_index import IndexCheck
 from finality.index import follow_log, job_index
 from finality.index.job_index import JobIndex
 from finality.index.tables import connect
@@ -59,7 +59,7 @@ class Site:
 def site(monkeypatch):
     made = Site()
     monkeypatch.setattr(log_reader, "start_offsets", lambda *_: {0: 0})
-    for module in (follow_log, index_check):
+    for module in (follow_log, still_needed_from_index):
         monkeypatch.setattr(module, "end_offsets", lambda *_, **__: {0: len(made.log)})
     monkeypatch.setattr(follow_log, "describe", lambda *_: ("topic-id", 1))
     monkeypatch.setattr(job_index, "open_site", lambda *_, **__: made)
@@ -69,12 +69,12 @@ def site(monkeypatch):
 def shared_index(path, monkeypatch):
     """A process that only reads the index, with the real watcher. A SQLite file stands in for the server."""
     pytest.importorskip("psycopg")
-    from finality.index.postgres import watcher
+    from finality.index.postgres import change_notifier
 
-    monkeypatch.setattr(watcher, "follows", lambda *_: True)
-    monkeypatch.setattr(watcher, "_PAUSE_S", 0)
+    monkeypatch.setattr(change_notifier, "follows", lambda *_: True)
+    monkeypatch.setattr(change_notifier, "_PAUSE_S", 0)
     server = SimpleNamespace(connect=lambda: connect(path, is_reader=True))
-    server.watch = lambda site, tell, other: watcher.watch_site(site, server.connect(), tell, other)
+    server.watch = lambda site, tell, other: change_notifier.watch_site(site, server.connect(), tell, other)
     with patch.object(job_index.SharedIndex, "of", lambda *_: server):
         return JobIndex(Context(sites={}), "primary", None)
 
@@ -139,7 +139,7 @@ def test_a_check_waits_only_for_what_the_log_held_when_it_began(site, indexes, c
 
 def test_a_rerun_waits_while_the_end_of_the_log_is_unknown(indexes, case):
     check = IndexCheck(indexes[0], case.notes.notes, case)
-    with patch.object(index_check, "end_offsets", side_effect=Retry("no broker")) as ask:
+    with patch.object(still_needed_from_index, "end_offsets", side_effect=Retry("no broker")) as ask:
         assert [check.answer(question(asked)) for asked in (1, 2)] == [BEHIND, BEHIND]
     assert ask.call_count == 1
     case.now += 5 * SECOND

@@ -14,11 +14,11 @@ import pytest
 
 from finality.core.results.agent_reports import AgentReport, JobAnswer, JobPolicy, JobReference
 from finality.features.agent.api_link import ApiLink
-from finality.features.agent.guard import Guard
-from finality.features.agent.job import WatchedJob
-from finality.features.agent.outbox import MAX_ENDED, Entry, Outbox
+from finality.features.agent.limit_and_freeze import Guard
+from finality.features.agent.report_queue import MAX_ENDED, Entry, Outbox
 from finality.features.agent.settings import AgentSettings
 from finality.features.agent.state_file import State, StateFile
+from finality.features.agent.watched_job import WatchedJob
 from support.agent.reported_site import ReportedSite
 from support.command import finality
 

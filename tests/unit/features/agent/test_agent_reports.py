@@ -10,7 +10,7 @@ import pytest
 from litestar.testing import TestClient
 
 from finality.core.contracts.contract import ContractError, compile_contract
-from finality.core.results.nodes import NODES
+from finality.core.results.node_reports import NODES
 from finality.index.usage_labels import usage_labels
 from finality.verify.refold.requirements.contracts import compiled
 from finality.verify.refold.strict_json import document_of

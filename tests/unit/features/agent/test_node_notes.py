@@ -1,7 +1,7 @@
 """Components read node reports from the notes."""
 
 from finality.core.notes import Notes
-from finality.core.results.nodes import NODES, NodeReport, Point, nodes_in
+from finality.core.results.node_reports import NODES, NodeReport, Point, nodes_in
 
 NOW = 1_800_000_000 * 10**9
 

@@ -12,17 +12,17 @@ from unittest.mock import Mock
 import pytest
 
 from finality.core.results.agent_reports import JobPolicy, JobReference
-from finality.core.results.nodes import Point
+from finality.core.results.node_reports import Point
 from finality.features.agent.cgroups import Cgroup, root_cgroup
-from finality.features.agent.discovery import Discovery
-from finality.features.agent.job import WatchedJob
-from finality.features.agent.node import Node
+from finality.features.agent.job_cgroup_discovery import Discovery
+from finality.features.agent.node_sampler import Node
+from finality.features.agent.node_stability import History
 from finality.features.agent.numa import numa_nodes
-from finality.features.agent.outbox import Entry
 from finality.features.agent.owned_cgroups import OwnTree
-from finality.features.agent.stability import History
+from finality.features.agent.report_queue import Entry
 from finality.features.agent.systemd_units import must_stay
 from finality.features.agent.usage import Usage
+from finality.features.agent.watched_job import WatchedJob
 from finality.features.scripts.systemd_unit import managed_path
 
 GB = 1 << 30

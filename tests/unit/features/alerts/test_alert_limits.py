@@ -1,7 +1,7 @@
 """Beyond a tenant's limits, failures share alerts and records, and receivers still hear of them."""
 
-from finality.features.alerts.outbox import machine, tenant_limits
-from finality.features.alerts.outbox.records import miss_of
+from finality.features.alerts.outbox import state_machine, tenant_limits
+from finality.features.alerts.outbox.miss_records import miss_of
 from finality.features.alerts.problem import Problem
 from support.across_runs.dependent_runs import MINUTE
 
@@ -37,7 +37,7 @@ def test_further_series_share_an_alert_until_all_have_recovered(watched, monkeyp
 
 def test_further_failing_series_share_a_record_and_are_still_notified(watched, monkeypatch):
     monkeypatch.setattr(tenant_limits, "MAX_FAILING_SERIES", 2)
-    monkeypatch.setattr(machine, "MAX_MISSES", 1)
+    monkeypatch.setattr(state_machine, "MAX_MISSES", 1)
     site = watched()
     for name in "abcde":
         fail(site, name)
@@ -46,7 +46,7 @@ def test_further_failing_series_share_a_record_and_are_still_notified(watched, m
 
 def test_the_limit_is_per_tenant_and_covers_conditions(monkeypatch):
     monkeypatch.setattr(tenant_limits, "MAX_OPEN_ALERTS", 1)
-    outbox = machine.Outbox(1_000, [], {}, [], 1)
+    outbox = state_machine.Outbox(1_000, [], {}, [], 1)
     for name in "abc":
         outbox.raise_condition(problem("red", name, "DRIFT"), 1)
     outbox.add(miss_of(problem("blue", "z")), 1)

@@ -14,8 +14,8 @@ from finality.core.metrics import Figure
 from finality.features.alerts import sender_thread
 from finality.features.alerts.alert_state import UNFINISHED, BrokenJob, DeliveryState, StoredAlert
 from finality.features.alerts.http_post import Post
+from finality.features.alerts.outbox.miss_records import Receipt, miss_of
 from finality.features.alerts.outbox.receipts import backlog_of
-from finality.features.alerts.outbox.records import Receipt, miss_of
 from finality.runtime.service_log import SERVICE_LOG
 from support.api.alert_case import HOUR, KINDS, MINUTE, AlertCase, problem
 from support.waiting import PATIENCE_S, until

@@ -7,10 +7,10 @@ from contextlib import closing
 import pytest
 
 from finality.core.event import DELAYED, ORDER_LABEL
-from finality.features.alerts.outbox.records import miss_of
+from finality.features.alerts.outbox.miss_records import miss_of
 from finality.features.alerts.rules.drift import Drift
 from finality.features.alerts.rules.open_jobs import OpenJobAlerts
-from finality.features.self_monitoring.findings import Finding
+from finality.features.self_monitoring.problem_grouping import Finding
 from finality.index.job_query import JobQuery
 from support.across_runs.dependent_runs import MINUTE, SECOND, run
 from support.across_runs.watched_site import DAY, HOUR, MIDNIGHT

@@ -7,8 +7,8 @@ from msgspec.structs import replace
 
 from finality.features.alerts.alert_state import ALERTS, DeliveryState, StoredAlert, ident_of
 from finality.features.alerts.checkpoints import MARKS, Mark, position_of
-from finality.features.alerts.outbox import machine
-from finality.features.alerts.outbox.records import MISSES
+from finality.features.alerts.outbox import state_machine
+from finality.features.alerts.outbox.miss_records import MISSES
 from support.across_runs.dependent_runs import MINUTE, SECOND, contract
 from support.across_runs.watched_site import DAY, WatchedSite
 
@@ -104,7 +104,7 @@ def test_an_open_alert_of_an_earlier_release_keeps_its_id_and_is_not_sent_again(
 
 
 def test_storage_grows_only_with_misses_up_to_its_limit_and_expires(watched, monkeypatch):
-    monkeypatch.setattr(machine, "MAX_MISSES", 3)
+    monkeypatch.setattr(state_machine, "MAX_MISSES", 3)
     site, sent = watched(), []
 
     def stored():

@@ -6,7 +6,7 @@ from contextlib import closing
 
 import pytest
 
-from finality.features.alerts import history
+from finality.features.alerts import ended_alerts
 from finality.features.alerts.listing import Listing, alert_row
 from support.across_runs.dependent_runs import MINUTE
 from support.across_runs.watched_site import DAY, HOUR
@@ -131,7 +131,7 @@ def test_an_open_alert_is_not_listed_as_ended_and_its_returns_count_as_one(watch
 
 
 def test_only_the_newest_ended_alerts_are_listed(watched, monkeypatch):
-    monkeypatch.setattr(history, "MAX_ENDED", 2)
+    monkeypatch.setattr(ended_alerts, "MAX_ENDED", 2)
     site = watched(a={}, b={}, c={})
     for name in "abc":
         fail_and_recover(site, name)

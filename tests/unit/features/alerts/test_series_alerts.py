@@ -11,8 +11,8 @@ import pytest
 from finality.core.contracts.contract import compile_contract
 from finality.core.notes import note_key
 from finality.features.alerts.acknowledgements import ACKNOWLEDGEMENTS
-from finality.features.alerts.rules.outages import Outages
-from finality.features.alerts.rules.problems import Problems
+from finality.features.alerts.rules.downtime_tracking import Outages
+from finality.features.alerts.rules.misses_from_entries import Problems
 from finality.features.alerts.silences import SILENCE, Silence
 from finality.index.read_index import IndexReader
 from support.api.alert_case import HOUR, MINUTE, AlertCase
@@ -240,8 +240,8 @@ def test_every_receiver_gets_the_name_the_error_the_link_and_the_attempt(site, k
 @pytest.mark.parametrize(
     "place",
     [
-        "rules.problems.problem_of",
-        "outbox.machine.describe_alert",
+        "rules.misses_from_entries.problem_of",
+        "outbox.state_machine.describe_alert",
         "receiver_delivery.news_of",
         "sender_thread.http_post",
     ],

@@ -5,10 +5,10 @@ from types import SimpleNamespace
 import pytest
 
 from finality.core.notes import Notes
-from finality.features.alerts import sender
+from finality.features.alerts import rate_limited_sender
 from finality.features.alerts.http_post import Answer, Post
+from finality.features.alerts.rate_limited_sender import Senders
 from finality.features.alerts.receivers.interface import Rhythm, Verdict, verdict_of
-from finality.features.alerts.sender import Senders
 from finality.settings import ReceiverOptions
 
 OPTIONS = ReceiverOptions("webhook", "https://hook.example.com/")
@@ -49,7 +49,7 @@ class Receiver:
 @pytest.fixture
 def case(monkeypatch):
     receiver = Receiver()
-    monkeypatch.setattr(sender, "SenderThread", lambda *_: receiver)
+    monkeypatch.setattr(rate_limited_sender, "SenderThread", lambda *_: receiver)
     senders = Senders()
 
     def channel(options=OPTIONS, process=senders):

@@ -13,7 +13,7 @@ import pytest
 from finality.core.errors import UsageError
 from finality.core.notes import note_key
 from finality.features.alerts.listing import Listing
-from finality.features.alerts.recurrence import every_of
+from finality.features.alerts.recurring_silence_times import every_of
 from finality.features.alerts.request_validation import check_silence
 from finality.features.alerts.silences import SILENCE, Silence
 from support.api.alert_case import HOUR, KINDS, MINUTE, AlertCase, problem

@@ -5,10 +5,10 @@ from types import SimpleNamespace
 import pytest
 
 from finality.features.alerts.alert_state import BrokenJob
-from finality.features.alerts.outbox.machine import Outbox
+from finality.features.alerts.outbox.miss_records import Miss
 from finality.features.alerts.outbox.receipts import Receiver
-from finality.features.alerts.outbox.records import Miss
-from finality.features.alerts.rules import problems
+from finality.features.alerts.outbox.state_machine import Outbox
+from finality.features.alerts.rules import misses_from_entries
 from finality.index.runs import Run
 from finality.options import ReceiverOptions
 
@@ -21,9 +21,9 @@ NOW = 1_800_000_000_000
     ids=["at once", "batches", "settle", "backlog", "clock ahead"],
 )
 def test_the_time_in_batches_shortens_the_wait(monkeypatch, stored_ago, certified_ago, wait):
-    monkeypatch.setattr(problems, "changed_ms", lambda place: place)
+    monkeypatch.setattr(misses_from_entries, "changed_ms", lambda place: place)
     row = SimpleNamespace(place=NOW - certified_ago)
-    waited = problems._time_in_batches(row, Run(stored=str((NOW - stored_ago) * 10**6)), NOW)
+    waited = misses_from_entries._time_in_batches(row, Run(stored=str((NOW - stored_ago) * 10**6)), NOW)
     outbox = Outbox(60_000, [Receiver("team", ReceiverOptions("webhook"))], {}, (), NOW)
     job = BrokenJob("acme/canonical/prod/run/1", {}, {}, NOW, 1, series="load")
     outbox.add(Miss("acme", "load", "VIOLATED", job, NOW, series="load", key="k", waited=waited), NOW)

@@ -5,11 +5,11 @@ import re
 import pytest
 from msgspec.structs import replace
 
-from finality.core.contracts.duration_words import rounded_duration
+from finality.core.contracts.format_durations import rounded_duration
 from finality.core.error_line import error_line
 from finality.features.alerts.alert_state import BrokenJob, described
 from finality.features.alerts.notification import AlertNotification, brief_of, text_of
-from finality.features.alerts.requirements import unmet_in_words
+from finality.features.alerts.unmet_requirement_text import unmet_in_words
 from finality.settings import ReceiverOptions
 from support.across_runs.dependent_runs import MINUTE, SECOND, run
 from support.across_runs.watched_site import HOUR, MIDNIGHT

@@ -7,7 +7,7 @@ from contextlib import closing
 
 import pytest
 
-from finality.api.backend.served import ServedBackend
+from finality.api.backend.server_backend import ServedBackend
 from finality.api.caller_identity import Visitor
 from finality.api.http.serve import Server
 from finality.core.errors import DependencyError

@@ -6,9 +6,9 @@ import pytest
 
 from finality.features.causes.heat_map import heat_map
 from finality.features.causes.host_lists import members_of
+from finality.features.causes.run_table import Miss, Observation, RunTable
 from finality.features.causes.sample import Sample
 from finality.features.causes.search import search
-from finality.features.causes.table import Miss, Observation, RunTable
 
 
 @pytest.mark.parametrize(

@@ -9,10 +9,10 @@ from math import exp
 import pytest
 from msgspec.structs import replace
 
-from finality.features.causes import sample, table
+from finality.features.causes import run_table, sample
 from finality.features.causes.report import report_of
+from finality.features.causes.run_table import Observation, RunTable, message_pattern
 from finality.features.causes.significance import Cell, strength, surprise
-from finality.features.causes.table import Observation, RunTable, message_pattern
 from support.histories.planted_causes import PLANTED, SECOND, START, planted_runs
 
 SEEDS = range(100)
@@ -149,8 +149,8 @@ def test_both_limits_are_reported(monkeypatch):
     cut, whole = (report_of(planted_runs("node", 0), most) for most in (500, 600))
     assert (cut.jobs, cut.truncated, whole.truncated) == (500, True, False)
     assert sum(pattern.missed for pattern in cut.patterns) == cut.missed
-    monkeypatch.setattr(table, "_MOST_BYTES", 1)
-    monkeypatch.setattr(table, "_AT_ONCE", 100)
+    monkeypatch.setattr(run_table, "_MOST_BYTES", 1)
+    monkeypatch.setattr(run_table, "_AT_ONCE", 100)
     assert report_of(planted_runs("node", 0)).truncated
 
 

@@ -10,7 +10,7 @@ from finality.core.contracts.read_yaml import load_contract
 from finality.core.event import Event
 from finality.features.causes.from_files import Recording
 from finality.features.causes.report import report_of, report_of_table
-from finality.features.causes.table import Miss, Observation, RunTable
+from finality.features.causes.run_table import Miss, Observation, RunTable
 from support.histories.planted_causes import SECOND, START, planted_runs
 
 

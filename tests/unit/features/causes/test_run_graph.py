@@ -9,9 +9,9 @@ import pytest
 
 from finality.core.event import encode_event
 from finality.core.records import EVENT
+from finality.features.causes.critical_path_graph import explain
 from finality.features.causes.from_files import Recording
-from finality.features.causes.graph import explain
-from finality.features.causes.timing import THRESHOLD
+from finality.features.causes.run_timestamps import THRESHOLD
 from finality.index.read_index import IndexReader
 from support.api.incident import SLOW, incident_events, key_of, run_events
 from support.api.written_runs import HOUR, T0, index_runs, run_entry

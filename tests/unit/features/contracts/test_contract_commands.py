@@ -39,7 +39,7 @@ SITE.genesis.parameters, SITE.context = SimpleNamespace(log_time="ticks"), Simpl
 def control(monkeypatch: pytest.MonkeyPatch) -> Control:
     monkeypatch.setattr(contract_commands, "_kept", {})
     monkeypatch.setattr("finality.cli.direct_access.chosen_site", lambda *_: SITE)
-    monkeypatch.setattr("finality.api.backend.commands.await_command", lambda *_: {})
+    monkeypatch.setattr("finality.api.backend.control_commands.await_command", lambda *_: {})
     return Control(monkeypatch)
 
 
@@ -102,7 +102,8 @@ def test_a_removal_is_stored_once_while_its_partition_is_stalled(
         assert "it is stored and takes effect" in str(stalled.exception)
     assert (len(control.records), contracts.applied_contracts(SITE)) == (2, {})
     monkeypatch.setattr(
-        "finality.api.backend.commands.await_command", lambda site, place, wait: {0: {}} if place == (1, 2) else {}
+        "finality.api.backend.control_commands.await_command",
+        lambda site, place, wait: {0: {}} if place == (1, 2) else {},
     )
     assert CliRunner().invoke(cli.app, ["remove", "slow"]).exit_code == 0
     assert isinstance(CliRunner().invoke(cli.app, ["remove", "never-applied"]).exception, UsageError)

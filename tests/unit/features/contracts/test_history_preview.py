@@ -15,7 +15,7 @@ from finality.core.errors import UsageError
 from finality.core.event import ORDER_LABEL
 from finality.features.contracts.preview import preview
 from finality.features.contracts.stored_runs import Effort, Period
-from finality.features.schedules.placeholders import missed_job
+from finality.features.schedules.missed_run_events import missed_job
 from support.across_runs.dependent_runs import MINUTE, SECOND, SPECS, contract, document, history, key, run
 from support.across_runs.indexed_site import IndexedSite
 from support.across_runs.stored_week import StoredWeek, served_week

@@ -8,8 +8,8 @@ from typer.testing import CliRunner
 
 from finality.cli.contracts import app
 from finality.core.contracts.read_yaml import load_contract
-from finality.features.schedules.schedule import next_slots
-from finality.index.misses import miss_of_result
+from finality.features.schedules.validation_and_slots import next_slots
+from finality.index.miss_definition import miss_of_result
 from promises.plan import GOOD, draw_company
 
 BEGIN, HOUR, FORTNIGHT = 1_699_833_600, 3_600, 14 * 86_400

@@ -12,8 +12,8 @@ from finality.core.errors import DependencyError
 from finality.core.names import Names
 from finality.core.records import Record
 from finality.features.drills.production import lifecycle, plan
+from finality.features.drills.production.save_source_records import speaks_of
 from finality.features.drills.production.saved_records import Extent
-from finality.features.drills.production.sources import speaks_of
 from finality.settings import Context, SourceOptions
 
 

@@ -12,7 +12,7 @@ from finality.core.errors import UsageError
 from finality.features.kubernetes.cron_contracts import contract_name, cron_of, tree_of
 from finality.features.kubernetes.resources import checked_contract
 from finality.features.kubernetes.webhook import review
-from finality.features.schedules.schedule import slots
+from finality.features.schedules.validation_and_slots import slots
 from finality.options import KubernetesOptions
 from support.contract_documents import contract
 

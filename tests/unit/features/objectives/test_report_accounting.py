@@ -18,13 +18,13 @@ from finality.core.jobs.job import Job
 from finality.core.notes import Notes
 from finality.features.objectives.budget import status_of
 from finality.features.objectives.contract_row import MAX_AMENDMENTS
-from finality.features.objectives.inputs import Notice
-from finality.features.objectives.report_tables import unmet_text
+from finality.features.objectives.report_csv import unmet_text
+from finality.features.objectives.report_inputs import Notice
 from finality.features.objectives.verification import read_report
 from finality.features.schedules.expected_runs import TIMETABLES, Decided
-from finality.features.schedules.placeholders import missed_job
-from finality.features.schedules.schedule import slots
+from finality.features.schedules.missed_run_events import missed_job
 from finality.features.schedules.unjudged_slots import record_unjudged
+from finality.features.schedules.validation_and_slots import slots
 from finality.features.series.records import EXCUSES, Excuse
 from finality.index.read_index import IndexReader
 from finality.index.runs import Run

@@ -11,7 +11,7 @@ import pytest
 from finality.features.placement.capacity_ledger import Claim
 from finality.features.placement.nodes import Use
 from finality.features.placement.quotas import Quotas
-from finality.features.scaling.governor import Governor, Limits
+from finality.features.scaling.decide_fleet_size import Governor, Limits
 from finality.features.scaling.pools import Pools
 from finality.options import FleetOptions
 from finality.settings.placement_table import PlacementOptions

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from finality.core.errors import UsageError
-from finality.core.results.nodes import NodeReport, Pressure
+from finality.core.results.node_reports import NodeReport, Pressure
 from finality.features.placement.request import stability_of
 from support.placement.modelled_cluster import Modelled, policy
 

@@ -12,11 +12,11 @@ from finality.cli.main import command_line
 from finality.core.cel import Facts, compile_predicate
 from finality.core.contracts.contract import contract_of_tree
 from finality.core.errors import UsageError
-from finality.features.folders.documents import read_documents
-from finality.features.placement import admission
-from finality.features.placement.admission import Capacity, admit_policies, impossibility_of
-from finality.features.placement.documents import Delivered
+from finality.features.folders.read_documents import read_documents
+from finality.features.placement import policy_validation
+from finality.features.placement.decision_documents import Delivered
 from finality.features.placement.nodes import Ability, NodeClass
+from finality.features.placement.policy_validation import Capacity, admit_policies, impossibility_of
 from finality.formats.document_files import folder_files
 from support.placement.modelled_cluster import policy
 
@@ -133,7 +133,7 @@ def test_contracts_check_finds_them_only_with_the_extra(tmp_path, monkeypatch):
     done = CliRunner().invoke(command_line(), ["contracts", "check", str(path)])
     assert done.exit_code == 2
     assert "no run can satisfy contract c, because none meets p0: a > 2 together with p2: a < 1" in done.stdout
-    monkeypatch.setattr(admission, "has_solver", lambda: False)
+    monkeypatch.setattr(policy_validation, "has_solver", lambda: False)
     assert CliRunner().invoke(command_line(), ["contracts", "check", str(path)]).exit_code == 0
     with pytest.raises(UsageError, match=r"install finality\[placement\]"):
         admit_policies([policy()], [], Capacity())

@@ -16,14 +16,14 @@ from finality.cli.main import command_line
 from finality.core.errors import UsageError
 from finality.core.notes import Notes, note_key
 from finality.features.placement.capacity_ledger import Claim
-from finality.features.placer.journal import Entry, Replay
-from finality.features.placer.objects import size_of
+from finality.features.placer.claims_journal import Entry, Replay
+from finality.features.placer.parse_nodes_and_pods import size_of
 from finality.features.placer.server import PlacerServer
 from finality.features.scaling.decisions import DECISION, Decision
 from finality.runtime.telemetry.http_endpoints import Address
 from finality.settings import load_context
 from finality.settings.placement_table import PlacementOptions, bytes_of, millicores_of
-from finality.site.audit.notes import noted_changes
+from finality.site.audit.stored_changes import noted_changes
 from support.api.api_case import ApiCase
 from support.placement.served_placer import served_placer
 

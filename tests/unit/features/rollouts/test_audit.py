@@ -11,15 +11,15 @@ import pytest
 from finality.core.log.commands import CommandRecord
 from finality.core.notes import Notes
 from finality.features.alerts.audit_notifications import ChangeSender, news_of_change
+from finality.features.alerts.rate_limited_sender import Senders
 from finality.features.alerts.receivers.factory import kind_of
-from finality.features.alerts.sender import Senders
-from finality.features.topics.catalog import VERSIONS, Version
+from finality.features.topics.source_versions import VERSIONS, Version
 from finality.settings import AlertOptions, ReceiverOptions
 from finality.site.audit.actor import acting_as, actor
 from finality.site.audit.changes import change_of
-from finality.site.audit.commands import CommandChanges
+from finality.site.audit.changes_from_commands import CommandChanges
 from finality.site.audit.control_tail import GivenCommand
-from finality.site.audit.notes import noted_changes, record_change
+from finality.site.audit.stored_changes import noted_changes, record_change
 from support.across_runs.dependent_runs import contract
 from support.api.kept_notes import KeptNotes
 from support.waiting import until

@@ -7,7 +7,7 @@ from collections import deque
 
 import pytest
 
-from finality.features.scaling.controller import Controller, Gains, lowered
+from finality.features.scaling.pid_controller import Controller, Gains, lowered
 from support.tree import ROOT
 
 GAINS = Gains(4, 4, 0.2)

@@ -6,8 +6,8 @@ import random
 from itertools import pairwise
 
 from finality.core.results.success_rate import Achieved
+from finality.features.scaling.decide_fleet_size import Governor, Limits, Seen
 from finality.features.scaling.decisions import Decision
-from finality.features.scaling.governor import Governor, Limits, Seen
 from finality.features.scaling.modes import Mode
 
 GOOD, BAD, FEW = Achieved(10_000, 0), Achieved(900, 100), Achieved(3, 0)

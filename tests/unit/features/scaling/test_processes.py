@@ -14,8 +14,8 @@ from types import SimpleNamespace
 import pytest
 
 from finality.core.errors import UsageError
-from finality.features.scaling import processes
-from finality.features.scaling.processes import Processes, stop_workers, workers_in
+from finality.features.scaling import local_workers
+from finality.features.scaling.local_workers import Processes, stop_workers, workers_in
 from support.waiting import until
 
 POLITE = "import signal, sys, time; signal.signal(15, lambda *_: sys.exit(0)); print('up'); time.sleep(600)"
@@ -91,7 +91,9 @@ def test_one_that_ended_is_replaced_and_one_that_fails_at_once_gets_pauses(
     until(lambda: len(pids(folder) - {first}) == 2, "another one", lambda: fleet.keep(2))
 
     now = 0.0
-    monkeypatch.setattr(processes, "time", SimpleNamespace(monotonic=lambda: now, time=lambda: now, sleep=time.sleep))
+    monkeypatch.setattr(
+        local_workers, "time", SimpleNamespace(monotonic=lambda: now, time=lambda: now, sleep=time.sleep)
+    )
     count, bad = folder.parent / "count", folder.parent / "bad"
     ends_once_recorded = f"echo >> {count}; until [ -e {bad}/$$.worker ]; do sleep 0.01; done"
     failing = Processes("bad", ["sh", "-c", ends_once_recorded], bad, folder.parent, 1)

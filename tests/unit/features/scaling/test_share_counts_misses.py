@@ -5,7 +5,7 @@ import json
 import pytest
 
 from finality.core.results.success_rate import verdict_of
-from finality.index.changes import ended_of
+from finality.index.changes_from_entries import ended_of
 from finality.index.runs import decode_run
 
 

@@ -8,20 +8,22 @@ from types import SimpleNamespace
 
 import pytest
 
-from finality.features.scaling import processes
-from finality.features.scaling.processes import Processes
+from finality.features.scaling import local_workers
+from finality.features.scaling.local_workers import Processes
 from support.waiting import until
 
 
 def test_a_worker_that_exits_before_it_is_recorded_is_replaced(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    start_time_of, now = processes._began, 0.0
+    start_time_of, now = local_workers._began, 0.0
 
     def start_time_after_exit(pid: int) -> str:
         until(lambda: not start_time_of(pid), "the exit of the worker")
         return start_time_of(pid)
 
-    monkeypatch.setattr(processes, "_began", start_time_after_exit)
-    monkeypatch.setattr(processes, "time", SimpleNamespace(monotonic=lambda: now, time=lambda: now, sleep=time.sleep))
+    monkeypatch.setattr(local_workers, "_began", start_time_after_exit)
+    monkeypatch.setattr(
+        local_workers, "time", SimpleNamespace(monotonic=lambda: now, time=lambda: now, sleep=time.sleep)
+    )
     starts, state = tmp_path / "starts", tmp_path / "state"
     fleet = Processes("etl", ["sh", "-c", "echo >> starts"], state, tmp_path, 1)
 

@@ -10,7 +10,7 @@ import pytest
 from finality.core.contracts.contract import Contract
 from finality.core.records import EVENT, TICK
 from finality.features.collectors.collector_lag import CollectorLag
-from finality.features.schedules import checker, contract_schedule, schedule, timetable
+from finality.features.schedules import checker, contract_schedule, timetable, validation_and_slots
 from finality.features.schedules.expected_runs import decided_in, outlook
 from finality.features.schedules.timetable import Run, Timetable
 from finality.options import CollectorOptions
@@ -90,7 +90,7 @@ def test_a_run_with_a_far_date_counts_for_the_time_of_its_arrival(site: Site) ->
 
 def test_no_far_date_makes_a_timetable_list_every_slot(monkeypatch: pytest.MonkeyPatch) -> None:
     def few_slots(*arguments: Any) -> Iterator[int]:
-        for number, slot in enumerate(schedule.slots(*arguments)):
+        for number, slot in enumerate(validation_and_slots.slots(*arguments)):
             assert number < 2_000
             yield slot
 

@@ -5,8 +5,8 @@ import json
 import pytest
 
 from finality.core.log.ticks import Completeness
-from finality.features.schedules.gap_slots import GapSlot, ends_earlier_slot, gap_over, slot_filled_late
 from finality.features.schedules.intervals import timetable_of
+from finality.features.schedules.outage_slots import GapSlot, ends_earlier_slot, gap_over, slot_filled_late
 from finality.features.schedules.timetable import Run
 from support.across_runs.dependent_runs import contract
 from support.across_runs.watched_site import DAY, HOUR, MIDNIGHT, MINUTE

@@ -8,7 +8,7 @@ from itertools import takewhile
 import pytest
 
 from finality.core.contracts.document import Expect
-from finality.features.schedules.schedule import fault_of, slots
+from finality.features.schedules.validation_and_slots import fault_of, slots
 
 BEGIN, END = datetime(2026, 1, 1, tzinfo=UTC), datetime(2027, 1, 1, tzinfo=UTC)
 YEAR = {  # zone: from which local date on five in the morning is at which UTC time; "-": of the day before

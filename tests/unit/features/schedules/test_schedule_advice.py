@@ -8,7 +8,7 @@ from typer.testing import CliRunner
 from finality.cli.contracts import app
 from finality.core.contracts.document import Expect
 from finality.core.contracts.read_yaml import load_contract
-from finality.features.schedules.schedule import fault_of
+from finality.features.schedules.validation_and_slots import fault_of
 
 HEAD = (
     "apiVersion: finality.dev/v1alpha1\nkind: StatefulJob\nmetadata: {name: nightly}\nspec:\n  selector: {series: s}\n"

@@ -11,7 +11,7 @@ import pytest
 from cronsim import CronSim
 
 from finality.features.schedules.calendar.in_words import next_runs_in_words
-from finality.features.schedules.schedule import fault_of, next_slots
+from finality.features.schedules.validation_and_slots import fault_of, next_slots
 from support.contract_documents import contract
 
 ROME = {"cron": "0 7 * * 1-5", "zone": "Europe/Rome"}

@@ -7,7 +7,7 @@ from unittest.mock import Mock
 import pytest
 
 from finality.features.schedules import expected_runs
-from finality.features.schedules.schedule import next_slots
+from finality.features.schedules.validation_and_slots import next_slots
 from support.contract_documents import contract
 
 HOUR = 3_600 * 10**9

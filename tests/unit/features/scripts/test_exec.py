@@ -218,7 +218,7 @@ def test_reports_wait_in_a_private_spool_for_the_next_call_with_the_same_token(c
 
 
 def test_a_server_that_hangs_delays_only_the_end_and_the_spool_stays_bounded(case, tmp_path, monkeypatch, caplog):
-    monkeypatch.setattr("finality.features.scripts.run.WAIT_S", 0.1)
+    monkeypatch.setattr("finality.features.scripts.reported_run.WAIT_S", 0.1)
     monkeypatch.setattr(spool, "MAX_REPORTS", 3)
     with socket.create_server(("127.0.0.1", 0)) as silent:
         for _ in range(3):

@@ -79,7 +79,9 @@ def test_a_key_reaches_no_log_and_no_response(case, http, caplog, capfd, monkeyp
     answers = [http.get(f"/hc/{key}{rest}") for rest in ("", "/a", "/a b", "/a/999", "/a/b/c", "x/a")]
     answers.append(http.delete(f"/hc/{key}/a"))
     logged = []
-    monkeypatch.setattr("finality.api.http.problems.SERVICE_LOG.begins", lambda *words, **_: logged.append(words))
+    monkeypatch.setattr(
+        "finality.api.http.error_responses.SERVICE_LOG.begins", lambda *words, **_: logged.append(words)
+    )
     monkeypatch.setattr("finality.api.intake.script_routes._report_of", lambda *_: 1 / 0)
     answers.append(http.get(f"/hc/{key}/a"))
     assert [answer.status_code for answer in answers] == [404, 200, 400, 404, 404, 401, 405, 500]

@@ -8,7 +8,7 @@ import pytest
 from litestar.testing import TestClient
 
 from finality.api.access.authenticator import COOKIE
-from finality.api.intake.open_runs import STARTS
+from finality.api.intake.ping_pairing import STARTS
 from finality.api.intake.script_runs import ScriptReport, record_of
 from finality.core.event import DELAYED, MAX_MESSAGE, decode_event
 from finality.features.contracts.dry_run import Rehearsal

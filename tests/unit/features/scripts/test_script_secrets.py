@@ -4,7 +4,7 @@ from contextlib import closing
 
 import pytest
 
-from finality.features.scripts.run import MAX_TAIL, Run
+from finality.features.scripts.reported_run import MAX_TAIL, Run
 from finality.options import RedactOptions
 from finality.sources.event_rules import RuleSettings
 from support.api.intake_case import IntakeCase

@@ -9,7 +9,7 @@ from contextlib import closing
 import pytest
 
 from finality.core.error_line import error_line
-from finality.core.launched_runs import application_uuid, launcher_id, launcher_uuid
+from finality.core.spark_launcher_ids import application_uuid, launcher_id, launcher_uuid
 from finality.features.scripts.spark_link import link_spark
 from support.api.intake_case import IntakeCase
 from support.records.folded import folded

@@ -6,8 +6,8 @@ from finality.core.errors import UsageError
 from finality.features.schedules.expected_runs import outlook
 from finality.features.series.editor import Editor
 from finality.features.series.overview import Selection
-from finality.features.series.registry import Registry
-from finality.features.series.upkeep import expire_excuses
+from finality.features.series.retirement_and_excuse_expiry import expire_excuses
+from finality.features.series.settings_lookup import Registry
 from finality.index.find_series import SeriesQuery
 from support.across_runs.dependent_runs import MINUTE
 from support.across_runs.watched_site import DAY, HOUR, MIDNIGHT

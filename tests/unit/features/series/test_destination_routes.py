@@ -14,7 +14,7 @@ from finality.core.event import Event
 from finality.core.notes import note_key
 from finality.options import AlertOptions, ReceiverOptions
 from finality.settings import load_context
-from finality.site.audit.notes import noted_changes
+from finality.site.audit.stored_changes import noted_changes
 from support.api.api_case import ApiCase
 from support.api.recurring_jobs import current_fold
 from support.histories.borg_history import written

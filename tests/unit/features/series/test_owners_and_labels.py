@@ -10,8 +10,8 @@ from msgspec.structs import replace
 from finality.core.contracts.contract import compile_contract, contract_of_tree
 from finality.core.errors import UsageError
 from finality.core.notes import Notes
-from finality.features.alerts.audience import mismatch
 from finality.features.alerts.notification import AlertNotification
+from finality.features.alerts.receiver_matching import mismatch
 from finality.features.alerts.receivers.mail import Mail
 from finality.features.alerts.receivers.plugin import PluginReceiver
 from finality.features.alerts.silences import SILENCES, Silence
@@ -19,7 +19,7 @@ from finality.features.contracts.known_names import publish_names, unknown_names
 from finality.features.series.editor import Editor
 from finality.features.series.overview import Selection
 from finality.features.series.profile import Profile, combined
-from finality.features.series.registry import Registry
+from finality.features.series.settings_lookup import Registry
 from finality.index.find_series import SeriesQuery
 from finality.options import ReceiverOptions
 from finality.verify.refold.requirements.contracts import compiled

@@ -10,7 +10,7 @@ from finality.api.caller_identity import Visitor
 from finality.core.event import Event
 from finality.core.notes import note_key
 from finality.features.series.records import BREAKS, EXCUSES
-from finality.site.audit.notes import noted_changes
+from finality.site.audit.stored_changes import noted_changes
 from support.api.api_case import CONTRACT, ApiCase
 from support.api.recurring_jobs import current_fold
 from support.histories.borg_history import written

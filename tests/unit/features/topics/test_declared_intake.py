@@ -9,10 +9,10 @@ import pytest
 from litestar import Litestar
 from litestar.testing import TestClient
 
-from finality.api.http.problems import HANDLERS
+from finality.api.http.error_responses import HANDLERS
 from finality.api.intake.routes import intake_routes
 from finality.core.notes import note_key
-from finality.features.topics.catalog import VERSIONS, Version
+from finality.features.topics.source_versions import VERSIONS, Version
 from finality.settings import Context
 from finality.sources.registry import source_by_name
 from support.api.gate_case import GateCase

@@ -11,10 +11,10 @@ from hypothesis import strategies as st
 from finality.core.errors import Retry
 from finality.core.interfaces import LineLog, RawRecord, SourcePartition
 from finality.core.records import Record
-from finality.features.topics.catalog import Catalog, Version
 from finality.features.topics.clusters import is_allowed
 from finality.features.topics.mapper import Mapper
 from finality.features.topics.reader import MappingReader
+from finality.features.topics.source_versions import Catalog, Version
 from finality.options import TopicOptions
 from finality.settings import Context, Site
 from support.contract_documents import STEADY

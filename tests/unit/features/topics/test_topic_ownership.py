@@ -16,9 +16,9 @@ from finality.core.errors import UsageError
 from finality.core.interfaces import LineLog
 from finality.core.notes import Notes
 from finality.features.topics import apply, catalog_follower
-from finality.features.topics.catalog import VERSIONS, Applied, Catalog
 from finality.features.topics.mapper import Mapper
 from finality.features.topics.reader import MappingReader
+from finality.features.topics.source_versions import VERSIONS, Applied, Catalog
 from unit.features.topics.test_source_versions import CONTEXT, PLACE, Topic, version
 
 

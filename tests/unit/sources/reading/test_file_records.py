@@ -16,8 +16,8 @@ import pytest
 from finality.core.errors import DependencyError, UsageError
 from finality.sources.base import Reading
 from finality.sources.files import FileRecords
-from finality.sources.reading.documents import read_json
 from finality.sources.reading.input_file import InputFile
+from finality.sources.reading.split_records import read_json
 
 OWN = [{"job": f"default/ours/i/run/{n}", "phase": "SUCCEEDED"} for n in range(3)]
 LINES = b"\n".join(json.dumps(one).encode() for one in OWN)

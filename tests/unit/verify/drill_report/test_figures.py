@@ -10,9 +10,9 @@ from typing import Any
 
 import pytest
 
-from finality.verify.drill_report.folder import Folder
-from finality.verify.drill_report.jobs import Jobs
+from finality.verify.drill_report.compare_outcomes import Jobs
 from finality.verify.drill_report.measurements import compute
+from finality.verify.drill_report.read_report_folder import Folder
 from support.histories.drill_folder import DrillFolder
 from support.histories.drilled import BEGAN, EVENTS, drilled
 

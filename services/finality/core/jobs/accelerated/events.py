@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from typing import Any, NamedTuple
 
-from finality.core.jobs.accelerated.contract_shapes import Shapes
 from finality.core.jobs.accelerated.state import FastState
+from finality.core.jobs.accelerated.translate_contracts import Shapes
 from finality.core.jobs.compensation import imported_before
 from finality.core.jobs.entries import EmittedEntry
 from finality.core.jobs.fast_path.events import UsualEvents

@@ -14,11 +14,11 @@ from typing import Any
 from finality.accelerator import ACCELERATOR
 from finality.core.hashing import encode
 from finality.core.jobs.accelerated.open_jobs import SharedChildren, SharedJobs
+from finality.core.jobs.compressed_merge_sort import MANY, SortedRuns
 from finality.core.jobs.entries import EmittedEntry
 from finality.core.jobs.families.open_children import OpenChildren
 from finality.core.jobs.job import Job
-from finality.core.jobs.job_state_item import export_job
-from finality.core.jobs.sorted_runs import MANY, SortedRuns
+from finality.core.jobs.serialize_job import export_job
 from finality.core.jobs.state import State
 from finality.core.jobs.timers import DEADLINE, SETTLE
 from finality.core.log.genesis import Genesis

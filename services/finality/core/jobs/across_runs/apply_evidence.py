@@ -5,7 +5,7 @@ from __future__ import annotations
 from finality.core.jobs.across_runs.await_evidence import findings_of
 from finality.core.jobs.job import AWAITING
 from finality.core.jobs.job_rules import JobRules
-from finality.core.log.evidence import EvidenceRecord, Findings
+from finality.core.log.cross_run_evidence import EvidenceRecord, Findings
 
 __all__ = ["take_evidence"]
 

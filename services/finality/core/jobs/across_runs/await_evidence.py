@@ -15,10 +15,10 @@ from finality.core.hashing import encode
 from finality.core.jobs.describing.entry_fields import add_description, described_fields
 from finality.core.jobs.entries import DeltaEntry, OutcomeEntry
 from finality.core.jobs.job import AWAITING, Job
-from finality.core.jobs.job_state_item import text
+from finality.core.jobs.serialize_job import text
 from finality.core.jobs.state import State
 from finality.core.jobs.timers import SETTLE
-from finality.core.log.evidence import Findings
+from finality.core.log.cross_run_evidence import Findings
 
 __all__ = ["add_findings", "awaits_evidence", "basis_of", "drop_stale", "findings_of", "is_only_waiting", "stamp_of"]
 

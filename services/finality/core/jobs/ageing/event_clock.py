@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from finality.core.jobs.ageing.timeline import LEAP
+from finality.core.jobs.ageing.entry_index_times import LEAP
 from finality.core.jobs.job_rules import JobRules
 from finality.core.jobs.state import State
 from finality.core.jobs.timers import COMMAND, DEADLINE, HOLD, LEASE, SETTLE

@@ -1,7 +1,7 @@
 """Evicts finished jobs from the fold's state, and records each source's horizon: the latest time that was evicted.
 
 Versions 1 and 2 measure a job's age by comparing its own time with its source's. Version 3 measures it in log time (see
-`timeline.py`), and uses the job's own time only for the horizon, and only if that time is plausible.
+`entry_index_times.py`), and uses the job's own time only for the horizon, and only if that time is plausible.
 """
 
 from __future__ import annotations
@@ -10,7 +10,7 @@ from heapq import nsmallest
 from typing import TYPE_CHECKING
 
 from finality.core.event import Event
-from finality.core.jobs.ageing.timeline import LEAP
+from finality.core.jobs.ageing.entry_index_times import LEAP
 from finality.core.jobs.job import NO_TIME, Job
 
 if TYPE_CHECKING:

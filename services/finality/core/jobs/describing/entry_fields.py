@@ -9,8 +9,8 @@ from finality.core.hashing import encode
 from finality.core.jobs.describing.description import MAX_TEXT, is_plain_name
 from finality.core.jobs.entries import DeltaEntry, OutcomeEntry
 from finality.core.jobs.job import NO_TIME, Job
-from finality.core.jobs.job_state_item import text
-from finality.core.jobs.latest_values import judged_labels
+from finality.core.jobs.latest_metric_values import judged_labels
+from finality.core.jobs.serialize_job import text
 
 __all__ = [
     "MAX_ENTRY",

@@ -6,12 +6,12 @@ from finality.core.contracts.contract import Contract
 from finality.core.jobs.across_runs.await_evidence import add_findings
 from finality.core.jobs.describing.entry_fields import add_description
 from finality.core.jobs.entries import OutcomeEntry
+from finality.core.jobs.entry_flags import CUT_SHORT
 from finality.core.jobs.job import EXPIRED, NO_TIME, Job
-from finality.core.jobs.job_state_item import text
-from finality.core.jobs.marks import CUT_SHORT
 from finality.core.jobs.outcome import is_cut_short, judge, marks_of, outcome_of, reached_stages
+from finality.core.jobs.serialize_job import text
 from finality.core.jobs.state import State
-from finality.core.jobs.unmet_terms import missed_deadline
+from finality.core.jobs.unmet_requirements import missed_deadline
 
 __all__ = ["outcome_entry"]
 

@@ -26,7 +26,7 @@ from finality.core.jobs.describing.description import Description
 from finality.core.jobs.describing.entry_fields import message_of
 from finality.core.jobs.job import NO_TIME, Job
 from finality.core.jobs.outcome import judge, outcome_of
-from finality.core.jobs.unmet_terms import UnmetTerms
+from finality.core.jobs.unmet_requirements import UnmetTerms
 
 __all__ = [
     "DescribedEvent",

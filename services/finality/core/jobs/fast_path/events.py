@@ -16,7 +16,7 @@ import msgspec
 from finality.core.contracts.contract import Contract
 from finality.core.event import ENDED, MAX_EVENT_BYTES, ORDER_LABEL, PHASES, fault_of, is_time, phase_rank
 from finality.core.job_key import MAX_KEY_BYTES, is_job_key
-from finality.core.jobs.ageing.timeline import LEAP
+from finality.core.jobs.ageing.entry_index_times import LEAP
 from finality.core.jobs.describing.description import describe
 from finality.core.jobs.describing.entry_fields import MAX_ENTRY, gains_of, is_introduced
 from finality.core.jobs.entries import EmittedEntry
@@ -36,7 +36,7 @@ from finality.core.jobs.job import ENDED_PLACE, NO_TIME, Job, OrderKey
 from finality.core.jobs.job_rules import JobRules
 from finality.core.jobs.outcome import ended_late, lacks_start
 from finality.core.jobs.rollouts.canaries import is_canary
-from finality.core.jobs.selection import better_contract
+from finality.core.jobs.select_contract import better_contract
 from finality.core.jobs.state import State
 from finality.core.jobs.time_limits import first_wait, is_next_attempt, watch_limits
 from finality.core.jobs.timers import DEADLINE

@@ -12,7 +12,7 @@ from typing import Any
 import msgspec
 
 from finality.core.jobs.job import NO_TIME
-from finality.core.jobs.job_state_item import text
+from finality.core.jobs.serialize_job import text
 
 __all__ = ["MAX_REQUESTS", "Request", "Requests"]
 

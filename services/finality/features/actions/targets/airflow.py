@@ -19,7 +19,7 @@ from typing import Any
 from urllib.parse import quote, urlencode
 from uuid import UUID
 
-from finality.features.actions.action import Airflow, AirflowClear, AirflowTrigger
+from finality.features.actions.action_file import Airflow, AirflowClear, AirflowTrigger
 from finality.features.actions.http_client import Answer, Away, InDoubt, Refused
 from finality.features.actions.targets.execution_context import ExecutionContext, secret_text
 

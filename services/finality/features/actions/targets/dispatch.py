@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any, NamedTuple
 
-from finality.features.actions.action import (
+from finality.features.actions.action_file import (
     Action,
     Airflow,
     Argo,
@@ -18,16 +18,16 @@ from finality.features.actions.action import (
     Slurm,
 )
 from finality.features.actions.http_client import Away, Refused
-from finality.features.actions.namespaces import NamespaceOwners
+from finality.features.actions.namespace_owners import NamespaceOwners
+from finality.features.actions.permitted_values import check_values
 from finality.features.actions.placeholders import missing_names
-from finality.features.actions.scope import check_values
 from finality.features.actions.targets.airflow import airflow
+from finality.features.actions.targets.argo_and_github import argo, github
+from finality.features.actions.targets.command_and_dbt import dbt, local_command
 from finality.features.actions.targets.execution_context import ExecutionContext
 from finality.features.actions.targets.kubernetes import kubernetes
 from finality.features.actions.targets.plugin import plugin
-from finality.features.actions.targets.programs import dbt, local_command
 from finality.features.actions.targets.slurm import slurm
-from finality.features.actions.targets.workflows import argo, github
 from finality.settings.scrubbing import scrub, secret_scope
 
 __all__ = ["ExecutionContext", "Result", "carry_out", "may_repeat"]

@@ -10,11 +10,11 @@ from datetime import datetime
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from finality.features.actions.action import Secret, Spec
+from finality.features.actions.action_file import Secret, Spec
 from finality.features.actions.action_request import Order
 from finality.features.actions.http_client import Http, Refused
 from finality.features.actions.placeholders import fill, fill_address, fill_tree, values_of
-from finality.outbound.route import Route
+from finality.outbound.proxy_and_tls import Route
 from finality.settings import ActionOptions
 from finality.settings.scrubbing import remember_secret, scrub
 

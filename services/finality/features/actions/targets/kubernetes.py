@@ -15,7 +15,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from finality.core.event import ORDER_LABEL
-from finality.features.actions.action import Kubernetes, Secret
+from finality.features.actions.action_file import Kubernetes, Secret
 from finality.features.actions.http_client import Answer, Away, Http, Refused
 from finality.features.actions.targets.execution_context import ExecutionContext
 

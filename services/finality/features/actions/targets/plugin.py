@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from finality.features.actions.action import PluginCall
+from finality.features.actions.action_file import PluginCall
 from finality.features.actions.http_client import Away, Refused
 from finality.features.actions.targets.execution_context import ExecutionContext
 from finality.plugins.registry import PLUGINS

@@ -11,7 +11,7 @@ import os
 import re
 import time
 
-from finality.features.actions.action import Slurm
+from finality.features.actions.action_file import Slurm
 from finality.features.actions.http_client import Away, InDoubt, Refused
 from finality.features.actions.targets.execution_context import ExecutionContext, Ran, TimedOut, secret_text
 

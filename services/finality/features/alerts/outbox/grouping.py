@@ -6,10 +6,10 @@ from collections.abc import Collection, Iterator, Mapping
 from functools import partial
 
 from finality.features.alerts.alert_state import StoredAlert, ident_of
+from finality.features.alerts.outbox.miss_records import Miss, Receipt
 from finality.features.alerts.outbox.miss_table import MissTable
-from finality.features.alerts.outbox.records import Miss, Receipt
 from finality.features.alerts.problem import ENDINGS
-from finality.index.members import Member
+from finality.index.series_members import Member
 
 __all__ = [
     "absent_link",

@@ -7,7 +7,7 @@ from collections.abc import Iterator, ValuesView
 from contextlib import contextmanager
 from typing import Literal
 
-from finality.features.alerts.outbox.records import Miss
+from finality.features.alerts.outbox.miss_records import Miss
 from finality.features.alerts.problem import ENDINGS
 
 __all__ = ["MissTable"]

@@ -7,9 +7,9 @@ from math import inf
 from typing import NamedTuple
 
 from finality.features.alerts.alert_state import UNFINISHED, BrokenJob, DeliveryState, StoredAlert
-from finality.features.alerts.audience import mismatch
-from finality.features.alerts.outbox.delivery import GATHER_MS, GIVEN_UP_MS, Backlog, update_at
-from finality.features.alerts.outbox.records import Miss, Receipt
+from finality.features.alerts.outbox.miss_records import Miss, Receipt
+from finality.features.alerts.outbox.next_message import GATHER_MS, GIVEN_UP_MS, Backlog, update_at
+from finality.features.alerts.receiver_matching import mismatch
 from finality.options import ReceiverOptions
 
 __all__ = ["Receiver", "backlog_of", "receipts_of", "why_unmatched"]

@@ -8,8 +8,8 @@ from collections.abc import Mapping
 from msgspec.structs import replace
 
 from finality.features.alerts.alert_state import StoredAlert
+from finality.features.alerts.outbox.miss_records import Miss
 from finality.features.alerts.outbox.miss_table import MissTable
-from finality.features.alerts.outbox.records import Miss
 from finality.features.alerts.problem import ENDINGS
 
 __all__ = ["MAX_FAILING_SERIES", "MAX_OPEN_ALERTS", "OpenAlerts", "limit_series", "redundant_record"]

@@ -1,4 +1,4 @@
 """Finds the problems that open job alerts. The validator runs these rules, and none of them can change an outcome.
 
-Start with `problems.py`, which follows the outcomes in the job index.
+Start with `misses_from_entries.py`, which follows the outcomes in the job index.
 """

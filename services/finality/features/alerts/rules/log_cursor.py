@@ -12,7 +12,7 @@ from collections.abc import Collection
 from msgspec.structs import replace
 
 from finality.features.alerts.checkpoints import Mark, position_of
-from finality.features.alerts.rules.look_ahead import LookAhead
+from finality.features.alerts.rules.fair_tenant_reads import LookAhead
 from finality.features.alerts.service import Alerting
 from finality.index.read_index import IndexReader, Row
 from finality.index.tables import changed_ms

@@ -8,14 +8,14 @@ from __future__ import annotations
 from collections import defaultdict
 
 from finality.core.notes import Notes
-from finality.features.alerts.outbox.records import Miss
+from finality.features.alerts.outbox.miss_records import Miss
 from finality.features.alerts.problem import Problem
 from finality.features.alerts.service import Alerting
 from finality.features.schedules.example_job import example_series
 from finality.features.schedules.expected_runs import TIMETABLES, moment, timetable_id
-from finality.features.schedules.gap_slots import NotJudged
+from finality.features.schedules.outage_slots import NotJudged
 from finality.features.schedules.unjudged_slots import UNJUDGED
-from finality.features.series.registry import Registry
+from finality.features.series.settings_lookup import Registry
 
 __all__ = ["notice_of", "withdraw_settled"]
 

@@ -7,11 +7,11 @@ from itertools import chain, islice
 
 from finality.core.contracts.contract import Contract
 from finality.core.interfaces import Clock
-from finality.core.jobs.marks import HISTORY
+from finality.core.jobs.entry_flags import HISTORY
 from finality.core.metrics import Figure
 from finality.features.alerts.problem import PROBE_SAYS, Problem
 from finality.features.alerts.rules.drift import Drift
-from finality.features.alerts.rules.probes import Probes
+from finality.features.alerts.rules.liveness_probes import Probes
 from finality.features.alerts.rules.risk_alerts import warn_of_risks
 from finality.features.alerts.service import Alerting
 from finality.features.forecast.at_risk import Forecast

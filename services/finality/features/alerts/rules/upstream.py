@@ -11,7 +11,7 @@ from finality.core.contracts.contract import Contract
 from finality.core.contracts.document import After
 from finality.core.contracts.quantity import parse_duration
 from finality.core.event import ENDED
-from finality.core.log.evidence import Finding
+from finality.core.log.cross_run_evidence import Finding
 from finality.features.across_runs.upstream_and_follow_up import after_finding, period_start
 from finality.index.find_runs import RunQuery
 from finality.index.indexed_runs import IndexedRuns

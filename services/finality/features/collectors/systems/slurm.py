@@ -20,8 +20,8 @@ from functools import partial
 from finality.core.errors import DependencyError
 from finality.features.collectors.systems.base import RawRecord, Run, Window
 from finality.options import CollectorOptions
-from finality.sources.slurm.recurring import RESUBMISSION_S, RUN_HEADER, RecurringRuns, has_cron_start
 from finality.sources.slurm.rows import COLUMNS_HEADER
+from finality.sources.slurm.scrontab_runs import RESUBMISSION_S, RUN_HEADER, RecurringRuns, has_cron_start
 
 __all__ = ["Slurm"]
 

@@ -11,9 +11,9 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 from xml.etree.ElementTree import Element
 
-from finality.features.drills.page.drawing import drawing, figure_of, label, share, time_line
 from finality.features.drills.page.formatting import UNKNOWN, clock_of, duration, plural, time_of
 from finality.features.drills.page.recovery import takeover_name
+from finality.features.drills.page.svg_elements import drawing, figure_of, label, share, time_line
 from finality.formats.markup import Part, element, section, table, users
 
 __all__ = ["marks_of", "timeline"]

@@ -9,14 +9,14 @@ from importlib.resources import files
 from typing import Any
 from xml.etree.ElementTree import Element
 
-from finality.features.drills.page.checks import clean_up, jobs, not_copied, settings
+from finality.features.drills.page.dora_section import regulation
 from finality.features.drills.page.formatting import duration, plural, time_of
-from finality.features.drills.page.proof import annex, proof
-from finality.features.drills.page.rates import rates
 from finality.features.drills.page.recovery import recovery
-from finality.features.drills.page.regulation import regulation
+from finality.features.drills.page.result_sections import clean_up, jobs, not_copied, settings
+from finality.features.drills.page.throughput_charts import rates
 from finality.features.drills.page.timeline import timeline
 from finality.features.drills.page.verdict import goals, verdict
+from finality.features.drills.page.verification_sections import annex, proof
 from finality.formats.markup import Part, element, users, written
 
 __all__ = ["page_of"]

@@ -13,21 +13,21 @@ from typing import Any
 
 from finality.core.errors import Failed, FinalityError
 from finality.features.drills.journal import Journal
+from finality.features.drills.production.notification_readiness import readiness_problems
 from finality.features.drills.production.plan import Plan
-from finality.features.drills.production.readiness import readiness_problems
+from finality.features.drills.production.save_source_records import Places, keep_sources, read_upto
 from finality.features.drills.production.saved_records import Extent, extent_of, keep_logs
-from finality.features.drills.production.sources import Places, keep_sources, read_upto
 from finality.features.drills.production.steps import Steps
-from finality.features.drills.raw_records import Written, write_rows
 from finality.features.drills.report import KEY, new_folder, report_of, signing_key, write_report
-from finality.features.drills.saved_state import STATE_FILE, state_rows
+from finality.features.drills.report_checkpoint_file import STATE_FILE, state_rows
+from finality.features.drills.topic_dumps import Written, write_rows
 from finality.kafka.client.connection import KafkaSettings
 from finality.kafka.client.read_to_end import describe
 from finality.kafka.setup.whole_namespace import settings_of, topic_names
 from finality.site.active_site import leading_site
 from finality.site.changes.process_reports import processes_of
 from finality.site.open_site import open_site
-from finality.verify.drill_report.folder import MOST_BYTES, MOST_LINES
+from finality.verify.drill_report.read_report_folder import MOST_BYTES, MOST_LINES
 
 __all__ = ["conduct_real"]
 

@@ -17,14 +17,14 @@ from typing import Any, NamedTuple
 
 from finality.core.errors import DependencyError, Failed
 from finality.core.quorum.snapshot import Snapshot
-from finality.features.drills import start_position
-from finality.features.drills.raw_records import Written, row_of, write_rows
+from finality.features.drills import report_start_checkpoint
+from finality.features.drills.topic_dumps import Written, row_of, write_rows
 from finality.kafka.client.read_to_end import end_offsets, read_to_end, start_offsets
 from finality.kafka.load_state import Accepted, accepted_of, begins_with_seed
 from finality.kafka.snapshots_topic import read_checkpoint
 from finality.settings import Context
 from finality.site.open_site import OpenSite, open_site
-from finality.verify.drill_report.folder import MOST_LINES
+from finality.verify.drill_report.read_report_folder import MOST_LINES
 
 __all__ = ["MOST_WHOLE", "Extent", "Place", "extent_of", "keep_logs", "require_room"]
 
@@ -56,7 +56,8 @@ class Extent(NamedTuple):
     def rows(self, site: str) -> list[dict[str, Any]]:
         """Return a site's start position in each partition, for the journal's `since` line."""
         return [
-            start_position.row_of(row.input, row.log, row.log_records) for _, row in sorted(self.places[site].items())
+            report_start_checkpoint.row_of(row.input, row.log, row.log_records)
+            for _, row in sorted(self.places[site].items())
         ]
 
 

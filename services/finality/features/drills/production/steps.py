@@ -14,7 +14,7 @@ from finality.core.errors import DependencyError, Failed
 from finality.core.log.accept_input import Home
 from finality.features.drills.journal import Journal
 from finality.features.drills.production.plan import PATIENCE_S, Move, Plan
-from finality.features.drills.production.sources import Places, ends_of, unread_before
+from finality.features.drills.production.save_source_records import Places, ends_of, unread_before
 from finality.site.fork.progress import ProgressLines
 from finality.site.open_site import open_site
 from finality.site.takeover import TakeoverRequest, take_over

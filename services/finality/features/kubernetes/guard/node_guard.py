@@ -21,7 +21,7 @@ from finality.core.results.agent_reports import (
     Interventions,
     interventions_id,
 )
-from finality.core.results.nodes import nodes_in
+from finality.core.results.node_reports import nodes_in
 from finality.features.kubernetes.client import MERGE, PODS, Box, Client, Refusal, Resource
 from finality.options import KubernetesOptions
 from finality.runtime.service_log import SERVICE_LOG

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from typing import NamedTuple
 
-from finality.core.contracts.schedule_form import MACROS
+from finality.core.contracts.normalize_schedule import MACROS
 from finality.features.schedules.calendar.pattern import (
     LAST,
     LAST_YEAR,

@@ -5,9 +5,17 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator
 from typing import NamedTuple
 
+from finality.features.topics.interfaces.compatibility_rules import (
+    BREAK,
+    UNCHECKED,
+    WARNING,
+    Problem,
+    judge,
+    listed,
+    unmapped,
+)
 from finality.features.topics.interfaces.document import Interface
 from finality.features.topics.interfaces.mapping_reads import Layer, Use, layers_of
-from finality.features.topics.interfaces.rules import BREAK, UNCHECKED, WARNING, Problem, judge, listed, unmapped
 from finality.features.topics.interfaces.shapes import TooComplex
 from finality.features.topics.interfaces.variants import Sorted, Variant
 from finality.sources.declared.schema import Spec

@@ -14,8 +14,8 @@ from finality.core.errors import UsageError
 from finality.core.note_collections import Collection, Limit
 from finality.core.notes import Notes
 from finality.features.topics.interfaces.document import interface_of
-from finality.features.topics.interfaces.text import MAX_BYTES, parse
-from finality.site.audit.notes import audited_as
+from finality.features.topics.interfaces.document_parser import MAX_BYTES, parse
+from finality.site.audit.stored_changes import audited_as
 
 __all__ = ["INTERFACES", "Registered", "register", "registered", "unregister"]
 

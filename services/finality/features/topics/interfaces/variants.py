@@ -8,8 +8,8 @@ from fnmatch import fnmatchcase
 from typing import Any, NamedTuple
 
 from finality.features.topics.interfaces.document import Interface, Message
-from finality.features.topics.interfaces.lookup import Found, Start, find, union
 from finality.features.topics.interfaces.mapping_reads import Layer, Use
+from finality.features.topics.interfaces.schema_path_lookup import Found, Start, find, union
 from finality.features.topics.interfaces.shapes import Expander, Shape
 from finality.sources.declared.paths import scalar_text
 from finality.sources.declared.schema import Condition, Spec

@@ -12,9 +12,9 @@ import msgspec
 
 from finality.core.errors import Rejected, Retry
 from finality.options import RegistryOptions
-from finality.outbound.messages import Request, RequestFailed, Response
+from finality.outbound.http_messages import Request, RequestFailed, Response
+from finality.outbound.proxy_and_tls import Route
 from finality.outbound.request import send
-from finality.outbound.route import Route
 
 __all__ = ["RegistryClient", "Schema"]
 

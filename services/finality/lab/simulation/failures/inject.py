@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from finality.lab.simulation.failures.expiry import compact, overtake, recreate, retire
 from finality.lab.simulation.failures.plan import AT_STEP, Fault
+from finality.lab.simulation.failures.retention_and_compaction import compact, overtake, recreate, retire
 from finality.lab.simulation.scheduler import SECOND
 from finality.lab.simulation.simulated_site import SimulatedSite
 from finality.lab.simulation.takeover import meet_again, take_over

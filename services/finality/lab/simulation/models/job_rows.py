@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 
-from finality.core.results.read_model import MANY, Extension
+from finality.core.results.job_table import MANY, Extension
 from finality.lab.simulation.models.network import NetworkLink
 from finality.lab.simulation.scheduler import MS, World
 

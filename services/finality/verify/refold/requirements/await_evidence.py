@@ -9,7 +9,7 @@ from hashlib import sha256
 from typing import Any
 
 from finality.verify.refold.hashing import canonical
-from finality.verify.refold.jobs import AWAITING, Job
+from finality.verify.refold.job_state import AWAITING, Job
 from finality.verify.refold.partition_interface import World
 from finality.verify.refold.requirements.across_runs import wait_of
 from finality.verify.refold.strict_json import BadJson, document_of, is_text, is_whole, map_of, shaped

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from hashlib import sha256
 
-from finality.verify.refold.jobs import ON_TRIAL, Job
+from finality.verify.refold.job_state import ON_TRIAL, Job
 from finality.verify.refold.partition_interface import World
-from finality.verify.refold.requirements.entries import outcome_entry
+from finality.verify.refold.requirements.deltas_and_outcomes import outcome_entry
 
 __all__ = ["is_chosen", "review_trial", "try_new_version"]
 

@@ -13,12 +13,12 @@ from hashlib import sha256
 from typing import Any
 
 from finality.core.cel import Predicate, compile_predicate
-from finality.verify.refold.events import ENDED
 from finality.verify.refold.hashing import canonical
+from finality.verify.refold.parse_events import ENDED
 from finality.verify.refold.requirements.across_runs import check_terms, terms_of
 from finality.verify.refold.requirements.quantities import TEN_YEARS, Bound, duration, read_bound, short_time
 from finality.verify.refold.requirements.schedules import check_schedule
-from finality.verify.refold.requirements.selecting import most_specific, rank_of
+from finality.verify.refold.requirements.select_contract import most_specific, rank_of
 from finality.verify.refold.strict_json import (
     BadJson,
     Shape,

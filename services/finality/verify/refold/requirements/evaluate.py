@@ -6,8 +6,8 @@ from dataclasses import dataclass
 from typing import Any
 
 from finality.core.cel import Facts
-from finality.verify.refold.evidence import Evidence
-from finality.verify.refold.jobs import CASCADED, EXPIRED, Job
+from finality.verify.refold.job_state import CASCADED, EXPIRED, Job
+from finality.verify.refold.merge_events import Evidence
 from finality.verify.refold.requirements.contracts import Contract
 from finality.verify.refold.requirements.quantities import short_time
 from finality.verify.refold.requirements.schedules import FINISH, finish_at, finish_found

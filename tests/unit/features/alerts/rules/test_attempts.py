@@ -4,13 +4,13 @@ from types import SimpleNamespace
 
 import pytest
 
-from finality.api.http.show_jobs import job_of
+from finality.api.http.job_responses import job_of
 from finality.core.event import ORDER_LABEL
 from finality.core.hashing import encode
 from finality.core.records import COMMAND
 from finality.features.actions.known_actions import ACTIONS, LOADED, KnownAction, KnownActions
-from finality.features.objectives.accounting import ContractRuns
-from finality.index.period_jobs import PeriodJobs
+from finality.features.objectives.run_categories import ContractRuns
+from finality.index.report_queries import PeriodJobs
 from finality.index.runs import Run
 from finality.index.time_limits import missed_limit
 from finality.site.contract_changes import ContractHistory

@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 
 from finality.core.contracts.contract import Contract, contract_of_tree
-from finality.features.alerts.rules.probes import Probed, Probes
+from finality.features.alerts.rules.liveness_probes import Probed, Probes
 from support.waiting import until
 
 

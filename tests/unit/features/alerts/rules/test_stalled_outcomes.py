@@ -3,7 +3,7 @@
 import pytest
 
 from finality.features.alerts.checkpoints import position_of
-from finality.features.alerts.rules.settling import release_stalled
+from finality.features.alerts.rules.recover_stalled_misses import release_stalled
 from support.across_runs.dependent_runs import MINUTE
 
 

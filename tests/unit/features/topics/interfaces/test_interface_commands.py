@@ -13,8 +13,8 @@ from finality.cli import interface_impact, interfaces
 from finality.core.errors import UsageError
 from finality.core.notes import Notes
 from finality.features.topics.interfaces.document import interface_of
+from finality.features.topics.interfaces.document_parser import read_tree
 from finality.features.topics.interfaces.store import register, registered
-from finality.features.topics.interfaces.text import read_tree
 from finality.sources.declared.document import load_source_documents
 from support.command import faults_of
 

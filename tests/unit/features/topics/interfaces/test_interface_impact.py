@@ -9,9 +9,9 @@ import pytest
 from fastavro import parse_schema, schemaless_reader, schemaless_writer
 
 from finality.features.topics.interfaces.document import interface_of
+from finality.features.topics.interfaces.document_parser import parse
 from finality.features.topics.interfaces.impact import impact_of
-from finality.features.topics.interfaces.text import parse
-from finality.sources.declared.decoded import as_json
+from finality.sources.declared.decoded_to_json import as_json
 from finality.sources.declared.document import load_source_documents
 from finality.sources.declared.presets import preset_names, preset_text
 

@@ -10,9 +10,9 @@ import pytest
 
 from finality.core.errors import Retry
 from finality.core.records import Record
-from finality.features.topics.catalog import Applied, Version
-from finality.features.topics.registry import watch
+from finality.features.topics.registry import schema_checks
 from finality.features.topics.registry.client import Schema
+from finality.features.topics.source_versions import Applied, Version
 from finality.sources.declared.schema import Spec
 
 SOURCE = Applied(Version("acme", "pay", 1, 1, 0), frozenset())
@@ -39,7 +39,7 @@ class Site:
         self.now, self.asked, self.logged, self.is_down = 1.0, [], [], False
         self.responds = threading.Event()
         self.responds.set()
-        self.watch = watch.SchemaWatch({"default": None}, lambda: self.now)
+        self.watch = schema_checks.SchemaWatch({"default": None}, lambda: self.now)
 
     def schema(self, ident, subject):
         assert subject == "runs-value"
@@ -63,9 +63,9 @@ class Site:
 @pytest.fixture
 def site(monkeypatch):
     made = Site()
-    monkeypatch.setattr(watch, "RegistryClient", lambda name, options: made)
+    monkeypatch.setattr(schema_checks, "RegistryClient", lambda name, options: made)
     log = SimpleNamespace(event=lambda event, text, level, **values: made.logged.append(f"{event}: {text}"))
-    monkeypatch.setattr(watch, "SERVICE_LOG", log)
+    monkeypatch.setattr(schema_checks, "SERVICE_LOG", log)
     return made
 
 

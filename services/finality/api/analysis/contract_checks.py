@@ -1,0 +1,53 @@
+"""Validates contracts for the API."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from finality.api.documents import (
+    CheckedContract,
+    ContractFault,
+)
+from finality.core.contracts.contract import Contract, Fault
+from finality.core.contracts.kubernetes_resources import TenantOf
+from finality.core.contracts.read_yaml import load_contracts
+from finality.features.contracts.admission import faults_alone, faults_beside
+from finality.features.contracts.blind_spots import time_limit_warnings
+
+__all__ = ["check_contracts", "fault_row"]
+
+
+def check_contracts(text: str, tenant_of: TenantOf, applied: Sequence[Contract]) -> list[CheckedContract]:
+    """Check each document alone and against the applied contracts."""
+    return [_checked(*_beside(applied, *found)) for found in load_contracts(text, "contract", tenant_of=tenant_of)]
+
+
+def fault_row(fault: Fault) -> ContractFault:
+    """A fault as the API returns it."""
+    return ContractFault(
+        line=fault.line, path=fault.path, reason=fault.reason, suggestion=fault.suggestion, warning=fault.warning
+    )
+
+
+def _checked(contract: Contract | None, faults: Sequence[Fault]) -> CheckedContract:
+    rows = list(map(fault_row, faults))
+    if contract is None:
+        return CheckedContract(ok=False, tenant="", name="", version="", expected={}, faults=rows)
+    return CheckedContract(
+        ok=True,
+        tenant=contract.tenant,
+        name=contract.name,
+        version=contract.version,
+        expected=dict(contract.expected),
+        faults=rows,
+    )
+
+
+def _beside(
+    ruling: Sequence[Contract], contract: Contract | None, faults: Sequence[Fault]
+) -> tuple[Contract | None, Sequence[Fault]]:
+    """Add the semantic faults of a well-formed contract. The contract becomes None if it would be rejected."""
+    if contract is None:
+        return None, faults
+    faults = [*faults, *faults_alone(contract), *faults_beside(contract, ruling), *time_limit_warnings(contract)]
+    return (contract if all(fault.warning for fault in faults) else None), faults

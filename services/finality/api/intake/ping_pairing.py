@@ -1,0 +1,183 @@
+"""Stores the latest `/start` ping of each name in the notes topic, where every API process can find it.
+
+A start is stored before the response is sent, and a lookup reads the topic to its end. An end ping therefore finds its
+start, however soon it follows and whichever process receives it. Start and end are separate records, so no clocks are
+compared. While only one process receives pings, it skips most of those reads; see `sole_ping_writer.py`.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from collections import OrderedDict
+from collections.abc import Callable, Iterable
+from contextlib import suppress
+from typing import Any
+from weakref import WeakValueDictionary
+
+import msgspec
+from litestar.concurrency import sync_to_thread
+
+from finality.api.intake.sole_ping_writer import TRUST_NS, SoleWriter
+from finality.core.errors import IntegrityFault
+from finality.core.note_collections import Collection, CollectionFull, Expiry, Limit, Write, after_days
+from finality.core.notes import Notes, note_key
+from finality.core.records import Record
+
+__all__ = ["STARTS", "OpenRuns", "Started"]
+
+
+class Started(msgspec.Struct, frozen=True):
+    """A run's ID, and its start in nanoseconds as text."""
+
+    id: str
+    start: str
+
+
+_EXPIRY = Expiry("7 days after the run started", lambda run, _: int(run.start) + 7 * 86_400 * 10**9)
+STARTS = Collection(
+    "ping-start",
+    Started,
+    key="TENANT/NAME",
+    about="The latest run that a ping started",
+    expiry=_EXPIRY,
+    limit=Limit(1_000, "names that were started in the last 7 days", "add ?rid= to the URLs", per_tenant=True),
+)
+_ENDS = Collection("ping-end", Started, key="TENANT/NAME", about="The latest run that a ping ended", expiry=_EXPIRY)
+
+
+class _ExitCodeUse(msgspec.Struct, frozen=True):
+    """Records that a ping name reports exit codes.
+
+    `day` is in days since the Unix epoch, which limits writes to one a day.
+    """
+
+    day: int
+
+
+_EXIT_CODES = Collection(
+    "ping-exit-code",
+    _ExitCodeUse,
+    key="TENANT/NAME",
+    about="A name whose last ending carried an exit code",
+    expiry=after_days(100),
+    limit=Limit(10_000, "names that report exit codes", "use fewer names", True, "Pings beyond it are still accepted."),
+)
+_RUN_PREFIXES = (note_key(STARTS.kind, ""), note_key(_ENDS.kind, ""))
+_PREFIXES = tuple(note_key(collection.kind, "") for collection in (STARTS, _ENDS, _EXIT_CODES))
+
+
+class OpenRuns:
+    """Pairs the end ping of a run with its start ping. Only the server's event loop calls the methods.
+
+    `read` returns the records of the notes topic from an offset, or "beginning", to its end. `say` writes a record to
+    that topic. Both may block, and both raise `DependencyError`.
+    """
+
+    def __init__(self, read: Callable[[Any], Iterable[Record]], say: Write) -> None:
+        self._read = read
+        self._say = say
+        self._notes = Notes()
+        self._offset = 0
+        self._reading = asyncio.Lock()
+        self._opening: WeakValueDictionary[tuple[str, str], asyncio.Lock] = WeakValueDictionary()
+        self._read_at = 0  # when the last complete read began
+        self._opened: OrderedDict[str, int] = OrderedDict()  # when this process stored each recent run, by its ID
+        self._writer = SoleWriter()
+        # This process's writes since the last read, and when each was stored.
+        self._unread: dict[bytes, tuple[Started, int]] = {}
+
+    async def find(self, tenant: str, name: str) -> Started | None:
+        """The latest run of this name, if it has not ended. It waits for starts that this process is still storing."""
+        if (opening := self._opening.get((tenant, name))) is not None:
+            async with opening:
+                pass
+        return await self._latest(tenant, name)
+
+    async def _latest(self, tenant: str, name: str) -> Started | None:
+        if not self._writer.may_trust(self._read_at, time.monotonic_ns()):
+            await self._catch_up()
+        started = self._get(STARTS, f"{tenant}/{name}")
+        return started if started != self._get(_ENDS, f"{tenant}/{name}") else None
+
+    def _get(self, runs: Collection[Started], ident: str) -> Started | None:
+        own = self._unread.get(note_key(runs.kind, ident))
+        return own[0] if own else runs.get(self._notes, ident, time.time_ns())
+
+    async def had_exit_code(self, tenant: str, name: str) -> bool:
+        """Whether the last end ping of this name carried an exit code."""
+        await self._catch_up()
+        return _EXIT_CODES.get(self._notes, f"{tenant}/{name}", time.time_ns()) is not None
+
+    async def note_ending(self, tenant: str, name: str, has_exit_code: bool) -> None:
+        """Record whether an end ping carried an exit code. Most calls neither read nor write the notes topic."""
+        await self._catch_up(max_age_ns=10**9)
+        ident, now = f"{tenant}/{name}", time.time_ns()
+        use = _ExitCodeUse(now // (86_400 * 10**9)) if has_exit_code else None
+        if use != _EXIT_CODES.get(self._notes, ident, now):
+            with suppress(CollectionFull):
+                if use is None:
+                    await sync_to_thread(_EXIT_CODES.delete, self._notes, ident, now, via=self._say)
+                else:
+                    await sync_to_thread(_EXIT_CODES.put, self._notes, ident, use, now, via=self._say)
+                self._read_at = 0
+
+    async def _catch_up(self, max_age_ns: int = 0) -> None:
+        asked_at = time.monotonic_ns() - max_age_ns
+        async with self._reading:
+            if self._read_at <= asked_at:  # Requests that have waited together share one read.
+                began = time.monotonic_ns()
+                self._offset, records = await sync_to_thread(self._fetch, self._offset)
+                for record in records:
+                    self._notes.read("", record.key, record.value)
+                    if (record.key or b"").startswith(_RUN_PREFIXES):
+                        self._writer.read(record, time.monotonic_ns())
+                self._unread = {key: own for key, own in self._unread.items() if own[1] >= began}
+                self._notes.drop_ended(time.time_ns())
+                self._read_at = began
+
+    async def open(self, tenant: str, name: str, run: Started, retry_ns: int) -> Started:
+        """Record a start and return its run, which is the open one if that began at most `retry_ns` earlier.
+
+        After a stall, the retries of a start are read together, however far apart they arrived. A run that was only
+        just stored therefore counts as recent too. Raises `UsageError` if the tenant has too many names.
+        """
+        async with self._opening.setdefault((tenant, name), asyncio.Lock()):
+            latest = await self._latest(tenant, name)
+            while self._opened and time.monotonic_ns() - next(iter(self._opened.values())) > retry_ns:
+                self._opened.popitem(last=False)
+            if latest is not None and (latest.id in self._opened or int(run.start) - int(latest.start) <= retry_ns):
+                return latest
+            await self._write(STARTS, tenant, name, run)
+            self._opened[run.id] = time.monotonic_ns()
+            return run
+
+    async def close(self, tenant: str, name: str, run: Started) -> None:
+        """Record that a run has ended."""
+        await self._write(_ENDS, tenant, name, run)
+
+    async def _write(self, runs: Collection[Started], tenant: str, name: str, run: Started) -> None:
+        ident = f"{tenant}/{name}"
+        key = note_key(runs.kind, ident)
+        began = time.monotonic_ns()
+        self._writer.begin_write(key, run.id, began)
+        await sync_to_thread(runs.put, self._notes, ident, run, time.time_ns(), via=self._say)
+        self._unread[key] = (run, time.monotonic_ns())
+        if not self._writer.is_announced(time.monotonic_ns()):
+            await self._catch_up()
+            if self._writer.has_peer(time.monotonic_ns()):
+                await asyncio.sleep(TRUST_NS / 1e9)
+        self._writer.end_write(began)
+
+    def _fetch(self, offset: int) -> tuple[int, list[Record]]:
+        records, is_resuming = [], offset > 0
+        try:
+            for record in self._read(offset or "beginning"):
+                offset = record.offset + 1
+                if (record.key or b"").startswith(_PREFIXES):
+                    records.append(record)
+        except IntegrityFault:  # The topic was created again, or no longer has this offset.
+            if not is_resuming:
+                raise
+            return self._fetch(0)
+        return offset, records

@@ -1,0 +1,40 @@
+"""The route that lists which optional pages the dashboard should link."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Sequence
+from functools import lru_cache
+from typing import Any
+
+from litestar import Request, get
+from litestar.handlers import HTTPRouteHandler
+
+from finality.api.backend.server_backend import ServedBackend
+from finality.api.http.auth_guard import visitor_of
+from finality.api.http.error_responses import may_answer
+
+__all__ = ["navigation_routes"]
+
+
+def navigation_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
+    """Return the route `/api/v1/features`, which lists the optional features in use."""
+
+    @lru_cache(1)
+    def has_drills(minute: int) -> bool:
+        """Whether drill reports exist. Every page requests this and it reads all reports, so it is cached."""
+        return bool(backend.drills())
+
+    @get("/features", summary="List the features in use", responses=may_answer(), sync_to_thread=True)
+    def list_features(request: Request[Any, Any, Any]) -> list[str]:
+        """Lists which of `fleets`, `nodes`, `placement` and `drills` the site uses, and `settings` for operators."""
+        used = {
+            "fleets": backend.settings.fleets or backend.notes.fleets,
+            "nodes": backend.notes.nodes or backend.notes.interventions,
+            "placement": backend.placer is not None,
+            "drills": has_drills(int(time.monotonic() // 60)),
+            "settings": visitor_of(request).may("operator"),
+        }
+        return [name for name, is_used in used.items() if is_used]
+
+    return [list_features]

@@ -1,0 +1,107 @@
+"""Runs the process of `finality run` or `finality serve`, with settings reloads, plugins and status reports."""
+
+from __future__ import annotations
+
+import threading
+import time
+from collections.abc import Callable, Mapping, Sequence
+from typing import NamedTuple
+
+from finality.components.launch import Launch
+from finality.components.reloading.audit_trail import Trail
+from finality.components.reloading.process_status_reports import Reports
+from finality.components.reloading.reloader import Hooks, Reloader
+from finality.components.reloading.validate import clusters_of
+from finality.components.table import COMPONENTS
+from finality.core.names import Names
+from finality.host.host import Host
+from finality.host.runner import Runner, made_progress
+from finality.kafka.setup.permissions import rights_of
+from finality.plugins.registry import PLUGINS
+from finality.runtime.log_lines import open_lines
+from finality.runtime.login_watch import LOGIN_WATCH
+from finality.runtime.service_log import SERVICE_LOG
+from finality.runtime.task_thread import repeat
+from finality.settings import Context
+from finality.settings.process_checks import seconds
+from finality.settings.scrubbing import configure_scrubber, secrets_of
+
+__all__ = ["Logging", "Origin", "run_process"]
+
+_LOGINS_S = 1.0
+
+
+class Logging:
+    """The log of the process. `level` is the command-line option, which wins over the settings."""
+
+    def __init__(self, context: Context, form: str | None, level: str | None, labels: Mapping[str, str]) -> None:
+        self.form = form or context.log_format
+        self._level = level
+        self._labels = dict(labels)
+        self._secrets: set[str] = set()
+        self.open(context, context.log_level)
+
+    def open(self, context: Context, level: str) -> None:
+        """Log at this level, and mask the secrets of these settings as well as all earlier ones."""
+        configure_scrubber(context)
+        self._secrets.update(secrets_of(context))
+        secrets = tuple(sorted(self._secrets, key=len, reverse=True))
+        self.form = open_lines(SERVICE_LOG, self.form, self._level or level, secrets, **self._labels)
+
+
+class Origin(NamedTuple):
+    """The source of a process's settings.
+
+    `load` reads them again, and `select` returns the components to run with them.
+    """
+
+    load: Callable[[], Context]
+    select: Callable[[Context], Sequence[str]]
+
+
+def run_process(host: Host, main: Runner, launch: Launch, logging: Logging, origin: Origin, http: str) -> None:
+    """Run `main` until a signal arrives or a component fails. See `Host.run`."""
+    shared, selected = launch.shared, origin.select(launch.shared.context)
+    has_replica = any(COMPONENTS[name].has_replica for name in selected)
+    role = main.labels["service"] + (f"/{launch.replica}" if has_replica else "")
+    trail = Trail(shared.notes if _writes_notes(shared.context, selected) else None, shared.site, role)
+    PLUGINS.report, PLUGINS.called = SERVICE_LOG.event, made_progress
+
+    def flush() -> None:
+        if main.is_built:
+            trail.flush()
+
+    hooks = Hooks(origin.load, origin.select, logging.open, trail.record, flush, launch.cert, launch.key)
+    reloader = Reloader(host, shared, hooks)
+    reports = Reports(reloader, shared, role)
+    trail.started(reloader.good.flat)
+    host.figures = reports.figures
+    host.timeout_s = lambda: seconds(shared.context.watchdog.timeout) if shared.context.watchdog.enabled else 0
+
+    def report() -> None:
+        # A new installation has no topics until the main component is built.
+        while not main.is_built and not host.is_draining:
+            time.sleep(0.2)
+        reports.run()
+
+    shared.retain()
+    threading.Thread(target=reloader.run, name="reloader", daemon=True).start()
+    threading.Thread(target=report, name="reports", daemon=True).start()
+    watching = repeat(lambda: LOGIN_WATCH.step(clusters_of(shared.context), shared.site), _LOGINS_S, "logins")
+    try:
+        host.run(main, http)
+    finally:
+        watching.set()
+        reports.close()
+        PLUGINS.close()
+        shared.release()
+
+
+def _writes_notes(context: Context, selected: Sequence[str]) -> bool:
+    """Whether a selected component may write the notes topic.
+
+    The engine's services may not, because it holds API tokens.
+    """
+    names = Names.of(context.namespace)
+    rights = [right for name in selected for part in COMPONENTS[name].permissions for right in rights_of(part, names)]
+    return bool(context.sites) and any((right.name, right.operation) == (names.notes, "WRITE") for right in rights)

@@ -1,0 +1,268 @@
+"""Keeps the evidence of all jobs with terms across runs up to date.
+
+The sender stores nothing. It compares the evidence that a job should have with the evidence in its latest entry, and
+after a start or a failover it compares all recent jobs again. Sending a record twice has no effect.
+"""
+
+from __future__ import annotations
+
+from collections import OrderedDict, deque
+from collections.abc import Callable, Iterator, Sequence
+from functools import lru_cache
+from heapq import heappop, heappush
+from itertools import islice
+from typing import Protocol
+
+from finality.core.contracts.contract import Contract, default_contract
+from finality.core.event import ENDED
+from finality.core.interfaces import Clock
+from finality.core.log.cross_run_evidence import EvidenceRecord, Findings
+from finality.core.metrics import Figure
+from finality.core.notes import Notes
+from finality.features.across_runs.dependents import Dependents
+from finality.features.across_runs.evaluate_terms import decide
+from finality.features.across_runs.history_cache import StepHistory
+from finality.features.across_runs.open_upstream_watch import SilentRuns
+from finality.features.across_runs.upstream_and_follow_up import HasGap, no_gap
+from finality.features.series.records import SHARES
+from finality.features.series.settings_lookup import Registry
+from finality.index.find_runs import RunQuery
+from finality.index.indexed_runs import IndexedRuns
+from finality.index.read_index import IndexReader
+from finality.index.runs import Run
+from finality.runtime.failed_items import SetAside
+from finality.runtime.service_log import SERVICE_LOG
+from finality.runtime.tasks import STEP_BUDGET_NS
+from finality.runtime.tenant_queue import TenantQueue
+
+__all__ = ["EvidenceSender", "Link"]
+
+_SECOND = 10**9
+_MARGIN = 5 * _SECOND  # for an event to get from the input log into the index
+_PAUSE = 10 * _SECOND  # after Kafka has rejected a record
+_REST = 60 * _SECOND  # The sender stops reading ticks when no job has waited for a log time for this long.
+_AT_ONCE = 500
+_MOST = 200_000  # jobs in each queue; when one overflows, all recent jobs are compared again
+_RECENT, _LEAST = 100_000, 20  # finished runs that are compared after a start: in all, and at least of each contract
+_READ_EVERY = 2 * _SECOND  # The minimum interval between two reads of the contracts.
+_UNDECIDED = ("", "UNPROVEN")
+_any_job_of = lru_cache(1_000)(default_contract)
+
+
+class Link(Protocol):
+    """The evidence sender's access to contracts, log time and the input log. `InputLink` implements it on Kafka."""
+
+    has_ticks: bool
+
+    def contracts(self) -> list[Contract]:
+        """Return all contract versions that have cross-run terms."""
+
+    def log_time(self) -> int:
+        """The time up to which all events are in the input log."""
+
+    def rest(self) -> None:
+        """Stop following log time until `log_time` is called again."""
+
+    def send(self, partition: int, record: EvidenceRecord) -> None:
+        """Append a record to the input log."""
+
+    def failures(self) -> dict[str, str]:
+        """The jobs whose records were not stored, with the errors."""
+
+    def close(self) -> None:
+        """Release the connections."""
+
+
+class EvidenceSender:
+    """Evaluates cross-run terms and writes the evidence to the input log.
+
+    `known_until` caps log time for a contract whose runs come from a lagging collector.
+    """
+
+    def __init__(
+        self,
+        jobs: IndexReader,
+        link: Link,
+        clock: Clock,
+        known_until: Callable[[Contract, int], int] = lambda contract, log_time: log_time,
+        has_gap: HasGap = no_gap,
+        registry: Registry | None = None,
+        silent: SilentRuns | None = None,
+    ) -> None:
+        self._silent = silent
+        self._registry, self._shares = registry or Registry(Notes(), int), 0
+        self._has_gap = has_gap
+        self._jobs, self._link, self._clock, self._known_until = jobs, link, clock, known_until
+        self._history = StepHistory(IndexedRuns(jobs))
+        self._dependents = Dependents(jobs, ())
+        self._contracts: dict[tuple[str, str, str], Contract] = {}
+        self._changes, self._read, self._read_at, self._needs_scan = 1, 0, 0, False
+        self._changed: deque[Run] = deque()
+        self._due = TenantQueue()
+        self._scan: Iterator[str] = iter(())
+        self._failed = SetAside("the evidence of job", clock)
+        self._held: dict[str, int] = {}
+        self._times: list[tuple[int, str]] = []
+        self._sent: OrderedDict[str, Findings] = OrderedDict()
+        self._known = self._newest = self._resume_at = self._rest_at = self._count = self._errors = 0
+
+    def notice(self, changes: Sequence[Run]) -> None:
+        """Queue runs whose entries the index has just written. Thread-safe."""
+        named = self._dependents.named
+        if len(self._changed) > _MOST:
+            self._needs_scan = True
+        elif named:
+            self._changed += [one for one in changes if one.basis or (one.job.partition("/")[0], one.group) in named]
+        else:
+            self._changed += [one for one in changes if one.basis]
+        if not self._link.has_ticks:
+            self._newest = max([self._newest, *(int(one.time) for one in changes if one.time)])
+
+    def contracts_changed(self) -> None:
+        """Read the contracts again soon. Any thread may call this."""
+        self._changes += 1
+
+    def downstream(self, tenant: str, series: str) -> list[str]:
+        """Return the names of the contracts that depend on this series through an `after` term."""
+        return sorted(self._dependents.downstream.get((tenant, series), ()))
+
+    def step(self, is_caught_up: bool = True) -> int:
+        """Evaluate a batch of queued jobs, and return how many.
+
+        `is_caught_up` means that the job index has reached the end of the certified log.
+        """
+        self._follow_contracts()
+        changed = [self._changed[number] for number in range(min(len(self._changed), _AT_ONCE))]
+        self._due.extend([*(run.job for run in changed if run.basis), *self._dependents.of(changed)])
+        for _ in changed:  # Dequeue only after the queries, because they can fail.
+            self._changed.popleft()
+        self._follow_silent(changed)
+        self._follow_time(is_caught_up)
+        self._take_failures()
+        if self._clock.monotonic_ns() < self._resume_at:
+            return 0
+        if len(self._due) < _AT_ONCE // 5:
+            self._due.extend(islice(self._scan, _AT_ONCE // 5))
+        self._due.extend(self._failed.due())
+        return self._evaluate_due()
+
+    def figures(self) -> list[Figure]:
+        """The metrics of the sender."""
+        return [
+            Figure("finality_evidence_records_total", self._count),
+            Figure("finality_evidence_errors_total", self._errors),
+            Figure("finality_evidence_pending_jobs", len(self._due) + len(self._held)),
+        ]
+
+    def close(self) -> None:
+        """Release the connections."""
+        self._link.close()
+        if self._silent is not None:
+            self._silent.close()
+
+    def _evaluate_due(self) -> int:
+        end = self._clock.monotonic_ns() + STEP_BUDGET_NS
+        self._history = StepHistory(IndexedRuns(self._jobs))
+        count = 0
+        while self._due and count < _AT_ONCE and self._clock.monotonic_ns() < end:
+            key = self._due.peek()
+            with self._failed.guard(key):
+                self._evaluate(key)
+            self._due.advance()  # Dequeue only after the evaluation, because a query can fail.
+            count += 1
+        return count
+
+    def _follow_contracts(self) -> None:
+        changes, now = self._changes, self._clock.monotonic_ns()
+        if changes != self._read and now >= self._read_at:
+            contracts = {(one.tenant, one.name, one.version): one for one in self._link.contracts()}
+            self._read, self._read_at = changes, now + _READ_EVERY
+            if contracts.keys() != self._contracts.keys():  # Jobs of a new version may have been passed over.
+                self._contracts, self._dependents = contracts, Dependents(self._jobs, contracts.values())
+                self._needs_scan = True
+        if self._shares != (shares := SHARES.changes(self._registry.notes)):
+            self._shares = shares
+            self._needs_scan |= any(one.terms and one.terms.shared for one in self._contracts.values())
+        if self._needs_scan:
+            self._needs_scan, self._scan = False, self._recent(sorted({key[:2] for key in self._contracts}))
+
+    def _recent(self, contracts: list[tuple[str, str]]) -> Iterator[str]:
+        """Yield the keys of the contracts' recent jobs, starting with those that may still be waiting for evidence."""
+        try:
+            for limit, outcomes in ((_MOST, _UNDECIDED), (max(_LEAST, _RECENT // max(1, len(contracts))), ())):
+                for tenant, name in contracts:
+                    query = RunQuery(tenant, limit, contract=name, outcomes=outcomes, newest_first=True)
+                    yield from reversed(self._jobs.run_keys(query))
+        except Exception:
+            self._needs_scan = True
+            raise
+
+    def _follow_silent(self, changed: Sequence[Run]) -> None:
+        if self._silent is not None:
+            for run in changed:
+                if run.phase in ENDED:
+                    self._silent.forget(run.job)
+            self._due.extend(self._silent.step())
+
+    def _was_open(self, upstream: Run, dependant: Run) -> bool:
+        if self._silent is None or (row := self._jobs.job(upstream.job)) is None:
+            return False
+        return self._silent.was_open_after(upstream.job, row.partition, dependant.job, dependant.began)
+
+    def _follow_time(self, is_caught_up: bool) -> None:
+        now = self._clock.monotonic_ns()
+        if self._held:
+            self._rest_at = now + _REST
+        if now < self._rest_at:
+            log_time = self._link.log_time() - _MARGIN if self._link.has_ticks else self._newest
+            self._known = max(self._known, log_time) if is_caught_up and not self._changed else self._known
+        else:
+            self._link.rest()
+        while self._times and self._times[0][0] <= self._known:
+            time, key = heappop(self._times)
+            if self._held.get(key) == time:
+                del self._held[key]
+                self._due.extend([key])
+
+    def _take_failures(self) -> None:
+        if failures := self._link.failures():
+            self._errors += len(failures)
+            self._resume_at = self._clock.monotonic_ns() + _PAUSE
+            for key in failures:
+                self._sent.pop(key, None)
+            self._due.extend(failures)
+            text = (
+                f"cannot write evidence to the input topic ({next(iter(failures.values()))}); retrying. Check that the "
+                "validator has the permissions of 'finality setup plan'"
+            )
+            SERVICE_LOG.event("evidence_not_written", text, "warning")
+
+    def _evaluate(self, key: str) -> None:
+        row = self._jobs.job(key)
+        run = row.run if row is not None else None
+        contract = self._contracts.get((run.tenant, *run.contract)) if run is not None else None
+        if row is None or run is None or contract is None:
+            self._held.pop(key, None)
+            return
+        if key in self._sent and run.evidence is not None and run.evidence.number >= self._sent[key].number:
+            del self._sent[key]
+        known, permitted = self._known_until(contract, self._known), []
+        for item, term in contract.terms.shared.items() if contract.terms else ():
+            if term.tenant and contract.tenant in self._registry.shared_with(term.tenant, term.series):
+                permitted.append(item)
+                known = min(known, self._known_until(_any_job_of(term.tenant, 0), self._known))
+        record, _, again = decide(
+            run, contract, self._history, known, self._sent.get(key), self._has_gap, permitted, self._was_open
+        )
+        if record is not None:
+            self._link.send(row.partition, record)
+            self._count += 1
+            self._sent[key] = Findings(record.basis, record.items, record.number)
+            if len(self._sent) > _MOST:  # The fold emits no entry for a job that it has evicted.
+                self._sent.popitem(last=False)
+        again = again and max(again, self._known + _SECOND)  # A collector can be behind log time.
+        if not again:
+            self._held.pop(key, None)
+        elif self._held.get(key) != again:
+            self._held[key] = again
+            heappush(self._times, (again, key))

@@ -1,0 +1,61 @@
+"""Decides when a make-up run, which replaces a scheduled run that never started, may start."""
+
+from __future__ import annotations
+
+from finality.core.event import ENDED, MAX_TIME, TRIGGER
+from finality.features.actions.still_needed_check import WAITING
+from finality.index.indexed_runs import IndexedRuns
+from finality.index.read_index import IndexReader
+from finality.index.runs import Run
+from finality.index.series_members import SILENCE, Member, is_placeholder_key
+
+__all__ = ["make_up_obstacle"]
+
+_MOST_RUNS = 100
+_GIVEN_UP = frozenset({"CLOSED", "STALE", "CASCADED"})  # A run with one of these marks is no longer expected to finish.
+
+
+def make_up_obstacle(jobs: IndexReader, missed: Run) -> str:
+    """Check whether a make-up run for the missed scheduled run `missed` may start.
+
+    Return "" if it may, `WAITING` if it must wait, or the reason to withdraw the request.
+    """
+    if not missed.group:
+        return ""
+    latest = IndexedRuns(jobs).member_runs(missed.tenant, missed.group, missed.member, (MAX_TIME, 0), _MOST_RUNS)
+    others = [run for run in latest if run.job != missed.job]
+    if success := next((run for run in others if _recovers(run, missed)), None):
+        return f"a later run has succeeded since, {success.job}"
+    return WAITING if _is_latest_open(others) or _is_queued_behind(missed, others) else ""
+
+
+def _recovers(run: Run, missed: Run) -> bool:
+    """Whether `run` makes up for the missed slot. A rerun or a backfill for an earlier slot does not."""
+    is_for_its_slot = is_placeholder_key(run.job) or run.reruns or run.labels.get(TRIGGER) == "backfill"
+    started = run.slot_ns if is_for_its_slot and run.slot else run.began
+    return run.outcome == "SATISFIED" and 0 < missed.slot_ns < started
+
+
+def _is_latest_open(newest_first: list[Run]) -> bool:
+    """Whether any active member of the series has a latest run that has not ended, or that is being rerun."""
+    started = [run for run in newest_first if not _is_empty_slot(run)]
+    latest: list[Run] = []
+    seen: set[Member] = set()
+    for run in started:
+        if run.began > started[0].began - SILENCE and not any(map(run.member.overlaps, seen)):
+            latest.append(run)
+        seen.add(run.member)
+    return any(run.is_repeating or (run.phase not in ENDED and _GIVEN_UP.isdisjoint(run.marks)) for run in latest)
+
+
+def _is_queued_behind(missed: Run, others: list[Run]) -> bool:
+    """Whether an older missed slot must be made up first.
+
+    That slot blocks `missed` until its make-up run has reported.
+    """
+    slots = (run for run in others if _is_empty_slot(run) and run.contract[0] == missed.contract[0])
+    return any(not run.outcome and (run.slot_ns, run.job) < (missed.slot_ns, missed.job) for run in slots)
+
+
+def _is_empty_slot(run: Run) -> bool:
+    return is_placeholder_key(run.job) and run.phase == "FAILED" and not run.start and not run.reruns

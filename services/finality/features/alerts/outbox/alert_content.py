@@ -1,0 +1,185 @@
+"""Chooses what a list or a notification says about the misses of an alert."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection
+from typing import NamedTuple
+
+from msgspec.structs import replace
+
+from finality.features.alerts.alert_state import (
+    KNOWN,
+    NAMED_SERIES,
+    WORST,
+    BrokenJob,
+    DeliveryState,
+    StoredAlert,
+    short_name,
+)
+from finality.features.alerts.notification import AlertNotification
+from finality.features.alerts.outbox.miss_records import Miss
+from finality.features.series.profile import Profile, combined, with_texts_of
+
+__all__ = ["describe_alert", "describe_news", "describe_present"]
+
+_RECOVERED = ("recovered", "repaired")
+
+
+class _Digest(NamedTuple):
+    root: BrokenJob
+    jobs: tuple[BrokenJob, ...]
+    series: tuple[str, ...]
+    is_incident: bool
+    lead: Profile  # that of the root
+    profiles: tuple[Profile, ...]  # those of `jobs`
+    is_root_ok: bool  # The root has recovered, but a run that followed from it has not.
+
+
+def describe_alert(alert: StoredAlert, misses: Collection[Miss]) -> None:
+    """Set an alert's display fields from its misses. Earlier releases rely on the same fields after a rollback."""
+    runs = _without_budgets(misses)
+    counted = [miss for miss in runs if _counts(miss)] or runs
+    digest = _digest(counted, runs, lambda miss: False)
+    alert.root = digest.root
+    alert.worst = digest.jobs
+    alert.is_root_ok = digest.is_root_ok
+    alert.profile = combined([miss.profile for miss in counted], digest.lead if _has_lead(alert) else None)
+    is_own = not _has_lead(alert) or with_texts_of(digest.lead, alert.profile) == alert.profile
+    alert.root_profile = None if is_own else replace(digest.lead, tags=())
+    alert.affected, alert.affected_count = digest.series[:NAMED_SERIES], len(digest.series)
+    if not alert.is_summary:
+        alert.jobs = {short_name(miss.run.job): miss.fingerprint for miss in counted[-KNOWN:]}
+        alert.more = sum(1 + miss.replaced for miss in counted) - len(alert.jobs)
+        alert.since = max(miss.missed for miss in runs)
+    alert.most = max(alert.most, alert.count)
+
+
+def describe_news(
+    news: AlertNotification, alert: StoredAlert, misses: Collection[Miss], name: str, message: DeliveryState
+) -> AlertNotification:
+    """Fill in a notification with the incident's root-cause run and the misses that concern the receiver `name`."""
+
+    def is_new(miss: Miss) -> bool:
+        return miss.receipts[name].is_waiting
+
+    return _described(news, alert, _covered(misses, name, message), name, message, is_new)
+
+
+def describe_present(
+    news: AlertNotification, alert: StoredAlert, misses: Collection[Miss], name: str
+) -> AlertNotification:
+    """Fill in the editable Slack message of an open alert with everything that is failing, whether new or not."""
+    return _described(news, alert, misses, name, alert.told[name], lambda miss: False)
+
+
+def _described(
+    news: AlertNotification,
+    alert: StoredAlert,
+    misses: Collection[Miss],
+    name: str,
+    message: DeliveryState,
+    is_new: Callable[[Miss], bool],
+) -> AlertNotification:
+    first_turn = 0 if alert.is_summary else message.turn - (not message.open)
+    own = [miss for miss in misses if name in miss.receipts and miss.receipts[name].reaches]
+    if not (own := [miss for miss in own if miss.turn >= first_turn or is_new(miss)]):
+        return news
+    runs = _without_budgets(own)
+    shown = [miss for miss in runs if not message.open or _counts(miss) or is_new(miss)] or runs
+    digest, has_news = _digest(shown, _without_budgets(misses), is_new), any(map(is_new, own))
+    profile = combined([miss.profile for miss in runs])
+    budgets = {miss.contract: miss.run.text for miss in own if miss.cause == "BUDGET"}
+    named_budgets = tuple(sorted(budgets))[:NAMED_SERIES]
+    is_reminder = message.open and message.reminders > 0 and not has_news
+    if message.labels:
+        contract, cause, series = message.labels
+        news = news._replace(contract=contract, cause=cause, series=series, part=alert.id)
+    return news._replace(
+        number=len(digest.series) if alert.is_summary else sum(1 + miss.replaced for miss in shown),
+        jobs=digest.jobs if (message.open or has_news) and alert.cause != "NOT_JUDGED" else (),
+        root=digest.root,
+        profiles=digest.profiles,
+        is_root_ok=digest.is_root_ok and message.open,
+        affected=digest.series[:NAMED_SERIES],
+        affected_count=len(digest.series),
+        budgets=named_budgets,
+        budget_figures=tuple(budgets[name] for name in named_budgets),
+        recovered=_recovered_series(runs, misses, digest.root),
+        is_held=is_reminder and all(miss.series and miss.why in _RECOVERED for miss in runs),
+        is_update=has_news and message.open and message.reminders > 0,
+        is_incident=digest.is_incident,
+        profile=with_texts_of(digest.lead, profile) if _has_lead(alert) else profile,
+        dismissal="" if message.open else max(runs, key=lambda miss: miss.ended).dismissal,
+    )
+
+
+def _has_lead(alert: StoredAlert) -> bool:
+    """Whether the alert's title is about one run. A summary or a notice shows only an owner that all its runs share."""
+    return not alert.is_summary and alert.cause != "NOT_JUDGED"
+
+
+def _recovered_series(own: list[Miss], everything: Collection[Miss], root: BrokenJob) -> tuple[str, ...]:
+    """Return the series whose latest miss has recovered, among those of the receiver's `own` misses and the root's."""
+    runs = [*own, *(miss for miss in _without_budgets(everything) if root.is_of(miss.series))]
+    latest = {miss.series: miss for miss in sorted(runs, key=lambda miss: miss.missed) if miss.series}
+    return tuple(name for name, miss in latest.items() if miss.why in _RECOVERED)
+
+
+def _covered(misses: Collection[Miss], name: str, message: DeliveryState) -> Collection[Miss]:
+    """Return the misses that a message covers. A retry omits those that joined after its first attempt.
+
+    A later update reports them.
+    """
+    own = [miss for miss in misses if name in miss.receipts and miss.receipts[name].reaches]
+    later = {miss.key for miss in own if miss.receipts[name].is_waiting and miss.sequence > message.covers}
+    return [miss for miss in misses if miss.key not in later] if len(later) < len(own) else misses
+
+
+def _without_budgets(misses: Collection[Miss]) -> list[Miss]:
+    return [miss for miss in misses if miss.cause != "BUDGET"] or list(misses)
+
+
+def _counts(miss: Miss) -> bool:
+    return not miss.why or (not miss.series and miss.why == "recovered")
+
+
+def _digest(shown: list[Miss], everything: list[Miss], is_new: Callable[[Miss], bool]) -> _Digest:
+    """Select the runs that an alert shows, and its root-cause run.
+
+    Unsent and failing runs come first, each after its root. Every series appears before a second run of any series.
+    """
+
+    def order(miss: Miss) -> tuple[int, ...]:
+        worst = (0, -miss.missed) if miss.series else (-miss.run.lacks, miss.missed)
+        return not is_new(miss), bool(miss.why), roots[miss.incident] is not miss, *worst
+
+    roots = _roots(everything)
+    ordered, leading = sorted(shown, key=order), dict[object, Miss]()
+    for miss in ordered:
+        leading.setdefault(miss.owner, miss)
+    chosen = [*list(leading.values())[:WORST], *ordered[:WORST]]
+    named = list({one.key: one for miss in chosen for one in (roots[miss.incident], miss)}.values())[:WORST]
+    root = roots[ordered[0].incident]
+    series = dict.fromkeys(miss.series for miss in ordered if miss.series)
+    is_incident = any(miss.upstream or roots[miss.incident].series != miss.series for miss in shown)
+    lead = root.upstream_profile if root.upstream else root.profile
+    is_root_ok = not ordered[0].why and _has_recovered(root, everything)
+    jobs = tuple(miss.run for miss in named)
+    profiles = tuple(miss.profile for miss in named)
+    return _Digest(root.upstream or root.run, jobs, tuple(series), is_incident, lead, profiles, is_root_ok)
+
+
+def _has_recovered(root: Miss, everything: list[Miss]) -> bool:
+    if root.upstream or not root.series or root.why not in _RECOVERED:
+        return False
+    return all(miss.why for miss in everything if miss.series == root.series)
+
+
+def _roots(misses: list[Miss]) -> dict[str, Miss]:
+    """Map each incident to its root: the earliest miss that was not caused by an upstream run or a child run."""
+    parents = {miss.parent for miss in misses}
+
+    def order(miss: Miss) -> tuple[int, ...]:
+        return bool(miss.upstream), miss.is_skipped, miss.run.job in parents, miss.missed
+
+    return {miss.incident: miss for miss in sorted(misses, key=order, reverse=True)}

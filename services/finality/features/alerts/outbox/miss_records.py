@@ -1,0 +1,165 @@
+"""The stored record of a miss with its receipts, and an operator's request to close an alert."""
+
+from __future__ import annotations
+
+from hashlib import sha256
+from typing import Literal
+
+import msgspec
+
+from finality.core.note_collections import Collection, Expiry, after_days
+from finality.features.alerts.alert_state import BrokenJob, described, fingerprint
+from finality.features.alerts.problem import ENDINGS, Problem
+from finality.features.series.profile import NO_PROFILE, Profile
+from finality.site.audit.stored_changes import audited_as
+
+__all__ = ["CLOSINGS", "MAX_MISSES", "MISSES", "RETENTION_MS", "Closing", "Miss", "Receipt", "miss_of"]
+
+RETENTION_MS = 7 * 86_400_000
+_OPEN_RETENTION_MS = 90 * 86_400_000  # A silent run is closed after 30 days, unless `memory` is longer.
+MAX_MISSES = 10_000  # Beyond this many records in a tenant, a miss replaces an earlier one of its series.
+
+
+class Receipt(msgspec.Struct, frozen=True, omit_defaults=True):
+    """The state of a miss for one receiver. `detail` is an alert's ID, a silence's ID, or the reason for a failure.
+
+    A `merged` receipt without a time belongs to an alert that the receiver knows, and waits for its next update.
+    """
+
+    state: Literal["pending", "sent", "merged", "silenced", "below_threshold", "failed"]
+    at: int = 0
+    detail: str = ""
+
+    @property
+    def is_waiting(self) -> bool:
+        """Whether a message still has to mention the miss."""
+        return self.state == "pending" or (self.state == "merged" and not self.at)
+
+    @property
+    def reaches(self) -> bool:
+        """Whether the receiver has been or will be notified of the miss."""
+        return self.state in ("pending", "sent", "merged")
+
+
+class Miss(msgspec.Struct, omit_defaults=True):
+    """The stored record of a run that missed its contract, with its notification state for each receiver.
+
+    The same record is used for an error budget mentioned in an incident, and for a scheduled run that an outage left
+    not judged.
+    """
+
+    tenant: str
+    contract: str
+    cause: str
+    run: BrokenJob
+    missed: int  # A run that starts after this time can be its recovery.
+    started: int = 0
+    slot: int = 0
+    series: str = ""
+    member: str = ""
+    route: tuple[str, ...] = ()
+    by_series: bool = False
+    is_recurring: bool = False
+    remind: int = 0
+    fingerprint: int = 0
+    entry: int = 0  # The position of the job's last processed entry, as in `Mark.number`.
+    earlier_cause: str = ""  # Its cause before a later entry changed that.
+    below: int = 0  # The `failureThreshold` that it did not reach.
+
+    parent: str = ""
+    links: tuple[str, ...] = ()  # Misses that share a link, such as an upstream run's key, are one incident.
+    upstream: BrokenJob | None = None  # The farthest upstream run that has missed or not finished.
+    upstream_profile: Profile = NO_PROFILE
+    is_explained: bool = False  # That run has missed too, or may still miss.
+    is_attempt: bool = False  # It is the late report of a missed slot, or a rerun whose ending may have been lost.
+    rerun: str = ""  # The latest job that an action request started for it.
+    is_skipped: bool = False
+    is_open: bool = False  # Its run, or a further attempt of it, has no outcome yet.
+    is_provisional: bool = False  # Its outcome is certain but waits for an action, so `missed` may be too late.
+    has_dependants: bool = False
+    waited: int = 0  # The ms that it has already spent in batching. Its opening waits that much less.
+    profile: Profile = NO_PROFILE
+    dismissal: str = ""  # The excuse, pause, retirement or removal that has closed it.
+
+    # The outbox sets the remaining fields.
+    key: str = ""
+    incident: str = ""
+    alert: str = ""  # The storage key of its alert, and that alert's turn.
+    turn: int = 0
+    carrier: str = ""  # The key of the alert or summary that delivers it.
+    joined: int = 0
+    sequence: int = 0  # A message covers all misses up to one such number.
+    replaced: int = 0  # The number of failing runs whose records it has replaced.
+    why: Literal["", "recovered", "repaired", "aged", "closed"] = ""  # "repaired": the same job succeeded after all.
+    ended: int = 0
+    is_settling: bool = False  # It was overdue and now waits for its outcome, so it cannot recover yet.
+    is_key_reused: bool = False  # A later run has its key. It is kept because it decides how its alert ends.
+    attempts: int = 0  # How many attempts the job had when it was repaired.
+    receipts: dict[str, Receipt] = {}
+    unmatched: str = ""  # Why no receiver wanted it.
+
+    @property
+    def subject(self) -> str:
+        """The miss's unique subject: its job key, prefixed with the cause for a budget or a notice."""
+        if self.is_key_reused:
+            return f"earlier {self.key}"
+        return self.run.job if self.cause in ENDINGS else f"{self.cause} {self.run.job}"
+
+    @property
+    def kept_until(self) -> int:
+        """When the record expires, or 0 while the miss is failing.
+
+        It is kept longer if its run still awaits an outcome.
+        """
+        awaits_outcome = self.is_open or self.is_provisional
+        return self.ended and self.ended + (_OPEN_RETENTION_MS if awaits_outcome else RETENTION_MS)
+
+    @property
+    def scope(self) -> tuple[str, str, str]:
+        """The group of runs whose success can recover the miss: its tenant and series, or else its tenant and
+        contract.
+        """
+        return self.tenant, self.series, "" if self.series else self.contract
+
+    @property
+    def owner(self) -> tuple[object, ...]:
+        """A grouping key that is equal for all misses of one recurring job that have the same receivers."""
+        return self.tenant, self.contract, self.series, self.member, self.route, self.cause in ENDINGS or self.cause
+
+
+def miss_of(problem: Problem) -> Miss:
+    """Build the record of a miss from a problem, without links to other misses."""
+    miss = Miss(problem.tenant, problem.contract, problem.cause, described(problem), problem.since // 10**6)
+    miss.series, miss.member, miss.route = problem.series, problem.member, problem.receivers
+    miss.by_series, miss.remind, miss.fingerprint = problem.by_series, problem.remind_ms, fingerprint(problem)
+    miss.profile = problem.profile
+    miss.slot = problem.slot
+    miss.key = sha256(f"{miss.subject} {miss.fingerprint}".encode()).hexdigest()[:24]
+    return miss
+
+
+class Closing(msgspec.Struct, frozen=True):
+    """A request to close an alert. `opened` is when the alert opened, so the request does not apply if it reopens."""
+
+    tenant: str
+    opened: int
+    comment: str = ""
+
+
+MISSES = Collection(
+    "alert-miss",
+    Miss,
+    key="HASH",
+    about="A miss, and its state for each receiver",
+    expiry=Expiry(
+        "While it is failing, then for 7 days, or 90 days if its run is open", lambda miss, _: miss.kept_until * 10**6
+    ),
+)
+CLOSINGS = Collection(
+    "alert-closing",
+    Closing,
+    key="ALERT",
+    about="An operator's request to close a job alert",
+    expiry=after_days(30),
+    audit=audited_as("alert-closing", lambda ident, one: (one.tenant, ident, msgspec.to_builtins(one))),
+)

@@ -1,0 +1,523 @@
+"""The state machine that turns misses, conditions, silences, time and delivery results into alerts and receipts.
+
+Every input may be repeated without effect, because the log is read again after a restart. An input only flags the
+alerts that it concerns, and `advance` brings those up to date.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Callable, Collection, Iterable, Mapping
+from contextlib import AbstractContextManager, nullcontext
+from typing import Literal
+
+from msgspec.structs import replace
+
+from finality.features.alerts.alert_state import StoredAlert, alert_id, ident_of, short_name
+from finality.features.alerts.checkpoints import Mark
+from finality.features.alerts.outbox import grouping
+from finality.features.alerts.outbox.alert_content import describe_alert
+from finality.features.alerts.outbox.burst_summaries import Bursts, drop_ended_members
+from finality.features.alerts.outbox.merge_budget_alerts import merge_budget, stands_for_others
+from finality.features.alerts.outbox.miss_records import MAX_MISSES, Closing, Miss, Receipt
+from finality.features.alerts.outbox.miss_table import MissTable
+from finality.features.alerts.outbox.next_message import GATHER_MS, GIVEN_UP_MS, Backlog
+from finality.features.alerts.outbox.receipts import Receiver, backlog_of, receipts_of, why_unmatched
+from finality.features.alerts.outbox.team_destinations import NO_CHOICES, TeamChoices
+from finality.features.alerts.outbox.tenant_limits import OpenAlerts, limit_series, redundant_record
+from finality.features.alerts.problem import ENDINGS, Problem
+from finality.features.alerts.receiver_matching import mismatch
+from finality.features.alerts.silences import Silence, silence_of_alert, silence_over
+from finality.features.series.destinations import is_destination
+from finality.features.series.profile import Profile
+
+__all__ = ["Outbox"]
+
+_SWEEP_MS = 3_600_000
+_MAX_LINKS = 8
+_RETRY_MS = 5_000
+_MANY = 200  # An alert with more misses is brought up to date less often, so that a storm takes linear time.
+_CONTRACT_CONDITIONS = ("BUDGET", "PROBE", "AT_RISK")  # They are checked only while the contract is applied.
+_Why = Literal["recovered", "repaired", "aged", "closed"]
+
+
+class Outbox:
+    """The alert state machine.
+
+    `changed` has the keys of the alerts that must be stored, and `backlogs` what each receiver has not been sent yet.
+    `refreshed` collects the keys of the open alerts that were brought up to date, until the caller clears it.
+    """
+
+    def __init__(
+        self,
+        quiet: int,
+        receivers: list[Receiver],
+        alerts: Mapping[str, StoredAlert],
+        misses: Iterable[Miss],
+        now: int,
+        choices: TeamChoices = NO_CHOICES,
+    ) -> None:
+        self.choices = choices
+        self.alerts = {ident: alert.copy() for ident, alert in alerts.items()}
+        self.misses, self.changed = MissTable(), set[str]()
+        self.refreshed: set[str] = set()
+        self.backlogs: dict[str, dict[str, Backlog]] = {}
+        self.kept_ms = max(quiet, GIVEN_UP_MS)
+        self._quiet, self._receivers, self._bursts = quiet, receivers, Bursts()
+        self._silences: Mapping[str, Silence] = {}
+        self._closings: Mapping[str, Closing] = {}
+        self._due = dict.fromkeys(alerts, 0)
+        self._not_before: dict[str, int] = {}
+        self._open = OpenAlerts(self.alerts)
+        self._held: set[str] = set()
+        self._started = now
+        self._sequence, self._sweep_at = 0, now + _SWEEP_MS
+        for miss in sorted(misses, key=lambda miss: miss.sequence):
+            self.misses.add(replace(miss, receipts=dict(miss.receipts)))
+            self._sequence = miss.sequence
+        self.misses.changed.clear()
+        self._repair(now)
+
+    def add(self, miss: Miss, now: int, is_repeat: bool = False) -> None:
+        """Record a miss, or a later entry about one. `is_repeat` says that the entry only adds evidence."""
+        known = self.misses.latest("subject", miss.subject)
+        if known is not None and not _has_failed_again(known, miss):
+            self._revise(known, miss, now)
+            return
+        earlier, name = self.alerts.get(grouping.own_alert(miss)), short_name(miss.run.job)
+        sent = earlier.gone.get(name) if known is None and earlier is not None else None
+        if sent is not None and (is_repeat or sent == miss.fingerprint):  # Its alert has outlived its record.
+            return
+        first = Receipt("below_threshold" if miss.below else "pending")
+        miss.receipts = {receiver.name: first for receiver in self._receivers if receiver.wants(miss)}
+        miss.receipts |= dict.fromkeys(sorted(self.choices.of_miss(miss)), first)
+        miss.unmatched = "" if miss.receipts else why_unmatched(miss, self._receivers)
+        miss.why = "aged" if miss.below else miss.why
+        miss.ended = now if miss.why else 0
+        if not silence_over(self._silences, miss.tenant, miss.contract, now, miss.series, (), miss.profile):
+            limit_series(miss, self.misses)
+        if (replaced := known or redundant_record(miss, self.misses, self.alerts, MAX_MISSES)) is not None:
+            miss.key, miss.replaced = replaced.key, 0 if replaced.why else replaced.replaced + 1
+            self._touch(replaced)
+        if heard := grouping.already_heard(miss, self.misses, self.alerts):
+            miss.receipts, miss.why, miss.ended = heard, miss.why or "aged", now
+        elif not miss.below:
+            self._place(miss, now)
+        self.misses.add(miss)
+
+    def adopt(self, ident: str, found: Collection[Miss], now: int) -> None:
+        """Attach miss records to an open alert stored by an earlier release, without notifying its receivers again."""
+        alert = self.alerts[ident]
+        key = alert.summary if alert.summary in self.alerts else ident
+        carrier = self.alerts[key]
+        alert.has_misses = carrier.has_misses = True
+        sent = {name: told.at for name, told in carrier.told.items() if told.open and told.how == "taken"}
+        listed = [
+            Miss(alert.tenant, alert.contract, alert.cause, job, job.since, series=job.series) for job in alert.worst
+        ]
+        for miss in found or listed:
+            known = self.misses.latest("subject", miss.subject)
+            miss.key = miss.incident = known.key if known else miss.key or short_name(miss.subject)
+            miss.route, miss.by_series, miss.ended = alert.receivers, bool(alert.series), now if miss.why else 0
+            miss.alert, miss.turn, miss.carrier, miss.joined = ident, alert.turn, key, alert.broke
+            miss.receipts = {one.name: Receipt("pending") for one in self._receivers if one.wants(miss)}
+            miss.receipts |= {name: Receipt("sent", at, carrier.id) for name, at in sent.items()}
+            self.misses.add(miss)
+        self.delivered([ident, key])
+
+    def unadopted(self) -> list[str]:
+        """Return the keys of the open alerts that an earlier release stored without records of their misses."""
+        return [ident for ident, alert in self.alerts.items() if _is_unadopted(alert)]
+
+    def succeeded(
+        self, scope: tuple[str, str, str], member: str, started: int, now: int, answers: Callable[[Miss], bool] = bool
+    ) -> None:
+        """Recover earlier misses, because a run has met its contract.
+
+        `scope` is as in `Miss`, and `answers` selects the misses that the run can recover.
+        """
+        failing = (miss for miss in self.misses.find("failing", scope) if not miss.is_settling and answers(miss))
+        earlier = [miss for miss in failing if miss.missed <= started and grouping.overlaps(member, miss.member)]
+        self.end(earlier, "recovered", now)
+
+    def settling(self, job: str, entry: int) -> None:
+        """Mark a job's miss as awaiting an outcome, because the open job has ended or is being rerun."""
+        if (miss := self.misses.latest("subject", job)) is not None and not miss.why and entry > miss.entry:
+            with self.misses.editing(miss):
+                miss.is_settling = True
+
+    def link(self, job: str, other: str) -> None:
+        """Link another job to this job's miss, so that a miss of the other joins the same incident."""
+        if (miss := self.misses.latest("subject", job)) is not None and other not in miss.links:
+            with self.misses.editing(miss):
+                miss.links = (other, *miss.links[-_MAX_LINKS:])
+
+    def repaired(self, job: str, entry: int, now: int, attempts: int | None = None) -> None:
+        """End a job's miss, because the job itself is no longer a miss."""
+        if (miss := self.misses.latest("subject", job)) is not None and not 0 < entry <= miss.entry:
+            miss.entry, miss.attempts = entry or miss.entry, attempts or miss.attempts
+            self.end([miss], "repaired", now)
+
+    def end(self, misses: Collection[Miss], why: _Why, now: int) -> None:
+        """End these misses, so that they no longer keep their alerts open."""
+        for miss in misses:
+            with self.misses.editing(miss):
+                miss.why, miss.ended = why, miss.ended or now
+            self._touch(miss)
+        if misses:
+            self._due |= dict.fromkeys(self._held, 0)
+            self._held.clear()
+
+    def release_key(self, miss: Miss) -> None:
+        """Let a new run use the key of this ended miss. An open alert keeps the miss, which decides how it ends."""
+        if grouping.has_open_alert(self.alerts, miss):
+            with self.misses.editing(miss):
+                miss.is_key_reused = True
+        else:
+            self.misses.remove(miss)
+
+    def withdraw(self, miss: Miss, now: int) -> None:
+        """Withdraw a notice, such as NOT_JUDGED, that is no longer true.
+
+        Receivers that have not got it yet never will.
+        """
+        miss.receipts = {name: receipt for name, receipt in miss.receipts.items() if not receipt.is_waiting}
+        self.end([miss], "repaired", now)
+
+    def close_contracts(self, until: Mapping[tuple[str, str], int], reason: str, now: int) -> None:
+        """Close contracts' misses and their BUDGET, PROBE and AT_RISK alerts.
+
+        `until` maps each (tenant, contract) to a cutoff time. Problems that appeared later stay open.
+        """
+        for miss in [miss for miss in self.misses.all.values() if not miss.why and miss.cause in ENDINGS]:
+            if miss.joined <= until.get((miss.tenant, miss.contract), -1):
+                miss.dismissal = reason
+                self.end([miss], "closed", now)
+        for ident, alert in self.alerts.items():
+            is_watched = alert.is_open and alert.cause in _CONTRACT_CONDITIONS
+            if is_watched and alert.opened <= until.get((alert.tenant, alert.contract), -1):
+                alert.end(now, "closed", reason)
+                self.delivered([ident])
+
+    def close_budget(self, job: str, reason: str, now: int) -> None:
+        """Close the error budget alert that was raised for `job`, because all misses that burn the budget are
+        dismissed.
+        """
+        for ident, alert in self.alerts.items():
+            is_own = alert.is_open and alert.cause == "BUDGET" and alert.jobs.keys() == {short_name(job)}
+            if is_own and not alert.has_misses and not stands_for_others(alert, self.alerts):
+                alert.end(now, "closed", reason)
+                self.delivered([ident])
+
+    def reassign(self, miss: Miss, profile: Profile, route: tuple[str, ...]) -> None:
+        """Update a miss's profile and route after its series' settings have changed, which may select other
+        receivers.
+        """
+        if (profile, route) != (miss.profile, miss.route):
+            with self.misses.editing(miss):
+                miss.profile, miss.route = profile, route
+            self._touch(miss)
+
+    def raise_condition(self, problem: Problem, now: int) -> None:
+        """Add a job to the alert on an ongoing condition, such as DRIFT. It stays there until `clear_conditions`."""
+        names, series = (problem.tenant, problem.contract, problem.cause), problem.series if problem.by_series else ""
+        ident, shared = ident_of(*names, series, problem.receivers), ident_of(*names, "", problem.receivers)
+        is_shared = shared in self.alerts and short_name(problem.job) in self.alerts[shared].jobs
+        if is_shared or not self._open.has_room(problem.tenant, ident):
+            ident, series = shared, ""
+        alert = self.alerts.get(ident) or StoredAlert(*names, series=series, receivers=problem.receivers)
+        was_open = alert.is_open
+        if alert.add(problem, now, self._quiet):
+            self.alerts[ident] = alert
+            self._open.update(ident, alert)
+            self.delivered([ident])
+            if series and not was_open:
+                self._bursts.opened(ident, alert)
+
+    def clear_conditions(self, cause: str, clear: Callable[[StoredAlert], bool]) -> None:
+        """Call `clear` on each open alert on the condition `cause`. It returns True if it changed the alert."""
+        found = ((ident, one) for ident, one in self.alerts.items() if one.cause == cause and not one.is_summary)
+        self.delivered([ident for ident, alert in found if alert.is_open and not alert.has_misses and clear(alert)])
+
+    def delivered(self, idents: Collection[str]) -> None:
+        """Mark these alerts as changed, usually by a receiver's response."""
+        self.changed.update(idents)
+        self._due |= dict.fromkeys(idents, 0)
+
+    def configure(
+        self, receivers: list[Receiver], silences: Mapping[str, Silence], closings: Mapping[str, Closing]
+    ) -> None:
+        """Set the receivers, the active silences and the requests to close alerts.
+
+        Any change re-evaluates all alerts.
+        """
+        if (receivers, silences, closings) != (self._receivers, self._silences, self._closings):
+            self._receivers, self._silences, self._closings = receivers, silences, closings
+            self._due = dict.fromkeys(self.alerts, 0)
+
+    def choose(self, choices: TeamChoices) -> None:
+        """Set the destinations that teams have chosen. A change re-evaluates all alerts."""
+        if choices != self.choices:
+            self._due = dict.fromkeys(self.alerts, 0)
+        self.choices = choices
+
+    def destinations_of(self, ident: str) -> set[str]:
+        """Return the destinations that are chosen for an alert at present."""
+        if not self.alerts[ident].has_misses:
+            return self.choices.of_condition(self.alerts[ident])
+        return {name for miss in self.misses.find("carrier", ident) for name in self.choices.of_miss(miss)}
+
+    def has_recovered_for(self, ident: str, name: str) -> bool:
+        """Whether all jobs of an open alert that concern this receiver have recovered."""
+        alert = self.alerts[ident]
+        if not alert.has_misses:
+            return not alert.count
+        misses = (
+            self.misses.find("carrier", ident) if alert.is_summary else self.misses.find("alert", (ident, alert.turn))
+        )
+        own = [
+            miss for miss in misses if miss.cause != "BUDGET" and name in miss.receipts and miss.receipts[name].reaches
+        ]
+        return bool(own) and all(miss.series and miss.why in ("recovered", "repaired") for miss in own)
+
+    def is_silenced(self, alert: StoredAlert, now: int) -> bool:
+        """Whether a silence covers this alert on a condition or, for a budget alert, the incident that it
+        belongs to.
+        """
+        return bool(silence_of_alert(self._silences, alert, now, (alert.id, alert.incident or alert.id)))
+
+    def advance(self, now: int, guard: Callable[[str], AbstractContextManager[object]] = nullcontext) -> None:
+        """Re-evaluate the alerts that have changed or are due.
+
+        Each alert is processed inside `guard(title)`, which may catch its errors so that the other alerts continue.
+        """
+        for key, members in self._bursts.absorb(self.alerts, now, lambda ident: self._audience(ident, now)).items():
+            for miss in [miss for ident in members for miss in self.misses.find("carrier", ident)]:
+                if not miss.why or any(receipt.is_waiting for receipt in miss.receipts.values()):
+                    with self.misses.editing(miss):
+                        miss.carrier = key
+                        self._renumber(miss, now)
+            self.delivered(members)
+            self._wake(key)
+        if now >= self._sweep_at:
+            self._sweep(now)
+        for _ in range(3):  # An alert can affect its summary, and a summary its members.
+            if not (due := [ident for ident, at in self._due.items() if at <= now]):
+                break
+            for ident in sorted(
+                due, key=lambda ident: (not self.alerts[ident].has_misses, self.alerts[ident].is_summary)
+            ):
+                self._due[ident] = now + _RETRY_MS
+                with guard(self.alerts[ident].title):
+                    self._refresh(ident, now)
+
+    def _repair(self, now: int) -> None:
+        """Repair inconsistent stored state.
+
+        A crash can store a miss without its alert, and an earlier release can end an alert without ending its misses.
+        """
+        turns = {ident: alert.turn for ident, alert in self.alerts.items()}
+        for miss in [miss for miss in self.misses.all.values() if miss.alert]:
+            turn = turns.get(miss.alert, 0)
+            if turn > miss.turn and not miss.why:
+                self.end([miss], "aged", now)
+            is_lost = turn < miss.turn or miss.carrier not in turns
+            if is_lost and (not miss.why or any(receipt.is_waiting for receipt in miss.receipts.values())):
+                with self.misses.editing(miss):
+                    self._place(miss, now)
+
+    def _place(self, miss: Miss, now: int) -> None:
+        ident, miss.incident = grouping.alert_for(miss, self.misses, self.alerts)
+        series = miss.series if miss.by_series else ""
+        if series and ident == grouping.own_alert(miss) and not self._open.has_room(miss.tenant, ident):
+            ident, series = ident_of(miss.tenant, miss.contract, miss.cause, "", miss.route), ""
+        new = StoredAlert(miss.tenant, miss.contract, miss.cause, series=series, receivers=miss.route)
+        alert = self.alerts.setdefault(ident, new)
+        if _is_unadopted(alert):
+            self.adopt(ident, (), now)
+        if not alert.is_open:
+            alert.open(alert_id(alert, miss.run.job, miss.fingerprint), now, self._quiet)
+            alert.has_misses, alert.remind = True, 0
+            self._open.update(ident, alert)
+            self.delivered([ident])
+            if miss.series and miss.cause in ENDINGS:
+                self._bursts.opened(ident, alert)
+        if miss.cause != "BUDGET":  # A budget is no new failure, so it must not prolong the wait against flapping.
+            alert.broke = now
+        alert.remind = min(filter(None, (alert.remind, miss.remind)), default=0)
+        miss.alert, miss.turn, miss.carrier = (
+            ident,
+            alert.turn,
+            alert.summary if alert.summary in self.alerts else ident,
+        )
+        is_waiting = any(receipt.is_waiting for receipt in miss.receipts.values())
+        miss.joined = (is_waiting and miss.joined) or now
+        self._renumber(miss, now)
+        self._touch(miss)
+
+    def _revise(self, known: Miss, miss: Miss, now: int) -> None:
+        """Update a miss from a later entry. A run stays one miss in one alert, whatever its later entries contain."""
+        if miss.entry > known.entry:
+            was_settling = known.is_settling or known.is_provisional
+            with self.misses.editing(known):
+                known.run = miss.run
+                known.entry = miss.entry
+                known.missed = miss.missed if known.is_provisional else max(known.missed, miss.missed)
+                known.is_provisional = miss.is_provisional
+                known.links = tuple(dict.fromkeys((*miss.links, *known.links)))[:_MAX_LINKS]
+                known.upstream, known.profile = known.upstream or miss.upstream, miss.profile
+                known.rerun = miss.rerun
+                known.is_settling = False
+                known.is_open = miss.is_open
+                if miss.cause != known.cause:
+                    known.earlier_cause, known.cause = known.cause, miss.cause
+            if was_settling and miss.why and not known.why:
+                self.end([known], miss.why, now)
+            self._touch(known)
+
+    def _renumber(self, miss: Miss, now: int) -> None:
+        self._sequence = miss.sequence = max(self._sequence + 1, now * 1_000)
+
+    def _touch(self, miss: Miss) -> None:
+        self._wake(miss.alert)
+        self._wake(miss.carrier)
+
+    def _wake(self, ident: str) -> None:
+        if ident in self.alerts:
+            at = self._not_before.get(ident, 0)
+            self._due[ident] = min(at, self._due.get(ident, at))
+
+    def _audience(self, ident: str, now: int) -> tuple[str, ...]:
+        alert = self.alerts[ident]
+        if alert.has_misses:
+            receipts = (miss.receipts.items() for miss in self.misses.find("carrier", ident))
+            return tuple(sorted({name for items in receipts for name, one in items if one.is_waiting}))
+        about = alert.tenant, alert.contract, alert.cause, alert.receivers
+        names = [one.name for one in self._receivers if one.options and not mismatch(one.name, one.options, *about)]
+        return () if self.is_silenced(alert, now) else (*names, *sorted(self.destinations_of(ident)))
+
+    def _sweep(self, now: int) -> None:
+        self._sweep_at = now + _SWEEP_MS
+        for miss in [miss for miss in self.misses.all.values() if miss.why and now >= miss.kept_until]:
+            self.misses.remove(miss)
+            self._wake(miss.carrier)  # After a long stop, an update about it may still be planned.
+
+    def _refresh(self, ident: str, now: int) -> None:
+        alert = self.alerts[ident]
+        before, due = alert.copy(), None
+        if _is_unadopted(alert):
+            self.adopt(ident, (), now)
+        if alert.has_misses:
+            self._settle(ident, alert, now)
+        if alert.is_open:
+            due = self._follow(ident, alert, now)
+            self.refreshed.add(ident)
+        self._open.update(ident, alert)
+        if alert != before:
+            self.changed.add(ident)
+            self._wake(alert.summary)
+        if not alert.is_open:
+            due = alert.ended + (GIVEN_UP_MS if now - alert.ended < GIVEN_UP_MS else self.kept_ms)
+        del self._due[ident]
+        if not alert.is_open and now - alert.ended >= self.kept_ms:
+            for table in (self.alerts, self.backlogs, self._not_before):
+                table.pop(ident, None)
+            self.changed.discard(ident)
+        elif due is not None:
+            self._due[ident] = due
+
+    def _follow(self, ident: str, alert: StoredAlert, now: int) -> int | None:
+        """End an open alert if it is over.
+
+        Otherwise return when it must be checked again, or None if only an input matters.
+        """
+        if alert.is_summary:
+            drop_ended_members(ident, alert, self.alerts)
+        if not alert.has_misses:
+            return self._follow_condition(alert, now)
+        own = list(
+            self.misses.find("carrier", ident) if alert.is_summary else self.misses.find("alert", (ident, alert.turn))
+        )
+        self._not_before[ident] = now + len(own) // 4 if len(own) > _MANY else 0
+        leaving = [(at, miss) for miss in own if (at := grouping.leaves_at(miss, self._quiet)) is not None]
+        self.end([miss for at, miss in leaving if at <= now], "aged", now)
+        if own:
+            describe_alert(alert, own)
+        self._held.discard(ident)
+        if self._is_closed(alert) or self._is_closed(self.alerts.get(alert.summary)):
+            self.end([miss for miss in own if not miss.why], "closed", now)
+            alert.end(now, "closed")
+        elif alert.members or any(not miss.why for miss in own):
+            return min((at for at, _ in leaving if at > now), default=None)
+        elif grouping.is_held(alert, own, self.misses):
+            self._held.add(ident)
+        elif now < (at := grouping.ends_at(alert, own, self._quiet, self._started)):
+            return at
+        else:
+            alert.end(now, grouping.ending_of(own))
+        return None
+
+    def _is_closed(self, alert: StoredAlert | None) -> bool:
+        return alert is not None and alert.id in self._closings and self._closings[alert.id].opened == alert.opened
+
+    def _follow_condition(self, alert: StoredAlert, now: int) -> int | None:
+        is_new = alert.cause == "BUDGET" and not any(told.open for told in alert.told.values())
+        if is_new:
+            if miss := merge_budget(alert, self.alerts, self.misses, lambda ident: self._audience(ident, now)):
+                self.add(miss, now)
+            if now - alert.opened < GATHER_MS:  # The outbox may not have read its miss yet.
+                return min(now + GATHER_MS // 3, alert.opened + GATHER_MS)
+        if not alert.count and stands_for_others(alert, self.alerts):
+            return now + _RETRY_MS
+        return None if alert.look(now, self._quiet) or alert.count else alert.emptied + self._quiet
+
+    def _settle(self, ident: str, alert: StoredAlert, now: int) -> None:
+        misses, silenced = list(self.misses.find("carrier", ident)), {}
+        for miss in misses if self._silences else ():
+            ids = alert.id, self.alerts.get(miss.alert, alert).id
+            if silence := silence_over(self._silences, miss.tenant, miss.contract, now, miss.series, ids, miss.profile):
+                silenced[miss.key] = silence
+        audience = self._audience_of_misses(alert.tenant, misses)
+        changes = {one.name: receipts_of(alert, own, one, silenced, now, self._quiet) for one, own in audience}
+        for name, receipts in changes.items():
+            for key, receipt in receipts.items():
+                miss = self.misses.changed[key] = self.misses.all[key]
+                if receipt.is_waiting and not (name in miss.receipts and miss.receipts[name].is_waiting):
+                    miss.joined = now  # No earlier message has covered it.
+                    self._renumber(miss, now)
+                miss.receipts[name] = receipt
+        self.backlogs[ident] = {one.name: backlog_of(alert, own, one.name, silenced) for one, own in audience if own}
+
+    def _audience_of_misses(self, tenant: str, misses: list[Miss]) -> list[tuple[Receiver, list[Miss]]]:
+        """Return each receiver with the misses that may concern it. A destination has only a few of a large alert."""
+        concerned = defaultdict[str, list[Miss]](list)
+        for miss in misses:
+            for name in sorted(self.choices.of_miss(miss).union(miss.receipts)):
+                concerned[name].append(miss)
+        configured = {receiver.name for receiver in self._receivers}
+        audience = [(receiver, misses) for receiver in self._receivers]
+        for name, own in concerned.items():
+            if is_destination(name):
+                audience.append((self.choices.receiver(tenant, name, self._receivers), own))
+            elif name not in configured:
+                audience.append((Receiver(name, None), own))
+        return audience
+
+
+def _is_unadopted(alert: StoredAlert) -> bool:
+    return alert.is_open and alert.cause in ENDINGS and not alert.has_misses and not alert.is_summary
+
+
+def _has_failed_again(known: Miss, miss: Miss) -> bool:
+    """Whether an entry is a new failure of a job whose miss has ended.
+
+    After a failover, old entries reappear in a new epoch and must not count.
+    """
+    if not known.why or miss.cause not in ENDINGS or 0 < miss.entry <= known.entry:
+        return False
+    if not miss.entry:
+        return miss.missed > known.missed
+    if known.why != "repaired" and miss.rerun != known.rerun:  # A failed rerun leaves the same miss unrepaired.
+        return False
+    is_retry = known.why != "recovered" and (miss.run.attempts or 1) > max(known.attempts, known.run.attempts or 1)
+    return is_retry or (known.why == "repaired" and Mark(miss.entry).epoch == Mark(known.entry).epoch)

@@ -1,0 +1,56 @@
+"""Finds the destinations that teams have chosen for a miss or an alert."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from typing import NamedTuple
+
+from finality.features.alerts.alert_state import StoredAlert
+from finality.features.alerts.outbox.miss_records import Miss
+from finality.features.alerts.outbox.receipts import Receiver
+from finality.features.series.destinations import Choice, Subject, is_destination, receiver_for
+
+__all__ = ["NO_CHOICES", "TeamChoices"]
+
+
+class TeamChoices(NamedTuple):
+    """A snapshot of the destinations that teams have chosen for their series and contracts, by ID.
+
+    The choices are not copied into misses, so a change applies at once.
+    """
+
+    choices: Mapping[str, Choice]
+
+    def of_miss(self, miss: Miss) -> set[str]:
+        """Return the destinations of a miss.
+
+        A route contains destinations only if the outbox added them while deriving one record from another.
+        """
+        derived = set(filter(is_destination, miss.route))
+        return derived if miss.cause == "BUDGET" else derived | self._of(miss.tenant, miss.contract, [miss.series])
+
+    def of_condition(self, alert: StoredAlert) -> set[str]:
+        """Return the destinations of an alert that has no records of misses, such as DRIFT."""
+        if alert.is_summary:
+            return set(filter(is_destination, alert.receivers))
+        if alert.cause == "APPROVAL":
+            return set()
+        series = {alert.series, *alert.affected, *(job.series for job in alert.worst)}
+        return self._of(alert.tenant, alert.contract, series)
+
+    def receiver(self, tenant: str, destination: str, configured: Iterable[Receiver]) -> Receiver:
+        """Return a destination as a receiver. It has no options if the tenant may not use it."""
+        known = {one.name: one for one in configured}
+        options = {name: one.options for name, one in known.items() if one.options is not None}
+        through = known.get(receiver_for(options, tenant, destination), Receiver("", None))
+        return through._replace(name=destination, renewed=0, is_chosen=lambda miss: destination in self.of_miss(miss))
+
+    def _of(self, tenant: str, contract: str, series: Iterable[str]) -> set[str]:
+        if not self.choices:
+            return set()
+        subjects = [Subject(tenant, "contract", contract), *(Subject(tenant, "series", name) for name in series)]
+        found = filter(None, (self.choices.get(subject.ident) for subject in subjects))
+        return {destination for choice in found for destination in choice.destinations}
+
+
+NO_CHOICES = TeamChoices({})

@@ -1,0 +1,80 @@
+"""Applies excuses, pauses, retirements and new settings of series to the misses that are already in the outbox."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from finality.features.alerts.outbox.grouping import overlaps
+from finality.features.alerts.outbox.miss_records import Miss
+from finality.features.alerts.outbox.state_machine import Outbox
+from finality.features.alerts.problem import ENDINGS, Problem
+from finality.features.alerts.service import Alerting
+from finality.features.series.records import EXCUSES, SETTINGS, series_id
+from finality.index.read_index import IndexReader, Row
+from finality.runtime.failed_items import SetAside
+
+__all__ = ["ManagedMisses"]
+
+
+class ManagedMisses:
+    """Closes or reroutes unresolved misses in the alert outbox when excuses, pauses, retirements or series settings
+    change.
+
+    It also runs at startup, and persists no state of its own.
+    """
+
+    def __init__(
+        self, jobs: IndexReader, alerting: Alerting, problem: Callable[[str, Row], Problem], failed: SetAside
+    ) -> None:
+        self._jobs, self._alerting, self._problem, self._failed = jobs, alerting, problem, failed
+        self._registry = alerting.registry
+        self._outbox: Outbox | None = None
+        self._dismissals = self._settings = 0
+
+    def review_soon(self) -> None:
+        """Make the next step reapply all dismissals.
+
+        Reading an excused run may have added misses that its excuse closes.
+        """
+        self._dismissals = 0
+
+    def step(self) -> None:
+        """Close or reroute the unresolved misses if dismissals or series settings have changed, or the outbox was
+        reloaded.
+        """
+        dismissals, settings = self._registry.dismissals, SETTINGS.changes(self._registry.notes)
+        if not (dismissals or settings):
+            return
+        outbox = self._alerting.outbox
+        if outbox is not self._outbox or dismissals != self._dismissals:
+            self._dismiss(outbox)
+        if settings and (outbox is not self._outbox or settings != self._settings):
+            self._reassign(outbox)
+        self._outbox, self._dismissals, self._settings = outbox, dismissals, settings
+
+    def _dismiss(self, outbox: Outbox) -> None:
+        for miss in _failing(outbox):
+            run, began = miss.run, min(miss.started, miss.joined)
+            if text := self._registry.dismissal_of(run.job, miss.series, run.attempts, began, miss.missed):
+                self._close(outbox, miss, text)
+        for job, excuse in EXCUSES.all(self._registry.notes, self._registry.now()).items():
+            for miss in list(outbox.misses.find("failing", (excuse.tenant, excuse.series, ""))):
+                # Like a success, an excused run ends the earlier misses of its member.
+                if miss.run.job != job and miss.missed <= excuse.began and overlaps(excuse.member, miss.member):
+                    self._close(outbox, miss, excuse.text)
+
+    def _close(self, outbox: Outbox, miss: Miss, text: str) -> None:
+        miss.dismissal = text
+        outbox.end([miss], "closed", self._alerting.now())
+
+    def _reassign(self, outbox: Outbox) -> None:
+        for miss in _failing(outbox):
+            had_settings = SETTINGS.was_written(self._registry.notes, series_id(miss.tenant, miss.series))
+            if had_settings and (row := self._jobs.job(miss.run.job)):
+                with self._failed.guard(miss.run.job):
+                    problem = self._alerting.routed(self._problem(miss.cause, row))
+                    outbox.reassign(miss, problem.profile, problem.receivers)
+
+
+def _failing(outbox: Outbox) -> list[Miss]:
+    return [miss for miss in outbox.misses.all.values() if not miss.why and miss.cause in ENDINGS]

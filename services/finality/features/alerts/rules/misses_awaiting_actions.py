@@ -1,0 +1,46 @@
+"""Finds runs that will certainly miss because their pending actions start no rerun, so that they can alert at once."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+
+from msgspec.structs import replace
+
+from finality.core.contracts.contract import Contract
+from finality.core.event import ENDED
+from finality.features.actions.known_actions import KnownActions
+from finality.index.attempt_timers import waiting_runs
+from finality.index.earlier_attempt_results import pending_cause
+from finality.index.read_index import IndexReader, Row
+from finality.index.runs import Run
+from finality.index.tables import changed_ms
+from finality.index.waiting_reasons import with_pending_miss
+
+__all__ = ["certain_misses"]
+
+
+class _ProvisionalRow(Row):
+    """An open run's index row, presented as if it had its certain outcome. It ends no later than its latest entry."""
+
+    @property
+    def run(self) -> Run:
+        """The run with its pending outcome filled in."""
+        run = super().run
+        end = str(changed_ms(self.place) * 10**6) if run.phase in ENDED else ""
+        return replace(with_pending_miss(run), outcome=pending_cause(run), end=end)
+
+
+def certain_misses(
+    jobs: IndexReader, actions: KnownActions | None, contract_of: Callable[[Run], Contract | None]
+) -> Iterator[Row]:
+    """Yield the runs that wait only for actions that start no rerun, each with the outcome that it will get."""
+    if actions is None or all(one.rerun for own in actions.tenants.values() for one in own.values()):
+        return
+    for row in jobs.ask(waiting_runs):
+        run = row.run
+        contract = contract_of(run)
+        cause = pending_cause(run)
+        names = {one.action for one in contract.compensations if one.on == cause} if contract else set()
+        known = actions.tenants.get(contract.tenant, {}) if contract else {}
+        if run.action in names and all(name in known and not known[name].rerun for name in names):
+            yield _ProvisionalRow(*row)

@@ -1,0 +1,138 @@
+"""Queries the other runs of a series to judge a miss, for example whether it has already recovered.
+
+Partitions are read in any order, so later runs may have been processed before the miss.
+"""
+
+from __future__ import annotations
+
+from itertools import takewhile
+
+from finality.core.event import TRIGGER, UNSCHEDULED
+from finality.features.series.rename_detection import successor_of
+from finality.index.find_runs import RunQuery
+from finality.index.job_query import JobQuery
+from finality.index.read_index import IndexReader, Row
+from finality.index.runs import LATEST, Run
+from finality.index.series_members import Activity, is_placeholder_key
+from finality.index.tables import changed_ms
+
+__all__ = ["SeriesFacts", "arrival_bound", "can_recover", "recovery_time"]
+
+_MORE_RUNS = 100  # A lookup passes over this many runs that decide nothing.
+_SKEW_MS = 5_000
+_MAX_SUCCESSORS = 10  # When more series miss their slots at once, an outage is likelier than a new name.
+
+
+def arrival_bound(row: Row, run: Run, time_ns: int) -> int:
+    """Convert `time_ns` to ms, or return the run's arrival time if `time_ns` is later by more than the allowed clock
+    skew.
+
+    The time at which a run became overdue also counts as an arrival, because the index detects that without a new
+    entry.
+    """
+    arrived = max(changed_ms(row.place), run.time_ns // 10**6, run.overdue_ns // 10**6 if run.is_overdue else 0)
+    is_future = 0 < arrived < time_ns // 10**6 - _SKEW_MS
+    return (int(run.stored or 0) // 10**6 or arrived) if is_future else time_ns // 10**6
+
+
+def recovery_time(run: Run) -> int:
+    """Return the time before which a success recovers misses, in ns. A rerun of an old slot recovers no later one."""
+    return int((run.reruns and run.slot) or run.start or run.ended or 0)
+
+
+def can_recover(run: Run, slot: int) -> bool:
+    """Whether a run can recover the miss of `slot` (ms, or 0). A backfill for an earlier period cannot."""
+    return run.labels.get(TRIGGER) != "backfill" or not run.slot or run.slot_ns // 10**6 >= slot
+
+
+class SeriesFacts:
+    """Looks up the other runs of a series. Results are cached, so use one object for each batch of entries."""
+
+    def __init__(self, jobs: IndexReader) -> None:
+        self._jobs = jobs
+        self._answers: dict[RunQuery, list[tuple[Row, Run]]] = {}
+        self._successors: dict[tuple[str, str], str] = {}
+        self._latest: dict[tuple[str, str], Row | None] = {}
+
+    def latest(self, tenant: str, series: str) -> Row | None:
+        """The run of a series that has changed last."""
+        key = (tenant, series)
+        if key not in self._latest:
+            rows, _ = self._jobs.page(JobQuery(tenant=tenant, series=series), 1)
+            self._latest[key] = rows[0] if rows else None
+        return self._latest[key]
+
+    def has_recovered(self, tenant: str, subject: Run, missed: int) -> bool:
+        """Whether a run of `subject`'s series (or else its contract) has succeeded since the miss at
+        `missed`, in ms.
+        """
+        good = [
+            (row, run) for row, run in self._runs(_peers(tenant, subject, _MORE_RUNS)) if run.outcome == "SATISFIED"
+        ]
+        good = [(row, run) for row, run in good if can_recover(run, subject.slot_ns // 10**6)]
+        return any(
+            run.job == subject.job
+            or arrival_bound(row, run, recovery_time(run) if subject.group else run.ended or 0) > missed
+            for row, run in good
+        )
+
+    def missed_slot(self, tenant: str, subject: Run) -> str:
+        """The placeholder job of this run's slot, if the run was reported only after that slot had been missed."""
+        for _, run in self._runs(_peers(tenant, subject, _MORE_RUNS)) if subject.group else ():
+            if run.reason == "NEVER_BEGAN" and run.job != subject.job and run.slot:
+                is_within = run.slot_ns <= subject.began <= (run.ended or 0)
+                is_scheduled = subject.labels.get(TRIGGER) not in UNSCHEDULED
+                if run.slot == subject.slot or (is_within and is_scheduled and not subject.slot):
+                    return run.job
+        return ""
+
+    def late_run(self, tenant: str, subject: Run) -> str:
+        """Return the key of the run that came too late for the missed slot `subject`, or "".
+
+        That run can get its outcome first if the schedule check has been delayed.
+        """
+        runs = (
+            self._runs(_peers(tenant, subject, _MORE_RUNS)) if subject.group and subject.reason == "NEVER_BEGAN" else ()
+        )
+        return next((run.job for _, run in runs if run.slot == subject.slot and not is_placeholder_key(run.job)), "")
+
+    def successor(self, tenant: str, subject: Run) -> str:
+        """If `subject` is a missed slot, return the name of a new series that runs in place of its series, or ""."""
+        if subject.reason != "NEVER_BEGAN" or not subject.group:
+            return ""
+        key = (tenant, subject.group)
+        if key not in self._successors and len(self._successors) < _MAX_SUCCESSORS:
+            self._successors[key] = successor_of(self._jobs, *key)
+        return self._successors.get(key, "")
+
+    def is_recurring(self, tenant: str, series: str) -> bool:
+        """Whether a series has run on three different days."""
+
+        def latest_start(until: int) -> int:
+            runs = self._runs(RunQuery(tenant, 1, series, until=until, newest_first=True))
+            return min(runs[0][1].began, until) if runs else 0
+
+        return bool(series) and Activity.of(latest_start, LATEST).third_day > 0
+
+    def streak(self, tenant: str, subject: Run, needed: int) -> int:
+        """Return the length of the streak of consecutive misses that includes `subject`."""
+        query = _peers(tenant, subject, needed + _MORE_RUNS)
+        for one in (query, query._replace(until=subject.began)):
+            runs = [run for _, run in self._runs(one) if run.contract[0] == subject.contract[0]]
+            judged = [run for run in runs if run.miss or run.outcome == "SATISFIED"]
+            for at, run in enumerate(judged):
+                if run.job == subject.job:
+                    sides = judged[at + 1 :], judged[:at][::-1]
+                    return 1 + sum(len(list(takewhile(lambda run: run.miss, side))) for side in sides)
+        return needed  # The index is inconclusive, and an extra notification is better than a lost one.
+
+    def _runs(self, query: RunQuery) -> list[tuple[Row, Run]]:
+        if query not in self._answers:
+            self._answers[query] = [(row, row.run) for row in self._jobs.runs(query)]
+        return self._answers[query]
+
+
+def _peers(tenant: str, run: Run, limit: int) -> RunQuery:
+    if run.group:
+        return RunQuery(tenant, limit, run.group, newest_first=True, member=run.member, tie="place")
+    return RunQuery(tenant, limit, contract=run.contract[0], newest_first=True)

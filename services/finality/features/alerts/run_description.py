@@ -1,0 +1,151 @@
+"""Says what happened to a run in the dashboard's words, and makes users' text fit for a notification."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable
+from contextlib import suppress
+
+from finality.core.contracts.finish_time import finish_time
+from finality.core.contracts.format_durations import exact_duration
+from finality.core.contracts.quantity import parse_duration
+from finality.core.contracts.schedule_fields import FINISH_METRIC
+from finality.core.error_excerpt import end_with_error
+from finality.core.error_line import in_original_order, without_colours
+from finality.core.event import MAX_MESSAGE
+from finality.features.alerts.time_format import clock_time
+from finality.features.alerts.unmet_requirement_text import NO_ENDING, unmet_in_words
+from finality.index.runs import Run
+
+__all__ = [
+    "as_clause",
+    "excerpt",
+    "host_of",
+    "instance_of",
+    "join_clauses",
+    "one_line",
+    "state_of",
+    "unmet_of",
+    "what_happened",
+    "what_missed",
+]
+
+_MISSED = re.compile(r"no run (\w+) by \d{4}-\d\d-\d\d.(\d\d:\d\d)")
+_INTERVAL = re.compile(r"although one is expected at least every (\w+)\.")
+_STATES = {"failed": "failed", "expired": "timed out", "overdue": "is overdue", "unproven": "is unproven"}
+_PHASES = {"FAILED": "failed", "SKIPPED": "was skipped", "CANCELLED": "was cancelled"}
+_HOST_LABELS = ("host", "hostname", "node")
+
+
+def state_of(run: Run) -> str:
+    """Return the state that the dashboard shows. A failed run stays failed, not overdue, while its rerun is open."""
+    if run.standing_failure is None or run.state != "overdue":
+        return run.state
+    if run.reason == "NEVER_BEGAN":
+        return "missed"
+    return {"VIOLATED": "failed", "EXPIRED": "expired"}.get(run.miss, "unproven")
+
+
+def what_happened(run: Run) -> str:
+    """Return a verb phrase for what happened to a failed or missed run, such as "timed out"."""
+    if run.reason == "NEVER_BEGAN":
+        is_timed = run.slot and not _INTERVAL.search(run.message)
+        return f"missed its {clock_time(run.slot_ns, with_seconds=True)} slot" if is_timed else "missed its slot"
+    return _STATES[state_of(run)] if run.miss else _PHASES.get(run.phase, "failed")
+
+
+def what_missed(run: Run) -> str:
+    """Describe the run's most important unmet requirement, or return "" if the run has only reported a failure."""
+    if run.reason == "NEVER_BEGAN":
+        return _missed_slot(run)
+    if run.is_repeating and run.is_overdue and run.standing_failure is None:
+        return f"a further attempt had not ended by {clock_time(run.overdue_ns, with_seconds=True)}, its time limit"
+    expected = {item: run.expected.get(item, "") for item in run.delta}
+    actual = {item: run.actual.get(item, "unknown") for item in run.delta}
+    deadline_ns = _deadline_ns(run)
+    clause = next(iter(unmet_in_words(expected, actual, deadline_ns)), "")
+    if clause == NO_ENDING and deadline_ns and run.outcome == "EXPIRED":  # `finishBy` has no value before the end.
+        return f"had not ended by its {clock_time(deadline_ns, with_seconds=True)} deadline"
+    return clause
+
+
+def unmet_of(run: Run) -> list[str]:
+    """Describe each unmet requirement of a run. Return [] if it never started or its expected values are not loaded."""
+    if not (run.delta and run.due and run.expected) or run.reason == "NEVER_BEGAN":
+        return []
+    expected = {item: run.expected.get(item, "") for item in run.delta}
+    others = unmet_in_words(expected, run.actual)[1:]
+    return [clause for clause in (what_missed(run), *others) if clause]
+
+
+def host_of(run: Run) -> str:
+    """Return the host on which the run ran, or "" if its source does not report one."""
+    return next((run.labels[name] for name in _HOST_LABELS if run.labels.get(name)), "")
+
+
+def instance_of(run: Run) -> str:
+    """Format a run's instance and `splitBy` labels, leaving out the default instance and labels that repeat
+    its host.
+    """
+    member = run.member
+    labels = [f"{name}={value}" for name, value in member.labels if name not in _HOST_LABELS or value != host_of(run)]
+    return ", ".join([member.instance, *labels] if member.instance not in ("", "default") else labels)
+
+
+def _missed_slot(run: Run) -> str:
+    """Describe a missed slot.
+
+    The stored text has the time only to the minute, so the seconds come from the end time of the slot's placeholder.
+    """
+    found = _MISSED.match(run.word)
+    if found is None:
+        return "no run had started in time"
+    closed = int(run.end or 0)
+    by = clock_time(closed, with_seconds=True) if clock_time(closed).startswith(found[2]) else f"{found[2]} UTC"
+    clause = f"no run had {'started' if found[1] == 'began' else found[1]} by {by}"
+    if interval := _INTERVAL.search(run.message):
+        with suppress(ValueError):
+            return f"{clause}; the contract expects one every {exact_duration(parse_duration(interval[1]))}"
+    return clause
+
+
+def _deadline_ns(run: Run) -> int:
+    """When the run had to end, or 0 if a further attempt has made that uncertain."""
+    if run.standing_failure is not None:
+        return 0
+    with suppress(ValueError, KeyError):
+        if "deadline" not in run.delta:
+            return finish_time(run.metrics.get(FINISH_METRIC)) or 0
+        limit = parse_duration(run.expected["deadline"].removeprefix("<= "))
+        if run.reported_end_ns is not None:
+            return run.reported_end_ns - parse_duration(run.actual["deadline"]) + limit
+        begun = run.created_ns or run.start_ns
+        return begun + limit if begun and (run.attempts or 1) == 1 else 0
+    return 0
+
+
+def as_clause(text: str) -> str:
+    """Remove a sentence's full stop, so that a semicolon can follow it. An ellipsis stays."""
+    return text if text.endswith("..") else text.removesuffix(".")
+
+
+def join_clauses(texts: Iterable[str]) -> str:
+    """Join the texts that are not empty with semicolons."""
+    clauses = list(filter(None, texts))
+    return "; ".join([*map(as_clause, clauses[:-1]), *clauses[-1:]])
+
+
+def one_line(text: str, longest: int) -> str:
+    """Truncate a text to `longest` characters, and replace its control characters with spaces."""
+    short = text[:longest]
+    short = short if short.isprintable() else "".join(letter if letter.isprintable() else " " for letter in short)
+    return short if len(text) <= longest else short[:-1] + "…"
+
+
+def excerpt(message: str) -> str:
+    """Shorten a job's error message for an alert, keeping printable lines in their original order and the
+    error line.
+    """
+    lines = without_colours(in_original_order(message)).expandtabs(4).strip("\n").split("\n")
+    text = "\n".join(one_line(line.rstrip().rpartition("\r")[2], MAX_MESSAGE).rstrip() for line in lines).rstrip()
+    return end_with_error(text, MAX_MESSAGE)

@@ -1,0 +1,112 @@
+"""Edits the Slack bot's messages after an update, an acknowledgement, an ending or a redaction."""
+
+from __future__ import annotations
+
+from collections import deque
+from typing import NamedTuple
+
+from msgspec.structs import replace
+
+from finality.core.notes import Notes
+from finality.features.alerts.acknowledgements import ACKNOWLEDGEMENTS
+from finality.features.alerts.http_post import Answer
+from finality.features.alerts.rate_limited_sender import Channel, retry_pause_ms
+from finality.features.alerts.receivers.interface import Verdict
+from finality.features.alerts.receivers.slack_bot import SlackBot
+from finality.features.alerts.slack_threads import MESSAGES, LiveMessage
+from finality.features.redaction.records import REDACTIONS
+from finality.options import ReceiverOptions
+from finality.runtime.service_log import SERVICE_LOG
+
+__all__ = ["MessageEditor"]
+
+
+class _Edit(NamedTuple):
+    key: str
+    before: LiveMessage
+    after: LiveMessage
+
+
+class MessageEditor:
+    """Edits one Slack bot receiver's messages when they are outdated, one at a time and without blocking.
+
+    Times are ms UTC.
+    """
+
+    def __init__(self, name: str, options: ReceiverOptions, bot: SlackBot, channel: Channel, notes: Notes) -> None:
+        self.channel = channel
+        self._name = name
+        self._options = options
+        self._bot = bot
+        self._notes = notes
+        self._revision = -1
+        self._due: deque[str] = deque()
+        self._edit: _Edit | None = None
+        self._failures: dict[str, tuple[int, int]] = {}  # the number of attempts and the time of the next one
+
+    def step(self, now: int) -> None:
+        """Record the response to the last edit, and send the next one."""
+        if (answer := self.channel.answer()) is not None and self._edit is not None:
+            self._record(self._edit, answer, now)
+        if self.channel.is_ready() and (edit := self._next_edit(now)) is not None:
+            self._edit = edit
+            after = edit.after
+            attempt = self._failures.get(edit.key, (0, 0))[0] + 1
+            self.channel.give(self._bot.edit(after.channel_id, after.ts, after.card, after.acknowledged_by), attempt)
+
+    def stand_by(self) -> None:
+        """Discard any pending edit response, because another validator has taken over.
+
+        Repeating an edit is harmless.
+        """
+        self.channel.answer()
+        self._edit = None
+        self._revision = -1
+
+    def _next_edit(self, now: int) -> _Edit | None:
+        revision = sum(kind.changes(self._notes) for kind in (MESSAGES, ACKNOWLEDGEMENTS, REDACTIONS))
+        if not self._due and revision != self._revision:
+            self._revision = revision
+            self._due.extend(key for key in MESSAGES.all(self._notes, now * 10**6) if self._needed(key, now))
+        while self._due:
+            if (edit := self._needed(self._due.popleft(), now)) is not None:
+                return edit
+        self._due.extend(key for key, (_, at) in self._failures.items() if at <= now and self._needed(key, now))
+        return None
+
+    def _needed(self, key: str, now: int) -> _Edit | None:
+        before = MESSAGES.get(self._notes, key, now * 10**6)
+        if before is None or not self._may_edit(before) or self._failures.get(key, (0, 0))[1] > now:
+            return None
+        after = replace(before, is_stale=False)
+        hidden = [job for job in before.jobs if REDACTIONS.get(self._notes, job, now * 10**6)]
+        if len(hidden) == 1 and hidden[0] in before.without:
+            others = tuple(job for job in before.jobs if job not in hidden)
+            after = replace(after, card=before.without[hidden[0]], jobs=others, without={})
+        elif hidden and before.redacted:
+            after = replace(after, card=before.redacted, redacted=None, jobs=(), without={})
+        if before.is_open:
+            known = ACKNOWLEDGEMENTS.get(self._notes, before.alert, now * 10**6)
+            after = replace(after, acknowledged_by=known.owner if known and known.covers(before.opened) else "")
+        return None if after == before else _Edit(key, before, after)
+
+    def _may_edit(self, message: LiveMessage) -> bool:
+        channels = (*self._options.recipients, *self._options.allow.get(message.tenant, ()))
+        return message.receiver == self._name and message.channel in channels
+
+    def _record(self, edit: _Edit, answer: Answer, now: int) -> None:
+        self._edit = None
+        verdict = self._bot.verdict(answer)
+        attempts, _ = self._failures.pop(edit.key, (0, 0))
+        if verdict is Verdict.LATER:
+            self._failures[edit.key] = (attempts + 1, now + retry_pause_ms(attempts + 1, answer))
+            return
+        if verdict is not Verdict.TAKEN:
+            text = f"Slack did not edit the message of alert {edit.after.alert} in {edit.after.channel}: {answer.fault}"
+            SERVICE_LOG.event("alert_refused", text, "warning", receiver=self._name)
+        if MESSAGES.get(self._notes, edit.key, now * 10**6) != edit.before:
+            return  # It has changed again meanwhile, so it needs another edit.
+        if answer.text == "message_not_found":
+            MESSAGES.delete(self._notes, edit.key, now * 10**6)
+        else:
+            MESSAGES.put(self._notes, edit.key, edit.after, now * 10**6)

@@ -1,0 +1,234 @@
+"""Builds the graph of the events that led to one run's outcome, and finds its critical path.
+
+The critical path starts at the last event of the run and goes backwards, each time to the predecessor that came last.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterator, Sequence
+from itertools import pairwise
+from statistics import median
+
+import msgspec
+
+from finality.core.contracts.format_durations import rounded_duration
+from finality.features.causes.documents import Explanation, GraphNode, Stretch, iso_time
+from finality.features.causes.run_timestamps import MOVED, THRESHOLD, ns_of, times_of
+from finality.features.causes.scheduling_delays import gaps_of
+from finality.features.causes.timeline import Moment, life_of, moves_of, stretch_name
+from finality.index.job_query import JobQuery
+from finality.index.read_index import IndexReader, Row
+from finality.index.runs import Run, decode_run
+from finality.index.unproven_advice import what_to_send
+
+__all__ = ["explain"]
+
+_SAYS = ("delta", "outcome", "amendment")
+_USUAL, _LEAST_USUAL = 30, 3  # runs
+_MOST_CHILDREN, _SHOWN = 500, 20
+
+
+class _Extra(msgspec.Struct):
+    """The fields of a certified entry that the job index does not decode."""
+
+    kind: str
+    action: str = ""
+    time: str = ""
+
+
+class _Graph:
+    """An acyclic graph of the events in a run's timeline, in which no edge leads back in time."""
+
+    def __init__(self) -> None:
+        self.nodes: list[GraphNode] = []
+        self.times: list[int] = []
+        self.edges: list[Stretch] = []
+
+    def node(self, moment: Moment, job: str) -> int:
+        self.nodes.append(
+            GraphNode(id=len(self.nodes), kind=moment.kind, text=moment.text, time=iso_time(moment.time), job=job)
+        )
+        self.times.append(moment.time)
+        return len(self.nodes) - 1
+
+    def edge(self, source: int, target: int, text: str, job: str, usual: float | None = None) -> None:
+        seconds = (self.times[target] - self.times[source]) / 1e9
+        self.edges.append(Stretch(source=source, target=target, text=text, job=job, seconds=seconds, usual_s=usual))
+
+    def mark_path(self, last: int) -> None:
+        while not self.nodes[last].critical:
+            self.nodes[last].critical = True
+            if into := [edge for edge in self.edges if edge.target == last]:
+                edge = max(into, key=lambda edge: (self.times[edge.source], edge.source))
+                edge.critical, last = True, edge.source
+
+
+def explain(jobs: IndexReader, row: Row, history: Sequence[bytes], threshold: int = THRESHOLD) -> Explanation:
+    """Explain a run's outcome as a graph of events with its critical path.
+
+    `history` holds the run's certified entries, oldest first. Only runs of the same tenant are read.
+    """
+    run, graph = row.run, _Graph()
+    extras = [msgspec.json.decode(entry, type=_Extra) for entry in history]
+    earlier = [decode_run(entry) for entry, extra in zip(history, extras, strict=True) if extra.kind in _SAYS]
+    life = life_of(run, earlier)
+    usual, usual_runs = _usual(jobs, run)
+    for moment in life:
+        graph.node(moment, run.job)
+    for place, (before, after) in enumerate(pairwise(life)):
+        graph.edge(place, place + 1, stretch_name(before, after), run.job, usual.get((before.kind, after.kind)))
+    found, more = jobs.page(JobQuery(tenant=_tenant(run.job), parent=run.job, order="time"), _MOST_CHILDREN)
+    children = [one.run for one in found if one.run.job != run.job]
+    shown = _add_children(graph, jobs, run, life, children)
+    upstream = _add_upstream(graph, jobs, run, life)
+    for extra in [extra for extra in extras if extra.kind == "command"][-_SHOWN:]:
+        _add_action(graph, run, life, extra)
+    if life:
+        graph.mark_path(len(life) - 1)
+    moves = moves_of([*earlier, run]) + [
+        (one.ended, f"{one.display_name} ended with the reason {one.reason}")
+        for one in children
+        if one.reason in MOVED and one.ended is not None
+    ]
+    unknown = list(_unknown(run, life, usual_runs))
+    if shown < len(children) or more:
+        unknown.append(f"The graph shows {shown} of {'more than ' * bool(more)}{len(children)} children.")
+    return Explanation(
+        key=run.job,
+        outcome=run.outcome,
+        summary=_summary(graph),
+        nodes=sorted(graph.nodes, key=lambda node: (graph.times[node.id], node.id)),
+        stretches=sorted(graph.edges, key=lambda edge: (graph.times[edge.source], edge.source, edge.target)),
+        scheduling=gaps_of(jobs, run, life, sorted(moves), upstream, threshold),
+        threshold_s=threshold / 1e9,
+        usual_runs=usual_runs,
+        unknown=unknown,
+    )
+
+
+def _tenant(key: str) -> str:
+    return key.partition("/")[0]
+
+
+def _usual(jobs: IndexReader, run: Run) -> tuple[dict[tuple[str, str], float], int]:
+    """Return the median duration of each timeline step in the run's series, and the number of runs used.
+
+    Only the latest runs that met their contract at the first attempt count.
+    """
+    if not run.group:
+        return {}, 0
+    query = JobQuery(tenant=_tenant(run.job), series=run.group, outcome="SATISFIED", order="time")
+    runs = [one for row in jobs.page(query, _USUAL + 1)[0] if (one := row.run).job != run.job]
+    runs = [one for one in runs if (one.attempts or 0) <= 1][:_USUAL]
+    lengths: dict[tuple[str, str], list[float]] = defaultdict(list)
+    for one in runs:
+        for before, after in pairwise(life_of(one)):
+            lengths[before.kind, after.kind].append((after.time - before.time) / 1e9)
+    return {kinds: median(found) for kinds, found in lengths.items() if len(found) >= _LEAST_USUAL}, len(runs)
+
+
+def _add_children(graph: _Graph, jobs: IndexReader, run: Run, life: list[Moment], children: list[Run]) -> int:
+    """Add a run's child runs to the graph: the chain that ended last, and the longest of the rest. Return how many.
+
+    Sources do not report dependencies between children. A child is assumed to follow the one that ended last before it.
+    """
+    spans = [
+        (times["started"], times["ended"], one)
+        for one in children
+        if {"started", "ended"} <= (times := times_of(one)).keys() and times["started"] <= times["ended"]
+    ]
+    spans.sort(key=lambda span: (span[1], span[0], span[2].job))
+    ends = [place for place, moment in enumerate(life) if moment.kind == "ended"]
+    chain: list[int] = []
+    limit = life[-1].time if ends else 2**63
+    for place in reversed(range(len(spans))):
+        if spans[place][1] <= limit and len(chain) < _SHOWN:
+            chain.append(place)
+            limit = spans[place][0]
+    others = sorted(set(range(len(spans))) - set(chain), key=lambda place: spans[place][0] - spans[place][1])
+    previous = None
+    for place in sorted([*chain, *others][:_SHOWN]):
+        start, end, one = spans[place]
+        first = graph.node(Moment("child", f"{one.display_name} started", start), one.job)
+        last = graph.node(Moment("child", f"{one.display_name} ended {one.phase}", end), one.job)
+        graph.edge(first, last, f"child {one.display_name}", one.job, _usual(jobs, one)[0].get(("started", "ended")))
+        own = [node for node, moment in enumerate(life) if moment.time <= start and moment.kind != "ended"]
+        source = previous if place in chain and previous is not None else max(own, default=None)
+        if source is not None:
+            graph.edge(source, first, f"waiting for child {one.display_name} to start", run.job)
+        previous = last if place in chain else previous
+    if previous is not None and ends and graph.times[previous] <= life[ends[-1]].time:
+        graph.edge(previous, ends[-1], "finishing after the last child", run.job)
+    return min(len(spans), _SHOWN)
+
+
+def _add_upstream(graph: _Graph, jobs: IndexReader, run: Run, life: list[Moment]) -> list[int]:
+    """Add the upstream runs of the contract's `after` terms to the graph, and return the times at which they ended."""
+    findings = run.evidence.items if run.evidence else {}
+    keys = [found.job for item, found in findings.items() if item.startswith("after.")]
+    ends = []
+    for key in keys[:_SHOWN]:
+        row = jobs.job(key) if _tenant(key) == _tenant(run.job) else None
+        if row is None:
+            continue
+        one = row.run
+        times, name = times_of(one), one.group or one.display_name
+        first = None
+        if "started" in times:
+            first = graph.node(Moment("upstream", f"{name} started", times["started"]), one.job)
+        if "ended" not in times:
+            continue
+        ends.append(times["ended"])
+        last = graph.node(Moment("upstream", f"{name} ended {one.phase}", times["ended"]), one.job)
+        if first is not None and times["started"] <= times["ended"]:
+            graph.edge(first, last, f"upstream run {name}", one.job, _usual(jobs, one)[0].get(("started", "ended")))
+        for node, moment in enumerate(life):
+            if moment.time >= times["ended"] and moment.kind in ("created", "eligible", "bound", "started"):
+                graph.edge(last, node, f"waiting after upstream run {name}", run.job)
+                break
+    return ends
+
+
+def _add_action(graph: _Graph, run: Run, life: list[Moment], extra: _Extra) -> None:
+    """Add an action request to the graph, at the log time at which Finality made it."""
+    time = ns_of(extra.time)
+    if time is None:
+        return
+    node = graph.node(Moment("action", f"Action {extra.action} requested", time), run.job)
+    before = [place for place, moment in enumerate(life) if moment.time <= time]
+    if before:
+        graph.edge(before[-1], node, f"until action {extra.action} was requested", run.job)
+    if len(before) < len(life) and life[len(before)].kind == "started":
+        graph.edge(node, len(before), f"waiting for action {extra.action}", run.job)
+
+
+def _summary(graph: _Graph) -> str:
+    path = [edge for edge in graph.edges if edge.critical]
+    if not path:
+        return "The records have too few times to show where the time went."
+    total, longest = sum(edge.seconds for edge in path), max(path, key=lambda edge: edge.seconds)
+    text = f'The critical path took {_rounded(total)}, of which {_rounded(longest.seconds)} went to "{longest.text}".'
+    excess, place = max(
+        (edge.seconds - edge.usual_s if edge.usual_s is not None else 0, n) for n, edge in enumerate(path)
+    )
+    if excess > max(total / 10, 0.001):
+        text += f' The stretch "{path[place].text}" took {_rounded(excess)} longer than usual.'
+    return text
+
+
+def _unknown(run: Run, life: list[Moment], usual_runs: int) -> Iterator[str]:
+    kinds = [moment.kind for moment in life]
+    names = {"created": "creation", "bound": "binding to a node", "started": "start", "ended": "end"}
+    if missing := [name for kind, name in names.items() if kind not in kinds]:
+        yield f"The source has not reported the time of: {', '.join(missing)}."
+    if advice := what_to_send(run.outcome, run.delta, run.actual):
+        yield f"The run is UNPROVEN: {advice}."
+    if (run.attempts or 0) > max(kinds.count("started"), 1):
+        yield f"The graph shows the start of {kinds.count('started')} of {run.attempts} attempts."
+    if usual_runs < _LEAST_USUAL:
+        yield f"Usual times are unknown: fewer than {_LEAST_USUAL} other runs of its series met their contract."
+
+
+def _rounded(seconds: float) -> str:
+    return rounded_duration(round(seconds * 1e9))

@@ -1,0 +1,113 @@
+"""Builds the event of the placeholder job that represents a missed slot."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from finality.core.contracts.contract import Contract
+from finality.core.contracts.schedule_fields import FINISH_METRIC
+from finality.core.contracts.selector_index import SelectorIndex
+from finality.core.job_key import job_key
+from finality.features.schedules.example_job import example_job, example_series
+from finality.features.schedules.expected_runs import moment
+from finality.features.schedules.timetable import Owner, Timetable
+from finality.features.series.slot_ids import slot_id
+from finality.index.series_members import EXPECTED
+
+__all__ = ["NO_START_ADVICE", "is_selected", "missed_job", "missed_run", "needs_start", "under_version"]
+
+NO_START_ADVICE = "set 'expect.reports: end' and a deadline, so that an ending fills the slot that it follows"
+_PHASES = ("FAILED", "SKIPPED")  # A placeholder takes the first that its contract does not allow.
+
+
+def missed_job(contract: Contract, slot: int, over: int) -> dict[str, Any]:
+    """Return the event for a run that never started. `over` is when its grace period ended. Times are in ns UTC."""
+    example = example_job(contract)
+    assert example is not None, "admission refuses such a contract"
+    source, kind, name, labels = example
+    prefix = f"{EXPECTED}:" if contract.instance else ""
+    ident = prefix + slot_id(contract.name, slot)
+    return {
+        "job": job_key(contract.tenant, source, contract.instance or EXPECTED, kind, ident),
+        "name": name,
+        "labels": labels,
+        "phase": next((phase for phase in _PHASES if phase not in contract.target_phases), "INCONCLUSIVE"),
+        "reason": "NEVER_BEGAN",
+        "word": f"no run began by {moment(over)}",
+        "created": str(slot),
+        "at": str(over),
+        "slot": str(slot),
+    }
+
+
+def missed_run(timetable: Timetable, slot: int, others: SelectorIndex, owner: Owner | None = None) -> dict[str, Any]:
+    """Build the placeholder event of a missed slot, with a message and a series. `others` are the tenant's contracts.
+
+    Without an `owner`, the series is that of the last run, unless another contract would then select the event.
+    """
+    contract, over = timetable.contract, timetable.closes_at(slot)
+    assert contract.expect is not None
+    event, series = missed_job(contract, slot, over), example_series(contract)
+    if owner is not None:
+        event |= {"job": f"{event['job']}~{owner.suffix}", "labels": event["labels"] | dict(owner.labels)}
+        event["name"], series = owner.name if contract.names or not owner.series else "", owner.series
+    elif timetable.series and is_selected(contract, Owner(timetable.series, (), event["name"]), others):
+        series = timetable.series
+    limit = _with_seconds(over)
+    message = f"The run scheduled for {moment(slot)} had not started by {limit}."
+    if timetable.schedule.is_rolling:
+        verb = "succeeded" if contract.expect.success_every else "started"
+        interval = contract.expect.success_every or contract.expect.every
+        message = f"No run had {verb} by {limit}, although one is expected at least every {interval}."
+        event["word"] = f"no run {verb} by {moment(over)}"
+    elif contract.expect.reports == "end":
+        message = f"The run scheduled for {moment(slot)} had not reported its end by {limit}."
+        event["word"] = f"no run ended by {moment(over)}"
+    elif needs_start(timetable):
+        message = (
+            f"The run scheduled for {moment(slot)} had not reported by {limit}. "
+            f"The last run had no start time; {NO_START_ADVICE}."
+        )
+    if contract.finish_by:  # A make-up run is an attempt of this job, and has the same finish time.
+        event["metrics"] = {FINISH_METRIC: str(timetable.schedule.finish_time(slot, slot) // 10**9)}
+    return event | ({"series": series} if series else {}) | {"message": message}
+
+
+def _with_seconds(time: int) -> str:
+    """Format a time to the minute, adding any seconds so that a short grace period does not seem to end at its slot."""
+    seconds = time // 10**9 % 60
+    return f"{moment(time).removesuffix('Z')}:{seconds:02}Z" if seconds else moment(time)
+
+
+def under_version(event: dict[str, Any], contract: Contract, others: SelectorIndex) -> dict[str, Any]:
+    """Adapt a replaced version's missed-slot event, so that the newest version selects it and counts it as a miss."""
+    if example_job(contract) is None:
+        return event
+    own = missed_job(contract, int(event["slot"]), int(event["at"]))
+    _, mark, suffix = event["job"].partition("Z~")
+    event = event | {"job": f"{own['job']}~{suffix}" if mark else own["job"], "phase": own["phase"]}
+    event["labels"] = event["labels"] | own["labels"]
+    if not is_selected(contract, Owner(event.get("series", ""), tuple(event["labels"].items()), event["name"]), others):
+        event.pop("series", None)
+        event |= {"name": own["name"]} | ({"series": series} if (series := example_series(contract)) else {})
+    if contract.finish_by:
+        event.setdefault("metrics", {FINISH_METRIC: "0"})
+    return event
+
+
+def needs_start(timetable: Timetable) -> bool:
+    """Whether the schedule checks start times that its runs do not report."""
+    expect = timetable.contract.expect
+    return timetable.lacks_starts and not timetable.schedule.is_rolling and bool(expect and expect.reports != "end")
+
+
+def is_selected(contract: Contract, owner: Owner, others: SelectorIndex) -> bool:
+    """Whether `contract`, and not a more specific one, would select a missed-slot job with `owner`'s series
+    and labels.
+    """
+    if (example := example_job(contract)) is None:
+        return False
+    source, kind, _, labels = example
+    instance = contract.instance or EXPECTED
+    chosen = others.select(source, kind, owner.name, labels | dict(owner.labels), owner.series, instance)
+    return chosen is not None and chosen.name == contract.name

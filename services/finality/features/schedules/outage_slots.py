@@ -1,0 +1,75 @@
+"""The empty slots that are not judged, because a run's report may have been lost in an outage."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable
+from itertools import pairwise
+from typing import Any, NamedTuple
+
+from finality.core.contracts.contract import Contract
+from finality.core.log.ticks import Completeness, Gap
+from finality.features.schedules.timetable import Run, Timetable
+from finality.features.schedules.validation_and_slots import slots
+
+__all__ = ["MAX_GAP_SLOTS", "GapSlot", "NotJudged", "ends_earlier_slot", "gap_over", "slot_filled_late"]
+
+MAX_GAP_SLOTS = 1_000  # The maximum number of one contract's slots that a late report can still fill.
+_MIN_PACES = 3
+_SKEW = 5 * 10**9  # A short run can seem to end this long before its slot.
+
+
+class GapSlot(NamedTuple):
+    """An unjudged slot, in ms UTC. `owner` is the `Owner.suffix` under `per: series`, and otherwise ""."""
+
+    slot: int
+    owner: str = ""
+
+
+class NotJudged(NamedTuple):
+    """An unjudged slot to notify receivers of. `event` is the placeholder that a miss would have got."""
+
+    contract: Contract
+    event: dict[str, Any]
+    gap: Gap
+    known_series: str = ""  # A series that has really run. Without one, the event's series may be only an example.
+
+
+def gap_over(timetable: Timetable, slot: int, ticks: Completeness, earlier: Callable[[], Iterable[Run]]) -> Gap | None:
+    """Return the ingest gap in which the report for a slot may have been lost, or None.
+
+    With a rolling interval, the run can come before its slot. It is assumed not to come much sooner than the shortest
+    spacing of the `earlier` runs.
+    """
+    schedule, closes = timetable.schedule, timetable.closes_at(slot)
+    gap = ticks.gap_within(slot - schedule.interval if schedule.is_rolling else slot, closes)
+    if gap is None or not schedule.is_rolling:
+        return gap
+    paces = [after - before for before, after in pairwise(sorted(run.at for run in earlier()))]
+    soonest = min(*paces, schedule.interval) * 19 // 20 if len(paces) >= _MIN_PACES else 0
+    return ticks.gap_within(slot - schedule.interval + soonest, closes)
+
+
+def slot_filled_late(timetable: Timetable, waiting: tuple[GapSlot, ...], run: Run) -> GapSlot | None:
+    """Return the unjudged slot in `waiting` that a late-reported run was on time for, or None."""
+    schedule = timetable.schedule
+    for row in () if run.is_unscheduled else waiting:
+        slot = row.slot * 10**6
+        earliest = slot - schedule.interval + timetable.grace if schedule.is_rolling else slot - timetable.grace
+        is_near = earliest <= run.at <= timetable.closes_at(slot) and row.owner in ("", run.owner.suffix)
+        if is_near and (schedule.is_rolling or timetable.own_slot(run) == slot):
+            return None if run.at < slot and ends_earlier_slot(timetable, waiting, run) else row
+    return None
+
+
+def ends_earlier_slot(timetable: Timetable, waiting: tuple[GapSlot, ...], run: Run) -> bool:
+    """Whether a run that reported only its end falls between an unjudged slot and the next slot.
+
+    Such a run proves no punctual start for the first slot, and must not count as an early run for the second.
+    """
+    expect = timetable.contract.expect
+    if not run.is_ending or run.slot or expect is None or expect.reports == "end" or timetable.schedule.is_rolling:
+        return False
+    earlier = [
+        row.slot * 10**6 for row in waiting if row.slot * 10**6 <= run.at and row.owner in ("", run.owner.suffix)
+    ]
+    return bool(earlier) and run.at + _SKEW < next(slots(expect, max(earlier)), 0)

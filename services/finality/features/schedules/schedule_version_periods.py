@@ -1,0 +1,209 @@
+"""Divides the life of a contract into periods with one schedule each, and gives each slot and each run to one of them.
+
+A period has the slots after its start, up to and including its end. It keeps judging them after it has ended, so an
+edit neither drops a slot that was due nor adds one to the past. Times are ns UTC.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+
+from finality.core.contracts.contract import Contract
+from finality.features.schedules.calendar.compiled import schedule_of
+from finality.features.schedules.calendar.days_off import NEVER
+from finality.features.schedules.contract_versions import Version
+from finality.features.schedules.expected_runs import Decided
+from finality.features.schedules.per_series import owners_of, timetable_for
+from finality.features.schedules.timetable import Run, Timetable
+from finality.features.schedules.validation_and_slots import fault_of
+
+__all__ = ["Period", "Periods"]
+
+_MS = 10**6
+_DAY = 86_400 * 10**9
+_KEPT_NS = 7 * _DAY  # A run of an ended period may still report, for example that it was cancelled.
+
+
+@dataclass(eq=False)
+class Period:
+    """The time in which a contract had one schedule. Edits that leave the schedule alone continue it."""
+
+    timetable: Timetable
+    since: int
+    until: int = NEVER
+    is_removed: bool = False  # A removal has followed, which withdraws the slots that were still open.
+
+    @property
+    def is_open(self) -> bool:
+        """Whether the period may still have a slot to decide."""
+        return not self.is_removed and self.timetable.upto < self.until
+
+    def has_slot(self, slot: int) -> bool:
+        """Whether a slot lies in this period."""
+        return self.since < slot <= self.until
+
+
+class Periods:
+    """The successive schedules of one contract, as periods, oldest first.
+
+    `note` is the stored checkpoint, which records how far their slots have been decided.
+    """
+
+    def __init__(self, versions: Sequence[Version], note: Decided | None, now: int) -> None:
+        self.all: list[Period] = []
+        self._versions: list[Version] = []
+        progress = now if note is None else (note.earlier[0] if note.earlier else note.upto) * _MS
+        for version, following in zip(versions, [*versions[1:], None], strict=True):
+            if following is None or following.since > progress - _KEPT_NS:
+                self.add(version)
+        for previous, period in zip([None, *self.all], self.all, strict=False):
+            if note is None:
+                period.timetable = timetable_for(period.timetable.contract, _first_check(period, now))
+            else:
+                period.timetable = _resumed(period, previous, note)
+
+    @property
+    def latest(self) -> Version:
+        """The newest contract version that was added."""
+        return self._versions[-1]
+
+    def open(self) -> list[Period]:
+        """The periods that may still have a slot to decide."""
+        return [period for period in self.all if period.is_open]
+
+    def add(self, version: Version) -> None:
+        """Add the contract's next version, which may be a removal. A changed schedule starts a new period."""
+        contract = version.contract
+        last = self.all[-1] if self.all and self.all[-1].until == NEVER else None
+        self._versions.append(version)
+        if contract is not None and last is not None and _has_same_slots(contract, last.timetable.contract):
+            last.timetable.use(contract)
+            return
+        if last is not None:
+            last.until = version.since
+        if contract is None:
+            for period in self.all:
+                period.is_removed = True
+        elif contract.expect is not None and not fault_of(contract.expect)[0]:
+            self.all.append(Period(_following(contract, version.since, last), version.since))
+        while len(self.all) > 1 and not self.all[0].is_open and self.all[0].until < version.since - _KEPT_NS:
+            del self.all[0]
+        while len(self._versions) > 1 and self._versions[1].since < version.since - _KEPT_NS:
+            del self._versions[0]
+
+    def first_run_time(self) -> int:
+        """The earliest time at which a run can have started that fills an undecided slot."""
+        return min((period.timetable.upto - period.timetable.grace for period in self.open()), default=NEVER)
+
+    def early_start(self) -> int:
+        """Return the earliest start of a run that could fill the next slot, if that predates the newest
+        version, or 0.
+        """
+        timetable = self.all[-1].timetable
+        earliest = next(timetable.schedule.slots(timetable.upto), NEVER) - timetable.grace
+        return earliest if self.all[-1].until == NEVER and earliest < self.latest.since else 0
+
+    def unsettled_since(self) -> int:
+        """Return the time from which runs may have been read but not yet applied to the rolling interval, or
+        `NEVER`.
+        """
+        timetable = self.all[-1].timetable
+        return timetable.upto + timetable.grace if timetable.schedule.is_rolling else NEVER
+
+    def former_selection(self) -> Contract | None:
+        """Return a replaced contract version that still has undecided slots and selects other runs than the newest, or
+        None.
+        """
+        newest = self.latest.contract
+        for period in self.open():
+            contract = period.timetable.contract
+            if newest is not None and period.until != NEVER and _selection(contract) != _selection(newest):
+                return contract
+        return None
+
+    def contract_at(self, time: int) -> Contract | None:
+        """Return the contract version that the fold assigns to a run whose first event was stored at `time`."""
+        return next((version.contract for version in reversed(self._versions) if version.since <= time), None)
+
+    def of_slot(self, slot: int) -> Period:
+        """The period that has a slot, or else the nearest one."""
+        return next((period for period in self.all if slot <= period.until), self.all[-1])
+
+    def of_run(self, run: Run) -> Period:
+        """The period whose schedule a run follows. The result does not depend on other runs or on a restart.
+
+        That is the period in which the run was first reported, unless the run had started shortly before that period,
+        or is on time for a slot that was open at the edit while the new schedule has had none.
+        """
+        index = max((index for index, period in enumerate(self.all) if period.since <= run.seen), default=0)
+        while index > 0 and _is_from_before(run, self.all[index], self.all[index - 1]):
+            index -= 1
+        return self.all[index]
+
+
+def _first_check(period: Period, now: int) -> int:
+    """Return the time from which to expect runs of a contract that has no checkpoint yet.
+
+    A schedule that is more than a day old is checked only from now on, so that past slots do not flood the receivers.
+    """
+    return period.since if now - period.since < _DAY else min(now, period.until)
+
+
+def _has_same_slots(one: Contract, other: Contract) -> bool:
+    """Whether two versions expect the same runs, and wait for them equally long."""
+    if one.expect is None or one.expect != other.expect:
+        return False
+    if one.expect.per == "series" and one.split_by != other.split_by:
+        return False
+    return one.expect.reports != "end" or one.deadline == other.deadline
+
+
+def _selection(contract: Contract) -> object:
+    """Return a comparable key of the settings that decide which events are a contract's runs, and of which series."""
+    if contract.expect is None:
+        return None
+    patterns = [glob.pattern if glob else None for glob in (contract.names, contract.series)]
+    selector = (contract.source, contract.kind, contract.instance, contract.labels, patterns)
+    return selector, contract.split_by, bool(contract.expect.success_every)
+
+
+def _is_from_before(run: Run, period: Period, previous: Period) -> bool:
+    if previous.until != period.since:
+        return False
+    if period.since - _DAY < (run.slot or run.at) <= period.since:
+        return True
+    slot = previous.timetable.own_slot(run)
+    is_waiting = previous.has_slot(slot) and previous.timetable.closes_at(slot) >= period.since
+    return is_waiting and not period.since < period.timetable.own_slot(run) <= run.at
+
+
+def _following(contract: Contract, since: int, previous: Period | None) -> Timetable:
+    """Return the timetable after an edit. It keeps the series that must run, and the starts of their intervals."""
+    if previous is None or previous.until != since:
+        return timetable_for(contract, since)
+    before = previous.timetable
+    upto = max(since, before.upto)
+    timetable = timetable_for(contract, upto, before.since, owners_of(before), _has_same_interval(contract, previous))
+    timetable.lacks_starts = before.lacks_starts
+    return timetable
+
+
+def _has_same_interval(contract: Contract, previous: Period | None) -> bool:
+    assert contract.expect is not None
+    return previous is not None and schedule_of(contract.expect).interval == previous.timetable.schedule.interval
+
+
+def _resumed(period: Period, previous: Period | None, note: Decided) -> Timetable:
+    """Restore a period's timetable from the stored checkpoint `note`."""
+    upto_ms = note.upto
+    start_ms = note.since
+    if period.until <= upto_ms * _MS:
+        upto_ms, start_ms = note.earlier or (period.until // _MS, 0)
+    contract = period.timetable.contract
+    if upto_ms * _MS < period.since:
+        return _following(contract, period.since, previous)
+    upto = min(upto_ms * _MS, period.until)
+    timetable = timetable_for(contract, upto, start_ms * _MS, note.owners, _has_same_interval(contract, previous))
+    timetable.lacks_starts = note.lacks_starts
+    return timetable

@@ -1,0 +1,127 @@
+"""Decides which empty slots fall into a pause or a retirement, and gives the others the labels of their series."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable
+from contextlib import suppress
+from functools import cache
+from typing import Any
+
+from finality.core.contracts.contract import Contract
+from finality.core.contracts.selector_index import SelectorIndex
+from finality.core.errors import Retry
+from finality.core.jobs.describing.description import MAX_LABELS
+from finality.features.schedules.example_job import example_series
+from finality.features.schedules.missed_run_events import is_selected
+from finality.features.schedules.per_series import PerSeries
+from finality.features.schedules.timetable import Owner, Run, Timetable
+from finality.features.series.labels import recent_labels
+from finality.features.series.records import BREAKS, Break
+from finality.features.series.settings_lookup import Registry
+from finality.index.read_index import IndexReader
+from finality.index.series_queries import latest_real_run_of_contract
+
+__all__ = ["SeriesSlots"]
+
+_Empty = list[tuple[int, Owner | None]]
+_Runs = Callable[[], Iterable[Run]]
+
+
+class SeriesSlots:
+    """Drops the empty slots of paused or retired series, and adds series labels to the events of the other empty slots.
+
+    Filled slots never reach it, so it adds no cost per run. Times are ns UTC.
+    """
+
+    def __init__(self, jobs: IndexReader, registry: Registry) -> None:
+        self._jobs, self._registry = jobs, registry
+
+    def expected(self, timetable: Timetable, empty: _Empty, stored_runs: _Runs) -> _Empty:
+        """Filter empty slots down to those not covered by a pause or a retirement.
+
+        `stored_runs` returns the contract's runs.
+        """
+        if empty and not timetable.series and not isinstance(timetable, PerSeries):
+            self._recall_series(timetable, empty[0][0])
+        if not empty or not BREAKS.changes(self._registry.notes):
+            return empty
+        owners = cache(lambda: [run.owner for run in sorted(stored_runs(), key=lambda run: -run.at)])
+        return [
+            (slot, owner)
+            for slot, owner in empty
+            if (self._owes(timetable, slot, owner) if owner else self._any_owes(timetable, slot, owners))
+        ]
+
+    def labelled(self, contract: Contract, event: dict[str, Any], others: SelectorIndex) -> dict[str, Any]:
+        """Add to a missed run's event the labels that its series' last two runs agree on, and those that alert routes
+        use.
+
+        Any other label may identify a single run, which an action for the missed run must not act on.
+        """
+        own, series = event["labels"], event.get("series", "")
+        recent = recent_labels(
+            self._jobs,
+            contract.tenant,
+            contract.name,
+            series or event["name"],
+            int(event["slot"]),
+            contract.split_by,
+            own,
+        )
+        if not recent:
+            return event
+        routed = {name for labels, _ in contract.alerts.routes for name in labels} if contract.alerts else set()
+        kept = [pair for pair in recent[0].items() if pair[0] in routed or (recent[1:] and pair in recent[1].items())]
+        labels = dict(kept[: MAX_LABELS - len(own)]) | own
+        is_own = is_selected(contract, Owner(series, tuple(labels.items()), event["name"]), others)
+        return event | {"labels": labels} if is_own else event
+
+    def _recall_series(self, timetable: Timetable, until: int) -> None:
+        """Look up the series of the last run, which a timetable does not know after a restart."""
+        contract = timetable.contract
+        if contract.series is None or not contract.series.exact:
+            with suppress(Retry):
+                row = self._jobs.job(self._jobs.ask(latest_real_run_of_contract, contract.tenant, contract.name, until))
+                timetable.series = row.run.series if row else ""
+
+    def _owes(self, timetable: Timetable, slot: int, owner: Owner) -> bool:
+        period = self._break_over(timetable, slot, owner.key[0])
+        if period is not None and isinstance(timetable, PerSeries):
+            if timetable.is_full and not period.until:
+                timetable.retire(owner)
+            elif period.kind == "paused":
+                timetable.keep(owner, slot)
+        return period is None
+
+    def _any_owes(self, timetable: Timetable, slot: int, owners: Callable[[], list[Owner]]) -> bool:
+        """Whether a slot that any of several series can fill is expected.
+
+        It is expected while one of them is active, and then counts as that series' miss.
+        """
+        contract = timetable.contract
+        if contract.series is not None and contract.series.exact:
+            return not self._break_over(timetable, slot, contract.series.pattern)
+        if timetable.series and not self._break_over(timetable, slot, timetable.series):
+            return True
+        example = Owner(
+            timetable.series or example_series(contract), (), contract.names.example() if contract.names else ""
+        )
+        active = next((one for one in owners() or [example] if not self._break_over(timetable, slot, one.key[0])), None)
+        if active is not None and self._break_over(timetable, slot, example.key[0]):
+            timetable.series = active.key[0]
+        return active is not None
+
+    def _break_over(self, timetable: Timetable, slot: int, series: str) -> Break | None:
+        """Return the pause or retirement that covers a slot.
+
+        After a pause, a rolling schedule gets a whole interval.
+        """
+        closes, interval = (
+            timetable.closes_at(slot),
+            timetable.schedule.interval if timetable.schedule.is_rolling else 0,
+        )
+        for period in reversed(self._registry.breaks(timetable.contract.tenant, series)):
+            opens = slot - interval if period.kind == "paused" else slot
+            if period.since * 10**6 <= closes and period.outlasts(opens // 10**6):
+                return period
+        return None

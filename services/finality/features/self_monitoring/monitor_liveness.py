@@ -1,0 +1,91 @@
+"""Defines each monitor's liveness record, from which monitors choose who sends alerts and detect stopped components."""
+
+from __future__ import annotations
+
+from collections import abc
+from collections.abc import Iterator, Mapping
+
+import msgspec
+
+from finality.core.note_collections import Collection, after_days
+from finality.core.notes import Notes
+from finality.features.self_monitoring.problem_grouping import Finding
+from finality.options import AlertOptions
+
+__all__ = ["PRESENCES", "Presence", "has_receivers", "missing_parts", "sender_of", "stopped"]
+
+_SILENT_MS = 75_000
+_EFFECTS = {
+    "validator": "no validator is working, so misses notify nobody",
+    "executor": "no executor is running, so no action is carried out",
+    "api": "no API is running, so reports over HTTP cannot arrive",
+}
+
+
+class Presence(msgspec.Struct, frozen=True):
+    """A monitor's liveness record.
+
+    Times are ms UTC. `is_notifying` is true for the validator that sends the job alerts.
+    """
+
+    site: str
+    component: str
+    started: int
+    at: int
+    is_notifying: bool = False
+    findings: tuple[Finding, ...] = ()
+    has_stopped: bool = False
+    has_receivers: bool = False
+
+    def is_alive(self, now: int) -> bool:
+        """Whether the monitor still runs."""
+        return not self.has_stopped and now - self.at < _SILENT_MS
+
+
+PRESENCES = Collection(
+    "monitor", Presence, key="ID", about="A running validator or API, and what it finds wrong", expiry=after_days(7)
+)
+
+
+def sender_of(presences: Mapping[str, Presence], site: str, now: int) -> str:
+    """Return the ID of the live monitor that sends a site's system alerts, or "".
+
+    The validator that sends job alerts is preferred, then any validator. Ties go to the newest, which replaces a
+    crashed one.
+    """
+    alive = [
+        (row.is_notifying, row.component == "validator", row.started, ident)
+        for ident, row in presences.items()
+        if row.site == site and row.is_alive(now)
+    ]
+    return max(alive)[-1] if alive else ""
+
+
+def has_receivers(options: AlertOptions, notes: Notes, now: int) -> bool:
+    """Whether this process or a running validator has a receiver. Their settings may differ. `now` is ns UTC."""
+    running = (row for row in PRESENCES.all(notes, now).values() if row.is_alive(now // 10**6))
+    return bool(options.receivers) or any(row.is_notifying and row.has_receivers for row in running)
+
+
+def stopped(component: str) -> Finding:
+    """Build the COMPONENT_STOPPED problem for a component that is not running at the active site."""
+    return Finding("COMPONENT_STOPPED", component, f"{_EFFECTS[component]}; start it, or check its log")
+
+
+def missing_parts(
+    presences: abc.Collection[Presence], site: str, active: str, sites: abc.Collection[str], now: int
+) -> Iterator[Finding]:
+    """Yield the sites and components that have stopped. A standby or an API counts only if it has run before."""
+    for name in sites:
+        rows = [row for row in presences if row.site == name]
+        alive = [row for row in rows if row.is_alive(now)]
+        if name == site == active:
+            if not any(row.is_notifying for row in alive):
+                yield stopped("validator")
+            if "api" in {row.component for row in rows} - {row.component for row in alive}:
+                yield stopped("api")
+        elif name == active and not alive:
+            text = f"the active site {name} is silent, so misses may notify nobody; check it, or fail over to {site}"
+            yield Finding("SITE_SILENT", name, text)
+        elif site == active and rows and not alive:
+            yield Finding("SITE_SILENT", name, f"the site {name} is silent, so it may be unable to take over; check it")

@@ -1,0 +1,199 @@
+"""Combines a job's earlier attempts with its latest entry, in the same way for status, alerts and reports.
+
+A certified entry describes only the latest attempt. The index therefore keeps the last result before it, and applies
+two rules. Only a success clears a failure. An outcome remains valid until a further attempt has ended or is overdue.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+import msgspec
+
+from finality.core.contracts.contract import Contract
+from finality.core.contracts.finish_time import finish_time
+from finality.core.contracts.schedule_fields import FINISH_METRIC
+from finality.core.event import ENDED
+from finality.core.jobs.entry_flags import OVERDUE
+from finality.index.series_members import DAY, is_placeholder_key
+
+if TYPE_CHECKING:
+    from finality.index.runs import Run
+
+__all__ = ["EarlierResult", "apply_earlier_result", "inherit_result", "is_reopened", "overdue_time", "pending_cause"]
+
+_SECOND = 10**9
+_ENDING_WAIT = 60 * _SECOND  # for the ending of an attempt that is already overdue when it is reported
+_SKEW = 2 * _SECOND
+_RESULT_FIELDS = ("outcome", "phase", "reason", "start", "end", "delta", "actual", "marks")
+_CANCELLED = 0
+_FAILED = 1
+_DECIDED = 2
+
+
+class EarlierResult(msgspec.Struct, frozen=True, omit_defaults=True, gc=False):
+    """The result of a run according to an earlier certified entry. The fields from `outcome` on are that entry's.
+
+    `cause` is the cause under which the result alerts or would have alerted, and `missed_ns` is the time of that miss.
+    `was_miss` is false for a failure that was still waiting for its outcome or for an action.
+    """
+
+    cause: str
+    was_miss: bool
+    missed_ns: int
+    time_ns: int
+    attempts: int
+    reruns: int
+    outcome: str = ""
+    phase: str = ""
+    reason: str = ""
+    start: str | None = ""
+    end: str = ""
+    delta: dict[str, str] = {}
+    actual: dict[str, str] = {}
+    marks: tuple[str, ...] = ()
+
+    @property
+    def weight(self) -> int:
+        """The precedence of this result. Of two results, the later one counts unless the earlier has a higher value."""
+        if self.was_miss or self.outcome == "SATISFIED":
+            return _DECIDED
+        return _FAILED if self.cause else _CANCELLED
+
+
+def is_reopened(run: Run) -> bool:
+    """Whether an entry amends an outcome because the job is open again. Its outcome is then not a result."""
+    is_open_amendment = run.kind == "amendment" and run.phase not in ENDED and "CONFLICT" not in run.marks
+    return is_open_amendment and run.outcome in ("UNPROVEN", "EXPIRED")
+
+
+def inherit_result(run: Run, earlier: Run) -> bool:
+    """Copy the result of an earlier entry to a run that has none of its own, and return whether it was copied.
+
+    The earlier entries can be passed oldest first or newest first.
+    """
+    if _is_decided(run) or run.reuses_key_of(earlier):
+        return False
+    result, message = _latest_result(earlier)
+    if result is None or (run.earlier is not None and run.earlier.weight >= result.weight):
+        return False
+    run.earlier = result
+    run.earlier_message = message
+    return True
+
+
+def apply_earlier_result(run: Run) -> None:
+    """Update a run's fields from its inherited result, where that result counts. The call is idempotent."""
+    earlier = run.earlier
+    if earlier is None or run.carried_miss is not None:
+        return
+    is_later = _is_later_attempt(run, earlier)
+    if is_reopened(run):
+        if run.is_overdue:
+            run.carried_miss = "EXPIRED"
+            run.end = str(run.overdue_ns)
+            run.is_repeating = True
+        elif earlier.outcome and (is_later or earlier.phase in ENDED):
+            for name in _RESULT_FIELDS:
+                setattr(run, name, getattr(earlier, name))
+            _carry(run, earlier)
+            run.is_repeating = True
+    elif run.outcome:
+        if is_later and _has_failed(run, earlier):
+            _carry(run, earlier)
+    elif run.phase not in ENDED and (earlier.was_miss or run.is_overdue):
+        _carry(run, earlier)
+        run.marks = (*run.marks, OVERDUE)
+
+
+def overdue_time(run: Run, contract: Contract | None, certified_ns: int) -> int:
+    """Return when an open retry or rerun becomes overdue, in ns, or 0 if it never does.
+
+    This covers only attempts for which the state machine has no timer of its own.
+    """
+    earlier = run.earlier
+    if earlier is None or earlier.was_miss or contract is None or run.phase in ENDED:
+        return 0
+    run_time = contract.run_time if run.phase == "RUNNING" else None
+    if is_reopened(run):
+        arrived = int(run.arrived or 0) or certified_ns
+        start = min(run.start_ns, arrived) if run.start_ns and run.start != earlier.start else arrived
+        times = [start + limit for limit in (run_time, contract.deadline, contract.latency) if limit]
+        finish = finish_time(run.metrics.get(FINISH_METRIC)) if contract.finish_by else None
+        due = min([*times, finish] if finish and finish > start else times, default=0)
+        return arrived + _ENDING_WAIT if 0 < due <= arrived else due
+    has_timer = run_time or contract.deadline or contract.latency or contract.finish_by
+    if run.outcome or has_timer or not (_is_later_attempt(run, earlier) and _has_failed(run, earlier)):
+        return 0
+    requested = earlier.time_ns + contract.settle
+    started = run.start_ns if run.start != earlier.start else 0
+    is_rerun = len(run.reruns) > earlier.reruns or (started or run.time_ns) >= requested - _SKEW
+    waits = [row.expires for row in contract.compensations if row.on == earlier.cause]
+    return requested + max(waits) if is_rerun and waits else 0
+
+
+def _carry(run: Run, earlier: EarlierResult) -> None:
+    run.carried_miss = earlier.cause
+    run.message = run.earlier_message or run.message
+
+
+def _is_decided(run: Run) -> bool:
+    """Whether an entry itself is a success or a miss. After a cancelled rerun, the earlier miss still counts."""
+    if run.outcome == "CANCELLED" and (run.reruns or (run.attempts or 1) > 1):
+        return False
+    return run.carried_miss is None and (run.outcome == "SATISFIED" or bool(run.miss)) and not is_reopened(run)
+
+
+def _latest_result(run: Run) -> tuple[EarlierResult | None, str]:
+    """The result that counts after this entry, and its error message."""
+    own = _own_result(run)
+    if own is None or (run.earlier is not None and run.earlier.weight > own.weight):
+        return run.earlier, run.earlier_message
+    return own, run.message if own.cause else ""
+
+
+def _own_result(run: Run) -> EarlierResult | None:
+    has_ended = bool(run.outcome) or run.phase in ENDED
+    if not (has_ended or run.marks or "deadline" in run.delta) or run.carried_miss is not None or is_reopened(run):
+        return None
+    cause = run.miss or pending_cause(run)
+    if not (cause or run.outcome):
+        return None
+    is_empty_slot = is_placeholder_key(run.job) and not run.start
+    missed_ns = (run.slot_ns if is_empty_slot else 0) or run.ended or run.late_since or run.time_ns
+    fields = {name: getattr(run, name) for name in _RESULT_FIELDS}
+    return EarlierResult(cause, bool(run.miss), missed_ns, run.time_ns, run.attempts or 1, len(run.reruns), **fields)
+
+
+def pending_cause(run: Run) -> str:
+    """Return the outcome for which an open job would get an action.
+
+    A job that is late only according to its own reported times has no delta.
+    """
+    if run.outcome or run.phase == "CANCELLED":
+        return ""
+    if run.delta.get("deadline") == "UNMET" or (run.phase in ENDED and not run.delta):
+        return "EXPIRED"
+    if run.phase not in ENDED:
+        return ""
+    return "VIOLATED" if "UNMET" in run.delta.values() else "UNPROVEN"
+
+
+def _has_failed(run: Run, earlier: EarlierResult) -> bool:
+    """Whether the earlier result is a failure.
+
+    An ending that did not definitely miss a requirement counts only if Finality started a rerun for it.
+    """
+    is_certain = earlier.was_miss or "UNMET" in earlier.delta.values() or len(run.reruns) > earlier.reruns
+    return bool(earlier.cause) and is_certain
+
+
+def _is_later_attempt(run: Run, earlier: EarlierResult) -> bool:
+    """Whether the entry belongs to a later attempt of the same run.
+
+    If not, it corrects the same attempt, or belongs to a much later run with the same key.
+    """
+    if run.kind != "amendment" and run.created and 0 < earlier.time_ns < run.created_ns - DAY:
+        return False
+    has_restarted = earlier.phase in ENDED and run.start != earlier.start and run.start_ns > earlier.missed_ns
+    return (run.attempts or 1) > earlier.attempts or len(run.reruns) > earlier.reruns or has_restarted

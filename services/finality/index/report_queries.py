@@ -1,0 +1,213 @@
+"""The queries behind a compliance report. They all read one snapshot of the index.
+
+A job is *plain* if its outcome alone determines how it counts. For whole days, the counts of plain jobs come from the
+table `days`. Only the other jobs are decoded.
+"""
+
+from __future__ import annotations
+
+from collections import Counter, defaultdict
+from collections.abc import Collection, Iterator
+from functools import cached_property
+from itertools import chain
+from typing import NamedTuple
+
+import msgspec
+
+from finality.core.contracts.document import BUILT_IN
+from finality.core.log.accept_blocks import LogTip
+from finality.core.results.job_table import Checkpoint
+from finality.index.database import Database, sql_list
+from finality.index.job_query import RERUNS
+from finality.index.past_entries import complete_since
+from finality.index.rows import LATEST, Row, read_rows
+from finality.index.series_members import DAY
+from finality.index.tables import changed_ms, place_of
+
+__all__ = ["JobEntries", "PeriodJobs", "Place", "Span"]
+
+Place = tuple[str, str]  # the tenant and the name of a contract
+Span = tuple[int, int]  # start (inclusive) and end (exclusive), in ns
+_NEWEST = 100
+_IN_TRANSIT_NS = 30 * 10**9
+_OWN = "from kinds cross join jobs indexed by jobs_by_period on kind = kinds.id where tenant = ? and contract = ?"
+_WITHIN = f"{_OWN} and counted >= ? and counted < ?"
+_PLAIN_KIND = f"(outcome = 'SATISFIED' or contract = '{BUILT_IN}')"
+_PLAIN = f"{_PLAIN_KIND} and irregular = 0"
+_IRREGULAR = f"{_WITHIN.replace('jobs_by_period', 'irregular_jobs')} and {_PLAIN_KIND} and irregular = 1"
+_DAYS = "from kinds cross join days on kind = kinds.id where tenant = ? and contract = ? and day >= ? and day < ?"
+
+
+class JobEntries(NamedTuple):
+    """The kept entries of a job, oldest first. Only the last one has a proof."""
+
+    id: int
+    rows: list[Row]
+
+
+class PeriodJobs:
+    """Queries the jobs that may count in a compliance report for the period `span`.
+
+    `base` comes from `IndexReader.snapshot`, and `made` is the report's time.
+    """
+
+    def __init__(self, base: Database, span: Span, made: int = 0) -> None:
+        self._base = base
+        self._made = made
+        self.span = span
+
+    def contracts(self) -> set[Place]:
+        """The contracts that have any job in the index."""
+        sql = "select distinct tenant, contract from kinds where jobs > 0 and contract != ?"
+        return set(self._base.execute(sql, (RERUNS,)))
+
+    def tips(self) -> dict[int, LogTip]:
+        """How far each partition's log has been indexed."""
+        rows = self._base.execute("select partition, mark from marks order by 1")
+        return {partition: msgspec.json.decode(mark, type=Checkpoint).tip for partition, mark in rows if mark}
+
+    def oldest(self) -> int | None:
+        """When the oldest entry in the index was certified."""
+        (place,) = self._base.execute("select min(place) from jobs where place >= ?", (place_of(1, 0),)).fetchone()
+        return None if place is None else changed_ms(place) * 10**6
+
+    def complete_since(self) -> int:
+        """The time before which retention has removed runs, or 0."""
+        return complete_since(self._base) * 10**6
+
+    def series(self, contract: Place) -> set[str]:
+        """The series that had a run under the contract in the period. A missed slot is not a run."""
+        days, edges = _split(self.span)
+        sql = (
+            f"select series {_DAYS} and outcome = 'SATISFIED' "
+            f"union select series {_WITHIN} and outcome != 'SATISFIED' and state != 'missed'"
+        ) + f" union select series {_WITHIN} and outcome = 'SATISFIED'" * len(edges)
+        values = [value for span in (days, self.span, *edges) for value in (*contract, *span)]
+        return {name for (name,) in self._base.execute(f"select name from series where id in ({sql})", values)}
+
+    def has_run(self, contract: Place, span: Span) -> bool:
+        """Whether a run of the contract began in a span."""
+        sql = f"select 1 {_OWN.replace('jobs_by_period', 'jobs_by_kind_time')} and at >= ? and at < ? limit 1"
+        return self._base.execute(sql, (*contract, *span)).fetchone() is not None
+
+    def count_plain(self, contract: Place, span: Span, without: Collection[int]) -> list[tuple[int, str, int]]:
+        """Count by day and outcome the jobs whose outcome alone determines how they count, except the IDs in `without`.
+
+        Each result has a time on that day, the outcome and the count.
+        """
+        base, (days, edges) = self._base, _split(span)
+        counts: Counter[tuple[int, str]] = Counter()
+        by_day = f"select counted / {DAY}, outcome,"
+        queries = [(f"select day, outcome, sum(days.jobs) {_DAYS} and {_PLAIN_KIND}", days)]
+        queries += [(f"{by_day} count(*) {_WITHIN} and {_PLAIN_KIND}", edge) for edge in edges]
+        queries.append((f"{by_day} -count(*) {_IRREGULAR}", span))
+        if without:
+            listed = "from jobs cross join kinds on kinds.id = kind where tenant = ? and contract = ?"
+            listed += f" and counted >= ? and counted < ? and {_PLAIN} and jobs.id in ({sql_list(without)})"
+            queries.append((f"{by_day} -count(*) {listed}", span))
+        for sql, bounds in queries:
+            for day, outcome, count in base.execute(f"{sql} group by 1, 2", (*contract, *bounds)):
+                counts[day, outcome] += count
+        return [(max(day * DAY, span[0]), outcome, count) for (day, outcome), count in sorted(counts.items()) if count]
+
+    def plain(self, contract: Place) -> Iterator[JobEntries]:
+        """Yield the contract's jobs in the period whose outcome alone determines how they count, newest first."""
+        return self._select(f"{_WITHIN} and {_PLAIN} order by counted desc, jobs.id desc", *contract, *self.span)
+
+    def others(self, contract: Place) -> Iterator[JobEntries]:
+        """Yield the contract's jobs in the period whose entries must be decoded, such as misses and amended runs."""
+        sql = f"{_unusual('counted')} order by 2 desc, 1"
+        current = [job for job, _ in self._base.execute(sql, (*contract, *self.span) * 2)]
+        return map(self._entries, chain(current, self._moved[contract]))
+
+    def placeholders(self, contract: Place, span: Span) -> Iterator[JobEntries]:
+        """Yield the placeholder jobs of the missed slots in a span."""
+        is_placeholder = "(key glob '*/*/expected/*/*' or key glob '*/*/*/*/expected:*')"
+        sql = f"select id from ({_unusual('key')}) as unusual where {is_placeholder} order by key"
+        return (self._entries(job) for (job,) in self._base.execute(sql, (*contract, *span) * 2))
+
+    def uncounted_reruns(self, contract: Place, span: Span) -> Iterator[JobEntries]:
+        """The reruns in a span that count as runs of their own, because no job lists them among its attempts."""
+        sql = f"select id, inherited from ({_unusual('key')}) as unusual join entries using (id) order by key"
+        rows = self._base.execute(sql, (*contract, *span) * 2).fetchall()
+        return (self._entries(job) for job, inherited in rows if b'"uncounted"' in (inherited or b""))
+
+    def at(self, contract: Place, slot: int) -> Iterator[JobEntries]:
+        """The jobs whose latest entry counts at exactly this time, in the order of their keys."""
+        return self.between(contract, (slot, slot + 1))
+
+    def between(self, contract: Place, span: Span) -> Iterator[JobEntries]:
+        """The jobs whose latest entry counts in a span, in the order of their keys."""
+        return self._select(f"{_WITHIN} order by key", *contract, *span)
+
+    @cached_property
+    def _moved(self) -> dict[Place, list[int]]:
+        """The jobs that only an earlier entry assigns to the period."""
+        found = defaultdict(list)
+        for tenant, contract, job in self._base.execute(
+            "select distinct tenant, contract, jobs.id from past cross join jobs using (id) "
+            "cross join kinds on kinds.id = kind where past.counted >= ? and past.counted < ? "
+            "and not (jobs.counted >= ? and jobs.counted < ?) order by jobs.id",
+            self.span * 2,
+        ):
+            found[tenant, contract].append(job)
+        return found
+
+    def _select(self, condition: str, *values: object) -> Iterator[JobEntries]:
+        return (self._entries(job) for (job,) in self._base.execute(f"select jobs.id {condition}", values))
+
+    def _entries(self, job: int) -> JobEntries:
+        base = self._base
+        (last,) = read_rows(base, base.execute(f"{LATEST} where id = ?", (job,)))
+        columns = f"id, place, {last.partition:d}, number, entry, {'null, ' * 7}inherited"
+        sql = f"select {columns} from past where id = ? and number < ? order by number"
+        earlier = read_rows(base, base.execute(sql, (job, last.number)))
+        return JobEntries(job, [*(_with_timer(row, False) for row in earlier), self._by_log_time(last)])
+
+    def _by_log_time(self, row: Row) -> Row:
+        """Decide from the log whether a row's open attempt is overdue.
+
+        A report must depend only on the log and its own time, so it ignores the timers that the index has fired. A
+        failed run counts as missed while its rerun is open. A further attempt counts as missed once the log shows it
+        overdue or, at an idle site, shortly after its limit.
+        """
+        if not _has_timer(row):
+            return row
+        run = row.run
+        is_overdue = run.overdue_ns < self._made - _IN_TRANSIT_NS or run.overdue_ns < self._log_time
+        return _with_timer(row, not run.is_repeating or is_overdue)
+
+    @cached_property
+    def _log_time(self) -> int:
+        """The latest time in the newest entries. Amendments have no time of their own, so one entry is not enough."""
+        sql = f"{LATEST} where partition = ? order by number desc limit {_NEWEST}"
+        partitions = self._base.execute("select distinct partition from entries").fetchall()
+        rows = (row for found in self._base.execute_each(sql, partitions) for row in read_rows(self._base, found))
+        return max((row.run.time_ns for row in rows), default=0)
+
+
+def _has_timer(row: Row) -> bool:
+    return b'"overdue_ns"' in (row.inherited or b"")
+
+
+def _with_timer(row: Row, is_overdue: bool) -> Row:
+    if row.inherited is None or not _has_timer(row):
+        return row
+    return row._replace(inherited=msgspec.json.encode(msgspec.json.decode(row.inherited) | {"is_overdue": is_overdue}))
+
+
+def _unusual(column: str) -> str:
+    """Return SQL for the ID and `column` of the jobs whose entries a report must decode.
+
+    Its parameters are a contract and a span, twice.
+    """
+    select = f"select jobs.id as id, {column}"
+    return f"{select} {_WITHIN} and not {_PLAIN_KIND} union all {select} {_IRREGULAR}"
+
+
+def _split(span: Span) -> tuple[tuple[int, int], list[Span]]:
+    """The whole days within a span, and the rest of it."""
+    first, last = -(-span[0] // DAY), span[1] // DAY
+    if first >= last:
+        return (0, 0), [span]
+    return (first, last), [edge for edge in ((span[0], first * DAY), (last * DAY, span[1])) if edge[0] < edge[1]]

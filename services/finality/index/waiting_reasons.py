@@ -1,0 +1,42 @@
+"""Shows people what a run is waiting for. It changes nothing that status, alerts or reports count."""
+
+from __future__ import annotations
+
+from msgspec.structs import replace
+
+from finality.core.event import ENDED
+from finality.index.earlier_attempt_results import is_reopened
+from finality.index.runs import Run
+from finality.index.series_members import is_placeholder_key
+from finality.index.unproven_advice import what_to_send
+
+__all__ = ["advice_on", "waits_for", "with_pending_miss"]
+
+
+def with_pending_miss(run: Run) -> Run:
+    """Add the missed deadline to a run that waits for an action although its entry lists no unmet requirement.
+
+    Such an ended run can have received the action only for its deadline, which its entry does not list yet.
+    """
+    if not run.action or run.delta or run.phase not in ENDED:
+        return run
+    expected = run.expected | {"deadline": "in time"}
+    return replace(run, delta={"deadline": "UNMET"}, expected=expected, actual=run.actual | {"deadline": "late"})
+
+
+def waits_for(run: Run) -> str:
+    """A sentence about the action or the further attempt that the run is waiting for, or ""."""
+    if run.action:
+        text = f"Finality has requested the action {run.action}, and the outcome waits for its result"
+        is_empty_slot = is_placeholder_key(run.job) and not run.start
+        return f"{text}; a make-up run starts only after the series' latest run has ended" if is_empty_slot else text
+    if is_reopened(run) or run.is_repeating:
+        if run.is_overdue:
+            return "a further attempt is still open beyond its time limit"
+        return "a further attempt is open; the earlier outcome counts until it ends or exceeds a time limit"
+    return ""
+
+
+def advice_on(run: Run) -> str:
+    """What the run is waiting for, or else what its producer must send so that it can be judged."""
+    return waits_for(run) or (what_to_send(run.outcome, run.delta, run.actual) if run.actual else "")

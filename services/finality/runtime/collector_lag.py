@@ -1,0 +1,135 @@
+"""Detects which collectors are behind, so that the leader does not expire runs whose endings are still unread."""
+
+from __future__ import annotations
+
+import threading
+import time
+from collections.abc import Callable, Mapping
+from typing import NamedTuple
+
+from finality.core.contracts.parse_durations import parse_written_duration
+from finality.core.errors import FinalityError
+from finality.core.interfaces import Clock
+from finality.core.log.ticks import COLLECTOR
+from finality.core.notes import Notes
+from finality.kafka.notes_tail import NotesTail
+from finality.options import SourceOptions
+from finality.runtime.service_log import SERVICE_LOG
+from finality.settings import Context
+from finality.site.collector_positions import KUBERNETES, POSITIONS, Position, position_in
+from finality.site.open_site import OpenSite
+
+__all__ = ["CollectorHolds", "CollectorWatch", "Expected", "expected_collectors"]
+
+_MS = 10**6
+_LOOK_S = 2.0
+_FRESH_NS = 15 * 10**9
+_SHORTEST_INTERVAL_MS = 15_000  # Between two holds, every postponed timer must have time to fire.
+_PATIENCE_MS = 6 * 3_600_000  # for an item that fails while others can be read
+
+
+class Expected(NamedTuple):
+    """The timing limits of one collector, in ms, beyond which the deadlines of its runs are paused.
+
+    `ingest` is how long its records may wait in a source topic unnoticed.
+    """
+
+    scope: str
+    interval: int
+    ingest: int
+    max_lag: int
+    items: tuple[str, ...] = ()
+
+
+def expected_collectors(context: Context) -> dict[str, Expected]:
+    """Return the timing limits of each configured collector, by the name under which it saves its progress."""
+    ingest, found = int(2_000 * context.max_source_lag_s), {}
+    for name, row in context.collectors.items():
+        tenant = row.tenant or context.sources.get(row.kind, SourceOptions()).tenant
+        interval = max(parse_written_duration(row.interval) // _MS, _SHORTEST_INTERVAL_MS)
+        max_lag = parse_written_duration(row.max_lag) // _MS
+        found[name] = Expected(f"{COLLECTOR}{tenant}/{row.kind}", interval, ingest, max_lag, tuple(row.watch))
+    if context.kubernetes.enabled:
+        found[KUBERNETES] = Expected(f"{COLLECTOR}*/kubernetes", _SHORTEST_INTERVAL_MS, ingest, 300_000)
+    return found
+
+
+class CollectorHolds:
+    """Decides for which collectors the deadlines of runs are paused.
+
+    A pause starts when a collector misses a poll, and ends when it has read past that time and ingest has caught up.
+    The age of the collector's position is not enough to decide this, because a slow collector would then pause
+    deadlines for ever.
+    """
+
+    def __init__(self) -> None:
+        self._since: dict[str, int] = {}
+        self._released: dict[str, int] = {}
+
+    def scopes(self, collectors: Mapping[str, Expected], notes: Notes, now_ns: int) -> list[str]:
+        """Return the scope (tenant and source) of each collector that is behind. One that has never run is omitted."""
+        positions = {name: position_in(notes, name, now_ns) for name in collectors}
+        return [
+            collectors[name].scope
+            for name, position in positions.items()
+            if position is not None and self._holds(name, collectors[name], position, now_ns // _MS)
+        ]
+
+    def _holds(self, name: str, expected: Expected, position: Position, now: int) -> bool:
+        saved, slack = max(position.saved, position.ahead_saved), expected.interval + expected.ingest
+        failing = {item: since for item, since in position.failing.items() if saved - since <= _PATIENCE_MS}
+        awaited = [item for item in expected.items if item in failing or item not in position.failing]
+        until = min((position.ahead.get(item, position.until) for item in awaited), default=position.until)
+        outage_end = position.gaps[-1][1] if position.gaps else 0
+        self._released.setdefault(name, outage_end + expected.ingest)  # An earlier leader may have been holding.
+        is_catching_up = outage_end >= position.saved or name in self._since
+        if now - min([saved, *failing.values()]) > slack or (is_catching_up and now - until > slack + expected.max_lag):
+            self._since.setdefault(name, now)
+        elif name in self._since and until >= self._since[name]:
+            del self._since[name]
+            self._released[name] = saved + expected.ingest
+        return name in self._since or now < self._released[name]
+
+
+class CollectorWatch:
+    """Reads the collectors' saved progress on a thread, while a partition leader needs it for its clock ticks.
+
+    `context` returns the current configuration.
+    """
+
+    def __init__(self, site: OpenSite, context: Callable[[], Context], clock: Clock) -> None:
+        self._site, self._context, self._clock = site, context, clock
+        self._holds = CollectorHolds()
+        self._answer: tuple[int, list[str]] | None = None
+        self._wanted = threading.Event()
+        self._thread: threading.Thread | None = None
+
+    def behind(self) -> list[str]:
+        """Return the scope (tenant and source) of each collector that is behind, without blocking.
+
+        While their progress is unknown, all collectors count as behind.
+        """
+        if not (collectors := expected_collectors(self._context())):
+            return []
+        if self._thread is None or not self._thread.is_alive():
+            self._thread = threading.Thread(target=self._run, name="collector-watch", daemon=True)
+            self._thread.start()
+        self._wanted.set()
+        answer = self._answer
+        if answer is None or self._clock.monotonic_ns() - answer[0] > _FRESH_NS:
+            return [row.scope for row in collectors.values()]
+        return answer[1]
+
+    def _run(self) -> None:
+        site, tail = self._site, None
+        while self._wanted.wait():
+            self._wanted.clear()
+            try:
+                tail = tail or NotesTail({site.name: site.kafka}, site.names, POSITIONS.kind)
+                tail.catch_up()
+                scopes = self._holds.scopes(expected_collectors(self._context()), tail.notes, self._clock.wall_ns())
+                self._answer = self._clock.monotonic_ns(), scopes
+            except FinalityError as error:
+                text = f"deadlines wait for the jobs of all collectors, because their positions cannot be read: {error}"
+                SERVICE_LOG.begins("positions_unread", text, calm_s=30.0)
+            time.sleep(_LOOK_S)

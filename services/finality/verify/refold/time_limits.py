@@ -1,0 +1,118 @@
+"""The timers of a job under fold version 4, following docs/internals/FOLD-TIMES.md."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from finality.verify.refold.job_state import BEYOND_LIMIT, DISPUTED, EXPIRED, IMPORTED, Job
+from finality.verify.refold.parse_events import ENDED, time_of
+from finality.verify.refold.partition_interface import World
+
+__all__ = ["MINUTE", "deduct_pause", "limits_of", "prepare", "reschedule", "start_deadline", "watch"]
+
+MINUTE = 60 * 10**9
+
+
+def start_deadline(world: World, job: Job, event: dict[str, Any]) -> None:
+    """Start the deadline timer, less the time that had passed when the job was first stored."""
+    length = job.contract.deadline or 0
+    begun = time_of(event["created"] or event["start"] or event["at"])
+    if job.stored and begun is not None:
+        used = job.stored - begun
+        length = MINUTE if used >= length else min(length, max(MINUTE, length - used))
+    job.timers["deadline"] = world.start(job.key, "deadline", length)
+
+
+def deduct_pause(job: Job, before: int, now: int) -> None:
+    """Shorten a job's time-limit timers that start at this tick by the time since its last event, if that event was
+    read late.
+    """
+    seen = job.evidence
+    passed = now - max(seen.latest or 0, job.stored)
+    is_unread = seen.earliest == seen.latest and MINUTE + MINUTE // 6 < passed < now
+    if job.is_v4 and before and (is_unread or MINUTE // 6 < passed < now - before):
+        for timer in ("deadline", "settle") if job.due else ("deadline",):
+            if job.timers[timer] < -MINUTE // 2:
+                job.timers[timer] = min(job.timers[timer] + passed, -MINUTE // 2)
+
+
+def reschedule(world: World, job: Job, before: int | None) -> None:
+    """Reset the job's deadline timer if its scheduled end time has changed from `before`."""
+    due = job.scheduled_end
+    if due is None or due == before:
+        return
+    if world.log_time < due and job.stored < due:
+        job.timers["deadline"] = world.alarm(job.key, "deadline", due)
+    elif not 0 < job.timers["deadline"] <= world.log_time + MINUTE // 12:
+        job.timers["deadline"] = world.start(job.key, "deadline", MINUTE)
+
+
+def prepare(world: World, job: Job, event: dict[str, Any]) -> None:
+    """Update a job's flags and deadline timer before an event is merged, for an imported run, a new attempt or a late
+    terminal event.
+    """
+    is_open = job.key in world.open_jobs
+    if job.stored and event["history"]:
+        job.flags.add(IMPORTED)
+    if job.contract.deadline and _is_new_attempt(job, event) and _restarts(job, event, is_open):
+        job.restart, job.rare, job.timers["deadline"] = event["start"], True, 0
+        if is_open:
+            job.flags.discard(EXPIRED)
+            start_deadline(world, job, event)
+    is_ending = event["phase"] in ENDED and not job.evidence.ended
+    if is_open and is_ending and 0 < job.timers["deadline"] <= world.log_time:
+        job.flags.add(EXPIRED)
+
+
+def _is_new_attempt(job: Job, event: dict[str, Any]) -> bool:
+    seen = job.evidence
+    if event["attempt"]:
+        return bool(event["attempt"] > seen.attempts and (event["repairs"] or event["attempt"] > 1))
+    start = time_of(event["start"])
+    return not seen.numbered and start is not None and seen.start is not None and start > seen.start
+
+
+def _restarts(job: Job, event: dict[str, Any], is_open: bool) -> bool:
+    seen, contract = job.evidence, job.contract
+    if is_open and job.budgets:
+        return "EXPIRED" in [rule["on"] for rule in contract.compensations if rule["action"] in job.budgets]
+    if event["repairs"] and not is_open:
+        return True
+    start = time_of(event["start"] or ("" if event["phase"] in ENDED else event["at"]))
+    if seen.ended:
+        return not is_open if start is None or seen.end is None else start - seen.end >= contract.settle
+    return not is_open and start is not None and job.begun is not None and start - job.begun >= (contract.deadline or 0)
+
+
+def limits_of(job: Job) -> list[tuple[int, str, int]]:
+    """Return (expiry time, item name, start time) for each `runTime` or `latency` limit that the job can still exceed,
+    the earliest first.
+    """
+    seen, contract = job.evidence, job.contract
+    rows = []
+    if contract.latency and not seen.ended:
+        since = (job.stored or None) if seen.earliest is None else seen.earliest
+        if since is not None:
+            rows.append((max(1, since + contract.latency + 1), "latency", since))
+    if contract.run_time and seen.phase == "RUNNING" and (since := job.running or seen.start) is not None:
+        rows.append((max(1, since + contract.run_time + 1), "runTime", since))
+    return sorted(rows)
+
+
+def watch(world: World, job: Job) -> None:
+    """Set an open job's settle timer to expire at its next `runTime` or `latency` limit."""
+    seen, now, before = job.evidence, max(world.log_time, job.stored), job.due
+    if seen.phase == "RUNNING" and seen.start is None and job.contract.run_time and DISPUTED not in job.flags:
+        job.running = job.running or max(1, now if seen.latest is None else seen.latest)
+    else:
+        job.running = 0
+    limits = [] if DISPUTED in job.flags else limits_of(job)
+    job.due = limits[0][0] if limits else 0
+    if not seen.ended and (job.due == 0 or before != job.due > now):
+        job.flags.discard(BEYOND_LIMIT)
+    if job.due != before:
+        job.timers["settle"] = 0
+    if job.due and not job.timers["settle"] and BEYOND_LIMIT not in job.flags:
+        is_ahead = job.due > now
+        timer = world.alarm(job.key, "settle", job.due) if is_ahead else world.start(job.key, "settle", MINUTE)
+        job.timers["settle"] = timer

@@ -1,0 +1,55 @@
+"""Determines the sender and the arrival time of source records, in a way that a producer cannot forge."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Sequence
+from itertools import repeat
+from operator import attrgetter
+
+from msgspec.structs import replace
+
+from finality.core.interfaces import RawRecord
+from finality.core.log.arrival_header import Arrival
+from finality.core.records import SENDER
+
+__all__ = ["CheckSenders", "Senders"]
+
+CheckSenders = Callable[[Sequence[RawRecord]], list[bytes]]
+_HEADERS, _TIME = attrgetter("record.headers"), attrgetter("record.timestamp")
+
+
+class Senders:
+    """Determines each source record's sender and arrival time.
+
+    `check` verifies the sender header that the API signed. If `now_ns` is given, the time of reading replaces the
+    record's timestamp, for topics in which producers set their own timestamps.
+    """
+
+    def __init__(self, check: CheckSenders | None = None, now_ns: Callable[[], int] | None = None) -> None:
+        self._check, self._now_ns = check, now_ns
+        self._names: dict[int, bytes] = {}
+        self._topic, self._read_ms = b"", 0
+
+    def begin(self, run: list[RawRecord], is_recorded: bool) -> None:
+        """Verify the senders of a batch of one partition's records, and remove their signature headers so that no dead
+        letter shows one.
+        """
+        self._topic = f"topic {run[0].place.topic}".encode() if is_recorded else b""
+        self._read_ms = self._now_ns() // 10**6 if self._now_ns else 0
+        self._names = {}
+        if not any(map(_HEADERS, run)):
+            return
+        signed = {n: raw for n, raw in enumerate(run) if (headers := raw.record.headers) and headers[-1][0] == SENDER}
+        names = self._check(list(signed.values())) if signed and is_recorded and self._check else []
+        self._names = {raw.record.offset: name for raw, name in zip(signed.values(), names, strict=False) if name}
+        for number, raw in signed.items():
+            run[number] = RawRecord(raw.place, replace(raw.record, headers=raw.record.headers[:-1]), raw.is_unreadable)
+
+    def arrivals(self, records: Iterable[RawRecord]) -> list[Arrival]:
+        """Return (arrival time, sender) for records of the batch last passed to `begin`, or an empty list before fold
+        version 4.
+        """
+        topic, name_of, now = self._topic, self._names.get, self._read_ms
+        if topic and not (now or self._names):  # This is the accelerator's usual case.
+            return list(zip(map(_TIME, records), repeat(topic)))
+        return [(now or raw.record.timestamp, name_of(raw.record.offset, topic)) for raw in records] if topic else []
