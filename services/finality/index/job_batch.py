@@ -96,7 +96,7 @@ class JobBatch:
         return self._jobs[key]
 
     def put(self, run: Run, place: int, entry: Entry) -> Job:
-        """Create a job, or give it another latest entry."""
+        """Insert a job, or replace its latest entry."""
         if (job := self.get(run.job)) is None:
             self._last_id += 1
             job = self._jobs[run.job] = Job(self._last_id, place, run, entry)

@@ -238,7 +238,9 @@ def _latest_start(base: Database, series: int, until: int) -> int:
 
 
 class _Overlaps:
-    """Finds the members that overlap another without comparing all pairs."""
+    """Indexes a series' members (its runs grouped by instance and `splitBy` labels), to find those for which
+    `Member.overlaps` is true without comparing all pairs.
+    """
 
     def __init__(self, rows: Sequence[MemberRow] = ()) -> None:
         self.rows: list[MemberRow] = []

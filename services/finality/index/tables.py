@@ -247,9 +247,9 @@ def _begin(connection: sqlite3.Connection, history: str) -> None:
 
 
 def _migrate(connection: sqlite3.Connection) -> bool:
-    """Migrate from schema version 2 in one transaction. The file may hold jobs whose log entries have expired.
+    """Migrate from schema version 2 in one transaction, keeping jobs whose log entries have expired.
 
-    Returns False and changes nothing if an earlier release indexed entries with names, which need a rebuild.
+    Return False and change nothing if a stored run has search text or tags, because the index must then be rebuilt.
     """
     connection.execute("begin immediate")
     _run(connection, _COLUMNS_3)

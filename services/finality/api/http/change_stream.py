@@ -43,8 +43,9 @@ class Missed(Protocol):
         """
 
     def rewind(self, epoch: int, numbers: dict[int, int]) -> dict[int, int]:
-        """Return the entry indices in `numbers`, each moved back if needed to just before the first entry of a later
-        epoch.
+        """Rewind a client's position after a change of the active site.
+
+        Cap each partition's entry index in `numbers` at the last entry before an epoch newer than `epoch` began.
         """
 
 

@@ -310,7 +310,10 @@ class State:
         return self._old.items()
 
     def items(self) -> Iterator[bytes]:
-        """Yield every item for an export, with tombstones in the order of their outcomes."""
+        """Yield the serialized state for an export: the header, then every item.
+
+        Finished jobs come in the order in which they got their outcomes.
+        """
         yield export_header(self)
         for key in self.keys():
             item = self._item(key)

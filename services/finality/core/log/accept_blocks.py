@@ -292,8 +292,10 @@ def _check_proof(record: Leader, tip: LogTip, voters: Voters) -> str:
 
 
 def _is_ordered(record: Leader, proof: EpochProof, stream: bytes) -> bool:
-    """Return whether the proof's chain hash belongs to the epoch entry that makes the leader's site and generation
-    active.
+    """Return whether `proof` authorizes this leader.
+
+    Its hash must verify, and its entry must be the control command that activated the leader's site for this epoch and
+    topic generation.
     """
     numbers = (proof.index, proof.position, proof.ordinal, proof.fold)
     if not (_is_hash(proof.chain) and _is_hash(proof.previous) and all(0 <= number < 2**32 for number in numbers[2:])):

@@ -57,9 +57,10 @@ class Lineage:
             raise UsageError(f"the events link jobs to more than {MOST_LINKS:,} datasets; use a shorter recording")
 
     def propose(self, drafts: Sequence[Draft], runs: Mapping[_Series, Sequence[Run]]) -> None:
-        """Add `after` terms to the drafts, shortest waits first and without cycles.
+        """Add `after` dependencies to the draft contracts, inferred from dataset lineage.
 
-        `runs` are ordered by start time.
+        Add first those with the shortest gap between upstream end and downstream start, and skip any that would form a
+        cycle. `runs` are sorted by start time.
         """
         found = []
         for draft in drafts:

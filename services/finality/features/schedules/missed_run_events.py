@@ -74,7 +74,10 @@ def missed_run(timetable: Timetable, slot: int, others: SelectorIndex, owner: Ow
 
 
 def _with_seconds(time: int) -> str:
-    """Format a time to the minute, adding any seconds so that a short grace period does not seem to end at its slot."""
+    """Format a time, with seconds if they are not zero.
+
+    Otherwise a grace period under a minute would appear to end at the scheduled time.
+    """
     seconds = time // 10**9 % 60
     return f"{moment(time).removesuffix('Z')}:{seconds:02}Z" if seconds else moment(time)
 

@@ -54,7 +54,9 @@ class PrunedHistory:
             self._builds[place][int(number)] = int(time)
 
     def periods(self, tenant: str, series: str) -> list[Pruned]:
-        """The periods from which the recording may lack runs of a series."""
+        """Return the periods in which the imported history may lack runs of this series, because the source system had
+        deleted them.
+        """
         if oldest := self._oldest_success.get((tenant, series)):
             return [Pruned(0, oldest, _HISTORY_LIMIT)]
         builds = sorted(self._builds.get((tenant, series), {}).items())

@@ -24,7 +24,10 @@ __all__ = ["Resume", "group_of"]
 
 
 def group_of(site: OpenSite, control: ControlLog) -> str:
-    """Return the consumer group for existing topics, which depends on the last forced failover in the control log."""
+    """Return the consumer group with which ingest reads the user's own Kafka topics.
+
+    Each forced failover starts a new group.
+    """
     return site.names.topics_group(max(control.forced, default=1))
 
 

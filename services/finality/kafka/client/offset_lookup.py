@@ -39,7 +39,7 @@ class Leaders(dict[_Place, int | None]):
     has_timed_out = False  # whether the last request for a description got no answer
 
     def learn(self, described: Future[Any]) -> None:
-        """Take the leaders from a finished request for a topic's description."""
+        """Update the cached partition leaders from a completed `describe_topics` future."""
         error = described.exception()
         self.has_timed_out = isinstance(error, KafkaException) and error.args[0].code() in _TIMEOUTS
         if error is None:

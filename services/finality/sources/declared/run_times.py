@@ -80,7 +80,7 @@ def ending_paths(at: Take, beginnings: Iterable[Value]) -> tuple[str, ...] | Non
 
 
 def version_4_fields(spec: Spec) -> list[str]:
-    """The fields in use that processes from before fold version 4 cannot read."""
+    """Return the fields used in `spec` that require fold version 4 or later."""
     used = {"duration": any(layer.duration for layer in (spec, *spec.types)), "startsOn": bool(spec.starts_on)}
     used[f"each with {MEMBERS}"] = (spec.each or "").endswith(MEMBERS)
     used[MEMBER_NAME] = any(path.startswith(MEMBER_NAME) for _, paths in used_paths(spec) for path in paths)

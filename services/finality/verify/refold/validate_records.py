@@ -36,7 +36,10 @@ _HASH = re.compile(r"[0-9a-f]{64}")
 
 
 def copy_position(content: bytes | None) -> int | None:
-    """The position in a copy header, None when it is malformed."""
+    """Parse the position from the header that the copier adds to a replicated record.
+
+    Return None if it is missing or malformed.
+    """
     match = _COPY.fullmatch(content or b"")
     return int(match[1]) if match else None
 

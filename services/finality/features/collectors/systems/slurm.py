@@ -121,7 +121,10 @@ def _records(rows: list[list[bytes]], runs: dict[bytes, str]) -> list[RawRecord]
 
 
 def _output(command: Sequence[str]) -> bytes:
-    """What the command prints. With these variables, `sacct` reads UTC, prints Unix times and cuts no task list."""
+    """Run the command and return its output.
+
+    Environment variables make `sacct` use UTC, print Unix timestamps and print job array task lists in full.
+    """
     environment = {**os.environ, "TZ": "UTC", "SLURM_TIME_FORMAT": "%s", "SLURM_BITSTR_LEN": "0"}
     try:
         process = subprocess.Popen(

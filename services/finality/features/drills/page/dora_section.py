@@ -16,7 +16,10 @@ __all__ = ["regulation"]
 
 
 class Row(NamedTuple):
-    """A provision of DORA. `here` is what the report covers, in `sections`, and `missing` is what it does not."""
+    """One provision of the EU Digital Operational Resilience Act (DORA).
+
+    `here` says what the report covers, `sections` where it does so, and `missing` what it does not cover.
+    """
 
     article: str
     asks: str
