@@ -36,7 +36,7 @@ spec:
     schema:
       openAPIV3Schema:
         type: object
-        description: One terminal-state contract for all jobs that it selects.
+        description: A contract, which selects jobs and specifies the terminal state that they must reach.
         required:
         - spec
         properties:
@@ -108,8 +108,13 @@ spec:
                   phase: SUCCEEDED
                   metrics: {}
               limits:
-                description: Upper limits. runTime covers the last attempt, latency runs from creation to end, and retries
-                  is attempts - 1.
+                description: 'Upper limits on a run''s duration and retries.
+
+
+                  `runTime` covers the last attempt, `latency` is the time from creation to end, and `retries` is the number
+                  of
+
+                  attempts minus 1.'
                 type: object
                 properties:
                   runTime:
@@ -130,10 +135,13 @@ spec:
                     maximum: 1000000
                 default: {}
               expect:
-                description: 'When runs should start. Set one of cron, onCalendar, every and successEvery. A run may start
-                  up to `grace` late.
+                description: 'The schedule on which runs should start. Set one of `cron`, `onCalendar`, `every` and `successEvery`.
 
-                  Anything but one five-field cron line, zone and grace needs fold version 3.'
+
+                  A run may start up to `grace` late. Anything other than one five-field cron line, `zone` and `grace` needs
+                  fold
+
+                  version 3.'
                 type: object
                 properties:
                   cron:
@@ -254,10 +262,13 @@ spec:
                 default: eventual
                 type: string
               ordering:
-                description: 'With contiguous, events after a gap in the source''s revisions wait, up to holdMax events and
-                  holdFor of
+                description: 'How events that arrive out of order are handled.
 
-                  log time.'
+
+                  With `revisions: contiguous`, events that follow a gap in the source''s revision numbers are held back,
+                  up to
+
+                  `holdMax` events and for up to `holdFor` of log time.'
                 type: object
                 properties:
                   revisions:
@@ -307,7 +318,7 @@ spec:
                 maxItems: 64
                 default: []
               cascade:
-                description: Child jobs end together with their root job. This needs a source that is partitioned by root.
+                description: Ends child jobs together with their root job. The source must be partitioned by root job.
                 type: object
                 properties:
                   parent:
@@ -323,8 +334,8 @@ spec:
                 default: pinned
                 type: string
               jobLease:
-                description: The durations of a job lease. ttl must be at least 1.5 x longestStep, and keepAlive at most ttl
-                  / 3.
+                description: The durations of a job lease. `ttl` must be at least 1.5 x `longestStep`, and `keepAlive` at
+                  most `ttl` / 3.
                 type: object
                 properties:
                   ttl:
@@ -381,8 +392,10 @@ spec:
               compensations:
                 type: array
                 items:
-                  description: The action to request if the outcome would be `on`, up to `budget` times. `breaker` failures
-                    in a row stop it.
+                  description: 'An action, such as a rerun, to request when a run would get the outcome `on`.
+
+
+                    Finality requests it up to `budget` times, and stops after `breaker` failures in a row.'
                   type: object
                   properties:
                     'on':
@@ -465,8 +478,8 @@ spec:
                     description: The first matching route applies.
                     type: array
                     items:
-                      description: Alerts about jobs that have all of these labels go to these receivers. A route without
-                        labels matches all.
+                      description: Routes the alerts of jobs that have all of `labels` to `receivers`. A route without labels
+                        matches all jobs.
                       type: object
                       properties:
                         receivers:
@@ -494,7 +507,8 @@ spec:
               relative:
                 type: object
                 additionalProperties:
-                  description: Bounds as factors of a baseline from the series' earlier runs. Needs fold version 3.
+                  description: Bounds on a run's value, as multiples of a baseline from the series' earlier runs. Needs fold
+                    version 3.
                   type: object
                   properties:
                     atMost:
@@ -521,8 +535,8 @@ spec:
               after:
                 type: array
                 items:
-                  description: A series whose latest run must have met its contract before this run starts. Needs fold version
-                    3.
+                  description: An upstream series whose latest run must have met its contract before a run starts. Needs fold
+                    version 3.
                   type: object
                   properties:
                     series:
@@ -559,7 +573,7 @@ spec:
               followedBy:
                 type: array
                 items:
-                  description: A series in which a run must follow this one. Needs fold version 3.
+                  description: A downstream series in which a run must follow each selected run. Needs fold version 3.
                   type: object
                   properties:
                     series:
@@ -613,8 +627,10 @@ spec:
                 required:
                 - met
               agent:
-                description: How the node agent treats the job. It is hung after hangTimeout without activity. Needs fold
-                  version 3.
+                description: 'The priority, CPU limits and hang detection that the node agent applies to a job.
+
+
+                  A job counts as hung after `hangTimeout` without activity. Needs fold version 3.'
                 type: object
                 properties:
                   priorityClass:

@@ -31,7 +31,10 @@ class SiteStatus(TypedDict):
 
 
 class AuditTrail(msgspec.Struct):
-    """`total` counts all matches. Changes that only the `unreachable` sites have stored are missing."""
+    """The changes in the audit trail that match a query.
+
+    `total` counts all matches. Changes that only the `unreachable` sites have stored are missing.
+    """
 
     changes: list[Change]
     total: int

@@ -108,7 +108,8 @@ __all__ = [
     "Voter",
 ]
 
-STALE_HEADER = "Finality-Stale-Seconds"  # A response has it if its data could not be refreshed for that long.
+# This header gives the number of seconds for which the response's data could not be refreshed.
+STALE_HEADER = "Finality-Stale-Seconds"
 
 
 class Problem(msgspec.Struct, kw_only=True, omit_defaults=True):
@@ -119,5 +120,6 @@ class Problem(msgspec.Struct, kw_only=True, omit_defaults=True):
     detail: str = ""
     type: str = "about:blank"
     instance: str = ""
-    exit_code: int = 0  # Only operations set these: the command's exit code, and the lines that precede its error.
+    # Only operations set the last two fields: the command's exit code, and the lines printed before its error.
+    exit_code: int = 0
     notes: list[str] = []

@@ -10,11 +10,11 @@ __all__ = ["Acknowledged", "AcknowledgementAsked", "AlertedJob", "JobAlert", "Si
 
 
 class AlertedJob(msgspec.Struct, kw_only=True):
-    """One of the worst jobs of an alert.
+    """One of the worst failing jobs of a job alert.
 
-    `owed` and `got` have the expected and actual values of its first unmet requirements, and `lacks` counts all of
-    them. `text` is a further line, such as a probe's response. `error` is the line of `message` that describes the
-    failure, and `miss` describes the value that missed its requirement.
+    `owed` and `got` have the expected and actual values of the job's first unmet requirements, and `lacks` is the total
+    number of unmet requirements. `text` gives further detail, such as a probe's response. `error` is the line of
+    `message` that describes the failure, and `miss` describes the value that missed its requirement.
     """
 
     job: str

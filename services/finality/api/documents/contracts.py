@@ -102,8 +102,8 @@ class CheckedContract(msgspec.Struct, kw_only=True):
 class RehearsalAsked(msgspec.Struct, kw_only=True, forbid_unknown_fields=True):
     """A request for a dry run of contracts on recorded events or on stored runs. Set either `events` or `history`.
 
-    An empty `source` is detected from the records. `zone` applies to timestamps without a time zone. `history` is a
-    duration such as 30d, or a time.
+    If `source` is empty, Finality detects it from the records. `zone` applies to timestamps without a time zone.
+    `history` is a duration such as 30d, or a time.
     """
 
     contract: str

@@ -228,11 +228,14 @@ class HistoryEntry(msgspec.Struct, kw_only=True):
 
 
 class Verdict(msgspec.Struct, kw_only=True):
-    """The result of verifying a job's partition.
+    """The result of verifying the certified log of a job's partition.
 
-    `difference` is the first entry that differs. Of the entries, `recomputed` were recomputed from their input,
-    `chain_only` were checked only by hash chain and quorum because their input has expired, and `expired` are no longer
-    in the log. `ranges` has the indices that got each check. `note` explains why less than usual was recomputed.
+    - `difference`: the first entry that differs.
+    - `recomputed`: the number of entries that were recomputed from their input.
+    - `chain_only`: the number that were checked only by hash chain and quorum, because their input has expired.
+    - `expired`: the number that are no longer in the log.
+    - `ranges`: the indices that each kind of check covered.
+    - `note`: why fewer entries than usual were recomputed.
     """
 
     ok: bool

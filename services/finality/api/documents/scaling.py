@@ -37,8 +37,8 @@ class Achievement(msgspec.Struct, kw_only=True):
 class FleetRow(msgspec.Struct, kw_only=True):
     """An autoscaled fleet of workers.
 
-    `name` starts with its site. `since` is when it got this size and mode. `advised` means that the size is only a
-    recommendation.
+    `name` starts with the fleet's site. `since` is when the fleet changed to its current size and mode. `advised` is
+    true if the size is only a recommendation.
     """
 
     name: str
@@ -49,7 +49,7 @@ class FleetRow(msgspec.Struct, kw_only=True):
 
 
 class RuleRow(msgspec.Struct, kw_only=True):
-    """One scaling rule's result. `says` is "yes" for the change, "no" for a veto, and "-" for neither."""
+    """One scaling rule's result. `says` is "yes" if it supports the change, "no" if it vetoes it, and otherwise "-"."""
 
     name: str
     says: Literal["yes", "no", "-"]

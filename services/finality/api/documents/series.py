@@ -26,7 +26,7 @@ SeriesStatus = Literal["failing", "late", "running", "ok"]
 
 
 class SeriesRun(msgspec.Struct, kw_only=True):
-    """One run of a series. The fields are those of `Job`."""
+    """One run of a series. Its fields have the same meaning as in `Job`."""
 
     key: str
     state: RunState
@@ -36,16 +36,24 @@ class SeriesRun(msgspec.Struct, kw_only=True):
 
 
 class Series(msgspec.Struct, kw_only=True):
-    """A recurring job of one tenant. `last_run` is its latest run by event time.
+    """A series (a recurring job) of one tenant, with its status and recent runs.
 
-    Its status is the worst among its members, which are its instances and its values of the labels in `splitBy`.
-    status_run: the run that gives it that status, or null if that is `last_run`. member: that run's instance and
-    labels, if the series has several members. note: set if that run is unproven, cancelled or excused.
-    runs: the last 30, newest first. success_rate: the share of these that succeeded, from 0 to 1, not counting those
-    that are cancelled or running in time. typical_duration_s: the median of the successful ones, or of all if there is
-    none. next_expected: from the contract's `expect`, or estimated from regular intervals, as `next_basis` says. An
-    estimate can be in the past, and never changes the status. contract: the one that applies to it, if any, even
-    before it has judged a run. The fields from `owner` on are those of `SeriesSettings`.
+    A series has one member for each combination of instance and values of the labels in `splitBy`.
+
+    - `status`: the worst status among the members.
+    - `last_run`: the latest run by event time.
+    - `status_run`: the run that determines the status, or null if that is `last_run`.
+    - `member`: that run's instance and labels, if the series has several members.
+    - `note`: an explanation, if that run is unproven, cancelled or excused.
+    - `runs`: the last 30 runs, newest first.
+    - `success_rate`: the share of `runs` that succeeded, from 0 to 1. Cancelled runs, and running ones that are not
+      overdue, do not count.
+    - `typical_duration_s`: the median duration of the successful runs, or of all runs if none succeeded.
+    - `next_expected`: when the next run should start. `next_basis` shows whether the time comes from the contract's
+      `expect` or is estimated from regular intervals. An estimate can be in the past, and never changes the status.
+    - `contract`: the contract that applies to the series, if any, even before it has judged a run.
+
+    The fields from `owner` on have the same meaning as in `SeriesSettings`.
     """
 
     tenant: str
@@ -73,7 +81,10 @@ class Series(msgspec.Struct, kw_only=True):
 
 
 class SeriesMember(msgspec.Struct, kw_only=True):
-    """An instance of a series with one value of each label in `splitBy`, and the run that gives it its status."""
+    """The status of one member of a series, and the run that determines that status.
+
+    A member consists of the runs that have the same instance and the same values of the labels in `splitBy`.
+    """
 
     instance: str
     labels: dict[str, str]
@@ -82,7 +93,10 @@ class SeriesMember(msgspec.Struct, kw_only=True):
 
 
 class AwaitedSeries(msgspec.Struct, kw_only=True):
-    """A series that has a schedule, but no run yet. next_expected: "" if it is paused or its next run is unknown."""
+    """A series that has a schedule, but no run yet.
+
+    `next_expected` is "" if the series is paused or the time of its next run is unknown.
+    """
 
     tenant: str
     name: str
@@ -91,12 +105,16 @@ class AwaitedSeries(msgspec.Struct, kw_only=True):
 
 
 class SeriesPage(msgspec.Struct, kw_only=True):
-    """Some series, most urgent first. next: the cursor of the next page, or null on the last one.
+    """A page of series, most urgent first.
 
-    counts: the number of series with each status, ignoring the status filter. unproven: how many are failing only
-    because a run is unproven. catching_up: why the list may be incomplete, or "". owners: those that the list can be
-    filtered by. retired: how many retired series match the filters. awaited: up to 100 matching series that have a
-    schedule but no run yet. Only the first page has them, and `counts` does not include them.
+    - `next`: the cursor of the next page, or null on the last one.
+    - `counts`: the number of series with each status, ignoring the status filter.
+    - `unproven`: the number of series that are failing only because a run is unproven.
+    - `catching_up`: why the list may be incomplete, or "".
+    - `owners`: the owners by which the list can be filtered.
+    - `retired`: the number of retired series that match the filters.
+    - `awaited`: up to 100 matching series that have a schedule but no run yet. Only the first page has them, and
+      `counts` does not include them.
     """
 
     series: list[Series]
@@ -110,7 +128,10 @@ class SeriesPage(msgspec.Struct, kw_only=True):
 
 
 class SeriesDay(msgspec.Struct, kw_only=True):
-    """A calendar day. runs: the number that started on it, by state. job: the latest one in the worst state, or ""."""
+    """A summary of a series' runs on one calendar day.
+
+    `runs` counts the runs that started on that day, by state. `job` is the latest run in the worst state, or "".
+    """
 
     date: str
     runs: dict[str, int]
@@ -118,8 +139,11 @@ class SeriesDay(msgspec.Struct, kw_only=True):
 
 
 class Limit(msgspec.Struct, kw_only=True):
-    """A numeric requirement. item: `runTime`, `deadline` or `metrics.NAME`. value: in seconds, or the metric's base
-    unit. text: as the contract states it."""
+    """A numeric requirement of a contract.
+
+    `item` is `runTime`, `deadline` or `metrics.NAME`. `value` is the limit in seconds or in the metric's base unit, and
+    `text` is the limit as the contract states it.
+    """
 
     item: str
     value: float
@@ -134,8 +158,14 @@ class SeriesAction(msgspec.Struct, kw_only=True):
 
 
 class SeriesDetail(msgspec.Struct, kw_only=True):
-    """A series with twelve weeks of days in the time zone `zone`, the limits of its latest run's contract, and the
-    action requests for its last 30 runs. members: the 100 most urgent ones. successor: as in `SeriesSettings`."""
+    """A series with its daily history, limits and action requests.
+
+    - `days`: twelve weeks of calendar days in the time zone `zone`.
+    - `limits`: the numeric requirements of the latest run's contract.
+    - `actions`: the action requests for the last 30 runs.
+    - `members`: the 100 most urgent members (combinations of instance and `splitBy` labels).
+    - `successor`: a new series that runs at the scheduled times that this one is missing, as after a rename.
+    """
 
     series: Series
     zone: str

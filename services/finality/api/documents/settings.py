@@ -1,4 +1,4 @@
-"""The documents about tokens and receivers."""
+"""The API's documents about API tokens and alert receivers."""
 
 from __future__ import annotations
 
@@ -26,9 +26,9 @@ _Name = Annotated[str, msgspec.Meta(min_length=1, max_length=512)]
 
 
 class TokenRequest(msgspec.Struct, forbid_unknown_fields=True):
-    """A request for a token. The tenant `*` means all.
+    """A request to create an API token. The tenant `*` means all tenants.
 
-    `expires` is a duration such as 90d, by default the longest that is allowed.
+    `expires` is a duration such as 90d. The default is the longest duration that is allowed.
     """
 
     name: str
@@ -38,7 +38,10 @@ class TokenRequest(msgspec.Struct, forbid_unknown_fields=True):
 
 
 class CreatedToken(msgspec.Struct):
-    """`token` is the secret text, which is returned only once. `ends` is empty if it never expires."""
+    """A newly created API token.
+
+    `token` is the secret text, which is returned only once. `ends` is the expiry time, or "" if it never expires.
+    """
 
     id: str
     name: str
@@ -47,7 +50,7 @@ class CreatedToken(msgspec.Struct):
 
 
 class TokenRow(msgspec.Struct):
-    """A valid token. An empty time means never, and `used` is accurate to an hour."""
+    """A valid API token, without its secret. An empty time means never, and `used` is accurate to an hour."""
 
     name: str
     id: str
@@ -59,7 +62,10 @@ class TokenRow(msgspec.Struct):
 
 
 class TokenList(msgspec.Struct):
-    """`latest_expiry` limits the tokens that the caller creates. It is empty if there is no limit."""
+    """A list of API tokens.
+
+    `latest_expiry` is the latest expiry time that the caller may give a new token, or "" if there is no limit.
+    """
 
     tokens: list[TokenRow]
     latest_expiry: str = ""
@@ -73,9 +79,10 @@ class LastDelivery(msgspec.Struct):
 
 
 class ReceiverRow(msgspec.Struct, kw_only=True):
-    """An empty filter matches everything. A filter is null if it may contain names of other tenants.
+    """An alert receiver, with its filters and delivery status.
 
-    The deliveries are those of the caller's tenants. `undelivered` counts open alerts whose last attempt failed.
+    An empty filter matches everything. A filter is null if it may contain names of other tenants. Only deliveries for
+    the caller's tenants are included. `undelivered` counts the open alerts whose last delivery attempt failed.
     """
 
     name: str
@@ -91,7 +98,7 @@ class ReceiverRow(msgspec.Struct, kw_only=True):
 
 
 class ReceiverList(msgspec.Struct):
-    """The receivers to which the caller's tenants can route."""
+    """The receivers to which the caller's tenants can route alerts."""
 
     receivers: list[ReceiverRow]
 
@@ -103,7 +110,11 @@ class ReceiverTestRequest(msgspec.Struct, forbid_unknown_fields=True):
 
 
 class ReceiverAnswer(msgspec.Struct):
-    """`message` is opened or resolved. `answer` has only the status, because a response can repeat a secret."""
+    """A receiver's response to one test message.
+
+    `message` is "opened" or "resolved". `is_taken` is true if the receiver accepted it. `answer` has only the
+    response's status, because its body can repeat a secret.
+    """
 
     receiver: str
     message: str

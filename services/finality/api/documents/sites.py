@@ -34,7 +34,11 @@ class Partition(msgspec.Struct, kw_only=True):
 
 
 class Voter(msgspec.Struct, kw_only=True):
-    """The status of a voter. `lives` is null if Redis could not report it."""
+    """The status of a voter.
+
+    `lives` shows whether the voter is alive, and is null if Redis could not report that. `leads` lists the partitions
+    of which it is the leader.
+    """
 
     name: str
     lives: bool | None
@@ -97,7 +101,7 @@ class Summary(msgspec.Struct, kw_only=True):
 
 
 class BrokenContract(msgspec.Struct, kw_only=True):
-    """A contract with its latest missed jobs; see `Summary`."""
+    """A contract with the latest jobs that missed it. `more` is the total number of such jobs."""
 
     contract: str
     tenant: str
@@ -126,9 +130,9 @@ class TakeoverRow(msgspec.Struct, kw_only=True):
     """A switchover or failover from the site `old` to the site `new`.
 
     - `planned`: true if the old site handed its log over.
-    - `not_copied`: the source records that only the old site had ingested.
-    - `owed`: those that the new site is still missing, plus others that are unread at the old site.
-    - `changed`: the jobs whose outcome now differs from that at the old site.
+    - `not_copied`: the number of source records that only the old site had ingested.
+    - `owed`: how many of those records the new site is still missing, plus the records that are unread at the old site.
+    - `changed`: the number of jobs whose outcome now differs from their outcome at the old site.
 
     Null means unknown, and `trouble` gives the reason.
     """
@@ -145,7 +149,7 @@ class TakeoverRow(msgspec.Struct, kw_only=True):
 
 
 class DeadLetterRow(msgspec.Struct, kw_only=True):
-    """A record that could not be used."""
+    """A dead letter, which is a source record that Finality could not use, with its error code."""
 
     place: str
     source: str

@@ -78,7 +78,7 @@ __all__ = [
 
 API_VERSION: Literal["finality.dev/v1alpha1"] = "finality.dev/v1alpha1"
 KIND: Literal["StatefulJob"] = "StatefulJob"
-BUILT_IN = "default"  # the contract of jobs that no other selects; the name is reserved
+BUILT_IN = "default"  # This reserved name is for the contract of the jobs that no other contract selects.
 
 
 class Level(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True, rename="camel"):
@@ -104,7 +104,11 @@ class TargetState(Level, frozen=True):
 
 
 class Limits(Level, frozen=True):
-    """Upper limits. runTime covers the last attempt, latency runs from creation to end, and retries is attempts - 1."""
+    """Upper limits on a run's duration and retries.
+
+    `runTime` covers the last attempt, `latency` is the time from creation to end, and `retries` is the number of
+    attempts minus 1.
+    """
 
     run_time: Duration | None = None
     latency: Duration | None = None
@@ -112,8 +116,10 @@ class Limits(Level, frozen=True):
 
 
 class Ordering(Level, frozen=True):
-    """With contiguous, events after a gap in the source's revisions wait, up to holdMax events and holdFor of
-    log time.
+    """How events that arrive out of order are handled.
+
+    With `revisions: contiguous`, events that follow a gap in the source's revision numbers are held back, up to
+    `holdMax` events and for up to `holdFor` of log time.
     """
 
     revisions: Literal["contiguous", "any"] = "any"
@@ -129,13 +135,13 @@ class PredicateText(Level, frozen=True):
 
 
 class Cascade(Level, frozen=True):
-    """Child jobs end together with their root job. This needs a source that is partitioned by root."""
+    """Ends child jobs together with their root job. The source must be partitioned by root job."""
 
     parent: Literal["root"]
 
 
 class JobLeaseTimes(Level, frozen=True):
-    """The durations of a job lease. ttl must be at least 1.5 x longestStep, and keepAlive at most ttl / 3."""
+    """The durations of a job lease. `ttl` must be at least 1.5 x `longestStep`, and `keepAlive` at most `ttl` / 3."""
 
     ttl: Duration
     keep_alive: Duration
@@ -157,7 +163,10 @@ class LivenessProbe(Level, frozen=True):
 
 
 class CompensationRule(Level, frozen=True):
-    """The action to request if the outcome would be `on`, up to `budget` times. `breaker` failures in a row stop it."""
+    """An action, such as a rerun, to request when a run would get the outcome `on`.
+
+    Finality requests it up to `budget` times, and stops after `breaker` failures in a row.
+    """
 
     on: Literal["VIOLATED", "EXPIRED", "UNPROVEN"]
     action: Name
@@ -168,8 +177,11 @@ class CompensationRule(Level, frozen=True):
 
 
 class Expect(Level, frozen=True):
-    """When runs should start. Set one of cron, onCalendar, every and successEvery. A run may start up to `grace` late.
-    Anything but one five-field cron line, zone and grace needs fold version 3."""
+    """The schedule on which runs should start. Set one of `cron`, `onCalendar`, `every` and `successEvery`.
+
+    A run may start up to `grace` late. Anything other than one five-field cron line, `zone` and `grace` needs fold
+    version 3.
+    """
 
     cron: Lines | None = None
     zone: Zone = "UTC"
@@ -188,7 +200,7 @@ class Expect(Level, frozen=True):
 
 
 class AlertRoute(Level, frozen=True):
-    """Alerts about jobs that have all of these labels go to these receivers. A route without labels matches all."""
+    """Routes the alerts of jobs that have all of `labels` to `receivers`. A route without labels matches all jobs."""
 
     receivers: Annotated[tuple[Word, ...], Meta(min_length=1, max_length=16)]
     labels: Labels = {}
@@ -214,7 +226,7 @@ class Alerts(Level, frozen=True):
 
 
 class Relative(Level, frozen=True):
-    """Bounds as factors of a baseline from the series' earlier runs. Needs fold version 3."""
+    """Bounds on a run's value, as multiples of a baseline from the series' earlier runs. Needs fold version 3."""
 
     at_most: Factor | None = None
     at_least: Factor | None = None
@@ -224,7 +236,7 @@ class Relative(Level, frozen=True):
 
 
 class After(Level, frozen=True):
-    """A series whose latest run must have met its contract before this run starts. Needs fold version 3."""
+    """An upstream series whose latest run must have met its contract before a run starts. Needs fold version 3."""
 
     series: Series
     period: Literal["hour", "day", "week", "month"] | None = None
@@ -234,7 +246,7 @@ class After(Level, frozen=True):
 
 
 class FollowedBy(Level, frozen=True):
-    """A series in which a run must follow this one. Needs fold version 3."""
+    """A downstream series in which a run must follow each selected run. Needs fold version 3."""
 
     series: Series
     within: Duration
@@ -250,7 +262,10 @@ class Objective(Level, frozen=True):
 
 
 class AgentRules(Level, frozen=True):
-    """How the node agent treats the job. It is hung after hangTimeout without activity. Needs fold version 3."""
+    """The priority, CPU limits and hang detection that the node agent applies to a job.
+
+    A job counts as hung after `hangTimeout` without activity. Needs fold version 3.
+    """
 
     priority_class: PriorityClass = "normal"
     cpu_quota: CpuQuota | None = None
@@ -300,7 +315,7 @@ class Spec(Level, frozen=True):
 
 
 class Document(Level, frozen=True):
-    """One terminal-state contract for all jobs that it selects."""
+    """A contract, which selects jobs and specifies the terminal state that they must reach."""
 
     api_version: Literal["finality.dev/v1alpha1"]
     kind: Literal["StatefulJob"]

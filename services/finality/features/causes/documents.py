@@ -1,4 +1,7 @@
-"""The reports as the API and `--json` give them. Times are ISO 8601 in UTC, or "" if they are unknown."""
+"""Defines the documents of cause reports and run explanations, which the API and `--json` return.
+
+Times are ISO 8601 in UTC, or "" if they are unknown.
+"""
 
 from __future__ import annotations
 
@@ -34,16 +37,20 @@ DriftClass = Literal["", "queue blocking", "rebalancing", "unclassified"]
 
 
 def iso_time(nanoseconds: int | None) -> str:
-    """A time to the millisecond, or "" for None."""
+    """Format Unix nanoseconds as ISO 8601, to the millisecond. Return "" for None."""
     return "" if nanoseconds is None else rfc3339(nanoseconds, "milliseconds").replace(".000Z", "Z")
 
 
 class Cause(msgspec.Struct, kw_only=True):
-    """Something that is over-represented among the misses. `when` has labels.NAME, reason, message, or since and until.
+    """A property of runs, such as a label value or a time range, that is over-represented among the misses.
 
-    jobs, missed: the runs that match. share: of all misses. miss_rate_without: of the runs that match neither this
-    nor a stronger cause. risk_ratio: miss_rate over miss_rate_without.
-    adjusted_risk_ratio: the same within each series; null for a reason or message. examples: the newest misses.
+    - `when`: the condition, with the keys `labels.NAME`, `reason`, `message`, or `since` and `until`.
+    - `jobs`, `missed`: the number of runs that match the condition, and of misses among them.
+    - `share`: the matching misses as a share of all misses.
+    - `miss_rate_without`: the miss rate of the runs that match neither this cause nor a stronger one.
+    - `risk_ratio`: `miss_rate` divided by `miss_rate_without`.
+    - `adjusted_risk_ratio`: the risk ratio when runs are compared within each series, or null for a reason or message.
+    - `examples`: the newest matching misses.
     """
 
     when: dict[str, str]
@@ -60,7 +67,10 @@ class Cause(msgspec.Struct, kw_only=True):
 
 
 class MissGroup(msgspec.Struct, kw_only=True):
-    """The misses that have something in common, without any claim that it is unusual. share: of all misses."""
+    """A group of misses that have something in common, which is not necessarily unusual.
+
+    `share` is the group's share of all misses.
+    """
 
     text: str
     missed: int
@@ -68,7 +78,7 @@ class MissGroup(msgspec.Struct, kw_only=True):
 
 
 class DriftPattern(msgspec.Struct, kw_only=True):
-    """The misses that went wrong in one way. Each miss belongs to exactly one pattern."""
+    """The misses with one failure pattern, such as late delivery. Each miss belongs to exactly one pattern."""
 
     pattern: PatternName
     missed: int
@@ -78,7 +88,7 @@ class DriftPattern(msgspec.Struct, kw_only=True):
 
 
 class HeatRow(msgspec.Struct, kw_only=True):
-    """The runs with one value of a label, and the misses among them, in each period."""
+    """One row of a heat map: the number of runs and of misses in each period, for one value of a label."""
 
     value: str
     jobs: list[int]
@@ -86,7 +96,10 @@ class HeatRow(msgspec.Struct, kw_only=True):
 
 
 class HeatMap(msgspec.Struct, kw_only=True):
-    """A label against time. times: the bounds of the periods. more: the number of values without a row."""
+    """A heat map of runs and misses, by the value of one label and by period.
+
+    `times` has the boundaries of the periods. `more` is the number of label values that have no row.
+    """
 
     label: str
     times: list[str]
@@ -97,7 +110,7 @@ class HeatMap(msgspec.Struct, kw_only=True):
 class WriteErrorCell(msgspec.Struct, kw_only=True):
     """The failed writes of one series on one node.
 
-    `jobs` counts the runs that had any. `codes` counts them by error, such as ENOSPC.
+    `jobs` counts the runs that had a failed write. `codes` counts the failed writes by error code, such as ENOSPC.
     """
 
     node: str
@@ -109,7 +122,10 @@ class WriteErrorCell(msgspec.Struct, kw_only=True):
 
 
 class WriteErrorMap(msgspec.Struct, kw_only=True):
-    """Failed writes by node and series, as the node agent counted them. more: those outside of these cells."""
+    """Failed writes by node and series, as the node agent counted them.
+
+    `more` is the number of failed writes that are not included in `cells`.
+    """
 
     nodes: list[str]
     series: list[str]
@@ -118,11 +134,15 @@ class WriteErrorMap(msgspec.Struct, kw_only=True):
 
 
 class CauseReport(msgspec.Struct, kw_only=True):
-    """What the misses among some finished runs have in common. It shows association, which does not prove cause.
+    """A report of what the misses among a set of finished runs have in common.
 
-    unexplained: the number of misses that match no cause. truncated: a limit left runs out. labels: the most frequent
-    label names. series, errors: the series and the errors with the most misses. dependants: the misses that followed
-    from another miss, which all other figures leave out.
+    The report shows association, which does not prove cause.
+
+    - `unexplained`: the number of misses that match no cause.
+    - `truncated`: true if some runs were left out because of a limit.
+    - `labels`: the most frequent label names.
+    - `series`, `errors`: the series and the errors with the most misses.
+    - `dependants`: the number of misses that followed from another miss. All other figures exclude them.
     """
 
     jobs: int
@@ -141,7 +161,7 @@ class CauseReport(msgspec.Struct, kw_only=True):
 
 
 class GraphNode(msgspec.Struct, kw_only=True):
-    """One moment that led to an outcome. job: the run that it belongs to."""
+    """One event in the graph that explains a run's outcome. `job` is the run to which the event belongs."""
 
     id: int
     kind: Literal["scheduled", "created", "eligible", "bound", "started", "ended", "child", "upstream", "action"]
@@ -152,7 +172,10 @@ class GraphNode(msgspec.Struct, kw_only=True):
 
 
 class Stretch(msgspec.Struct, kw_only=True):
-    """An edge of the graph. job: the run that spent the time. usual_s: the median of its series, if that is known."""
+    """The interval between two events in the graph that explains a run's outcome.
+
+    `job` is the run that spent the time. `usual_s` is the interval's median length in that run's series, if known.
+    """
 
     source: int
     target: int
@@ -174,7 +197,10 @@ class SchedulingGap(msgspec.Struct, kw_only=True):
 
 
 class Explanation(msgspec.Struct, kw_only=True):
-    """What led to one run's outcome, in event time. unknown: what the records do not say."""
+    """An explanation of one run's outcome, as a graph of events and the intervals between them, in event time.
+
+    `unknown` lists what could not be determined from the records.
+    """
 
     key: str
     outcome: str

@@ -1,4 +1,4 @@
-"""The results of previews and suggestions, as the API and the commands return them."""
+"""Defines the results of contract dry runs and contract suggestions, which the API and the commands return."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ __all__ = ["ChangedRun", "Comparison", "ObjectiveResult", "SkippedSeries", "Sugg
 
 
 class ObjectiveResult(msgspec.Struct, kw_only=True):
-    """A contract's objective over all runs of a dry run. target and attained are percentages."""
+    """The result of a contract's objective over all runs of a dry run. `target` and `attained` are percentages."""
 
     tenant: str
     contract: str
@@ -22,10 +22,11 @@ class ObjectiveResult(msgspec.Struct, kw_only=True):
 
 
 class ChangedRun(msgspec.Struct, kw_only=True):
-    """A run whose outcome would differ from the stored one.
+    """A run whose outcome under the proposed contracts would differ from its stored outcome.
 
-    before, after: an outcome, OPEN, or NONE for a missed run that exists on one side only. contract, expected, actual
-    and delta describe the new outcome, or the stored one if `after` is NONE.
+    `before` and `after` are each an outcome, OPEN, or NONE for a missed scheduled run that exists on only one side of
+    the comparison. `contract`, `expected`, `actual` and `delta` describe the new outcome, or the stored one if `after`
+    is NONE.
     """
 
     key: str
@@ -41,10 +42,12 @@ class ChangedRun(msgspec.Struct, kw_only=True):
 
 
 class Comparison(msgspec.Struct, kw_only=True):
-    """The stored outcomes of a period beside those that the given contracts would give.
+    """A comparison of a period's stored outcomes with the outcomes that the proposed contracts would give.
 
-    before, after: the affected runs by outcome. changed: how many differ. changes: those runs, new misses first; the
-    API lists at most 1,000. missed: how many of the runs in `after` are misses.
+    - `before`, `after`: the number of affected runs, by outcome.
+    - `changed`: the number of runs whose outcome differs.
+    - `changes`: those runs, new misses first. The API lists at most 1,000.
+    - `missed`: how many of the runs in `after` are misses.
     """
 
     since: str
@@ -59,9 +62,10 @@ class Comparison(msgspec.Struct, kw_only=True):
 
 
 class Suggestion(msgspec.Struct, kw_only=True):
-    """A contract for one series. text: its YAML. runs: the past runs that it selects.
+    """A suggested contract for one series.
 
-    flagged: how many of those would have missed it. missed_runs: scheduled runs that never started.
+    `text` is the contract's YAML. `runs` counts the past runs that it selects, and `flagged` how many of them would
+    have missed it. `missed_runs` counts the scheduled runs that never started.
     """
 
     tenant: str
@@ -83,7 +87,7 @@ class SkippedSeries(msgspec.Struct, kw_only=True):
 
 
 class Suggestions(msgspec.Struct, kw_only=True):
-    """The suggested contracts, and the series without one."""
+    """The suggested contracts, and the series for which no contract is suggested."""
 
     contracts: list[Suggestion]
     skipped: list[SkippedSeries]

@@ -1,4 +1,4 @@
-"""Reads the contracts, Sources and policies of files and folders."""
+"""Reads contract, Source and Policy documents from files and folders."""
 
 from __future__ import annotations
 
@@ -29,9 +29,7 @@ class Documents(NamedTuple):
 
 
 def read_documents(files: Sequence[DocumentFile], tenant_of: TenantOf = str) -> Documents:
-    """Parse the contracts, Sources and policies in these files, and collect all errors instead of stopping at the
-    first.
-    """
+    """Parse the contracts, Sources and policies in `files`. Collect all errors instead of stopping at the first."""
     found = Documents({}, {}, [], [])
     places: dict[tuple[str, str], DocumentFile] = {}
     for file in files:
@@ -46,7 +44,8 @@ def read_documents(files: Sequence[DocumentFile], tenant_of: TenantOf = str) -> 
         if row.contract is not None:
             found.contracts[row.contract.tenant, row.contract.name] = row.contract
     policies = _policies_in(files, tenant_of, found.errors)
-    found.errors[:] = dict.fromkeys(found.errors)  # All readers report a file that is not YAML.
+    # Remove duplicates, because every reader reports a file that is not valid YAML.
+    found.errors[:] = dict.fromkeys(found.errors)
     return found._replace(policies=policies)
 
 

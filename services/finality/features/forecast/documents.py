@@ -1,4 +1,4 @@
-"""The documents of forecasts, as the API returns them."""
+"""Defines the API's documents about jobs at risk and dependencies between series."""
 
 from __future__ import annotations
 
@@ -12,9 +12,12 @@ __all__ = ["AtRisk", "Dependencies", "Dependency", "DependentSeries"]
 class AtRisk(msgspec.Struct, kw_only=True):
     """An open job that is unlikely to meet its contract in time.
 
-    reason: `slow` by its series' history; `little time` if there is too little history and 80 % of its time has
-    passed; `upstream late` or `upstream failed`. item, due: the requirement at risk, and when it is due. due and
-    expected_finish are "" if unknown. upstream: the key of the upstream run, if there is one.
+    - `reason`: `slow` if the job is slow compared with its series' history, `little time` if there is too little
+      history and 80 % of the allowed time has passed, or else `upstream late` or `upstream failed`.
+    - `item`, `due`: the requirement at risk, and when it is due.
+    - `upstream`: the key of the upstream run, if there is one.
+
+    `due` and `expected_finish` are "" if they are unknown.
     """
 
     key: str
@@ -30,10 +33,12 @@ class AtRisk(msgspec.Struct, kw_only=True):
 
 
 class DependentSeries(msgspec.Struct, kw_only=True):
-    """A series in a dependency graph. state: that of its latest run, or "" if it has none. column: its distance from
-    the series that was asked for, which is negative upstream. promise: its contract's time limits in words.
+    """A series in a dependency graph.
 
-    endangered_by: the failing, late or at-risk series that it requires, directly or not.
+    - `state`: the state of its latest run, or "" if it has none.
+    - `column`: its distance from the requested series, which is negative upstream.
+    - `promise`: its contract's time limits in words.
+    - `endangered_by`: the failing, late or at-risk series that it requires, directly or indirectly.
     """
 
     name: str
@@ -46,7 +51,10 @@ class DependentSeries(msgspec.Struct, kw_only=True):
 
 
 class Dependency(msgspec.Struct, kw_only=True):
-    """`later` must run after `earlier` (the term `after`), or must follow it (`followedBy`)."""
+    """A dependency between two series, in which `later` must run after `earlier`.
+
+    `term` is the contract field that declares the dependency.
+    """
 
     earlier: str
     later: str
@@ -54,7 +62,7 @@ class Dependency(msgspec.Struct, kw_only=True):
 
 
 class Dependencies(msgspec.Struct, kw_only=True):
-    """The series upstream and downstream of one series. truncated: there are more than are listed."""
+    """The series upstream and downstream of one series. `truncated` is true if some are not listed."""
 
     series: list[DependentSeries]
     dependencies: list[Dependency]

@@ -29,8 +29,11 @@ Verdict = Literal["met", "missed", "incomplete", "no runs", "no objective"]
 
 
 class Burn(msgspec.Struct, kw_only=True):
-    """How fast a recent window uses the error budget. A `rate` of 1 would use exactly all of it; null if no run ended.
-    firing: the window raises the alert."""
+    """The rate at which an objective's error budget was used in a recent window.
+
+    A `rate` of 1 would use exactly the whole budget. It is null if no run ended in the window. `firing` is true if this
+    window triggers the alert.
+    """
 
     window: str
     met: int
@@ -41,11 +44,12 @@ class Burn(msgspec.Struct, kw_only=True):
 
 
 class ObjectiveStatus(msgspec.Struct, kw_only=True):
-    """An objective over its rolling window. target, attained: in percent; `attained` is null if no run counts.
+    """The status of a contract's objective over its rolling window.
 
-    budget: the number of these runs that may miss. remaining: the unused share of it, which is negative once the
-    objective is missed. expected: the runs that the schedule has in a whole window. The budget is sized for at least
-    that many.
+    - `target`, `attained`: percentages. `attained` is null if no run counts towards the objective.
+    - `budget`: the error budget, which is the number of runs in the window that may miss.
+    - `remaining`: the unused share of the budget, which is negative once the objective is missed.
+    - `expected`: the number of scheduled runs in a whole window. The budget is sized for at least that many runs.
     """
 
     tenant: str
@@ -62,7 +66,7 @@ class ObjectiveStatus(msgspec.Struct, kw_only=True):
 
 
 class ComplianceDay(msgspec.Struct, kw_only=True):
-    """The runs that count on one day in UTC."""
+    """The number of runs that met and that missed a contract on one day in UTC."""
 
     day: str
     met: int
@@ -70,7 +74,7 @@ class ComplianceDay(msgspec.Struct, kw_only=True):
 
 
 class RunCounts(msgspec.Struct, kw_only=True, frozen=True):
-    """Each run of a contract is in exactly one of these categories."""
+    """The number of a contract's runs in each category of a compliance report. Each run is in exactly one category."""
 
     met: int = 0
     repaired: int = 0
@@ -82,12 +86,12 @@ class RunCounts(msgspec.Struct, kw_only=True, frozen=True):
 
     @property
     def total(self) -> int:
-        """The number of all runs."""
+        """The total number of runs in all categories."""
         return sum(msgspec.structs.astuple(self))
 
 
 class ObjectivePeriod(msgspec.Struct, kw_only=True):
-    """A part of the period with the objective that was in force, or with null if there was none."""
+    """A part of a report's period during which one objective applied. `target` is null if there was no objective."""
 
     since: str
     until: str
@@ -97,7 +101,10 @@ class ObjectivePeriod(msgspec.Struct, kw_only=True):
 
 
 class AmendedRun(msgspec.Struct, kw_only=True):
-    """An amendment, with the outcomes before and after it. `sender` and `arrived` are "" if it does not record them."""
+    """An amendment of a run's outcome, with the outcomes before and after it.
+
+    `sender` and `arrived` are "" if the amendment does not record them.
+    """
 
     job: str
     partition: int
@@ -120,7 +127,7 @@ class ExcusedRun(msgspec.Struct, kw_only=True):
 
 
 class ReportedPause(msgspec.Struct, kw_only=True):
-    """A time in which a series was paused or retired. `until` is "" while a retirement lasts."""
+    """A period in which a series was paused or retired. `until` is "" while the series is still retired."""
 
     series: str
     kind: str
@@ -131,16 +138,21 @@ class ReportedPause(msgspec.Struct, kw_only=True):
 
 
 class UnjudgedSlot(msgspec.Struct, kw_only=True):
-    """An empty slot that fell into an outage or has not been checked, and the number of runs that it lacks."""
+    """A scheduled time whose missing runs were not judged, because of an outage or because it has not been checked.
+
+    `runs` is the number of missing runs.
+    """
 
     slot: str
     runs: int
 
 
 class NotifiedMisses(msgspec.Struct, kw_only=True, frozen=True):
-    """`misses` includes those that were repaired later. `unknown` ones have no receipt, or it has expired.
+    """Statistics on whether and how quickly receivers were notified of a contract's misses.
 
-    `not_notified` counts the others by reason. The times are from a miss until the first receiver heard of it.
+    `misses` includes the misses that were repaired later. `unknown` counts the misses whose notification receipt is
+    missing or has expired. `not_notified` counts the misses without a notification, by reason. The durations are
+    measured from a miss until the first receiver was notified.
     """
 
     misses: int = 0
@@ -153,12 +165,15 @@ class NotifiedMisses(msgspec.Struct, kw_only=True, frozen=True):
 
 
 class Compliance(msgspec.Struct, kw_only=True):
-    """One contract in a period. `version` is applied now, or "" after a removal. `target` is its last objective then.
+    """One contract's results in the period of a compliance report.
 
-    `met` includes the repaired runs, and `missed` the excused ones; `runs` has them apart. `outcomes` and
-    `first_outcomes` count the runs that have ended or are open beyond a time limit (OPEN). `undecided` runs can make
-    the verdict incomplete. `expected` is the number of scheduled runs. `amended` counts the amendments, of which
-    `amendments` lists up to 1,000.
+    - `version`: the version that is applied now, or "" if the contract was removed.
+    - `target`: the contract's last objective in the period.
+    - `met`, `missed`: `met` includes the repaired runs, and `missed` the excused ones. `runs` counts them separately.
+    - `outcomes`, `first_outcomes`: the number of runs that have ended or are open beyond a time limit (OPEN).
+    - `undecided`: the number of runs without a known result, which can make the verdict incomplete.
+    - `expected`: the number of scheduled runs.
+    - `amended`: the number of amendments, of which `amendments` lists up to 1,000.
     """
 
     tenant: str
@@ -203,7 +218,7 @@ class LogPosition(msgspec.Struct, kw_only=True):
 
 
 class ReportScope(msgspec.Struct, kw_only=True, frozen=True):
-    """What a report covers. Null stands for all tenants, and "" for all contracts."""
+    """The tenants and the contract that a report covers. Null means all tenants, and "" means all contracts."""
 
     tenants: list[str] | None = None
     contract: str = ""
@@ -214,12 +229,15 @@ class ReportScope(msgspec.Struct, kw_only=True, frozen=True):
 
 
 class ComplianceReport(msgspec.Struct, kw_only=True):
-    """The runs whose slot or first ending is from `since` until before `until`.
+    """A compliance report of the runs in a period.
 
-    `history_since` is when the oldest job in the index was certified, or "" if it has none. `complete_since` is the
-    time before which retention has removed runs, or "". `is_unknown` says that no contract with the requested name or
-    tenant exists or counts in the period. `last_command` has the epoch and number of the last change of a contract.
-    `checksum` reveals edits of the file, but is not a signature.
+    A run is included if its scheduled time or first ending is at or after `since` and before `until`.
+
+    - `history_since`: when the oldest job in the job index was certified, or "" if the index is empty.
+    - `complete_since`: the time before which retention has removed runs, or "".
+    - `is_unknown`: true if no contract with the requested name or tenant exists or counts in the period.
+    - `last_command`: the epoch and number of the last contract change.
+    - `checksum`: reveals edits of the file, but is not a signature.
     """
 
     site: str

@@ -1,4 +1,7 @@
-"""The documents of the claims API, which the API and the placer share."""
+"""Defines the documents of the claims API, through which external schedulers reserve CPU and memory on a node.
+
+The API and the placer both use these documents.
+"""
 
 from __future__ import annotations
 
@@ -17,10 +20,11 @@ _Amount = Annotated[str, Meta(max_length=40)] | Annotated[float, Meta(ge=0, le=2
 
 
 class ClaimAsked(msgspec.Struct, frozen=True, forbid_unknown_fields=True, kw_only=True):
-    """A request for capacity. Sending the same ID again renews the claim.
+    """A request to reserve CPU and memory on a node (a claim). Sending the same ID again renews the claim.
 
-    cpu and memory are Kubernetes quantities. A renewal names the claim's node in running_on, so that a placer that has
-    lost the claim in a failover keeps it on that node."""
+    `cpu` and `memory` are Kubernetes quantities. A renewal gives the claim's node in `running_on`, so that a placer
+    that has lost the claim in a failover keeps it on that node.
+    """
 
     id: Annotated[str, Meta(pattern=CLAIM_ID)]
     tenant: TenantName = "default"
@@ -38,7 +42,10 @@ class ClaimAsked(msgspec.Struct, frozen=True, forbid_unknown_fields=True, kw_onl
 
 
 class ClaimGranted(msgspec.Struct, frozen=True, kw_only=True):
-    """A claim. CPU is in cores. In advise-only mode, advised is true and nothing is committed."""
+    """A granted reservation of CPU and memory on a node (a claim).
+
+    `cpu` is in cores. In advise-only mode, `advised` is true and no capacity is reserved.
+    """
 
     id: str
     tenant: str

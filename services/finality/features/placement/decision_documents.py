@@ -1,4 +1,4 @@
-"""The record of one placement, and the placer's status, as they are stored and as the API returns them."""
+"""Defines the documents for placement decisions and the placer's status, which are stored and served by the API."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ __all__ = [
 
 
 class FilteredNodes(msgspec.Struct, frozen=True):
-    """The nodes that were filtered out for one reason. The list has the first 20 of them."""
+    """The nodes that the placer ruled out for one reason. `nodes` lists the first 20 of them."""
 
     reason: str
     count: int
@@ -36,8 +36,10 @@ class FilteredNodes(msgspec.Struct, frozen=True):
 
 
 class NodeScore(msgspec.Struct, frozen=True):
-    """A node's total from 0 to 100, and its parts from 0 to 1. Health is null without a recent agent report, and
-    topology is null unless a policy prefers a label."""
+    """A node's score in a placement decision. `total` is from 0 to 100, and its components are from 0 to 1.
+
+    `health` is null without a recent report from the node agent. `topology` is null unless a policy prefers a label.
+    """
 
     node: str
     total: float
@@ -48,9 +50,12 @@ class NodeScore(msgspec.Struct, frozen=True):
 
 
 class Placement(msgspec.Struct, frozen=True, kw_only=True):
-    """One decision. The scores are those of the five best nodes and the chosen one. CPU is in cores. bind_ms is the
-    time from the decision until the Pod was bound or the claim was stored. In advise-only mode, node is the advice
-    and bound_to is the scheduler's choice."""
+    """The placer's decision about the node on which a Pod or a capacity claim should run.
+
+    `scores` covers the five best nodes and the chosen one. `cpu` is in cores. `bind_ms` is the time from the decision
+    until the Pod was bound or the claim was stored. In advise-only mode, `node` is the recommended node and `bound_to`
+    is the node that the scheduler chose.
+    """
 
     at: str
     tenant: str
@@ -73,7 +78,7 @@ class Placement(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class TenantQuota(msgspec.Struct, frozen=True):
-    """A tenant's quota, use and waiting requests, in cores. share is its part of the shared capacity."""
+    """A tenant's CPU quota, usage and waiting requests, in cores. `share` is its part of the shared capacity."""
 
     tenant: str
     sla: Literal["gold", "silver", "bronze"]
@@ -86,7 +91,7 @@ class TenantQuota(msgspec.Struct, frozen=True):
 
 
 class ZoneUse(msgspec.Struct, frozen=True):
-    """The cores that a zone can commit, and those that are committed."""
+    """The number of CPU cores that the placer can allocate in a zone, and the number that it has allocated."""
 
     cluster: str
     zone: str
@@ -95,7 +100,7 @@ class ZoneUse(msgspec.Struct, frozen=True):
 
 
 class Rebalancing(msgspec.Struct, frozen=True):
-    """Cores of quota that moved from one tenant to another."""
+    """A transfer of CPU quota, in cores, from the tenant `giver` to the tenant `taker`."""
 
     at: str
     giver: str
@@ -105,7 +110,10 @@ class Rebalancing(msgspec.Struct, frozen=True):
 
 
 class PlacerStatus(msgspec.Struct, frozen=True, kw_only=True):
-    """What the placer last reported. trouble says why it cannot grant some or all claims, and is empty if it can."""
+    """The placer's latest reported status.
+
+    `trouble` explains why the placer cannot grant some or all capacity claims, and is otherwise "".
+    """
 
     site: str
     at: str
@@ -119,7 +127,7 @@ class PlacerStatus(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class Delivered(msgspec.Struct, frozen=True):
-    """What each class of node has delivered for a tenant's most recent series, by series and class."""
+    """The measured performance of each node class for a tenant's most recent series, by series and class."""
 
     series: dict[str, dict[str, Ability]]
 
@@ -140,5 +148,5 @@ def iso_time(seconds: float) -> str:
 
 
 def status_in(notes: Notes, now: int) -> PlacerStatus | None:
-    """The newest status of any site's placer."""
+    """Return the newest status that any site's placer has stored, or None if there is none."""
     return max(STATUS.all(notes, now).values(), key=lambda status: status.at, default=None)

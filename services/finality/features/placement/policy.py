@@ -37,7 +37,7 @@ __all__ = [
     "series_matches",
 ]
 
-MAX_POLICIES = 100  # of one tenant
+MAX_POLICIES = 100  # The limit applies to each tenant.
 _LABEL = r"[A-Za-z0-9][-A-Za-z0-9_./]{0,316}"
 PolicyName = Annotated[str, Meta(pattern=r"^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$(?!\n)")]
 TenantName = Annotated[str, Meta(pattern=r"^[A-Za-z0-9][-A-Za-z0-9_.]{0,62}$(?!\n)")]
@@ -51,7 +51,10 @@ _HINTS = {
 
 
 class PolicyConstraints(msgspec.Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=True):
-    """What a class of node must deliver. The precision drop is relative to the best class, and higher is better."""
+    """The delay and precision that a node class must achieve to be eligible for a job.
+
+    The precision drop is relative to the best class. A higher value of the precision metric is better.
+    """
 
     max_end_to_end_delay_ms: Annotated[float, Meta(gt=0, le=1e12)] | None = None
     allowed_precision_drop_percent: Annotated[float, Meta(ge=0, le=100)] | None = None
@@ -71,7 +74,10 @@ class PreemptibleFallback(msgspec.Struct, frozen=True, forbid_unknown_fields=Tru
 
 
 class PolicySpec(msgspec.Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=True):
-    """A policy applies to the jobs of its tenant that match any entry of its scope."""
+    """The scope, constraints and actions of a placement policy.
+
+    The policy applies to the jobs of its tenant that match any entry of `scope`.
+    """
 
     scope: Annotated[list[_Scope], Meta(min_length=1, max_length=16)]
     constraints: PolicyConstraints = PolicyConstraints()
@@ -84,7 +90,7 @@ class _Metadata(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class Policy(msgspec.Struct, frozen=True, forbid_unknown_fields=True, rename="camel"):
-    """A `kind: Policy` document."""
+    """A placement policy (`kind: Policy`), which controls the nodes on which jobs are placed."""
 
     api_version: Literal["finality.dev/v1alpha1"]
     kind: Literal["Policy"]
@@ -93,7 +99,7 @@ class Policy(msgspec.Struct, frozen=True, forbid_unknown_fields=True, rename="ca
 
     @property
     def key(self) -> tuple[str, str]:
-        """The tenant and the name."""
+        """The policy's tenant and name."""
         return self.metadata.tenant, self.metadata.name
 
     @property
@@ -170,7 +176,7 @@ def policy_trees(notes: Notes, now: int) -> dict[str, dict[str, Any]]:
 
 
 def load_policies(text: str, where: str, tenant_of: Callable[[str], str] = str) -> tuple[list[Policy], list[Fault]]:
-    """The valid Policy documents in a YAML text, and the faults of the others. Other kinds are skipped."""
+    """Return the valid Policy documents in a YAML text, and the errors of the invalid ones. Skip other kinds."""
     found: list[Policy] = []
     faults: list[Fault] = []
     reader = _Reader()

@@ -22,8 +22,11 @@ RolloutState = Literal["running", "promoted", "rolled-back", "aborted", "superse
 
 
 class RolloutPlan(msgspec.Struct, frozen=True, kw_only=True):
-    """The steps in percent. Each ends after `step_runs` runs, or after `step_seconds` and at least one run. The new
-    version may miss `tolerance` percentage points more runs than the stable one."""
+    """The plan for rolling out a new contract version in steps.
+
+    `steps` has the percentage of each step. A step ends after `step_runs` runs, or after `step_seconds` and at least
+    one run. The new version's miss rate may exceed the stable version's by `tolerance` percentage points.
+    """
 
     steps: tuple[int, ...] = (5, 20, 50, 100)
     step_runs: int = 1_000
@@ -35,7 +38,7 @@ class RolloutPlan(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class NewMiss(msgspec.Struct, frozen=True):
-    """A run or a scheduled run that misses only the new version."""
+    """A run or a scheduled run that misses the new contract version of a rollout, but not the stable version."""
 
     key: str
     outcome: str
@@ -43,9 +46,12 @@ class NewMiss(msgspec.Struct, frozen=True):
 
 
 class Measurement(msgspec.Struct, frozen=True, kw_only=True):
-    """Both versions, evaluated on the same runs and scheduled runs. `step_runs` of them ended in the step that began
-    at `step_started_ms`. The p95 durations are those of the canary runs and of all others. `hold` says why the
-    rollout waits for a person, or is empty."""
+    """A comparison of a rollout's stable and new contract versions, evaluated on the same runs and scheduled runs.
+
+    `step_runs` counts the runs that ended in the step that started at `step_started_ms`. The p95 durations are given
+    separately for the canary runs and for all other runs. `hold` explains why the rollout is waiting for an operator,
+    and is otherwise "".
+    """
 
     at_ms: int
     step_started_ms: int
@@ -83,7 +89,10 @@ class Rollout(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class BundleConsumer(msgspec.Struct, frozen=True, kw_only=True):
-    """An instance of Open Policy Agent, as it last reported. `current` says whether it runs the newest revision."""
+    """The last reported status of an Open Policy Agent instance that downloads policy bundles.
+
+    `current` is true if the instance runs the newest revision.
+    """
 
     tenant: str
     id: str
@@ -96,7 +105,10 @@ class BundleConsumer(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class RolloutStatus(msgspec.Struct, frozen=True):
-    """The running rollouts, then the latest ones that have ended, and the consumers of bundles."""
+    """The status of contract rollouts, and of the Open Policy Agent instances that download bundles.
+
+    `rollouts` lists the running rollouts first, and then the latest ones that have ended.
+    """
 
     rollouts: list[Rollout]
     consumers: list[BundleConsumer]

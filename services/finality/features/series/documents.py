@@ -1,4 +1,4 @@
-"""The results of the operations on series. The API and the command line use the same ones."""
+"""Defines the results of the operations on series, which the API and the command line both return."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ __all__ = [
 
 
 class SeriesBreak(msgspec.Struct, kw_only=True):
-    """A pause, or a retirement, whose `until` is empty."""
+    """A pause or a retirement of a series. `until` is "" for a retirement."""
 
     by: str
     reason: str
@@ -32,12 +32,13 @@ class SeriesBreak(msgspec.Struct, kw_only=True):
 
 
 class SeriesSettings(msgspec.Struct, kw_only=True):
-    """How a series is managed. `overridden` names the fields that do not come from its contract or its runs.
+    """The settings of a series, such as its owner, alert destinations and pause.
 
-    `notify` has its own destinations, without those of its contract.
-
-    `downstream` names the tenant's contracts that require the series in `after`. `successor` is a new series that runs
-    in the slots which this one is missing, as happens when a job is renamed.
+    - `overridden`: the fields whose values do not come from the series' contract or runs.
+    - `notify`: the series' own alert destinations, without those of its contract.
+    - `downstream`: the tenant's contracts that require the series in `after`.
+    - `successor`: a new series that runs at the scheduled times that this one is missing, as happens when a job is
+      renamed.
     """
 
     tenant: str
@@ -57,7 +58,7 @@ class SeriesSettings(msgspec.Struct, kw_only=True):
 
 
 class SharedSeries(msgspec.Struct, kw_only=True):
-    """A series that its tenant shares with others. Its status is empty if it has no runs."""
+    """A series that its tenant shares with other tenants. `status` is "" if it has no runs."""
 
     tenant: str
     name: str
@@ -74,7 +75,11 @@ class Excused(msgspec.Struct, kw_only=True):
 
 
 class Destination(msgspec.Struct):
-    """`contract` names the contract on which it is set, if any. `problem` says why it gets no messages, if so."""
+    """An additional destination for the alerts of a series or a contract.
+
+    `contract` is the contract on which the destination is set, if any. `problem` explains why the destination gets no
+    messages, and is otherwise "".
+    """
 
     destination: str
     contract: str
@@ -82,7 +87,10 @@ class Destination(msgspec.Struct):
 
 
 class Destinations(msgspec.Struct, kw_only=True):
-    """Where the alerts of a series or a contract go besides the matching receivers, and what its tenant may choose."""
+    """The destinations that get the alerts of a series or a contract, in addition to the matching receivers.
+
+    `allowed_channels` and `allowed_domains` limit the destinations that the tenant may choose.
+    """
 
     tenant: str
     destinations: list[Destination]
@@ -91,7 +99,7 @@ class Destinations(msgspec.Struct, kw_only=True):
 
 
 class DestinationTest(msgspec.Struct):
-    """The result of a test message. `answer` is a sentence for people."""
+    """The result of sending a test message to an alert destination. `answer` describes it in a sentence."""
 
     destination: str
     accepted: bool

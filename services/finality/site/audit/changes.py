@@ -16,7 +16,7 @@ _LONGEST = 200  # characters of a path or a value
 
 
 class Difference(msgspec.Struct, frozen=True):
-    """One field. An empty value means that the field is absent."""
+    """One changed field of a document, with its old and new value. An empty value means that the field is absent."""
 
     path: str
     old: str
