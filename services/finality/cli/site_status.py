@@ -5,12 +5,14 @@ from __future__ import annotations
 from typing import Annotated, Any
 
 import typer
+from msgspec.structs import asdict
 
 from finality.api.declarations.site import show_site_status
 from finality.cli.output import note, plain, show_json, show_table
 from finality.cli.target import Target, with_target
 from finality.core.errors import AccessDenied, DependencyError, Failed, IntegrityFault
 from finality.core.plurals import counted
+from finality.options import OutputOptions
 from finality.site.status_lines import idle_line, is_access_denied, restart_line
 
 __all__ = ["app", "judge", "status"]
@@ -49,6 +51,8 @@ def status(
     else:
         for document in found:
             _show(document)
+        if target.client is None:
+            _show_disabled_outputs(target.backend.settings.outputs)
     judge(found)
 
 
@@ -104,6 +108,15 @@ def _show(document: dict[str, Any]) -> None:
         typer.echo(f"{debt['what']}; {debt['why']}")
     for line in document["unreachable"]:
         typer.echo(f"unavailable: {line}")
+
+
+def _show_disabled_outputs(outputs: OutputOptions) -> None:
+    """Name the outputs that are turned off, because the column `published` advances without them."""
+    if names := [f"outputs.{name}" for name, is_on in asdict(outputs).items() if not is_on]:
+        typer.echo(
+            f"this configuration turns off {', '.join(names)}; "
+            "a projector that was started with it does not write them, although 'published' advances"
+        )
 
 
 def _show_processes(document: dict[str, Any]) -> None:

@@ -10,7 +10,7 @@ from finality.index.runs import Run
 from finality.index.series_members import is_placeholder_key
 from finality.index.unproven_advice import what_to_send
 
-__all__ = ["advice_on", "waits_for", "with_pending_miss"]
+__all__ = ["advice_on", "standing_miss", "waits_for", "with_pending_miss"]
 
 
 def with_pending_miss(run: Run) -> Run:
@@ -35,6 +35,15 @@ def waits_for(run: Run) -> str:
             return "a further attempt is still open beyond its time limit"
         return "a further attempt is open; the earlier outcome counts until it ends or exceeds a time limit"
     return ""
+
+
+def standing_miss(run: Run) -> str:
+    """A sentence about an earlier attempt's miss that the outcome of the latest attempt does not show, or ""."""
+    failure = run.standing_failure
+    if failure is None or not run.outcome or run.is_repeating:
+        return ""
+    what = "failed" if failure.phase == "FAILED" else "missed the contract"
+    return f"an earlier attempt {what} and no later one has succeeded, so the run still counts as a miss ({run.miss})"
 
 
 def advice_on(run: Run) -> str:

@@ -48,7 +48,7 @@ __all__ = [
     "saved_job",
 ]
 
-_OFF = "it is turned off by outputs.job_table"
+_OFF = "it was not read, because outputs.job_table is false in the configuration of the reading process"
 _NONE = "it does not exist; start 'finality run projector' to maintain one"
 
 

@@ -25,6 +25,12 @@ def test_status_says_what_it_cannot_reach(tmp_path: Path) -> None:
     assert len(done.err.splitlines()) == 1
 
 
+def test_status_names_the_outputs_that_are_turned_off(tmp_path: Path) -> None:
+    (tmp_path / "site.toml").write_text(f"{AWAY}[outputs]\ndeltas = false\noutcomes = false\n")
+    done = finality("--config", "site.toml", "site", "status", folder=tmp_path)
+    assert "this configuration turns off outputs.deltas, outputs.outcomes; " in done.out
+
+
 def test_the_plan_of_topics_and_rights_needs_no_server(tmp_path: Path) -> None:
     (tmp_path / "site.toml").write_text(AWAY)
     done = finality("--config", "site.toml", "setup", "plan", "--json", folder=tmp_path)

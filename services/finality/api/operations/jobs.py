@@ -40,7 +40,7 @@ from finality.features.series.records import Excuse
 from finality.features.series.settings_lookup import Registry
 from finality.index.redaction import hide_fields, proof_text
 from finality.index.runs import Run
-from finality.index.waiting_reasons import waits_for, with_pending_miss
+from finality.index.waiting_reasons import standing_miss, waits_for, with_pending_miss
 from finality.site.await_command import Answers
 
 __all__ = [
@@ -125,7 +125,7 @@ def show_job(caller: Caller, backend: Backend, key: str) -> JobDetails:
     job = _shown_job(found)
     if run.outcome != "SATISFIED" and (excuse := _excuse(backend, run)):
         job["excuse"] = msgspec.to_builtins(excuse_document(key, excuse))
-    notes = [waiting] if (waiting := waits_for(run)) else []
+    notes = [text for text in (standing_miss(run), waits_for(run)) if text]
     if found.history is None:
         if requests := _action_requests(caller, backend, key):
             job["orders"] = requests

@@ -76,6 +76,7 @@ class AlertNotification(NamedTuple):
     profiles: tuple[Profile, ...] = ()  # Those of `jobs`, if they are known.
     is_root_ok: bool = False  # The root has recovered, but a run that followed from it has not.
     former_root: str = ""  # The series of that root, once `for_people` has replaced it.
+    failing_ms: int | None = None  # The time from the first miss to the last recovering run, if both are known.
 
     def for_people(self) -> AlertNotification:
         """Return the notification for human readers, which leads with a job that is still failing.

@@ -143,9 +143,15 @@ def _lead(news: AlertNotification, word: str) -> str:
 
 
 def _lasted(news: AlertNotification) -> str:
-    """Say how long the alert lasted. Return "" if the receiver never saw it open, or if it has reopened since."""
-    lasted_ms = news.ended - news.opened
-    return f" after {rounded_duration(lasted_ms * 10**6)}" if lasted_ms > 0 and not news.is_late else ""
+    """Say how long the jobs were failing or, if that is unknown, how long the alert was open.
+
+    The latter is left out if the receiver never saw the alert open, or if it has reopened since.
+    """
+    if news.is_good and news.failing_ms is not None:
+        lasted_ms = news.failing_ms
+    else:
+        lasted_ms = 0 if news.is_late else news.ended - news.opened
+    return f" after {rounded_duration(lasted_ms * 10**6)}" if lasted_ms > 0 else ""
 
 
 def _name(news: AlertNotification, job: BrokenJob) -> str:

@@ -230,7 +230,9 @@ def test_a_failure_that_recovered_while_receivers_were_down_is_still_sent(watche
         server.faults.clear()
     assert kinds(site) == ["opened", "resolved"]
     (text,) = slack.texts
-    assert text.startswith("Recovered: backup (default) is OK again; at 2024-10-04 00:00 UTC it failed: disk full\n")
+    assert text.startswith(
+        "Recovered after 30 s: backup (default) is OK again; at 2024-10-04 00:00 UTC it failed: disk full\n"
+    )
 
 
 def test_a_miss_that_was_amended_before_the_validator_read_it_is_still_sent(watched, monkeypatch):

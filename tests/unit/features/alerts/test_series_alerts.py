@@ -97,6 +97,24 @@ def test_each_series_without_a_contract_has_its_own_alert_until_it_recovers(site
     assert [kind for kind, _ in here.sent()] == ["opened", "resolved"], "an earlier failure is still sent"
 
 
+def test_a_backlog_does_not_shorten_the_time_to_recovery(site):
+    here = site()
+    here.ends("billing", "VIOLATED", ago=30 * MINUTE)
+    here.ends("billing", "VIOLATED", ago=20 * MINUTE)
+    here.sent(MINUTE)
+    here.ends("billing", "SATISFIED", ago=11 * MINUTE)
+    assert here.sent() == [("resolved", "Recovered after 20 min: billing (acme) is OK again")]
+
+
+@pytest.mark.parametrize("later_runs", [1, 120])
+def test_a_late_reported_failure_lasted_until_the_first_success_after_it(site, later_runs):
+    here = site()
+    for number in range(later_runs + 1):
+        here.ends("billing", "SATISFIED", ago=43 * MINUTE - number * 10_000)
+    here.ends("billing", "VIOLATED", ago=50 * MINUTE)
+    assert here.sent()[-1][1].startswith("Recovered after 7 min: billing (acme) is OK again")
+
+
 def test_a_success_without_a_series_resolves_no_alert_of_another_contract(site, tmp_path):
     """Both outcomes are read in one step, as they are under load or after a restart."""
     here = site()

@@ -110,7 +110,19 @@ def _described(
         is_incident=digest.is_incident,
         profile=with_texts_of(digest.lead, profile) if _has_lead(alert) else profile,
         dismissal="" if message.open else max(runs, key=lambda miss: miss.ended).dismissal,
+        failing_ms=None if message.open else _failing_ms(runs, news.opened),
     )
+
+
+def _failing_ms(misses: list[Miss], opened: int) -> int | None:
+    """Return the time from the first miss to the end of the last recovering run, or None if that is unknown.
+
+    The alert's opening limits the start, because a later entry or run can replace the time of the first miss.
+    """
+    ends = [miss.recovered_at for miss in misses if miss.why in _RECOVERED]
+    if not ends or not all(ends) or not all(miss.why for miss in misses):
+        return None
+    return max(ends) - min(opened, *(miss.missed for miss in misses))
 
 
 def _has_lead(alert: StoredAlert) -> bool:

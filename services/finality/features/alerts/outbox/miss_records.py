@@ -92,6 +92,7 @@ class Miss(msgspec.Struct, omit_defaults=True):
     replaced: int = 0  # The number of failing runs whose records it has replaced.
     why: Literal["", "recovered", "repaired", "aged", "closed"] = ""  # "repaired": the same job succeeded after all.
     ended: int = 0
+    recovered_at: int = 0  # When the run that recovered or repaired it ended, or 0 if that is unknown.
     is_settling: bool = False  # It was overdue and now waits for its outcome, so it cannot recover yet.
     is_key_reused: bool = False  # A later run has its key. It is kept because it decides how its alert ends.
     attempts: int = 0  # How many attempts the job had when it was repaired.

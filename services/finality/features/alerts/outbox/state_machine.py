@@ -130,15 +130,21 @@ class Outbox:
         return [ident for ident, alert in self.alerts.items() if _is_unadopted(alert)]
 
     def succeeded(
-        self, scope: tuple[str, str, str], member: str, started: int, now: int, answers: Callable[[Miss], bool] = bool
+        self,
+        scope: tuple[str, str, str],
+        member: str,
+        started: int,
+        now: int,
+        answers: Callable[[Miss], bool] = bool,
+        recovered_at: int = 0,
     ) -> None:
         """Recover earlier misses, because a run has met its contract.
 
-        `scope` is as in `Miss`, and `answers` selects the misses that the run can recover.
+        `scope` and `recovered_at` are as in `Miss`, and `answers` selects the misses that the run can recover.
         """
         failing = (miss for miss in self.misses.find("failing", scope) if not miss.is_settling and answers(miss))
         earlier = [miss for miss in failing if miss.missed <= started and grouping.overlaps(member, miss.member)]
-        self.end(earlier, "recovered", now)
+        self.end(earlier, "recovered", now, recovered_at)
 
     def settling(self, job: str, entry: int) -> None:
         """Mark a job's miss as awaiting an outcome, because the open job has ended or is being rerun."""
@@ -152,17 +158,18 @@ class Outbox:
             with self.misses.editing(miss):
                 miss.links = (other, *miss.links[-_MAX_LINKS:])
 
-    def repaired(self, job: str, entry: int, now: int, attempts: int | None = None) -> None:
+    def repaired(self, job: str, entry: int, now: int, attempts: int | None = None, recovered_at: int = 0) -> None:
         """End a job's miss, because the job itself is no longer a miss."""
         if (miss := self.misses.latest("subject", job)) is not None and not 0 < entry <= miss.entry:
             miss.entry, miss.attempts = entry or miss.entry, attempts or miss.attempts
-            self.end([miss], "repaired", now)
+            self.end([miss], "repaired", now, recovered_at)
 
-    def end(self, misses: Collection[Miss], why: _Why, now: int) -> None:
+    def end(self, misses: Collection[Miss], why: _Why, now: int, recovered_at: int = 0) -> None:
         """End these misses, so that they no longer keep their alerts open."""
         for miss in misses:
             with self.misses.editing(miss):
                 miss.why, miss.ended = why, miss.ended or now
+                miss.recovered_at = miss.recovered_at or recovered_at
             self._touch(miss)
         if misses:
             self._due |= dict.fromkeys(self._held, 0)
@@ -372,7 +379,7 @@ class Outbox:
                 if miss.cause != known.cause:
                     known.earlier_cause, known.cause = known.cause, miss.cause
             if was_settling and miss.why and not known.why:
-                self.end([known], miss.why, now)
+                self.end([known], miss.why, now, miss.recovered_at)
             self._touch(known)
 
     def _renumber(self, miss: Miss, now: int) -> None:

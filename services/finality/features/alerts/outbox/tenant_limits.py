@@ -58,6 +58,7 @@ def redundant_record(miss: Miss, misses: MissTable, alerts: Mapping[str, StoredA
         return None
     if not last.why:
         miss.missed, miss.why, miss.ended = max(miss.missed, last.missed), "", 0
+        miss.recovered_at = 0
     if last.alert in alerts and alerts[last.alert].turn == last.turn:
         miss.links, miss.joined = (last.subject, *miss.links), last.joined
         if miss.run.series == last.run.series:  # Another series must still be announced, even if it shares the record.

@@ -23,7 +23,13 @@ from finality.features.alerts.problem import ENDINGS, Problem
 from finality.features.alerts.rules.close_or_reroute_misses import ManagedMisses
 from finality.features.alerts.rules.log_cursor import LogCursor
 from finality.features.alerts.rules.misses_awaiting_actions import certain_misses
-from finality.features.alerts.rules.series_run_queries import SeriesFacts, arrival_bound, can_recover, recovery_time
+from finality.features.alerts.rules.series_run_queries import (
+    SeriesFacts,
+    arrival_bound,
+    can_recover,
+    recovery_time,
+    success_time,
+)
 from finality.features.alerts.rules.upstream import Upstream, upstream_of
 from finality.features.alerts.run_description import (
     excerpt,
@@ -192,7 +198,7 @@ class Problems:
         if run.is_rerun:
             return
         for job in run.reruns if run.outcome else ():  # The original job alerts for its chain.
-            outbox.repaired(job, 0, now)
+            outbox.repaired(job, 0, now, recovered_at=success_time(row, run))
         if _repeats_result(run, outbox):
             return
         if run.miss and self._registry.dismissal(run):
@@ -207,7 +213,7 @@ class Problems:
                     outbox.add(self._miss(other, chain[:at]), now, _is_repeat(other.run))
             outbox.add(self._miss(row, chain), now, _is_repeat(run))
         elif run.outcome and not run.miss:
-            outbox.repaired(run.job, position_of(row.epoch or 0, row.number), now, run.attempts)
+            outbox.repaired(run.job, position_of(row.epoch or 0, row.number), now, run.attempts, success_time(row, run))
         elif not run.miss:
             outbox.settling(run.job, position_of(row.epoch or 0, row.number))
             _add_error(run, outbox)
@@ -228,11 +234,12 @@ class Problems:
 
     def _succeeded(self, row: Row, run: Run, outbox: Outbox, now: int) -> None:
         tenant = parse_job_key(run.job).tenant
-        outbox.succeeded((tenant, "", run.contract[0]), "", arrival_bound(row, run, run.ended or 0) - 1, now)
+        ended = success_time(row, run)
+        outbox.succeeded((tenant, "", run.contract[0]), "", ended - 1, now, recovered_at=ended)
         if outbox.misses.find("failing", scope := (tenant, run.group, "")):
             started = arrival_bound(row, run, recovery_time(run))
             self._await_unread_entries(outbox.misses.find("failing", scope), run.member.key, started)
-            outbox.succeeded(scope, run.member.key, started, now, lambda miss: can_recover(run, miss.slot))
+            outbox.succeeded(scope, run.member.key, started, now, lambda miss: can_recover(run, miss.slot), ended)
         if failing := outbox.misses.find("failing", scope):
             aged = self._jobs.health(tenant, run.group).aged
             outbox.end([miss for miss in failing if miss.member in aged], "aged", now)
@@ -313,7 +320,9 @@ class Problems:
         miss.slot = run.slot_ns // 10**6
         miss.started = min(run.began // 10**6, miss.missed) if run.group else 0
         miss.entry, miss.below = position_of(row.epoch or 0, row.number), needed if streak < needed else 0
-        miss.why = "recovered" if self._facts.has_recovered(tenant, run, miss.missed) else ""
+        if self._facts.has_recovered(tenant, run, miss.missed):
+            miss.why = "recovered"
+            miss.recovered_at = self._facts.recovered_at(tenant, run, miss.missed)
         is_scheduled = run.slot or (contract is not None and contract.expect is not None)
         miss.is_recurring = bool(run.group) and (bool(is_scheduled) or self._facts.is_recurring(tenant, run.group))
         miss.parent, miss.rerun = run.parent, run.reruns[-1] if run.reruns else ""

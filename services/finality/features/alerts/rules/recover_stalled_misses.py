@@ -31,8 +31,8 @@ def release_stalled(jobs: IndexReader, alerting: Alerting) -> None:
         with outbox.misses.editing(miss):
             miss.is_settling = False
             miss.missed = min(missed, max(now, miss.missed))
-        if has_recovered:
-            outbox.end([miss], "recovered", now)
+        if row is not None and has_recovered:
+            outbox.end([miss], "recovered", now, facts.recovered_at(miss.tenant, row.run, missed))
 
 
 def _awaits_outcome(row: Row, now: int) -> bool:

@@ -16,7 +16,7 @@ from finality.index.runs import LATEST, Run
 from finality.index.series_members import Activity, is_placeholder_key
 from finality.index.tables import changed_ms
 
-__all__ = ["SeriesFacts", "arrival_bound", "can_recover", "recovery_time"]
+__all__ = ["SeriesFacts", "arrival_bound", "can_recover", "recovery_time", "success_time"]
 
 _MORE_RUNS = 100  # A lookup passes over this many runs that decide nothing.
 _SKEW_MS = 5_000
@@ -38,6 +38,11 @@ def arrival_bound(row: Row, run: Run, time_ns: int) -> int:
 def recovery_time(run: Run) -> int:
     """Return the time before which a success recovers misses, in ns. A rerun of an old slot recovers no later one."""
     return int((run.reruns and run.slot) or run.start or run.ended or 0)
+
+
+def success_time(row: Row, run: Run) -> int:
+    """Return when a run that met its contract ended, in ms, or 0 for any other run."""
+    return arrival_bound(row, run, run.ended or 0) if run.outcome == "SATISFIED" else 0
 
 
 def can_recover(run: Run, slot: int) -> bool:
@@ -66,15 +71,25 @@ class SeriesFacts:
         """Whether a run of `subject`'s series (or else its contract) has succeeded since the miss at
         `missed`, in ms.
         """
-        good = [
-            (row, run) for row, run in self._runs(_peers(tenant, subject, _MORE_RUNS)) if run.outcome == "SATISFIED"
-        ]
+        return bool(self._recoveries(_peers(tenant, subject, _MORE_RUNS), subject, missed))
+
+    def recovered_at(self, tenant: str, subject: Run, missed: int) -> int:
+        """Return when the first run that recovered the miss at `missed` ended, in ms, or 0 if there is none."""
+        latest = _peers(tenant, subject, _MORE_RUNS)
+        following = latest._replace(since=subject.began, newest_first=False)
+        ends = [end for query in (following, latest) for end in self._recoveries(query, subject, missed)]
+        return min(ends, default=0)
+
+    def _recoveries(self, query: RunQuery, subject: Run, missed: int) -> list[int]:
+        """Return the ends, in ms, of the query's runs that recover the miss of `subject`."""
+        good = [(row, run) for row, run in self._runs(query) if run.outcome == "SATISFIED"]
         good = [(row, run) for row, run in good if can_recover(run, subject.slot_ns // 10**6)]
-        return any(
-            run.job == subject.job
-            or arrival_bound(row, run, recovery_time(run) if subject.group else run.ended or 0) > missed
+        return [
+            success_time(row, run)
             for row, run in good
-        )
+            if run.job == subject.job
+            or arrival_bound(row, run, recovery_time(run) if subject.group else run.ended or 0) > missed
+        ]
 
     def missed_slot(self, tenant: str, subject: Run) -> str:
         """The placeholder job of this run's slot, if the run was reported only after that slot had been missed."""

@@ -1,10 +1,15 @@
 """Only a success undoes a failure, in the status, the alerts and the report, on a real fold and index."""
 
 from types import SimpleNamespace
+from unittest.mock import MagicMock, patch
 
 import pytest
 
+from finality.api.backend.runs import FoundRun
+from finality.api.caller_identity import Visitor
 from finality.api.http.job_responses import job_of
+from finality.api.operations import jobs
+from finality.api.operations.caller import Caller
 from finality.core.event import ORDER_LABEL
 from finality.core.hashing import encode
 from finality.core.records import COMMAND
@@ -59,6 +64,31 @@ def test_a_cancelled_retry_is_no_recovery(watched):
     assert seen(site) == ([], "failing", ["missed"])
     site.end(attempt(site, run, 3))
     assert seen(site) == (["recovered"], "ok", ["repaired"])
+
+
+@pytest.mark.parametrize("contract", [BY_SERIES, RERUN | BY_SERIES])
+@pytest.mark.parametrize(("phase", "is_miss"), [("CANCELLED", True), ("SUCCEEDED", False)])
+def test_jobs_show_says_that_a_failure_outlasts_a_cancelled_attempt(watched, contract, phase, is_miss):
+    site = watched(db=contract)
+    failed = site.run("db", "FAILED", attempt=1)
+    run = site.end(attempt(site, failed), phase)
+    found = FoundRun(run, 0, None, SimpleNamespace(entries=[], trouble=""))
+    backend = MagicMock(runs=SimpleNamespace(find=lambda key, freshness: found))
+    with patch.object(jobs, "_excuse", return_value=None):
+        notes = jobs.show_job(Caller(Visitor("ci", "reader", None)), backend, run.job).notes
+    text = "an earlier attempt failed and no later one has succeeded, so the run still counts as a miss (VIOLATED)"
+    assert notes == [text] * is_miss
+
+
+def test_a_repair_counts_from_the_failure_to_the_end_of_the_rerun(watched):
+    site = watched(db=BY_SERIES)
+    failed = site.run("db", "FAILED", attempt=1)
+    assert site.sent() == ["VIOLATED"]
+    started = attempt(site, failed)
+    site.wait(10 * MINUTE)
+    site.end(started, end=str(failed.ended + 5 * MINUTE))
+    assert site.sent() == ["recovered"]
+    assert site.bodies[0]["data"]["summary"].startswith("Recovered after 5 min: ")
 
 
 def test_a_cancellation_that_corrects_the_same_attempt_withdraws_the_miss(watched):
