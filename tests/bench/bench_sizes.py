@@ -121,7 +121,11 @@ class _Site:
         with (self._folder / "events.ndjson").open("w") as file:
             file.writelines(json.dumps(event) + "\n" for event in events)
         list(send_files(self.site, "canonical", [self._folder / "events.ndjson"]))
-        until(lambda: indexed_outcomes(self.index) >= self.runs, "the outcomes", lambda: time.sleep(0.5), 3_000)
+        until(lambda: indexed_outcomes(self.index) >= self.runs, "the outcomes", self._pause, 3_000)
+
+    def _pause(self) -> None:
+        assert self.served.process.code is None, str(self.served.process)
+        time.sleep(0.5)
 
 
 _REQUESTS: dict[str, tuple[Callable[[_Site], None], int]] = {
