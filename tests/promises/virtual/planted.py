@@ -31,14 +31,14 @@ def ignore_upstream_runs():
 
 
 def recover_on_any_success():
-    def succeeded(self, scope, member, started, now, *_):
+    def succeeded(self, scope, member, started, now, *_, **__):
         self.end([miss for miss in self.misses.find("tenant", scope[0]) if not miss.why], "recovered", now)
 
     Outbox.succeeded = succeeded
 
 
 def never_recover():
-    Outbox.succeeded = lambda *_: None
+    Outbox.succeeded = lambda *_, **__: None
     SeriesFacts.has_recovered = lambda *_: False
 
 
