@@ -211,8 +211,14 @@ def comparable(name: str, document: dict[str, Any]) -> dict[str, Any]:
 
 
 def remove_added_words(alerts: list[dict[str, Any]]) -> None:
-    """Since the release, each run has gained `error` and `miss`, and one title has gained the value that missed."""
+    """Since the release, each run has gained `error` and `miss`, and one title has gained the value that missed.
+
+    Another title called two slots without any run "2 runs", which has been corrected.
+    """
     for alert in alerts:
+        if alert["contract"] == "minutely":
+            assert alert["title"].endswith(" (2 misses)")
+            alert["title"] = alert["title"].replace(" (2 misses)", " (2 runs)")
         if alert["contract"] == "load":
             alert["title"], _, miss = alert["title"].partition(": ")
             assert miss == alert["root"]["miss"]
