@@ -25,7 +25,7 @@ from finality.runtime.service_log import SERVICE_LOG, ServiceLog
 from finality.runtime.telemetry.collect import ServiceMetrics
 from finality.runtime.telemetry.health import Pulse
 
-__all__ = ["Interrupted", "Phase", "Policy", "Runner", "collect_closed", "made_progress"]
+__all__ = ["Interrupted", "Phase", "Policy", "Runner", "collect_closed"]
 
 _SHARED = (
     "finality.index.job_index",
@@ -36,7 +36,6 @@ _SHARED = (
 _PAUSED_S = 0.05
 _RESTART_S = (1, 2, 5, 10, 30)
 _STABLE_S = 10.0  # A restarted component has recovered once it has run for this long.
-_CURRENT = threading.local()
 
 
 class Interrupted(BaseException):
@@ -139,7 +138,8 @@ class Runner:
 
     def _run(self, ended: Callable[[], None]) -> None:
         SERVICE_LOG.route(self.log)
-        self.thread_id, _CURRENT.pulse = threading.get_ident(), self.pulse
+        self.thread_id = threading.get_ident()
+        self.pulse.bind_to_thread()
         try:
             wait_s = self.policy.wait_s
             while not self._is_ending:
@@ -261,12 +261,6 @@ class Runner:
 
     def _report(self, event: str, text: str, **values: object) -> None:
         self.log.event(event, f"{self.name} at {self.labels['site']} {text}", "info", **values)
-
-
-def made_progress() -> None:
-    """Tell the watchdog that the calling component is working, although its step has not ended yet."""
-    if (pulse := getattr(_CURRENT, "pulse", None)) is not None:
-        pulse.touch()
 
 
 def collect_closed() -> None:

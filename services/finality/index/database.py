@@ -57,7 +57,11 @@ class Texts(msgspec.Struct, gc=False):
 
 
 class Database(Protocol):
-    """A connection, which one thread uses at a time. `hidden` are the keys of the jobs whose text is redacted."""
+    """A connection, which one thread uses at a time. `hidden` are the keys of the jobs whose text is redacted.
+
+    `executemany` and `execute_each` report progress to the watchdog. Every row waits for the interpreter lock, so a
+    large batch can take minutes in an overloaded process, and an interrupted one would only start again.
+    """
 
     hidden: Collection[str]
 

@@ -24,9 +24,10 @@ signal.signal(signal.SIGHUP, signal.SIG_DFL)  # The tests may run under nohup.
 from math import inf
 from finality.core.errors import FinalityError
 from finality.host.host import Host
-from finality.host.runner import Policy, Runner, made_progress
+from finality.host.runner import Policy, Runner
 from finality.runtime.log_lines import open_lines
 from finality.runtime.service_log import SERVICE_LOG
+from finality.runtime.telemetry.health import made_progress
 
 def spins():
     while True:

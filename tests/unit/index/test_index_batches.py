@@ -3,6 +3,7 @@
 import json
 import random
 from collections import Counter
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing, suppress
 from functools import cache
 from types import SimpleNamespace
@@ -18,6 +19,7 @@ from finality.index.packed_entries import unpack
 from finality.index.partial_entry_decoder import decode_head
 from finality.index.tables import open_tables
 from finality.index.write_index import IndexWriter
+from finality.runtime.telemetry.health import HANGS_S, Pulse
 from finality.site import log_reader
 from finality.site.log_reader import LogRecord
 from support.api.written_runs import HOUR, T0, run_entry
@@ -188,6 +190,32 @@ def backlog(count):
     """All runs start before the first one has its outcome."""
     starts = [run_entry(str(number), 0, "") for number in range(count)]
     return {0: blocks_of(starts + [run_entry(str(number), 0) for number in range(count)], 0, 100)}
+
+
+def test_a_slow_write_does_not_look_stuck_to_the_watchdog(tmp_path):
+    ages_s = []
+    pulse = Pulse(lambda: 20.0 * len(ages_s))  # Each bulk statement takes 20 seconds.
+
+    def slowed(statement):
+        def run(sql, rows):
+            result = statement(sql, rows)
+            ages_s.append(pulse.age_s + 20)
+            return result
+
+        return run
+
+    def write_one_batch():
+        pulse.bind_to_thread()
+        base = open_tables(tmp_path / "i", "h")
+        base.executemany = slowed(base.executemany)
+        base.execute_each = slowed(base.execute_each)
+        with closing(follower_of(base, Log(backlog(10), {0: 0}, lambda: 1))) as follower:
+            assert follower.step(0) == 1
+
+    with ThreadPoolExecutor() as pool:
+        pool.submit(write_one_batch).result()
+    assert 20 * len(ages_s) > 2 * HANGS_S
+    assert max(ages_s) < HANGS_S
 
 
 def test_a_run_in_a_backlog_is_written_once(tmp_path, monkeypatch):

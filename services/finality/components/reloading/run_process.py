@@ -15,13 +15,14 @@ from finality.components.reloading.validate import clusters_of
 from finality.components.table import COMPONENTS
 from finality.core.names import Names
 from finality.host.host import Host
-from finality.host.runner import Runner, made_progress
+from finality.host.runner import Runner
 from finality.kafka.setup.permissions import rights_of
 from finality.plugins.registry import PLUGINS
 from finality.runtime.log_lines import open_lines
 from finality.runtime.login_watch import LOGIN_WATCH
 from finality.runtime.service_log import SERVICE_LOG
 from finality.runtime.task_thread import repeat
+from finality.runtime.telemetry.health import made_progress
 from finality.settings import Context
 from finality.settings.process_checks import seconds
 from finality.settings.scrubbing import configure_scrubber, secrets_of

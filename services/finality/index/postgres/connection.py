@@ -25,6 +25,7 @@ from finality.core.errors import Retry
 from finality.index.database import Candidates, IndexUnusable, Rows, Texts
 from finality.index.postgres.dialect import escape, translate, unescape
 from finality.index.postgres.shared_index import UNAVAILABLE
+from finality.runtime.telemetry.health import made_progress
 
 __all__ = ["SEARCHED", "TAGS", "Connection"]
 
@@ -91,6 +92,7 @@ class Connection:
 
     def executemany(self, sql: str, rows: Iterable[Sequence[Any]], /) -> None:
         """Run a statement without a result for each row of values."""
+        made_progress()
         if rows := list(rows):
             with self._running() as session:
                 session.cursor().executemany(translate(sql).encode(), rows)
@@ -99,6 +101,7 @@ class Connection:
 
     def execute_each(self, sql: str, rows: Iterable[Sequence[Any]]) -> Iterator[Rows]:
         """Run a query for each row of values, in one round trip."""
+        made_progress()
         if not (rows := list(rows)):
             return iter(())
         with self._running() as session:

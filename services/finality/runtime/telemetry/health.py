@@ -7,12 +7,14 @@ not checked before the first step: loading millions of open jobs takes minutes, 
 
 from __future__ import annotations
 
+import threading
 import time
 from collections.abc import Callable
 
-__all__ = ["HANGS_S", "Pulse"]
+__all__ = ["HANGS_S", "Pulse", "made_progress"]
 
 HANGS_S = 60.0  # The longest legitimate step is a flush or a request that times out.
+_CURRENT = threading.local()
 
 
 class Pulse:
@@ -39,6 +41,10 @@ class Pulse:
         """Record that the service is waiting and will retry. `why` is a one-line reason."""
         self._at = self._clock()
         self.hindrance = why
+
+    def bind_to_thread(self) -> None:
+        """Make this the pulse that `made_progress` touches on the calling thread."""
+        _CURRENT.pulse = self
 
     def touch(self) -> None:
         """Record that a long step is making progress."""
@@ -69,3 +75,9 @@ class Pulse:
     def lacks_readiness(self) -> str:
         """Return why the service is not doing its work now, or "" if it is ready."""
         return self.lacks_life() or self.hindrance or self.judge()
+
+
+def made_progress() -> None:
+    """Tell the watchdog that the calling component is working, although its step has not ended yet."""
+    if (pulse := getattr(_CURRENT, "pulse", None)) is not None:
+        pulse.touch()
