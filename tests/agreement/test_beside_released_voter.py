@@ -2,19 +2,14 @@
 
 from __future__ import annotations
 
-import io
 import json
-import os
-import subprocess
-import sys
-import tarfile
 
 import pytest
 from confluent_kafka import Producer
 
 from finality.kafka.alerts_topic import read_alerts
-from support.cases.running import Running
-from support.tree import ROOT
+from support.released_source import start_released, unpack_source
+from support.runner.release_parts import LAST_RELEASE
 from support.waiting import until
 
 RELEASE = "7594eb5"
@@ -24,19 +19,12 @@ JOB = "acme/canonical/prod/nightly/"
 @pytest.fixture
 def released_voter(tmp_path, request):
     """Starts the voter r2 from that release's source, with today's packages."""
-    release = getattr(request, "param", RELEASE)
-    packed = subprocess.run(
-        ["git", "archive", release, "services", "deploy/rights"], cwd=ROOT, check=True, capture_output=True
-    )
-    with tarfile.open(fileobj=io.BytesIO(packed.stdout)) as archive:
-        archive.extractall(tmp_path / "old", filter="data")
-    variables, started = {**os.environ, "PYTHONPATH": str(tmp_path / "old" / "services")}, []
+    source = unpack_source(getattr(request, "param", RELEASE), tmp_path)
+    started = []
 
     def start(config):
-        command = [sys.executable, "-m", "finality", "--config", str(config), "run", "reconciler", "--replica", "r2"]
-        started.append(
-            Running("old voter", command, tmp_path / f"old-{len(started)}.log", variables=variables, fresh=True)
-        )
+        log = tmp_path / f"old-{len(started)}.log"
+        started.append(start_released(source, log, config, "run", "reconciler", "--replica", "r2"))
         return started[-1]
 
     yield start
@@ -158,5 +146,34 @@ def test_a_site_on_version_3_switches_with_open_jobs(case, released_voter, tmp_p
     )
     shown = here.finality("jobs", "show", JOB + "imported", "--json")
     until(lambda: "HISTORY" in shown.said, lambda: f"the mark in {shown}")
+    assert not [told for told in read_alerts(here.kafka, here.site.names).values() if told.alert.name == "QUARANTINED"]
+    here.finality("verify").ends(0)
+
+
+@pytest.mark.parametrize("released_voter", [LAST_RELEASE], indirect=True)
+def test_the_previous_release_agrees_on_version_4_and_reads_the_saved_state(case, released_voter, tmp_path):
+    here = case(voters=("r1", "r2"), sources=("canonical",), fold_version=4, digest_every=10, partitions=1)
+    here.finality("run", "ingest")
+    new = here.finality("run", "reconciler", "--replica", "r1")
+    old = released_voter(here.config)
+    finish(here, "mixed")
+    history = tmp_path / "history.ndjson"
+    history.write_text(json.dumps({"job": JOB + "imported", "phase": "FAILED", "at": 1_700_000_000}))
+    here.finality("replay", "--source", "canonical", "--history", str(history)).ends(0)
+    until(lambda: outcome_of(here, JOB + "imported") == "VIOLATED", "the outcome of the imported run")
+    send(here, {"job": JOB + "open", "phase": "RUNNING"})
+
+    old.stop()
+    upgraded = here.finality("run", "reconciler", "--replica", "r2")
+    finish(here, "upgraded")
+    until(lambda: here.marker(0), "a saved state")
+    for voter in (new, upgraded):
+        voter.stop()
+    here.finality("run", "reconciler", "--replica", "r1")
+    old = released_voter(here.config)
+    until(lambda: "1 from the state" in old.said, lambda: f"the start of {old}")
+    send(here, {"job": JOB + "open", "phase": "FAILED"})
+    until(lambda: outcome_of(here, JOB + "open") == "VIOLATED", "the outcome of the run that was open")
+    finish(here, "rolled-back")
     assert not [told for told in read_alerts(here.kafka, here.site.names).values() if told.alert.name == "QUARANTINED"]
     here.finality("verify").ends(0)

@@ -2,22 +2,21 @@
 
 from __future__ import annotations
 
-import io
 import json
 import os
 import shutil
 import subprocess
 import sys
-import tarfile
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any, NamedTuple
 
 from finality.accelerator import ACCELERATOR
 from support.cases.running import Running
+from support.released_source import unpack_source
 from support.tree import ROOT
 
-__all__ = ["FAST", "PYTHON", "RELEASE", "Build", "builds_in", "unpack_source"]
+__all__ = ["FAST", "PYTHON", "RELEASE", "Build", "builds_in"]
 
 RELEASE = "53d7e4ed"
 PYTHON = "Python alone"
@@ -42,14 +41,6 @@ class Build(NamedTuple):
         """Start `finality run`."""
         command = [sys.executable, "-m", "finality", "--config", str(config), "run", *words]
         return Running(self.name, command, config.with_suffix(".log"), variables=self.variables, fresh=True)
-
-
-def unpack_source(commit: str, folder: Path) -> Path:
-    """Write the source of a commit below the folder, and return its root."""
-    words = ["git", "archive", commit, "services", "deploy/rights"]
-    with tarfile.open(fileobj=io.BytesIO(subprocess.check_output(words, cwd=ROOT))) as archive:
-        archive.extractall(folder / commit, filter="data")
-    return folder / commit
 
 
 def builds_in(folder: Path, needs_accelerator: bool = True) -> list[Build]:

@@ -15,12 +15,12 @@ import time
 from contextlib import ExitStack
 from functools import partial
 
-from bench.bench_builds import unpack_source
 from bench.bench_ratios import ratio_of
 from bench.bench_rows import Row, Table, cpu_s_of
 from bench.bench_serve import start
 from bench.bench_sizes import OVERVIEW, filled_sites
 from serve.served import request
+from support.released_source import unpack_source
 from support.tree import ROOT
 from support.waiting import until
 

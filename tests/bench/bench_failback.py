@@ -14,13 +14,14 @@ import time
 from contextlib import ExitStack
 from pathlib import Path
 
-from bench.bench_builds import FAST, Build, unpack_source
+from bench.bench_builds import FAST, Build
 from bench.bench_rows import Row, Table
 from finality.features.drills.load import Load
 from finality.lab.stack import Stack
 from finality.settings import load_context
 from finality.site.open_site import open_site
 from support.cases.running import Running
+from support.released_source import unpack_source
 from support.servers.kafka_case import fresh_name
 from support.servers.proxy import Distance
 from support.tree import ROOT

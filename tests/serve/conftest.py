@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import time
 from contextlib import closing
+from functools import partial
 
 import pytest
 
@@ -13,6 +14,7 @@ from finality.settings import load_context
 from serve.served import OPTIONS, Served
 from serve.team_site import TeamSite
 from support.cases.running import finality
+from support.released_source import start_released
 from support.web.alert_receivers import WebhookServer
 
 
@@ -24,10 +26,12 @@ class Starter:
         self._started = []
         self.configs = set()
 
-    def __call__(self, config, *words, site="primary"):
+    def __call__(self, config, *words, site="primary", source=None):
+        """`source` is the unpacked source of an earlier release, which then runs in place of this checkout."""
+        start = finality if source is None else partial(start_released, source)
         options = ("--site", site, "--index", str(self._folder / f"{site}.sqlite"), "--partitions", "2", *words)
         log = self._folder / f"serve-{len(self._started)}.log"
-        self._started.append(finality(log, config, "serve", *OPTIONS, *options))
+        self._started.append(start(log, config, "serve", *OPTIONS, *options))
         self.configs.add(config)
         return Served(self._started[-1])
 

@@ -3,21 +3,19 @@ lost, nothing is told twice."""
 
 from __future__ import annotations
 
-import io
 import shutil
-import subprocess
-import tarfile
 from pathlib import Path
+from typing import NamedTuple
 
 import pytest
 
 from support.engine.engine import Engine
 from support.engine.load import Load
 from support.engine.project import SERVICES, Project, running
-from support.tree import ROOT
+from support.released_source import unpack_source
 
 pytestmark = pytest.mark.chaos
-RELEASES = ("2a43e19", "5c6b0b2b")  # the first release, which CI covers, and the latest one before this version
+RELEASES = ("2a43e19", "53d7e4ed")  # the first release, which CI covers, and the latest one before this version
 OLD_IMAGE = "finality:old"
 OLD_CONFIG = "tests/support/engine/released.yaml"
 WITHOUT_PAGE = "tests/support/engine/without_page.yaml"
@@ -32,24 +30,39 @@ USER 10001:10001
 """
 
 
+class Release(NamedTuple):
+    """What the test must know about an earlier release."""
+
+    version: str
+    has_health_endpoint: bool
+    has_known_crash: bool  # the crash of ADR 37
+
+
+TRAITS = {
+    "2a43e19": Release("0.1.0.dev0", has_health_endpoint=False, has_known_crash=True),
+    "53d7e4ed": Release("1.0.0", has_health_endpoint=True, has_known_crash=False),
+}
+
+
 @pytest.fixture(params=RELEASES)
-def old_image(request: pytest.FixtureRequest, engine: Engine, tmp_path: Path) -> None:
-    """The code of that commit with today's packages."""
-    packed = subprocess.run(["git", "archive", request.param], cwd=ROOT, check=True, capture_output=True).stdout
-    with tarfile.open(fileobj=io.BytesIO(packed)) as archive:
-        archive.extractall(tmp_path / "old", filter="data")
+def old(request: pytest.FixtureRequest, engine: Engine, tmp_path: Path) -> Project:
+    """The sites with the code of that commit and today's packages. That code does not use today's accelerator."""
+    release = TRAITS[request.param]
+    if release.has_known_crash:
+        request.applymarker(pytest.mark.provokes_crash(f"container {OLD_IMAGE} crashed"))
+    source = unpack_source(request.param, tmp_path)
     context = tmp_path / "context"
-    shutil.copytree(tmp_path / "old" / "services" / "finality", context / "finality")  # This resolves symbolic links.
+    shutil.copytree(source / "services" / "finality", context / "finality")  # This resolves symbolic links.
     (context / "Dockerfile").write_text(WITH_OLD_CODE)
     engine.sh(f'docker build --quiet --build-arg TODAY="$FINALITY_IMAGE" --tag {OLD_IMAGE} "$OLD"', OLD=str(context))
-    assert engine.sh(f"docker run --rm {OLD_IMAGE} --version").split()[:2] == ["finality", "0.1.0.dev0"]
+    assert engine.sh(f"docker run --rm {OLD_IMAGE} --version").split()[:2] == ["finality", release.version]
+    overrides = () if release.has_health_endpoint else (WITHOUT_PAGE,)
+    return Project(engine, OLD_CONFIG, *overrides, image=OLD_IMAGE)
 
 
-@pytest.mark.provokes_crash(f"container {OLD_IMAGE} crashed")  # Those releases have the crash of ADR 37.
-@pytest.mark.usefixtures("old_image")
-def test_an_upgrade_one_service_after_the_other_and_back(engine: Engine, tmp_path: Path) -> None:
-    """The first release has no health endpoint, so the old services run without a health check."""
-    old, new = Project(engine, OLD_CONFIG, WITHOUT_PAGE, image=OLD_IMAGE), Project(engine, OLD_CONFIG)
+def test_an_upgrade_one_service_after_the_other_and_back(old: Project, engine: Engine, tmp_path: Path) -> None:
+    """These services keep no job index and no notes. `tests/serve/test_rollback.py` covers those."""
+    new = Project(engine, OLD_CONFIG)
     with running(old):
         load = Load(new, tmp_path, 2 * len(SERVICES))
         for release in (new, old):

@@ -14,7 +14,7 @@ from support.runner.suites import suite_groups
 __all__ = ["first_seed", "release_parts"]
 
 MINUTES = 58
-LAST_RELEASE = "5c6b0b2b"
+LAST_RELEASE = "53d7e4ed"
 SIMULATOR_SEEDS, PROMISE_SEEDS = (5, 1_000), (10, 30)  # the number of parts, and the seeds in each
 PLANTED_PARTS = 4
 _SIMULATOR_BUG = "tests/simulation/test_simulation.py::test_every_slip_is_noticed"
