@@ -254,9 +254,7 @@ class SimulatedSite:
             ledger=ModelVoteStore(place.store, process.redis, process.voter, boot),
             clock=process,
             probe=process,
-            lag=ModelLag(
-                self.group, process.kafka if place is self.places[0] else process.far, place is self.places[0]
-            ),
+            lag=self._lag(process, place),
             open_state=open_state(process, place.coordinator),
             others=self._others(process, place),
         )
