@@ -7,6 +7,7 @@ import shutil
 from contextlib import closing, suppress
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
+from urllib.parse import quote
 
 import pytest
 
@@ -85,6 +86,10 @@ def test_runs_are_cleared_triggered_and_made_up(serve, stack1: Stack, tmp_path: 
             site.ends(job, outcome, attempts, PATIENCE_S)
             assert [row["state"] for row in site.requests(job)] == ["done"] * requests
             assert [state for (state,) in airflow.rows("select state from dag_run where dag_id = ?", name)] == states
+
+        dag_run = job_of(site, "nightly").replace("/run/", "/task/")
+        site.ends(quote(f"{dag_run}%2Fload"), "SATISFIED", 2)
+        site.ends(quote(f"{dag_run}%2Ffinish"), "SATISFIED", 1)  # It was upstream_failed, so this is its first try.
 
         ((date,),) = airflow.rows("select logical_date from dag_run where dag_id = 'report'")
         assert datetime.fromisoformat(date).replace(tzinfo=UTC) == slot

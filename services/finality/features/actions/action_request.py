@@ -35,6 +35,11 @@ class Order(msgspec.Struct, frozen=True, gc=False):
         return self.job.partition("/")[0]
 
     @property
+    def describes_job(self) -> bool:
+        """Whether the request has the job's name, series or labels, which implies fold version 3 or later."""
+        return bool(self.name or self.series or self.labels)
+
+    @property
     def ends(self) -> int:
         """When the request expires, in ns UTC."""
         return int(self.time) + int(self.expires_after)

@@ -81,6 +81,14 @@ def airflow(monkeypatch: pytest.MonkeyPatch) -> Iterator[Airflow]:
         yield made
 
 
+@pytest.mark.parametrize("state", ["failed", "success"])
+def test_the_run_is_cleared_with_its_tasks_so_that_their_events_show_it(airflow: Airflow, state: str) -> None:
+    airflow.runs[3]["state"] = state
+    assert airflow.do(CLEAR, key(3), name="airflow.nightly").ok
+    body = {"dry_run": False, "dag_run_id": "r3", "only_failed": True, "reset_dag_runs": True}
+    assert airflow.changes == [("/clearTaskInstances", body)]
+
+
 @pytest.mark.parametrize("day", [2, 3])
 def test_a_run_beyond_the_first_page_is_cleared_and_queued(airflow: Airflow, day: int) -> None:
     assert airflow.do(CLEAR, key(day)).answer == f"200: 1 tasks of r{day} go again"
@@ -124,10 +132,11 @@ def test_a_rerun_that_has_failed_again_is_not_cleared_after_a_crash(airflow: Air
     assert (airflow.do(CLEAR, key(149), is_again=True).ok, airflow.changes) == (True, [])
 
 
-def test_a_run_without_failed_tasks_is_a_failure_except_after_a_crash(airflow: Airflow) -> None:
+@pytest.mark.parametrize("name", ["", "airflow.nightly"])
+def test_a_run_without_failed_tasks_is_a_failure_except_after_a_crash(airflow: Airflow, name: str) -> None:
     airflow.tasks = []
-    assert (airflow.do(CLEAR, key(149)).ok, airflow.changes) == (False, [])
-    assert airflow.do(CLEAR, key(149), is_again=True).ok
+    assert (airflow.do(CLEAR, key(149), name=name).ok, airflow.changes) == (False, [])
+    assert airflow.do(CLEAR, key(149), name=name, is_again=True).ok
     assert airflow.changes[-1] == ("/dagRuns/r149", {"state": "queued"})
 
 

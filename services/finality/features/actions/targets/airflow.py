@@ -1,7 +1,9 @@
 """The Airflow 3 target, which triggers a DAG run or clears the failed tasks of one.
 
-A run that is cleared as a whole gets a new ID in OpenLineage, and would count as another job. So only its tasks are
-cleared, and then the run is queued. The same job then continues with another attempt.
+The DAG run is reset together with its tasks, as in Airflow's own UI. That gives it a new ID in OpenLineage, which is
+the only sign that a task's first try replaces its state `upstream_failed`. The source computes the first ID from the
+new one, so the same job continues with another attempt. Below fold version 3, the new ID would count as another job.
+There, only the tasks are cleared, and then the run is queued.
 
 The DAG run of a job is derived from the job key, because OpenLineage's run IDs start with the run's date.
 
@@ -130,7 +132,8 @@ def _logical_date(dag: _Dag, means: ExecutionContext) -> str | None:
 def _clear(clear: AirflowClear, dag: _Dag, means: ExecutionContext) -> str:
     run = _run_to_clear(clear, dag, means)
     name, state = run["dag_run_id"], run.get("state")
-    body = {"dry_run": False, "dag_run_id": name, "only_failed": True, "reset_dag_runs": False}
+    resets_run = means.order.describes_job
+    body = {"dry_run": False, "dag_run_id": name, "only_failed": True, "reset_dag_runs": resets_run}
     if clear.tasks:
         body |= {"task_ids": means.tree(clear.tasks), "include_downstream": True}
     failed = dag.ask("/clearTaskInstances", body | {"dry_run": True}).object_with("Airflow", "task_instances")
@@ -145,7 +148,7 @@ def _clear(clear: AirflowClear, dag: _Dag, means: ExecutionContext) -> str:
         raise Refused(f"{name} has no failed task to clear")
     dag.require_active()
     answer = dag.change("POST", "/clearTaskInstances", body)
-    if state == "failed":
+    if state == "failed" and not (resets_run and tasks):
         dag.change("PATCH", f"/dagRuns/{quote(name, safe='')}?update_mask=state", {"state": "queued"})
     return f"{answer.status or 'dry run'}: {len(tasks)} tasks of {name} go again"
 
