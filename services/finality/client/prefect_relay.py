@@ -17,7 +17,6 @@ import signal
 import sys
 from collections.abc import Mapping, Sequence
 from importlib import import_module
-from itertools import takewhile
 from typing import Any
 
 from finality.client.relaying import MAX_TEXT, EventBuffer, poster, relay_parser, stop_if_incompatible
@@ -38,11 +37,7 @@ def record_of(event: Mapping[str, Any]) -> dict[str, Any] | None:
         return None
     record = {name: event[name] for name in ("id", "event", "occurred", "related")} | {"resource": resource}
     if task := event["payload"].get("task_run"):
-        # The preset skips one related resource for each tag, but older versions of Prefect list no tags there.
-        listed = list(takewhile(lambda other: other.get("prefect.resource.role") == "tag", event["related"]))
-        record["payload"] = {
-            "task_run": {"task_key": task.get("task_key"), "tags": task.get("tags", [])[: len(listed)]}
-        }
+        record["payload"] = {"task_run": {"task_key": task.get("task_key")}}
     return record
 
 

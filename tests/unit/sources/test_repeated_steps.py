@@ -43,7 +43,8 @@ def test_a_prefect_task_has_the_series_of_its_function_and_its_flow_run_as_paren
     assert (b"private" in sent) != is_relayed
 
 
-def test_the_tags_of_a_task_do_not_hide_its_flow_in_prefect_3_4():
+@pytest.mark.parametrize("is_relayed", [False, True])
+def test_the_tags_of_a_task_do_not_hide_its_flow_in_prefect_3_4(is_relayed):
     resource = {"resource.id": "prefect.task-run.t", "state-type": "FAILED", "state-name": "Failed"}
     event = {
         "id": "e",
@@ -53,7 +54,8 @@ def test_the_tags_of_a_task_do_not_hide_its_flow_in_prefect_3_4():
         "related": [related("flow-run", "r", "brave-otter"), related("flow", "f", "etl")],
         "payload": {"task_run": {"task_key": "load-1a2b3c4d", "tags": ["a", "b"]}},
     }
-    (found,) = source_in(preset_text("prefect")).map(json.dumps(record_of(event)).encode(), ()).events
+    sent = json.dumps(record_of(event) if is_relayed else event).encode()
+    (found,) = source_in(preset_text("prefect")).map(sent, ()).events
     assert (found.series, found.parent) == ("etl.load", "default/prefect/default/flow-run/r")
 
 

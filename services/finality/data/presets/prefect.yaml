@@ -51,28 +51,15 @@ spec:
             - related[prefect.resource.role=task-run]["prefect.resource.id"]
           map: {prefect.tag.auto-scheduled: scheduled, prefect.automation.*: event, prefect.task-run.*: upstream}
     # A task run's name has a random suffix, and its key ends with a hash of the code. Neither belongs in the series.
-    # Its related resources are its tags, the flow run, perhaps an enclosing task run, and then the flow.
     - where: {event: "prefect.task-run.*", 'related[prefect.resource.role=flow]["prefect.resource.name"]': "*"}
       kind: task-run
       series:
-        cel: >-
-          (
-          record.related[size(record.payload.task_run.tags)]['prefect.resource.role'] == 'flow'
-          ? record.related[size(record.payload.task_run.tags)]['prefect.resource.name'] + '.' :
-          record.related[size(record.payload.task_run.tags) + 1]['prefect.resource.role'] == 'flow'
-          ? record.related[size(record.payload.task_run.tags) + 1]['prefect.resource.name'] + '.' :
-          record.related[size(record.payload.task_run.tags) + 2]['prefect.resource.role'] == 'flow'
-          ? record.related[size(record.payload.task_run.tags) + 2]['prefect.resource.name'] + '.' : '')
-          + record.payload.task_run.task_key.split('-')[0]
+        from: related[prefect.resource.role=flow]["prefect.resource.name"]
+        cel: value + '.' + record.payload.task_run.task_key.split('-')[0]
       parentKind: flow-run
       parent:
-        cel: >-
-          record.related[size(record.payload.task_run.tags)]['prefect.resource.role'] == 'flow-run'
-          ? record.related[size(record.payload.task_run.tags)]['prefect.resource.id'].split('.')[2] :
-          record.related[size(record.payload.task_run.tags) + 1]['prefect.resource.role'] == 'flow-run'
-          ? record.related[size(record.payload.task_run.tags) + 1]['prefect.resource.id'].split('.')[2] :
-          record.related[size(record.payload.task_run.tags) + 2]['prefect.resource.role'] == 'flow-run'
-          ? record.related[size(record.payload.task_run.tags) + 2]['prefect.resource.id'].split('.')[2] : ''
+        from: related[prefect.resource.role=flow-run]["prefect.resource.id"]
+        cel: value.split('.')[2]
     - where: {event: "prefect.task-run.*"}
       kind: task-run
       series: {cel: "record.payload.task_run.task_key.split('-')[0]"}

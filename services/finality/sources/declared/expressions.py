@@ -6,6 +6,7 @@ that can multiply the size of a string are therefore not available.
 
 from __future__ import annotations
 
+from collections.abc import Container
 from typing import Any
 
 from finality.core.cel import compile_value, compiled_pattern
@@ -29,13 +30,17 @@ _VARIABLES: dict[str, Getter] = {
 _MISSING = ("Key not found", "null_type", "ndex out of")  # How the library reports a value that the record lacks.
 
 
-def compile_cel(source: str, field: str) -> Getter:
-    """The function that evaluates an expression. It gives None if the expression needs a value that is missing, and
-    raises `Rejected` for any other error. Raises ValueError (`reason; suggestion`)."""
+def compile_cel(source: str, field: str, origin: Getter | None = None) -> Getter:
+    """Compile an expression, in which the variable `value` is the result of `origin`.
+
+    The function gives None if the expression needs a value that is missing, and raises `Rejected` for any other error.
+    Raises ValueError (`reason; suggestion`).
+    """
+    variables = _VARIABLES if origin is None else _VARIABLES | {"value": origin}
     used: dict[str, Getter] = {}
 
     def names_in(tokens: list[str]) -> list[str]:
-        used.update({name: _VARIABLES[name] for name in _checked(["", *tokens, "", "", ""])})
+        used.update({name: variables[name] for name in _checked(["", *tokens, "", "", ""], variables)})
         return list(used)
 
     evaluate = compile_value(source, names_in)
@@ -49,7 +54,7 @@ def compile_cel(source: str, field: str) -> Getter:
     return get
 
 
-def _checked(words: list[str]) -> list[str]:
+def _checked(words: list[str], variables: Container[str]) -> list[str]:
     """The variables among an expression's tokens. Raises ValueError for anything that is not available."""
     names = []
     for at, word in enumerate(words):
@@ -61,7 +66,7 @@ def _checked(words: list[str]) -> list[str]:
             if word == "matches":
                 _check_pattern(words[at - 1], words[at + 2], words[at + 3])
         elif words[at - 1] != ".":
-            if word not in _VARIABLES:
+            if word not in variables:
                 raise ValueError(f"uses the unknown name {word[:40]!r}; write record.{word[:40]} for a record's field")
             names.append(word)
     return names

@@ -56,7 +56,7 @@ class Level(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=Tru
 
 
 class Take(Level, frozen=True):
-    """Where a value comes from (one of from, join, template, cel and value), and how it is converted."""
+    """Where a value comes from (from, join, template, cel, value, or from with cel), and how it is converted."""
 
     from_: PathText | Paths | None = msgspec.field(default=None, name="from")
     join: Paths | None = None

@@ -10,6 +10,8 @@ from collections.abc import Callable, Mapping
 from typing import Any
 from urllib.parse import quote
 
+from msgspec.structs import replace
+
 from finality.core.contracts.glob import Glob
 from finality.core.errors import Rejected
 from finality.sources.declared.expressions import compile_cel
@@ -50,6 +52,8 @@ def compile_origin(take: Take, field: str) -> Getter:
 
     Raises ValueError (`reason; suggestion`).
     """
+    if take.from_ is not None and take.cel is not None:
+        return compile_cel(take.cel, field, compile_origin(replace(take, cel=None), field))
     given = [origin for origin in (take.from_, take.join, take.template, take.cel, take.value) if origin is not None]
     if len(given) != 1:
         raise ValueError("must say where its value comes from; use exactly one of from, join, template, cel and value")

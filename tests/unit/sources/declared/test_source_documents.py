@@ -32,6 +32,8 @@ GUIDE = (ROOT / "docs" / "sources" / "MAPPING.md").read_text("utf-8")
         ("name: a..b", "is not a valid path"),
         ("name: $kee", "starts with the unknown name '$kee'"),
         ("name: {from: a, value: b}", "use exactly one of"),
+        ("name: {join: [a, b], cel: value}", "use exactly one of"),
+        ("name: {cel: value}", "unknown name 'value'"),
         ("name: {from: a, unit: s}", "does not apply to this field"),
         ("name: {template: '{a'}", "unmatched brace"),
         ("name: {cel: 'status'}", "write record.status"),

@@ -124,7 +124,7 @@ def _reads(use: Use, kind: str, zone: str) -> bool | None:
 def unmapped(records: Sorted, variants: list[Variant], take: Take) -> tuple[set[str], bool]:
     """Return the schema's statuses that a mapping does not know, and whether the schema allows unlisted statuses."""
     first = (take.from_,) if isinstance(take.from_, str) else take.from_
-    parts = [first] if first else [(path,) for path in take.join or ()]
+    parts = [first] if first and take.cel is None else [(path,) for path in take.join or ()]
     find = lookup(take.map) if take.map else lambda word: word.upper() in (*PHASES[1:], IGNORE) or None
     found: set[str] = set()
     is_open = False

@@ -75,7 +75,8 @@ def _layer(spec: Spec, own: RecordType) -> Layer:
 
 def _of_value(field: str, take: Take) -> Iterator[Use]:
     if take.from_ is not None:
-        yield Use(field, (take.from_,) if isinstance(take.from_, str) else take.from_, "value", take)
+        how = "value" if take.cel is None else "cel"
+        yield Use(field, (take.from_,) if isinstance(take.from_, str) else take.from_, how, take)
     for path in (*(take.join or ()), *re.findall(r"\{([^{}]*)\}", take.template or "")):
         yield Use(field, (path,), "part", take)
     yield from _of_cel(field, take.cel or "")
