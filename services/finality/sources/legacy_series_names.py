@@ -2,11 +2,12 @@
 
 A source whose series or labels were corrected has a method `former`, which returns the source as it was. Both map a
 record to the same jobs in the same order. The choice is made before the input log, so it holds on every fold version.
-If the source has the bytes `former_marker`, only the records that contain them are mapped twice.
+If the source has the pattern `former_marker`, only the records that match it are mapped twice.
 """
 
 from __future__ import annotations
 
+import re
 from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable
 
@@ -62,13 +63,13 @@ class KeepingFormer:
 
     def __init__(self, corrected: Source, former: Source, dependants: Callable[[], Dependants]) -> None:
         self._corrected, self._former, self._dependants = corrected, former, dependants
-        self._marker: bytes = getattr(former, "former_marker", b"")
+        self._marker: re.Pattern[bytes] = getattr(former, "former_marker", re.compile(b""))
         self.name = corrected.name
 
     def map(self, value: bytes, headers: Headers) -> Mapped:
         """Map a record, and use an event's legacy form wherever a contract depends on it."""
         found, dependants = self._corrected.map(value, headers), self._dependants()
-        if dependants.is_empty or not found.events or self._marker not in value:
+        if dependants.is_empty or not found.events or not self._marker.search(value):
             return found
         pairs = zip(self._former.map(value, headers).events, found.events, strict=True)
         return Mapped(tuple([old if dependants.need(old, new) else new for old, new in pairs]), found.unknown)

@@ -1,7 +1,7 @@
 """Derives the series, schedule and error text of a Kubernetes object.
 
 Source: Kubernetes "Well-Known Labels, Annotations and Taints"; the labels and annotations of Argo Workflows, Tekton and
-Velero.
+Velero; the backup labels in the operators of CloudNativePG, KubeBlocks and Percona.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from finality.sources.reading.payload import number_text, object_at, text_at
 from finality.sources.reading.times import iso
 
 __all__ = [
-    "BACKUP_SCHEDULE",
+    "BACKUP_SCHEDULE_MARKER",
     "backup_series",
     "error_texts",
     "node_series",
@@ -26,7 +26,10 @@ __all__ = [
     "schedule_of",
 ]
 
-BACKUP_SCHEDULE = "cnpg.io/scheduled-backup"  # By default, a backup of CloudNativePG has no owner.
+_CLOUDNATIVEPG_SCHEDULE = "cnpg.io/scheduled-backup"
+_KUBEBLOCKS_SCHEDULE = "dataprotection.kubeblocks.io/backup-schedule"
+# Every record for which `backup_series` finds a series matches this pattern.
+BACKUP_SCHEDULE_MARKER = re.compile(rb"scheduled-backup|backup-schedule|ancestor")
 _DEFINITIONS = (  # Labels that name what an object is a run of, the most specific first.
     "workflows.argoproj.io/cron-workflow",
     "workflows.argoproj.io/workflow-template",
@@ -82,9 +85,22 @@ def object_series(box: Box, kind: str) -> str:
 
 
 def backup_series(box: Box) -> str:
-    """The series of a backup that names its schedule only in a label, or ""."""
-    schedule = text_at(box, "metadata", "labels", BACKUP_SCHEDULE)
-    return series_of(text_at(box, "metadata", "namespace"), schedule) if schedule else ""
+    """The series of a backup that names its schedule only in labels, or ""."""
+    names = _backup_schedule(box)
+    return series_of(text_at(box, "metadata", "namespace"), *names) if all(names) else ""
+
+
+def _backup_schedule(box: Box) -> tuple[str, ...]:
+    """Return the names that identify a backup's schedule in its namespace. A name is "" if the backup lacks it."""
+    labels = object_at(box, "metadata", "labels")
+    if ".percona.com/" in text_at(box, "apiVersion"):  # Older operators use the labels without a prefix.
+        return tuple(
+            text_at(labels, f"percona.com/{current}") or text_at(labels, older)
+            for current, older in (("cluster", "cluster"), ("backup-ancestor", "ancestor"))
+        )
+    if schedule := text_at(labels, _KUBEBLOCKS_SCHEDULE):  # One BackupSchedule has a cron line for each method.
+        return schedule, text_at(box, "spec", "backupMethod")
+    return (text_at(labels, _CLOUDNATIVEPG_SCHEDULE),)
 
 
 def node_series(workflow: Box, name: str, is_attempt: bool) -> str:

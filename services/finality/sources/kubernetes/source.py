@@ -37,7 +37,7 @@ from finality.sources.base import NOTHING, Headers, Keys, Mapped, Reading, Sourc
 from finality.sources.kubernetes.argo import Node, nodes_of, workflow
 from finality.sources.kubernetes.custom_resources import foreign, is_plan
 from finality.sources.kubernetes.descriptions import (
-    BACKUP_SCHEDULE,
+    BACKUP_SCHEDULE_MARKER,
     backup_series,
     error_texts,
     node_series,
@@ -76,7 +76,7 @@ class Kubernetes:
     takes = "Kubernetes objects as JSON: watch frames {type, object}, single objects, lists (`kubectl get -o json`)"
     order = "metadata.resourceVersion, as the revision; without it the times in status"
     identity = "kind in lower case, workflow-node, workflow-node-attempt: metadata.uid, else namespace/name"
-    former_marker = BACKUP_SCHEDULE.encode()
+    former_marker = BACKUP_SCHEDULE_MARKER
 
     def __init__(self, settings: SourceSettings) -> None:
         kinds = ("workflow", "workflow-node", "workflow-node-attempt", *map(str.lower, KINDS))
@@ -121,9 +121,7 @@ class Kubernetes:
         return self._before_3.map(value, headers)
 
     def former(self) -> Kubernetes:
-        """Return a copy of this source with the legacy series names, where each CloudNativePG backup is its
-        own series.
-        """
+        """Return a copy of this source with the legacy series names, which ignore the schedule in a backup's labels."""
         former = copy(self)
         former._before_3 = copy(self._before_3)
         former._joins_backups = False
@@ -163,7 +161,7 @@ class Kubernetes:
         key = self._keys.of(kind_word, _ident(box, kind))
         event, unknown = self._event(box, key, state, frame)
         event = _described(event, box, kind)
-        if kind == "Backup" and self._joins_backups:
+        if kind.endswith("Backup") and self._joins_backups:
             event = replace(event, series=backup_series(box) or event.series)
         return Mapped((self._placed(event, box),), unknown)
 

@@ -42,6 +42,12 @@ BACKUP = {
     "metadata": {"name": "night-20260504020000", "namespace": "db", "labels": {"cnpg.io/scheduled-backup": "night"}},
     "status": {"phase": "running"},
 }
+PERCONA = {
+    "apiVersion": "pxc.percona.com/v1",
+    "kind": "PerconaXtraDBClusterBackup",
+    "metadata": {"name": "cron-shop-1", "namespace": "db", "labels": {"ancestor": "night", "cluster": "shop"}},
+    "status": {"state": "Running"},
+}
 
 
 class Ingesting:
@@ -76,6 +82,8 @@ class Ingesting:
         ("github", RUN, {"selector": {"series": "a/b/Deploy*"}}, "a/b/Deploy"),
         ("kubernetes", BACKUP, {"selector": {"series": "db/night-*"}}, "db/night-20260504020000"),
         ("kubernetes", BACKUP, {"selector": {"series": "db/night"}}, "db/night"),
+        ("kubernetes", PERCONA, {"selector": {"series": "db/cron-shop-*"}}, "db/cron-shop-1"),
+        ("kubernetes", PERCONA, {"selector": {"series": "db/*"}}, "db/shop/night"),
         ("github", RUN, {"selector": {"series": "a/b/Deploy"}}, "a/b/Deploy"),
         ("github", RUN, {"selector": {"series": "a/b/Deploy 4*", "source": "jenkins"}}, "a/b/Deploy"),
         ("gitlab", PIPELINE, {"selector": {"series": "a/b@refs/merge-requests/*"}}, f"a/b@{REF}"),
