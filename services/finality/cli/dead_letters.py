@@ -78,7 +78,7 @@ def show(
         return
     typer.echo(f"{letter['place']}  {letter['code']}, {letter['job'] or 'job unknown'}")
     typer.echo(f"  from {letter['origin']}, published {letter['published']}, {counted(len(value), 'byte')}")
-    if letter["detail"]:
+    if letter["detail"] not in ("", letter["remedy"]):
         typer.echo(plain(f"  {letter['detail']}"))
     for line in (letter["remedy"], *letter["commands"]):
         typer.echo(f"  {line}")

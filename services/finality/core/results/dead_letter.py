@@ -87,10 +87,14 @@ class Letter(NamedTuple):
 
     @property
     def fault(self) -> dict[str, str]:
-        """The explanation for users: a one-line `detail`, and the `field` with its `found` and `wanted` values."""
+        """The explanation for users: a one-line `detail`, and the `field` with its `found` and `wanted` values.
+
+        The fold records only a code, so the `detail` of its rejections is the standard advice for that code.
+        """
         told = dict(self.headers)
         names = ("detail", "field", "found", "wanted")
-        return {name: (told.get(FAULT + name) or b"").decode("utf-8", "replace") for name in names}
+        fault = {name: (told.get(FAULT + name) or b"").decode("utf-8", "replace") for name in names}
+        return fault | {"detail": fault["detail"] or _REMEDIES.get(self.code, "")}
 
     @property
     def place(self) -> str:

@@ -86,6 +86,7 @@ def test_a_rejected_event_can_be_replayed_after_its_source_record_has_expired() 
     [value] = limited_events([letter, letter._replace(code="NO_LEASE")])
     assert Canonical(SourceSettings()).map(value, ()).events == (msgspec.structs.replace(event, precision="ns"),)
     assert "finality jobs limit" in remedy(letter)
+    assert "limit on open jobs" in letter.fault["detail"]
     assert ways_out(letter)[0].endswith("finality dead-letters replay 0:5")
 
 
