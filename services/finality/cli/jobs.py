@@ -171,6 +171,8 @@ def _follow_log(target: Target, selection: JobSelection, limit: int) -> Iterator
 
 def _standing(job: Mapping[str, Any]) -> str:
     """Return a job's outcome for display, or else "quarantined" or "open"."""
+    if miss := job.get("standing_miss"):
+        return f"{job['outcome']}, still {miss}"
     return job["outcome"] or ("quarantined" if "QUARANTINED" in job["marks"] else "open")
 
 

@@ -16,6 +16,7 @@ from finality.index.filter_groups import Where, is_of_kind
 from finality.index.rows import Row, rows_by_id
 from finality.index.runs import decode_run
 from finality.index.search_text import searchable
+from finality.index.waiting_reasons import standing_miss_of
 
 __all__ = ["KeyedJobs", "count_by_origin", "first_jobs", "newest_first"]
 
@@ -124,4 +125,5 @@ def _job_of(row: Row) -> FoundJob:
     ended, url = (run.end or run.time, run.url) if run.outcome else ("", "")
     standing = (row.number, run.phase, run.outcome, run.contract[0], run.delta, run.marks, ended)
     entry = LatestEntry(*standing, run.name, run.series, start_with_error(run.message, MAX_ROW_MESSAGE), url)
-    return FoundJob(run.job, row.partition, entry)
+    is_unmet = run.outcome not in ("", "SATISFIED")  # Most rows need no second decoding.
+    return FoundJob(run.job, row.partition, entry, standing_miss_of(row) if is_unmet else "")

@@ -6,11 +6,12 @@ from msgspec.structs import replace
 
 from finality.core.event import ENDED
 from finality.index.earlier_attempt_results import is_reopened
+from finality.index.rows import Row
 from finality.index.runs import Run
 from finality.index.series_members import is_placeholder_key
 from finality.index.unproven_advice import what_to_send
 
-__all__ = ["advice_on", "standing_miss", "waits_for", "with_pending_miss"]
+__all__ = ["advice_on", "standing_miss", "standing_miss_of", "waits_for", "with_pending_miss"]
 
 
 def with_pending_miss(run: Run) -> Run:
@@ -44,6 +45,14 @@ def standing_miss(run: Run) -> str:
         return ""
     what = "failed" if failure.phase == "FAILED" else "missed the contract"
     return f"an earlier attempt {what} and no later one has succeeded, so the run still counts as a miss ({run.miss})"
+
+
+def standing_miss_of(row: Row) -> str:
+    """Return the cause of the miss that `standing_miss` describes, or ""."""
+    if not row.inherited:
+        return ""
+    run = row.run
+    return run.miss if standing_miss(run) else ""
 
 
 def advice_on(run: Run) -> str:

@@ -77,8 +77,12 @@ class JobSummary(TypedDict):
 
 
 class ListedJob(JobSummary):
-    """A job in a list. `ended` is in ns UTC, and `index` is that of its latest entry."""
+    """A job in a list. `ended` is in ns UTC, and `index` is that of its latest entry.
 
+    `standing_miss` is the miss of an earlier attempt that still counts although `outcome` does not show it.
+    """
+
+    standing_miss: NotRequired[str]
     contract: str
     ended: str
     index: int
@@ -96,7 +100,10 @@ class JobListing(msgspec.Struct):
 
 
 class ShownJob(JobSummary):
-    """The document of `finality jobs show --json`. `contract` has the contract's name and version."""
+    """The document of `finality jobs show --json`. `contract` has the contract's name and version.
+
+    `history_unavailable` is present and true if `history` is empty only because Kafka cannot be reached.
+    """
 
     contract: list[str]
     parent: str
@@ -108,6 +115,7 @@ class ShownJob(JobSummary):
     history: list[dict[str, Any]]
     proof: dict[str, Any]
     proven: NotRequired[bool]
+    history_unavailable: NotRequired[bool]
     reruns: NotRequired[list[str]]
     judged_by: NotRequired[dict[str, str]]
     excuse: NotRequired[dict[str, str]]

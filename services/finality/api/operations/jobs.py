@@ -40,7 +40,7 @@ from finality.features.series.records import Excuse
 from finality.features.series.settings_lookup import Registry
 from finality.index.redaction import hide_fields, proof_text
 from finality.index.runs import Run
-from finality.index.waiting_reasons import standing_miss, waits_for, with_pending_miss
+from finality.index.waiting_reasons import standing_miss, standing_miss_of, waits_for, with_pending_miss
 from finality.site.await_command import Answers
 
 __all__ = [
@@ -111,13 +111,13 @@ def list_new_outcomes(caller: Caller, backend: Backend, selection: JobSelection,
             reached[partition] = LastEntry(max(last.epoch, row.epoch or 0), row.number)
             key, entry = latest_entry_of(CertifiedEntry(row.number, 0, 0, row.entry, b"", b"", 0, 0, 0, ()))
             if entry is not None and entry.outcome and caller.visitor.sees_job(key) and wanted.takes(key, entry):
-                jobs.append(job_document(FoundJob(key, partition, entry)))
+                jobs.append(job_document(FoundJob(key, partition, entry, standing_miss_of(row))))
     return JobListing(jobs, len(jobs), reached)
 
 
 @implements(declared.show_job)
 def show_job(caller: Caller, backend: Backend, key: str) -> JobDetails:
-    """Return a run with its history and its proof. During an outage, the history is empty."""
+    """Return a run with its history and its proof. During an outage, the history is marked as unavailable."""
     found = find_run(caller, backend, key, Freshness.LATEST)
     if found is None:
         raise NotFound(unknown_job_text(key))
@@ -127,6 +127,7 @@ def show_job(caller: Caller, backend: Backend, key: str) -> JobDetails:
         job["excuse"] = msgspec.to_builtins(excuse_document(key, excuse))
     notes = [text for text in (standing_miss(run), waits_for(run)) if text]
     if found.history is None:
+        job["history_unavailable"] = True
         if requests := _action_requests(caller, backend, key):
             job["orders"] = requests
         return JobDetails(job, [*notes, _NO_HISTORY])
@@ -184,7 +185,7 @@ def proof_of(attested: CertifiedEntry, partition: int) -> dict[str, Any]:
 def job_document(job: FoundJob) -> ListedJob:
     """Return a job as lists show it."""
     entry = job.word
-    return ListedJob(
+    document = ListedJob(
         key=job.key,
         phase=entry.phase,
         outcome=entry.outcome,
@@ -200,6 +201,9 @@ def job_document(job: FoundJob) -> ListedJob:
         url=entry.url,
         display_name=entry.name or entry.series or parse_job_key(job.key).id,
     )
+    if job.standing_miss:
+        document["standing_miss"] = job.standing_miss
+    return document
 
 
 def _shown_job(found: FoundRun) -> ShownJob:

@@ -24,11 +24,15 @@ OPEN = "OPEN"  # the filter value for jobs without an outcome
 
 
 class FoundJob(NamedTuple):
-    """A matching job with its partition and its latest entry."""
+    """A matching job with its partition and its latest entry.
+
+    `standing_miss` is the miss of an earlier attempt that still counts. Only the job index knows it.
+    """
 
     key: str
     partition: int
     word: LatestEntry
+    standing_miss: str = ""
 
 
 class JobFilter:

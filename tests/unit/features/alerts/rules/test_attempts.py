@@ -10,11 +10,14 @@ from finality.api.caller_identity import Visitor
 from finality.api.http.job_responses import job_of
 from finality.api.operations import jobs
 from finality.api.operations.caller import Caller
+from finality.cli.jobs import _row
 from finality.core.event import ORDER_LABEL
 from finality.core.hashing import encode
 from finality.core.records import COMMAND
+from finality.core.results.job_filter import JobFilter
 from finality.features.actions.known_actions import ACTIONS, LOADED, KnownAction, KnownActions
 from finality.features.objectives.run_categories import ContractRuns
+from finality.index.jobs_by_key import first_jobs
 from finality.index.report_queries import PeriodJobs
 from finality.index.runs import Run
 from finality.index.time_limits import missed_limit
@@ -78,6 +81,29 @@ def test_jobs_show_says_that_a_failure_outlasts_a_cancelled_attempt(watched, con
         notes = jobs.show_job(Caller(Visitor("ci", "reader", None)), backend, run.job).notes
     text = "an earlier attempt failed and no later one has succeeded, so the run still counts as a miss (VIOLATED)"
     assert notes == [text] * is_miss
+
+
+@pytest.mark.parametrize("contract", [BY_SERIES, RERUN | BY_SERIES])
+@pytest.mark.parametrize(
+    ("phase", "shown", "state"),
+    [("CANCELLED", "CANCELLED, still VIOLATED", "failed"), ("SUCCEEDED", "SATISFIED", "succeeded")],
+)
+def test_lists_show_that_a_failure_outlasts_a_cancelled_attempt(watched, contract, phase, shown, state):
+    site = watched(db=contract)
+    run = site.end(attempt(site, site.run("db", "FAILED", attempt=1)), phase)
+    with site.jobs.snapshot(10) as base:
+        (found,) = first_jobs(base, JobFilter(), None, 0, False).jobs
+    assert shown in _row(jobs.job_document(found))
+    assert job_of(site.jobs.job(run.job)).state == state
+
+
+def test_jobs_show_tells_an_unavailable_history_from_an_empty_one(watched):
+    run = watched(db=BY_SERIES).run("db", "SUCCEEDED")
+    for history, is_marked in ((None, True), (SimpleNamespace(entries=[], trouble=""), False)):
+        backend = MagicMock(**{"runs.find.return_value": FoundRun(run, 0, None, history)})
+        with patch.object(jobs, "_action_requests", return_value=[]):
+            shown = jobs.show_job(Caller(Visitor("ci", "reader", None)), backend, run.job).job
+        assert (shown["history"], shown.get("history_unavailable", False)) == ([], is_marked)
 
 
 def test_a_repair_counts_from_the_failure_to_the_end_of_the_rerun(watched):

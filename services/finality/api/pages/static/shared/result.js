@@ -28,6 +28,7 @@ function sourceLink(text) {
 
 function explanation({ state, outcome, phase, contract }) {
   if (state === 'failed' && !outcome) return 'The latest attempt failed. The outcome is not final yet.'
+  if (state === 'failed' && phase === 'CANCELLED') return 'The latest attempt was cancelled, and the run still counts as a miss.'
   if (state === 'failed' && phase === 'FAILED') return 'This run reported a failure.'
   if (state === 'failed' && phase === 'SUCCEEDED') return 'This run reported success, but it did not meet its contract.'
   if (state === 'succeeded' && [contract].flat()[0] === 'default') return 'This run reported success.'
