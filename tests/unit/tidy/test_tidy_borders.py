@@ -76,6 +76,7 @@ THREADS = {
     "runtime/serve_grpc.py": "the server answers while the loop waits for Kafka",
     "runtime/telemetry/http_endpoints.py": "answers about a loop must come while that loop hangs",
     "features/self_monitoring/monitor.py": "it must report an outage while its component waits for Kafka",
+    "runtime/telemetry/health.py": "a thread-local only: each component's thread reports to its own pulse",
     "runtime/task_thread.py": "the delivery of alerts must not wait for the validator's other tasks",
     "features/alerts/service.py": "a lock: one thread delivers while another reports problems",
     "tests/unit/components/test_delivery_thread.py": "a task blocks the validator's loop while alerts are delivered",
@@ -184,6 +185,7 @@ TESTS_MAY_THREAD = (
     "tests/faults/",
     "tests/support/",
     "tests/unit/kafka/",
+    "tests/unit/index/test_index_batches.py",  # A pulse stays bound to its thread.
     "tests/unit/runtime/test_answer_age.py",  # A renewal must overlap with a change.
     "tests/unit/support/",
 )
