@@ -205,7 +205,7 @@ FIGURES: Mapping[str, MetricDefinition] = {
         ("tenant", "source", "contract"),
     ),
     # validator
-    "finality_job_alerts": MetricDefinition("gauge", "Open job alerts, one for each contract and cause", ("cause",)),
+    "finality_job_alerts": MetricDefinition("gauge", "Open job alerts, without summaries", ("cause",)),
     "finality_alert_requests_total": MetricDefinition(
         "counter", "Responses from receivers of job alerts", ("receiver", "result")
     ),

@@ -65,7 +65,7 @@ class SilenceAsked(msgspec.Struct, forbid_unknown_fields=True, kw_only=True):
 
 
 class JobAlert(msgspec.Struct, kw_only=True):
-    """A job alert. There is one for each contract and cause (docs/monitor/ALERTS.md).
+    """A job alert. It covers one problem of a contract or a series, or one incident (docs/monitor/ALERTS.md).
 
     - `jobs`: the number of its jobs.
     - `silence`: the ID of the silence that covers it now, or "".
