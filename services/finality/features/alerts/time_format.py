@@ -8,7 +8,7 @@ from datetime import UTC, datetime
 __all__ = ["clock_time", "moment", "readable_times"]
 
 _SECOND = 10**9
-_ISO_MINUTE = re.compile(r"(\d{4}-\d\d-\d\d)T(\d\d:\d\d)Z")
+_ISO_TIME = re.compile(r"(\d{4}-\d\d-\d\d)T(\d\d:\d\d(?::\d\d)?)Z")
 
 
 def moment(at: int) -> str:
@@ -17,8 +17,8 @@ def moment(at: int) -> str:
 
 
 def readable_times(text: str) -> str:
-    """Rewrite each time of the form `2026-05-04T03:00Z` in a text as `2026-05-04 03:00 UTC`."""
-    return _ISO_MINUTE.sub(r"\1 \2 UTC", text)
+    """Rewrite each time of the form `2026-05-04T03:00Z` in a text as `2026-05-04 03:00 UTC`. Seconds are kept."""
+    return _ISO_TIME.sub(r"\1 \2 UTC", text)
 
 
 def clock_time(at_ns: int, with_seconds: bool = False) -> str:

@@ -14,7 +14,7 @@ from finality.features.schedules.timetable import Owner, Timetable
 from finality.features.series.slot_ids import slot_id
 from finality.index.series_members import EXPECTED
 
-__all__ = ["NO_START_ADVICE", "is_selected", "missed_job", "missed_run", "needs_start", "under_version"]
+__all__ = ["NO_START_ADVICE", "is_selected", "missed_job", "missed_run", "needs_start", "under_version", "with_seconds"]
 
 NO_START_ADVICE = "set 'expect.reports: end' and a deadline, so that an ending fills the slot that it follows"
 _PHASES = ("FAILED", "SKIPPED")  # A placeholder takes the first that its contract does not allow.
@@ -53,19 +53,20 @@ def missed_run(timetable: Timetable, slot: int, others: SelectorIndex, owner: Ow
         event["name"], series = owner.name if contract.names or not owner.series else "", owner.series
     elif timetable.series and is_selected(contract, Owner(timetable.series, (), event["name"]), others):
         series = timetable.series
-    limit = _with_seconds(over)
-    message = f"The run scheduled for {moment(slot)} had not started by {limit}."
+    scheduled = with_seconds(slot)
+    limit = with_seconds(over)
+    message = f"The run scheduled for {scheduled} had not started by {limit}."
     if timetable.schedule.is_rolling:
         verb = "succeeded" if contract.expect.success_every else "started"
         interval = contract.expect.success_every or contract.expect.every
         message = f"No run had {verb} by {limit}, although one is expected at least every {interval}."
         event["word"] = f"no run {verb} by {moment(over)}"
     elif contract.expect.reports == "end":
-        message = f"The run scheduled for {moment(slot)} had not reported its end by {limit}."
+        message = f"The run scheduled for {scheduled} had not reported its end by {limit}."
         event["word"] = f"no run ended by {moment(over)}"
     elif needs_start(timetable):
         message = (
-            f"The run scheduled for {moment(slot)} had not reported by {limit}. "
+            f"The run scheduled for {scheduled} had not reported by {limit}. "
             f"The last run had no start time; {NO_START_ADVICE}."
         )
     if contract.finish_by:  # A make-up run is an attempt of this job, and has the same finish time.
@@ -73,7 +74,7 @@ def missed_run(timetable: Timetable, slot: int, others: SelectorIndex, owner: Ow
     return event | ({"series": series} if series else {}) | {"message": message}
 
 
-def _with_seconds(time: int) -> str:
+def with_seconds(time: int) -> str:
     """Format a time, with seconds if they are not zero.
 
     Otherwise a grace period under a minute would appear to end at the scheduled time.

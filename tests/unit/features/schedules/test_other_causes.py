@@ -71,3 +71,12 @@ def test_a_miss_says_why_a_push_did_not_fill_its_slot(watched):
     with_push, without = (run.message for run in sorted(runs, key=lambda run: run.slot_ns))
     assert with_push.endswith("T02:00:20Z. There was another run at that time, but the schedule did not start it.")
     assert without.endswith("T02:00:20Z.")
+
+
+def test_a_miss_gives_the_seconds_of_its_slot(watched):
+    site = watched(ci={"selector": {"series": "ci"}, "expect": {"onCalendar": "*-*-* 02:00:30", "grace": "20s"}})
+    site.until(MIDNIGHT + 3 * HOUR)
+    site.wait(MINUTE)
+    site.sent()
+    (job,) = site.bodies[0]["data"]["jobs"]
+    assert job["message"] == "The run scheduled for 2024-10-04T02:00:30Z had not started by 2024-10-04T02:00:50Z."

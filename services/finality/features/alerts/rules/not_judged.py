@@ -13,6 +13,7 @@ from finality.features.alerts.problem import Problem
 from finality.features.alerts.service import Alerting
 from finality.features.schedules.example_job import example_series
 from finality.features.schedules.expected_runs import TIMETABLES, moment, timetable_id
+from finality.features.schedules.missed_run_events import with_seconds
 from finality.features.schedules.outage_slots import NotJudged
 from finality.features.schedules.unjudged_slots import UNJUDGED
 from finality.features.series.settings_lookup import Registry
@@ -30,11 +31,12 @@ def notice_of(slot: NotJudged, registry: Registry) -> Problem:
     )
     route = contract.alerts.receivers_for(labels) if contract.alerts is not None else None
     text = f"Scheduled runs were not judged, because Finality could not receive reports after {moment(since)}"
+    scheduled = with_seconds(int(event["slot"]))
     return Problem(
         *("NOT_JUDGED", contract.tenant, contract.name, event["job"], {}, {}, since),
         text=text,
         series=_series_of(slot),
-        message=f"Check whether the run scheduled for {moment(int(event['slot']))} took place. No action was started.",
+        message=f"Check whether the run scheduled for {scheduled} took place. No action was started.",
         receivers=route or (),
         profile=profile,
         slot=int(event["slot"]) // 10**6,
