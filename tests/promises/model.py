@@ -108,7 +108,7 @@ class Dismissal(NamedTuple):
 class Run:
     """A piece of work that was due. Without attempts, it never started.
 
-    trigger: scheduled, manual, unscheduled, backfill, import, or late if it started after the grace period of its slot.
+    trigger: scheduled, manual, push, unscheduled, backfill, import, or late if it started after its grace period.
     """
 
     id: str
@@ -136,6 +136,10 @@ class Run:
     @property
     def terms(self):
         return self.version or self.series.terms
+
+    def can_recover(self, other):
+        """A push says nothing about the scheduler, so it does not recover a run that never started."""
+        return self.trigger != "push" or bool(other.started_by("scheduler"))
 
     @property
     def has_slot(self):

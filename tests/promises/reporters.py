@@ -190,8 +190,8 @@ def _add_trigger(event, run, attempt):
     if run.trigger == "backfill":
         event["slot"] = iso(run.due // 3_600 * 3_600 - 40 * 86_400)
         event["labels"]["trigger"] = "backfill"
-    elif run.trigger == "manual":
-        event["labels"]["trigger"] = "manual"
+    elif run.trigger in ("manual", "push"):
+        event["labels"]["trigger"] = run.trigger
     elif run.names_slot and {"cron", "onCalendar"} & run.terms.spec.get("expect", {}).keys():
         event["labels"]["trigger"] = "scheduled"
         if attempt.reports[0].kind != "end":

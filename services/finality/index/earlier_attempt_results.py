@@ -16,6 +16,7 @@ from finality.core.contracts.schedule_fields import FINISH_METRIC
 from finality.core.event import ENDED
 from finality.core.jobs.entry_flags import OVERDUE
 from finality.index.series_members import DAY, is_placeholder_key
+from finality.index.time_limits import missed_limit
 
 if TYPE_CHECKING:
     from finality.index.runs import Run
@@ -32,9 +33,10 @@ _DECIDED = 2
 
 
 class EarlierResult(msgspec.Struct, frozen=True, omit_defaults=True, gc=False):
-    """The result of a run according to an earlier certified entry. The fields from `outcome` on are that entry's.
+    """The result of a run according to an earlier certified entry. Its last fields are that entry's.
 
     `cause` is the cause under which the result alerts or would have alerted, and `missed_ns` is the time of that miss.
+    If the run had exceeded a time limit, `limit_ns` is that limit, and a success after it is a recovery.
     `was_miss` is false for a failure that was still waiting for its outcome or for an action.
     """
 
@@ -44,6 +46,7 @@ class EarlierResult(msgspec.Struct, frozen=True, omit_defaults=True, gc=False):
     time_ns: int
     attempts: int
     reruns: int
+    limit_ns: int = 0
     outcome: str = ""
     phase: str = ""
     reason: str = ""
@@ -162,6 +165,7 @@ def _own_result(run: Run) -> EarlierResult | None:
     is_empty_slot = is_placeholder_key(run.job) and not run.start
     missed_ns = (run.slot_ns if is_empty_slot else 0) or run.ended or run.late_since or run.time_ns
     fields = {name: getattr(run, name) for name in _RESULT_FIELDS}
+    fields["limit_ns"] = missed_limit(run)
     return EarlierResult(cause, bool(run.miss), missed_ns, run.time_ns, run.attempts or 1, len(run.reruns), **fields)
 
 

@@ -2,15 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from functools import partial
 from typing import Any, NamedTuple
 
 from finality.index.database import Database
-from finality.index.packed_entries import unpack
-from finality.index.runs import Run, RunState, decode_run
+from finality.index.runs import Run, RunState
 from finality.index.series_members import DAY, PACE_RUNS, SILENCE, Activity, Member, counts_until
-from finality.index.tables import PLACE_BITS, changed_ms, order_time
+from finality.index.slot_recovery import may_have_other_cause, slot_awaiting_scheduler
+from finality.index.tables import changed_ms, order_time
 from finality.index.time_limits import missed_limit
 
 __all__ = [
@@ -28,19 +28,17 @@ __all__ = [
 
 MOST_MEMBERS = 1_000  # A series is judged by this many of its latest members, and as many failing ones.
 _SKEW = 300 * 10**9
+_HEALTHY = ("running", "succeeded", "cancelled")
 _OWN = "where series = ? and member = ?"
 _RUNS = f"from jobs indexed by jobs_by_member {_OWN}"
 _NEWEST = "order by at desc, place desc"
 _MEMBERS = "select at, place, member, job, state, started, until, missed, met from members where series = ?"
-_LATEST_RUNS = f"select at, place, id, state {_RUNS} {_NEWEST} limit"
+_LATEST_RUNS = f"select at, place, id, state, missed, tags {_RUNS} {_NEWEST} limit"
 _LATEST_MISS = (
     f"select missed, place, id, state from jobs indexed by jobs_by_miss {_OWN} and missed is not null "
     "order by missed desc, place desc limit 1"
 )
-_LATEST_SUCCESS = f"select at {_RUNS} and (at, place) > (?, ?) and state = 'succeeded' {_NEWEST} limit 1"
-_MISSES_SINCE = f"select id, at, missed from jobs indexed by jobs_by_miss {_OWN} and missed >= ? limit ?"
-_SUCCESS_BETWEEN = f"select 1 {_RUNS} and at > ? and at <= ? and place < ? and state = 'succeeded' limit 1"
-_MAX_OVERTAKEN = 20  # If more misses than this end after a success has started, the member counts as failing.
+_LATEST_SUCCESS = f"select at, id {_RUNS} and (at, place) > (?, ?) and state = 'succeeded' {_NEWEST} limit 1"
 
 
 class MemberRow(NamedTuple):
@@ -88,12 +86,14 @@ def miss_time(run: Run, at: int, place: int) -> int:
 
     `at` is the event time by which the missed run is ordered.
     """
+    if limit := missed_limit(run):
+        return bounded_time(run, limit, place)
     if failure := run.standing_failure:
         return bounded_time(run, failure.missed_ns, place)
     has_end = run.outcome and run.end and run.reason != "NEVER_BEGAN"
     if has_end:
         return max(at, bounded_time(run, run.ended or 0, place))
-    return run.late_since or max(at, bounded_time(run, missed_limit(run), place))
+    return run.late_since or at
 
 
 def refresh_members(base: Database, members: Sequence[tuple[int, str]]) -> None:
@@ -105,58 +105,43 @@ def refresh_members(base: Database, members: Sequence[tuple[int, str]]) -> None:
         runs[own] = found.fetchall()
     misses = [found.fetchone() for found in base.execute_each(_LATEST_MISS, list(runs))]
     since = [(*own, *(miss or (runs[own][-1][0], -1))[:2]) for own, miss in zip(runs, misses, strict=True)]
-    met = [(found.fetchone() or (None,))[0] for found in base.execute_each(_LATEST_SUCCESS, since)]
-    met = [
-        _earlier_recovery(base, own, runs[own]) if miss and success is None else success
-        for own, miss, success in zip(runs, misses, met, strict=True)
-    ]
+    met = [found.fetchone() for found in base.execute_each(_LATEST_SUCCESS, since)]
+    rows = []
+    for (series, key), miss, success in zip(runs, misses, met, strict=True):
+        latest = runs[series, key]
+        row = _row_of(key, latest, miss, success)
+        if miss and row.state in _HEALTHY and may_have_other_cause(latest[0][5]):
+            row = _awaiting_scheduler(base, series, row, [row]) or row
+        rows.append((series, *row))
     base.executemany(f"delete from members {_OWN}", members)
-    base.executemany(
-        "insert into members values (?, ?, ?, ?, ?, ?, ?, ?, ?, ?)",
-        [(own[0], *_row_of(own[1], runs[own], *rest)) for own, *rest in zip(runs, misses, met, strict=True)],
-    )
+    base.executemany("insert into members values (?, ?, ?, ?, ?, ?, ?, ?, ?, ?)", rows)
 
 
-def _earlier_recovery(base: Database, own: tuple[int, str], latest: Sequence[Any]) -> int | None:
-    """Return the start of the latest success, if all runs that have missed since then had recovered before their end.
-
-    A run that hangs beyond its limit recovers through a later success, which ends its alert. Its own ending is part of
-    the same miss and opens no second alert, so it must not make the member fail again.
-    """
-    success: int | None = next((run[0] for run in latest if run[3] == "succeeded"), None)
-    if success is None or any(run[3] not in ("running", "cancelled") for run in latest if run[0] > success):
-        return None
-    misses = base.execute(_MISSES_SINCE, (*own, success, _MAX_OVERTAKEN + 1)).fetchall()
-    is_recovered = len(misses) <= _MAX_OVERTAKEN and all(_recovered_while_open(base, own, *miss) for miss in misses)
-    return success if is_recovered else None
+def _awaiting_scheduler(base: Database, series: int, row: MemberRow, peers: Iterable[MemberRow]) -> MemberRow | None:
+    """Return the row with the status of its missed slot, if only pushes have followed that slot among `peers`."""
+    slot = slot_awaiting_scheduler(base, series, row.key, (peer.key for peer in peers))
+    return row._replace(missed=slot[0], job=slot[1], state=slot[2], met=None) if slot else None
 
 
-def _recovered_while_open(base: Database, own: tuple[int, str], job: int, at: int, ended: int) -> bool:
-    """Whether a run that started after this job's time limit had succeeded by the time the job ended."""
-    for place, entry, inherited in base.execute(
-        "select place, entry, inherited from past where id = ?", (job,)
-    ).fetchall():
-        run = decode_run(unpack(base, entry), inherited)
-        if run.miss and not run.end:
-            overdue = miss_time(run, bounded_time(run, run.began, place), place)
-            bounds = (overdue, ended, min((ended // 10**6 + 1) << PLACE_BITS, 2**63 - 1))
-            if overdue >= at and base.execute(_SUCCESS_BETWEEN, (*own, *bounds)).fetchone():
-                return True
-    return False
-
-
-def _row_of(key: str, latest: Sequence[Any], miss: Any, met: int | None) -> MemberRow:
+def _row_of(key: str, latest: Sequence[Any], miss: Any, success: Any) -> MemberRow:
     """Build a member's row from the results of `_LATEST_RUNS`, `_LATEST_MISS` and `_LATEST_SUCCESS`."""
-    at, place, job, state = latest[0]
+    at, place, job, state, own_miss, _ = latest[0]
+    met = success[0] if success else None
     starts = [run[0] for run in latest if run[3] != "missed"]
     missed = miss[0] if miss and met is None else None
-    if missed is not None and (miss[3] == "overdue" or at < missed) and state in ("running", "succeeded", "cancelled"):
+    if missed is not None and (miss[3] == "overdue" or at < missed) and state in _HEALTHY:
         job, state = miss[2:]  # A miss stays visible although another run started before it was over.
+    elif success and own_miss is not None:  # The latest run or attempt started after its own miss had recovered.
+        job = success[1]
+        state = "succeeded"
     return MemberRow(at, place, key, job, state, max(starts, default=0), counts_until(starts or [at]), missed, met)
 
 
 def current_members(base: Database, series: int) -> list[MemberRow]:
-    """The members that make up the status of a series, newest first. Of two that overlap, the newer one counts."""
+    """The members that make up the status of a series, newest first.
+
+    Of two that overlap, the newer one counts, unless the older has a missed slot that still needs its scheduler.
+    """
     return _counting(base, series, _members(base, series))
 
 
@@ -170,8 +155,14 @@ def _counting(base: Database, series: int, rows: list[MemberRow]) -> list[Member
         return rows
     aged, kept = _aged(base, series, rows), _Overlaps()
     for row in rows:
-        if row.key not in aged and not any(kept.of(row)):
+        if row.key in aged:
+            continue
+        if not (newer := list(kept.of(row))):
             kept.add(row)
+        elif row.missed is not None and all(other.state in _HEALTHY for other in newer):
+            peers = (other for other in rows if row.member.overlaps(other.member))
+            if slot := _awaiting_scheduler(base, series, row, peers):
+                kept.add(slot)
     return kept.rows
 
 
@@ -182,7 +173,11 @@ def health_of(base: Database, series: int) -> Health:
     failing = frozenset(
         row.key
         for row in rows
-        if row.missed is not None and all((other.met or 0) < row.missed for other in good.of(row))
+        if row.missed is not None
+        and (
+            all((other.met or 0) < row.missed for other in good.of(row))
+            or _awaiting_scheduler(base, series, row, good.of(row))
+        )
     )
     return Health(failing - aged, failing & aged)
 

@@ -1,4 +1,4 @@
-"""Finds the time at which a run that has reported no ending exceeded its first time limit."""
+"""Finds the time at which a run exceeded its first time limit, which is the time of its miss (ADR 75)."""
 
 from __future__ import annotations
 
@@ -27,17 +27,38 @@ def duration_limits(run: Run, has_run_time: bool = True) -> list[int]:
 
 
 def missed_limit(run: Run) -> int:
-    """The first limit that a run exceeded if it has an outcome but no ending, in ns, or else 0.
+    """The first limit that a run with an outcome or an ending has exceeded, in ns, or else 0.
 
     Its outcome is later than that if it had to wait for an action, or if it was overdue before it expired. A run
     without limits that Finality has closed as silent counts from its start.
     """
+    failure = run.standing_failure
+    if failure is not None and failure.limit_ns:
+        return failure.limit_ns
+    if failure is None and run.reported_end_ns is not None:
+        return _limit_before_end(run, run.reported_end_ns)
     if not run.outcome or run.end or run.phase in ENDED:
         return 0
-    times = [time for time in duration_limits(run, run.phase == "RUNNING") if time < run.time_ns]
+    has_run_time = run.phase == "RUNNING" or run.outcome != "EXPIRED"  # A closed run may have paused while overdue.
+    times = [time for time in duration_limits(run, has_run_time) if time < run.time_ns]
     if run.outcome == "EXPIRED":
         times.append(_expiry(run) or run.time_ns)
     return min(times, default=run.began if "STALE" in run.marks else 0)
+
+
+def _limit_before_end(run: Run, end: int) -> int:
+    """The first limit that a run exceeded before it ended, or 0. A further attempt cannot miss before it starts."""
+    if run.reason == "NEVER_BEGAN":
+        return 0
+    times = duration_limits(run) if "runTime" in run.delta or "latency" in run.delta else []
+    if "deadline" in run.delta:
+        with suppress(KeyError, ValueError):
+            times.append(end - parse_duration(run.actual["deadline"]) + _limit_of(run, "deadline"))
+    elif run.outcome == "EXPIRED":
+        times.append(finish_time(run.metrics.get(FINISH_METRIC)) or 0)
+    is_first_attempt = (run.attempts or 1) == 1 and not run.reruns
+    earliest = 0 if is_first_attempt else run.start_ns or end
+    return min((time for time in times if earliest < time < end), default=0)
 
 
 def _expiry(run: Run) -> int:

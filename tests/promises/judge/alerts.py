@@ -120,7 +120,7 @@ class Alerts:
         if miss.repair is not None:
             times.append(self._settled(miss.run, miss.repair, miss))
         for other in case.runs_at[miss.run.place]:
-            if self._is_sure_success(other) and other.member == miss.run.member:
+            if self._is_sure_success(other) and other.member == miss.run.member and other.can_recover(miss.run):
                 attempt = other.started_by("scheduler")[-1]
                 if self._recovers(other, attempt, miss):
                     times.append(self._settled(other, attempt, miss))
@@ -145,10 +145,13 @@ class Alerts:
         return is_healthy and run.trigger not in ("backfill", "import") and is_delivered(run.attempts)
 
     def _recovers(self, run, attempt, miss):
-        """A success must start after the miss's time. That is the limit that it missed, until its ending arrives."""
+        """A success must start after the miss's time. That is the limit that it missed, or else its end (ADR 75)."""
         start = attempt.reports[0].at
         if miss.attempt is None:
             return start > (miss.at if miss.is_certain else miss.known) + 1
+        is_only_attempt = miss.is_certain and len(miss.run.attempts) == 1 and is_delivered(miss.run.attempts)
+        if is_only_attempt and miss.attempt.reports[0].kind != "end" and start > miss.at + SKEW_S:
+            return True
         ends = [one.end for one in miss.run.attempts if one.ending != "hung" and one.start <= start]
         limits = [one.intent.limit for one in miss.run.started_by("action") if one.ending == "hung" and one.intent]
         ends += [limit for limit in limits if limit < inf]

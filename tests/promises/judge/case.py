@@ -117,7 +117,7 @@ class Case:
         is_known = miss.known < at and not at - SKEW_S <= miss.failed_again <= at
         missed = max(miss.at, miss.failed_again) if is_known else miss.at
         for other in self.runs_at[miss.run.place]:
-            if other.shares_member(miss.run):
+            if other.shares_member(miss.run) and other.can_recover(miss.run):
                 bad = [one.attempt for one in self.misses_of[other] if one.is_certain]
                 good = [one for one in other.attempts if one.ending in other.terms.good_endings and one not in bad]
                 starts = [max(one.start, one.reports[0].at) for one in good if one.end <= at]

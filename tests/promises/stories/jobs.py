@@ -135,7 +135,7 @@ class Job:
             self.reschedule()
         fate = self._fitted(fate, is_scheduled=False, **details)
         trigger = "manual" if self.series.channel == "canonical" else "unscheduled"
-        return self.start(fate, self.player.now, self.player.now, trigger=trigger, **details)
+        return self.start(fate, self.player.now, self.player.now, **({"trigger": trigger} | details))
 
     def start(self, fate, due, created, slot=None, **details):
         player = self.player

@@ -22,16 +22,19 @@ _UPSTREAM_FATES = {
 _MEMBERS = {"": {}, "host": {"host": "worker-2"}, "staging": {"instance": "staging"}}
 
 
-def run(player, contract, is_twin=False, member="", upstream="succeeded", has_gap=False, **choices):
+def run(player, contract, is_twin=False, member="", upstream="succeeded", has_gap=False, is_push=False, **choices):
     """Choose the fate of the next scheduled run and wait for its slot, or else start a run now.
 
     member: host or staging. upstream: how the run ends that a dependant needs, or a key of `_UPSTREAM_FATES`.
-    has_gap: intake is down while that run is open. The other choices are those of `Fate`.
+    has_gap: intake is down while that run is open. is_push: a push starts the run, in a series that has runs marked
+    `scheduled`. The other choices are those of `Fate`.
     """
     job = contract.jobs[-1 if is_twin else 0]
     fate = Fate(**choices)
     has_members = job.series.channel == "canonical" and job.series.is_named and not contract.role
     details = _MEMBERS[member] if has_members else {}
+    if is_push:
+        details = details | {"trigger": "push"}
     if contract.role == "dependant" and contract.terms is not None:
         return (yield from _run_after_upstream(player, job, fate, upstream, has_gap))
     if not details and not job.is_off and job.next_slot < player.now + _NEXT_SLOT_S:

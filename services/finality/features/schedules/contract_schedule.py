@@ -27,6 +27,7 @@ from finality.features.schedules.started_runs import evidence_for
 from finality.features.schedules.timetable import Owner, Run, Timetable
 from finality.features.schedules.unjudged_slots import record_unjudged
 from finality.features.schedules.unscheduled_triggers import ScheduledSeries
+from finality.index.slot_recovery import NEEDS_SCHEDULER
 from finality.runtime.failed_items import report_item
 from finality.runtime.service_log import SERVICE_LOG
 
@@ -258,6 +259,10 @@ class ContractSchedule:
             event["message"] += f" {_NOT_SCHEDULED}"
         if contract is not timetable.contract:
             event = under_version(event, contract, self._selectors)
+        counts_any_success = timetable.contract.expect is not None and timetable.contract.expect.success_every
+        series = event.get("series") or event["name"]
+        if series and not counts_any_success and self._scheduled.has_scheduled(series):
+            event["metrics"] = event.get("metrics", {}) | {NEEDS_SCHEDULER: "1"}
         if self._shared.series is not None:
             with suppress(Retry):  # A busy index must not delay the miss. Alerting looks for the labels again.
                 return self._shared.series.labelled(contract, event, self._selectors)

@@ -36,12 +36,14 @@ class ScheduledSeries:
         series = run.series or run.name
         if run.is_scheduled:
             self._remember(series, True)
-        if not run.has_other_cause:
-            return run
+        return run._replace(is_unscheduled=True) if run.has_other_cause and self.has_scheduled(series) else run
+
+    def has_scheduled(self, series: str) -> bool:
+        """Whether a series is known to have runs that a scheduler started."""
         if series not in self._has_scheduled:
-            with suppress(Retry):  # A busy index must not stop the schedule. The next such run repeats the query.
+            with suppress(Retry):  # A busy index must not stop the schedule. The next call repeats the query.
                 self._remember(series, self._is_stored(series))
-        return run._replace(is_unscheduled=True) if self._has_scheduled.get(series) else run
+        return self._has_scheduled.get(series, False)
 
     def _remember(self, series: str, has_scheduled: bool) -> None:
         self._has_scheduled.pop(series, None)

@@ -15,6 +15,7 @@ __all__ = [
     "absent_link",
     "alert_for",
     "already_heard",
+    "deciding_misses",
     "ending_of",
     "ends_at",
     "has_open_alert",
@@ -26,6 +27,7 @@ __all__ = [
 
 _DEPENDANTS_MS = 120_000  # The runs that depend on a miss can get their outcomes after it has recovered.
 _CATCH_UP_MS = 45_000
+_MAX_DECIDING = 100
 _FORGOTTEN_MS = 30 * 86_400_000
 
 
@@ -133,5 +135,11 @@ def ending_of(own: Collection[Miss]) -> str:
     """Return why an alert with these misses ends: "closed", "aged", or "recovered" if each job's latest miss
     recovered.
     """
-    reasons = {miss.owner: miss.why for miss in sorted(own, key=lambda miss: miss.missed)}.values()
-    return next((why for why in ("closed", "aged") if why in reasons), "recovered")
+    return next((miss.why for miss in deciding_misses(own)), "recovered")
+
+
+def deciding_misses(own: Collection[Miss]) -> list[Miss]:
+    """Return the latest misses of an alert's jobs that ended without a recovery, with the closed ones first."""
+    latest = {miss.owner: miss for miss in sorted(own, key=lambda miss: miss.missed)}.values()
+    unrecovered = [miss for miss in latest if miss.why in ("closed", "aged")]
+    return sorted(unrecovered, key=lambda miss: (miss.why != "closed", -miss.ended))[:_MAX_DECIDING]

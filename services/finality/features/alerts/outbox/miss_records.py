@@ -55,6 +55,7 @@ class Miss(msgspec.Struct, omit_defaults=True):
     missed: int  # A run that starts after this time can be its recovery.
     started: int = 0
     slot: int = 0
+    needs_scheduler: bool = False  # It is a missed slot that a push cannot recover.
     series: str = ""
     member: str = ""
     route: tuple[str, ...] = ()
@@ -95,6 +96,8 @@ class Miss(msgspec.Struct, omit_defaults=True):
     recovered_at: int = 0  # When the run that recovered or repaired it ended, or 0 if that is unknown.
     is_settling: bool = False  # It was overdue and now waits for its outcome, so it cannot recover yet.
     is_key_reused: bool = False  # A later run has its key. It is kept because it decides how its alert ends.
+    decides_ending: bool = False  # It ended without a recovery, so it is kept for as long as its alert is open.
+    released: int = 0  # When that alert was found to have ended. The usual retention starts then.
     attempts: int = 0  # How many attempts the job had when it was repaired.
     receipts: dict[str, Receipt] = {}
     unmatched: str = ""  # Why no receiver wanted it.
@@ -108,12 +111,14 @@ class Miss(msgspec.Struct, omit_defaults=True):
 
     @property
     def kept_until(self) -> int:
-        """When the record expires, or 0 while the miss is failing.
+        """When the record expires, or 0 while the miss is failing or decides how its open alert will end.
 
         It is kept longer if its run still awaits an outcome.
         """
+        if not self.ended or self.decides_ending:
+            return 0
         awaits_outcome = self.is_open or self.is_provisional
-        return self.ended and self.ended + (_OPEN_RETENTION_MS if awaits_outcome else RETENTION_MS)
+        return max(self.ended, self.released) + (_OPEN_RETENTION_MS if awaits_outcome else RETENTION_MS)
 
     @property
     def scope(self) -> tuple[str, str, str]:
@@ -153,7 +158,8 @@ MISSES = Collection(
     key="HASH",
     about="A miss, and its state for each receiver",
     expiry=Expiry(
-        "While it is failing, then for 7 days, or 90 days if its run is open", lambda miss, _: miss.kept_until * 10**6
+        "While it is failing or decides how its alert ends, then for 7 days, or 90 days if its run is open",
+        lambda miss, _: miss.kept_until * 10**6,
     ),
 )
 CLOSINGS = Collection(

@@ -365,11 +365,12 @@ class Outbox:
     def _revise(self, known: Miss, miss: Miss, now: int) -> None:
         """Update a miss from a later entry. A run stays one miss in one alert, whatever its later entries contain."""
         if miss.entry > known.entry:
-            was_settling = known.is_settling or known.is_provisional
+            is_first_result = known.is_provisional or (known.is_open and not miss.is_open and not known.replaced)
+            was_settling = known.is_settling or is_first_result
             with self.misses.editing(known):
                 known.run = miss.run
                 known.entry = miss.entry
-                known.missed = miss.missed if known.is_provisional else max(known.missed, miss.missed)
+                known.missed = miss.missed if is_first_result else max(known.missed, miss.missed)
                 known.is_provisional = miss.is_provisional
                 known.links = tuple(dict.fromkeys((*miss.links, *known.links)))[:_MAX_LINKS]
                 known.upstream, known.profile = known.upstream or miss.upstream, miss.profile
@@ -405,9 +406,20 @@ class Outbox:
 
     def _sweep(self, now: int) -> None:
         self._sweep_at = now + _SWEEP_MS
-        for miss in [miss for miss in self.misses.all.values() if miss.why and now >= miss.kept_until]:
+        for miss in [miss for miss in self.misses.all.values() if miss.decides_ending]:
+            carrier = self.alerts.get(miss.carrier)
+            if carrier is None or not carrier.is_open or not (carrier.is_summary or carrier.turn == miss.turn):
+                self._keep_for_ending(miss, False, released=now)
+        for miss in [miss for miss in self.misses.all.values() if miss.why and 0 < miss.kept_until <= now]:
             self.misses.remove(miss)
             self._wake(miss.carrier)  # After a long stop, an update about it may still be planned.
+
+    def _keep_for_ending(self, miss: Miss, is_kept: bool, released: int = 0) -> None:
+        """Suspend or resume the expiry of an ended miss. Without its record, its alert would end as recovered."""
+        if miss.decides_ending != is_kept:
+            miss.decides_ending = is_kept
+            miss.released = released
+            self.misses.changed[miss.key] = miss
 
     def _refresh(self, ident: str, now: int) -> None:
         alert = self.alerts[ident]
@@ -448,6 +460,10 @@ class Outbox:
         self._not_before[ident] = now + len(own) // 4 if len(own) > _MANY else 0
         leaving = [(at, miss) for miss in own if (at := grouping.leaves_at(miss, self._quiet)) is not None]
         self.end([miss for at, miss in leaving if at <= now], "aged", now)
+        deciding = {miss.key for miss in grouping.deciding_misses(own)}
+        for miss in own:
+            if miss.carrier == ident:
+                self._keep_for_ending(miss, miss.key in deciding)
         if own:
             describe_alert(alert, own)
         self._held.discard(ident)
@@ -526,5 +542,8 @@ def _has_failed_again(known: Miss, miss: Miss) -> bool:
         return miss.missed > known.missed
     if known.why != "repaired" and miss.rerun != known.rerun:  # A failed rerun leaves the same miss unrepaired.
         return False
-    is_retry = known.why != "recovered" and (miss.run.attempts or 1) > max(known.attempts, known.run.attempts or 1)
+    if known.why == "recovered":  # Only a further attempt can fail after the success that recovered the run.
+        is_later = (miss.run.attempts or 1) > 1 and miss.missed > known.missed
+        return is_later and not miss.why and not miss.rerun
+    is_retry = (miss.run.attempts or 1) > max(known.attempts, known.run.attempts or 1)
     return is_retry or (known.why == "repaired" and Mark(miss.entry).epoch == Mark(known.entry).epoch)

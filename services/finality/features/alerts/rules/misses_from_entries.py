@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Sequence
+from functools import partial
 
 from msgspec.structs import replace
 
@@ -26,7 +27,6 @@ from finality.features.alerts.rules.misses_awaiting_actions import certain_misse
 from finality.features.alerts.rules.series_run_queries import (
     SeriesFacts,
     arrival_bound,
-    can_recover,
     recovery_time,
     success_time,
 )
@@ -51,6 +51,7 @@ from finality.index.launched_spark_runs import is_left_to_launcher
 from finality.index.read_index import IndexReader, Row
 from finality.index.runs import Run
 from finality.index.series_members import is_placeholder_key
+from finality.index.slot_recovery import can_recover, needs_scheduler
 from finality.index.tables import changed_ms
 from finality.index.time_limits import missed_limit
 from finality.index.unproven_advice import what_to_send
@@ -239,7 +240,7 @@ class Problems:
         if outbox.misses.find("failing", scope := (tenant, run.group, "")):
             started = arrival_bound(row, run, recovery_time(run))
             self._await_unread_entries(outbox.misses.find("failing", scope), run.member.key, started)
-            outbox.succeeded(scope, run.member.key, started, now, lambda miss: can_recover(run, miss.slot), ended)
+            outbox.succeeded(scope, run.member.key, started, now, partial(_is_recovery, run), ended)
         if failing := outbox.misses.find("failing", scope):
             aged = self._jobs.health(tenant, run.group).aged
             outbox.end([miss for miss in failing if miss.member in aged], "aged", now)
@@ -318,6 +319,7 @@ class Problems:
         slot = run.slot_ns if run.slot and run.reason == "NEVER_BEGAN" else 0
         miss.missed = arrival_bound(row, run, slot or missed_limit(run) or miss.missed * 10**6)
         miss.slot = run.slot_ns // 10**6
+        miss.needs_scheduler = needs_scheduler(run)
         miss.started = min(run.began // 10**6, miss.missed) if run.group else 0
         miss.entry, miss.below = position_of(row.epoch or 0, row.number), needed if streak < needed else 0
         if self._facts.has_recovered(tenant, run, miss.missed):
@@ -435,6 +437,10 @@ def _is_slot_of(other: Miss, miss: Miss, run: Run) -> bool:
     if other.why and other.ended < run.appeared // 10**6:
         return False
     return other.series == miss.series and other.run.job != miss.run.job and is_placeholder_key(other.run.job)
+
+
+def _is_recovery(run: Run, miss: Miss) -> bool:
+    return can_recover(run, miss.slot, miss.needs_scheduler)
 
 
 def _is_repeat(run: Run) -> bool:

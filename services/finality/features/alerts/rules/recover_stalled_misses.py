@@ -11,6 +11,7 @@ from finality.features.alerts.rules.series_run_queries import SeriesFacts
 from finality.features.alerts.service import Alerting
 from finality.index.read_index import IndexReader, Row
 from finality.index.tables import changed_ms
+from finality.index.time_limits import missed_limit
 
 __all__ = ["release_stalled"]
 
@@ -26,7 +27,8 @@ def release_stalled(jobs: IndexReader, alerting: Alerting) -> None:
         row = jobs.job(miss.run.job)
         if row is not None and _awaits_outcome(row, now):
             continue
-        missed = max(miss.missed, (row.run.reported_end_ns or 0) // 10**6) if row else miss.missed
+        reported_ns = (missed_limit(row.run) or row.run.reported_end_ns or 0) if row else 0
+        missed = max(miss.missed, reported_ns // 10**6)
         has_recovered = row is not None and facts.has_recovered(miss.tenant, row.run, missed)
         with outbox.misses.editing(miss):
             miss.is_settling = False

@@ -14,9 +14,10 @@ from finality.index.job_query import JobQuery
 from finality.index.read_index import IndexReader, Row
 from finality.index.runs import LATEST, Run
 from finality.index.series_members import Activity, is_placeholder_key
+from finality.index.slot_recovery import can_recover, needs_scheduler
 from finality.index.tables import changed_ms
 
-__all__ = ["SeriesFacts", "arrival_bound", "can_recover", "recovery_time", "success_time"]
+__all__ = ["SeriesFacts", "arrival_bound", "recovery_time", "success_time"]
 
 _MORE_RUNS = 100  # A lookup passes over this many runs that decide nothing.
 _SKEW_MS = 5_000
@@ -43,11 +44,6 @@ def recovery_time(run: Run) -> int:
 def success_time(row: Row, run: Run) -> int:
     """Return when a run that met its contract ended, in ms, or 0 for any other run."""
     return arrival_bound(row, run, run.ended or 0) if run.outcome == "SATISFIED" else 0
-
-
-def can_recover(run: Run, slot: int) -> bool:
-    """Whether a run can recover the miss of `slot` (ms, or 0). A backfill for an earlier period cannot."""
-    return run.labels.get(TRIGGER) != "backfill" or not run.slot or run.slot_ns // 10**6 >= slot
 
 
 class SeriesFacts:
@@ -83,7 +79,7 @@ class SeriesFacts:
     def _recoveries(self, query: RunQuery, subject: Run, missed: int) -> list[int]:
         """Return the ends, in ms, of the query's runs that recover the miss of `subject`."""
         good = [(row, run) for row, run in self._runs(query) if run.outcome == "SATISFIED"]
-        good = [(row, run) for row, run in good if can_recover(run, subject.slot_ns // 10**6)]
+        good = [(row, run) for row, run in good if _can_recover(run, subject)]
         return [
             success_time(row, run)
             for row, run in good
@@ -96,7 +92,7 @@ class SeriesFacts:
         for _, run in self._runs(_peers(tenant, subject, _MORE_RUNS)) if subject.group else ():
             if run.reason == "NEVER_BEGAN" and run.job != subject.job and run.slot:
                 is_within = run.slot_ns <= subject.began <= (run.ended or 0)
-                is_scheduled = subject.labels.get(TRIGGER) not in UNSCHEDULED
+                is_scheduled = subject.labels.get(TRIGGER) not in UNSCHEDULED and _can_recover(subject, run)
                 if run.slot == subject.slot or (is_within and is_scheduled and not subject.slot):
                     return run.job
         return ""
@@ -134,7 +130,7 @@ class SeriesFacts:
         query = _peers(tenant, subject, needed + _MORE_RUNS)
         for one in (query, query._replace(until=subject.began)):
             runs = [run for _, run in self._runs(one) if run.contract[0] == subject.contract[0]]
-            judged = [run for run in runs if run.miss or run.outcome == "SATISFIED"]
+            judged = [run for run in runs if run.miss or _ends_streak(run, subject)]
             for at, run in enumerate(judged):
                 if run.job == subject.job:
                     sides = judged[at + 1 :], judged[:at][::-1]
@@ -145,6 +141,14 @@ class SeriesFacts:
         if query not in self._answers:
             self._answers[query] = [(row, row.run) for row in self._jobs.runs(query)]
         return self._answers[query]
+
+
+def _can_recover(run: Run, subject: Run) -> bool:
+    return can_recover(run, subject.slot_ns // 10**6, needs_scheduler(subject))
+
+
+def _ends_streak(run: Run, subject: Run) -> bool:
+    return run.outcome == "SATISFIED" and (not needs_scheduler(subject) or _can_recover(run, subject))
 
 
 def _peers(tenant: str, run: Run, limit: int) -> RunQuery:

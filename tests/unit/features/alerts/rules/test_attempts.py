@@ -200,7 +200,8 @@ def test_a_success_does_not_recover_a_miss_whose_later_failure_is_still_unread(w
     site.wait(11 * MINUTE)
     assert site.sent() == ["EXPIRED"]
     good = site.start("db")
-    for started, phase in ((good, "SUCCEEDED"), (slow, "FAILED")):
+    again = slow | {"attempt": 2, "start": str(site.time)}
+    for started, phase in ((good, "SUCCEEDED"), (again, "FAILED")):
         site.tick(site.time + MINUTE)
         site.event(started | {"phase": phase, "at": str(site.time), "end": str(site.time)})
     site.wait(MINUTE)
@@ -313,18 +314,6 @@ def test_a_miss_that_has_recovered_stays_recovered_when_its_run_ends(watched, li
     site.wait(MINUTE)
     site.end(slow, phase)
     assert (site.sent(), site.series("db").status) == ([], "ok")
-
-
-def test_an_overdue_run_that_fails_during_a_later_run_recovers_neither_status_nor_alert(watched):
-    site = watched(db=BY_SERIES | RUN_TIME)
-    slow = site.start("db")
-    site.wait(11 * MINUTE)
-    assert site.sent() == ["EXPIRED"]
-    good = site.start("db")
-    site.wait(MINUTE)
-    site.end(slow, "FAILED")
-    site.end(good)
-    assert (site.sent(), site.series("db").status) == ([], "failing")
 
 
 def test_the_recovered_miss_of_one_run_does_not_hide_the_failure_of_another(watched):

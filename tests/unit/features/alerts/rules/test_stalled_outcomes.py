@@ -37,9 +37,12 @@ def test_a_later_success_ends_the_alert_and_the_next_miss_opens_one(watched, tro
     assert sent(site) == ["EXPIRED"]
 
 
-def test_a_success_from_before_the_ending_is_no_recovery(watched):
-    site, started = overdue(watched, settle="30s")
+def test_a_success_from_before_the_limit_is_no_recovery(watched):
+    site = watched(load={"limits": {"runTime": "1m"}, "alerts": {"groupBy": "series"}, "settle": "30s"})
+    started = site.start("load")
     site.run("load")
+    site.wait(3 * MINUTE)
+    assert sent(site) == ["EXPIRED"]
     site.end(started, "FAILED")
     for _ in range(6):
         site.wait(MINUTE // 6)

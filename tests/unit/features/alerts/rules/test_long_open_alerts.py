@@ -1,0 +1,47 @@
+"""An alert ends for the right reason even if it outlives the usual retention of its misses."""
+
+import pytest
+
+from finality.features.alerts.outbox.miss_records import MISSES
+from support.across_runs.watched_site import DAY, HOUR
+
+
+def wait_days(site, days, restarts=False):
+    site.wait(HOUR)
+    site.run("other")  # A restart reads the last minutes before its cursor again.
+    site.sent()
+    site.sent()
+    site.wait(days * DAY)
+    if restarts:
+        site.use_receivers()
+    site.sent()
+    site.wait(2 * HOUR)
+    site.sent()
+
+
+def stored(site):
+    return sorted(miss.why for miss in MISSES.all(site.case.kept.notes, site.case.wall_ns()).values())
+
+
+@pytest.mark.parametrize("why", ["closed", "aged"])
+@pytest.mark.parametrize("restarts", [False, True])
+@pytest.mark.parametrize("runs_again", [False, True])
+def test_a_miss_that_never_recovered_decides_the_ending_after_a_week(watched, why, restarts, runs_again):
+    site = watched(db={"alerts": {"groupBy": "series"}})
+    staging = site.run("db", "FAILED", "staging")
+    site.run("db", "FAILED")
+    assert site.sent() == ["VIOLATED"]
+    outbox = site.case.alerting.outbox
+    outbox.end([outbox.misses.latest("subject", staging.job)], why, site.case.now)
+    site.sent()
+    wait_days(site, 8, restarts)
+    if runs_again:
+        site.run("db", "FAILED", "staging")
+        site.run("db", instance="staging")
+        site.sent()
+    site.run("db")
+    assert site.sent() == ["recovered" if runs_again else why]
+    wait_days(site, 1, restarts)
+    assert (why in stored(site)) is not runs_again
+    wait_days(site, 8, restarts)
+    assert stored(site) == []
