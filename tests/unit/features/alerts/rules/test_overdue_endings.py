@@ -111,3 +111,16 @@ def test_a_failed_retry_of_a_recovered_failure_opens_an_alert(watched):
     site.wait(MINUTE)
     report_end(site, again, "FAILED")
     assert seen(site) == (["VIOLATED"], "failing")
+
+
+def test_a_run_that_ends_after_its_finish_time_has_missed_at_that_time(watched):
+    site = watched(db=BY_SERIES | {"expect": {"cron": "10 0 * * *", "grace": "5m", "finishBy": "00:20"}})
+    site.wait(10 * MINUTE)
+    slow = site.start("db")
+    site.wait(MINUTE)
+    site.wait(12 * MINUTE)
+    assert seen(site) == (["EXPIRED"], "failing")
+    site.run("db", labels={"trigger": "manual"})
+    assert seen(site) == (["recovered"], "ok")
+    report_end(site, slow, "FAILED")
+    assert seen(site) == ([], "ok")
