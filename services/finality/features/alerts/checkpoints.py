@@ -6,7 +6,7 @@ import msgspec
 
 from finality.core.note_collections import Collection
 
-__all__ = ["MARKS", "UNWANTED", "Mark", "Unwanted", "position_of"]
+__all__ = ["MARKS", "UNWANTED", "Mark", "ProcessedMiss", "Unwanted", "position_of"]
 
 _INDEX_BITS = 40
 
@@ -19,17 +19,27 @@ def position_of(epoch: int, index: int) -> int:
     return epoch << _INDEX_BITS | index
 
 
+class ProcessedMiss(msgspec.Struct, frozen=True, array_like=True):
+    """Identifies the entry of a miss by its index, the start of its chain hash, and a short hash of its job key."""
+
+    index: int
+    chain: str
+    job: str
+
+
 class Mark(msgspec.Struct, frozen=True, omit_defaults=True):
     """Alerting's cursor in one partition of the certified log.
 
     `number` is the position of the last processed entry, `chain` its chain hash, and `at` when it was certified, in ms
-    UTC. `retries` lists earlier jobs whose processing failed and must be retried. Earlier releases store only `number`.
+    UTC. `retries` lists earlier jobs whose processing failed and must be retried. `misses` lists the latest processed
+    entries that were misses, oldest first. Earlier releases store only some of these fields.
     """
 
     number: int
     chain: str = ""
     at: int = 0
     retries: tuple[str, ...] = ()
+    misses: tuple[ProcessedMiss, ...] = ()
 
     @property
     def epoch(self) -> int:

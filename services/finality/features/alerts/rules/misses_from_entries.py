@@ -161,6 +161,8 @@ class Problems:
                 self._take(row, run)
             if run.job in self._failed:
                 retries[run.job] = row.partition
+            if run.miss and run.job not in again:
+                self._cursor.note_miss(row)
         for job in [job for job, row in again.items() if row is None or job not in self._failed]:
             del retries[job]
         self._cursor.passed(rows)
