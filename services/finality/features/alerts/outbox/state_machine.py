@@ -181,6 +181,7 @@ class Outbox:
             with self.misses.editing(miss):
                 miss.is_key_reused = True
         else:
+            self._keep_for_ending(miss, False)  # Otherwise its stored record would never expire.
             self.misses.remove(miss)
 
     def withdraw(self, miss: Miss, now: int) -> None:

@@ -8,7 +8,6 @@ from support.across_runs.watched_site import DAY, HOUR
 
 def wait_days(site, days, restarts=False):
     site.wait(HOUR)
-    site.run("other")  # A restart reads the last minutes before its cursor again.
     site.sent()
     site.sent()
     site.wait(days * DAY)
@@ -44,4 +43,20 @@ def test_a_miss_that_never_recovered_decides_the_ending_after_a_week(watched, wh
     wait_days(site, 1, restarts)
     assert (why in stored(site)) is not runs_again
     wait_days(site, 8, restarts)
+    assert stored(site) == []
+
+
+def test_a_deciding_miss_expires_if_a_new_run_takes_its_key_just_after_the_ending(watched):
+    site = watched(db={"alerts": {"groupBy": "series"}})
+    staging = site.run("db", "FAILED", "staging")
+    site.run("db", "FAILED")
+    assert site.sent() == ["VIOLATED"]
+    outbox = site.case.alerting.outbox
+    miss = outbox.misses.latest("subject", staging.job)
+    outbox.end([miss], "closed", site.case.now)
+    site.sent()
+    site.run("db")
+    assert site.sent() == ["closed"]
+    outbox.release_key(miss)
+    wait_days(site, 8)
     assert stored(site) == []
