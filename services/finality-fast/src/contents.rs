@@ -74,11 +74,13 @@ impl Contents {
     }
 
     /// Sorts the items so that the finished jobs come last, in the order of their outcomes. Returns their number.
-    fn sort(&mut self) -> usize {
-        self.values.sort_by_cached_key(|key, value| {
-            let body = body_of(value);
-            let head = std::str::from_utf8(&body[..memchr::memchr(b',', body).map_or(0, |comma| comma + 1)]);
-            head.ok().filter(|_| key.starts_with(b"j/")).and_then(outcome_index).unwrap_or(0)
+    fn sort(&mut self, py: Python<'_>) -> usize {
+        py.detach(|| {
+            self.values.sort_by_cached_key(|key, value| {
+                let body = body_of(value);
+                let head = std::str::from_utf8(&body[..memchr::memchr(b',', body).map_or(0, |comma| comma + 1)]);
+                head.ok().filter(|_| key.starts_with(b"j/")).and_then(outcome_index).unwrap_or(0)
+            });
         });
         self.values.len()
     }

@@ -305,24 +305,31 @@ impl Store {
 
     /// Keeps the plain open jobs among the items of a saved state. Returns the sum over those and over the finished
     /// jobs, the finished jobs as (index of the outcome, key, body), and all other items.
+    /// It releases the interpreter lock, so that another thread can restore another partition meanwhile.
     fn load<'py>(&mut self, py: Python<'py>, items: Vec<Bytes<'py>>) -> (Bytes<'py>, Finished<'py>, Vec<Bytes<'py>>) {
-        let (mut sum, mut finished, mut others) = (Sum::default(), Vec::new(), Vec::new());
-        for item in items {
-            let parts =
-                std::str::from_utf8(item.as_bytes()).ok().and_then(|text| text.strip_prefix("j/")?.split_once('\0'));
-            let (key, body) = parts.unwrap_or_default();
-            if let Some(index) = outcome_index(body).filter(|&index| index > 0) {
-                self.jobs.add_foreign(key);
-                finished.push((index, key.to_string(), bytes(py, body)));
-            } else if let Some(job) = Job::read(body).filter(|_| !self.jobs.open.contains_key(key)) {
-                self.jobs.restore(key, body, &job);
-            } else {
-                others.push(item);
-                continue;
+        let contents: Vec<&[u8]> = items.iter().map(|item| item.as_bytes()).collect();
+        let jobs = &mut self.jobs;
+        let mut sum = Sum::default();
+        let mut finished = Vec::new();
+        let mut others = Vec::new();
+        py.detach(|| {
+            for (at, item) in contents.into_iter().enumerate() {
+                let parts = std::str::from_utf8(item).ok().and_then(|text| text.strip_prefix("j/")?.split_once('\0'));
+                let (key, body) = parts.unwrap_or_default();
+                if let Some(index) = outcome_index(body).filter(|&index| index > 0) {
+                    jobs.add_foreign(key);
+                    finished.push((index, key, body));
+                } else if let Some(job) = Job::read(body).filter(|_| !jobs.open.contains_key(key)) {
+                    jobs.restore(key, body, &job);
+                } else {
+                    others.push(at);
+                    continue;
+                }
+                sum.add(item);
             }
-            sum.add(item.as_bytes());
-        }
-        (PyBytes::new(py, &sum.total()), finished, others)
+        });
+        let finished = finished.into_iter().map(|(index, key, body)| (index, key.to_string(), bytes(py, body)));
+        (PyBytes::new(py, &sum.total()), finished.collect(), others.into_iter().map(|at| items[at].clone()).collect())
     }
 
     /// After `load`: the jobs whose deadline has already fired.

@@ -16,8 +16,7 @@ written in that case, even if refolding the input would give the same entries.
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
-from concurrent.futures import Future, ThreadPoolExecutor
-from itertools import pairwise
+from concurrent.futures import ThreadPoolExecutor
 from typing import NamedTuple
 
 from finality.core.errors import DependencyError, IntegrityFault
@@ -61,7 +60,8 @@ __all__ = [
 ]
 
 _TRIES = 5  # the most attempts to read further after a failed check
-_READ_AHEAD_RECORDS = 50_000  # A smaller state is read too quickly for a thread to help.
+_LARGE_STATE_RECORDS = 50_000  # A smaller state is restored too quickly for threads to help.
+_LOADERS = 2  # Each holds the records of one partition in memory.
 _RESTORE = "fail over to another site, or restore this one from an archive"
 
 
@@ -93,8 +93,7 @@ def recover(
     site = _Site(settings, names, genesis, home, wanted)
     site.require_what_is_plain()
     found = {}
-    for partition, contents, read in site.read_ahead():
-        answer = site.start(partition, contents, read)
+    for partition, contents, answer in site.start_all():
         if not isinstance(answer, str):
             start, offset = answer[1], answer[0].offset + 1
         elif (stranded := site.stranded(partition, contents, answer)) is not None:
@@ -263,30 +262,25 @@ class _Site:
     def _state_ends(self, partitions: Iterable[int]) -> dict[int, int]:
         return end_offsets(self._settings, self._names.topic("state"), partitions, "read_committed")
 
-    def read_ahead(self) -> Iterator[tuple[int, Contents, int]]:
-        """Yield each partition, its saved state, and the offset up to which that was read (-1 if not read yet).
+    def start_all(self) -> Iterator[tuple[int, Contents, tuple[CommitRecord, Start] | str]]:
+        """Yield each partition in order, with its saved state and the result of `start`.
 
-        A thread fetches a large state while the caller restores the previous one.
+        Large states are restored two at a time, because the accelerator does most of that without the interpreter lock.
         """
-        ahead: Future[tuple[int, Contents, int]] | None = None
-        with ThreadPoolExecutor(1, "state") as thread:
-            for partition, following in pairwise([*self._partitions, None]):
-                assert partition is not None
-                current = ahead.result() if ahead is not None else (partition, FastContents(), -1)
-                ahead = None
-                if following is not None and self._stable[following] >= _READ_AHEAD_RECORDS:
-                    ahead = thread.submit(self._fetch, following)
-                yield current
 
-    def _fetch(self, partition: int) -> tuple[int, Contents, int]:
-        contents = FastContents()
-        return partition, contents, self._read(partition, contents, -1)
+        def load(partition: int) -> tuple[int, Contents, tuple[CommitRecord, Start] | str]:
+            contents = FastContents()
+            return partition, contents, self.start(partition, contents)
 
-    def start(self, partition: int, contents: Contents, read: int = -1) -> tuple[CommitRecord, Start] | str:
-        """Read and verify a partition's saved state. Return where the replica resumes, or why the state is unusable.
+        if max(self._stable.values(), default=0) < _LARGE_STATE_RECORDS:
+            yield from map(load, self._partitions)
+            return
+        with ThreadPoolExecutor(_LOADERS, "state") as threads:
+            yield from threads.map(load, self._partitions)
 
-        `contents` already holds the records up to offset `read`.
-        """
+    def start(self, partition: int, contents: Contents) -> tuple[CommitRecord, Start] | str:
+        """Read and verify a partition's saved state. Return where the replica resumes, or why the state is unusable."""
+        read = -1
         checked = -1
         reason = "NO_FLUSH"
         for _ in range(_TRIES):

@@ -67,7 +67,7 @@ THREADS = {
     "kafka/client/topic_ids.py": "the admin client answers with futures",
     "kafka/retention/reader_warnings.py": "its questions block, and the reconciler's loop must not",
     "kafka/client/transaction.py": "commits of the transaction sink block, with the GIL released",
-    "kafka/load_state.py": "the next saved state is fetched while one is being restored",
+    "kafka/load_state.py": "two large saved states are restored at a time",
     "kafka/source_lag.py": "asking for the names of all topics blocks, and a leader must not wait",
     "kafka/client/watch.py": "the type of the admin client's answers; nothing is started",
     "runtime/service_log.py": "a lock only: Kafka's client speaks from threads of its own",

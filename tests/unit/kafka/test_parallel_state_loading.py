@@ -1,6 +1,6 @@
-"""While a reconciler restores the saved state of one partition, a thread reads that of the next."""
+"""A reconciler restores two large saved states at a time."""
 
-from threading import Event
+from threading import Barrier
 from types import SimpleNamespace
 from unittest.mock import Mock
 
@@ -16,11 +16,12 @@ ENDS = {0: 60_000, 1: 60_000, 2: 2, 3: 0}
 @pytest.fixture
 def topic(monkeypatch):
     """The topic `state`, where each partition has one item that names it."""
-    topic = SimpleNamespace(reads=[], began={partition: Event() for partition in ENDS}, failing=None)
+    topic = SimpleNamespace(reads=[], both=Barrier(2), failing=None)
 
     def messages_to_end(settings, name, partition, start, isolation, upto):
         topic.reads.append((partition, start))
-        topic.began[partition].set()
+        if ENDS[partition] > 2:
+            topic.both.wait(60)
         if partition == topic.failing:
             raise DependencyError("the broker is away")
         records = [(b"s/a", b"1 [%d]" % partition), (MARKER, b"{}")]
@@ -34,19 +35,13 @@ def topic(monkeypatch):
     return topic
 
 
-def test_each_partition_is_read_once_and_a_large_one_early(topic):
-    found = []
-    for partition, contents, read in topic.site.read_ahead():
-        if partition == 0:
-            assert topic.began[1].wait(60)
-        if partition == 1:
-            assert not topic.began[2].is_set()
-        found.append(topic.site.start(partition, contents, read))
-    assert found == [[b"s/a\0[0]"], [b"s/a\0[1]"], [b"s/a\0[2]"], "NO_FLUSH"]
+def test_each_partition_is_read_once_and_the_results_are_in_order(topic):
+    found = [(partition, answer) for partition, _, answer in topic.site.start_all()]
+    assert found == [(0, [b"s/a\0[0]"]), (1, [b"s/a\0[1]"]), (2, [b"s/a\0[2]"]), (3, "NO_FLUSH")]
     assert sorted(topic.reads) == [(0, "beginning"), (1, "beginning"), (2, "beginning")]
 
 
-def test_a_failure_of_the_early_read_reaches_the_caller(topic):
+def test_a_failure_on_a_thread_reaches_the_caller(topic):
     topic.failing = 1
     with pytest.raises(DependencyError, match="the broker is away"):
-        list(topic.site.read_ahead())
+        list(topic.site.start_all())
