@@ -9,7 +9,7 @@ from typing import NamedTuple
 
 from finality.core.error_excerpt import start_with_error
 from finality.core.job_key import job_key
-from finality.core.results.job_filter import FoundJob, JobFilter
+from finality.core.results.job_filter import FoundJob, IndexedJob, JobFilter
 from finality.core.results.job_table import MAX_ROW_MESSAGE, LatestEntry
 from finality.index.database import Candidates, Database, placeholders
 from finality.index.filter_groups import Where, is_of_kind
@@ -126,4 +126,4 @@ def _job_of(row: Row) -> FoundJob:
     standing = (row.number, run.phase, run.outcome, run.contract[0], run.delta, run.marks, ended)
     entry = LatestEntry(*standing, run.name, run.series, start_with_error(run.message, MAX_ROW_MESSAGE), url)
     is_unmet = run.outcome not in ("", "SATISFIED")  # Most rows need no second decoding.
-    return FoundJob(run.job, row.partition, entry, standing_miss_of(row) if is_unmet else "")
+    return IndexedJob(run.job, row.partition, entry, standing_miss_of(row) if is_unmet else "")

@@ -31,7 +31,7 @@ from finality.core.job_key import parse_job_key
 from finality.core.log.commands import CommandRecord
 from finality.core.log.read_entries import CertifiedEntry
 from finality.core.plurals import counted
-from finality.core.results.job_filter import FoundJob
+from finality.core.results.job_filter import FoundJob, IndexedJob
 from finality.core.results.job_table import latest_entry_of
 from finality.features.actions.known_actions import actions_in
 from finality.features.actions.manual_rerun import rerun_command
@@ -111,7 +111,7 @@ def list_new_outcomes(caller: Caller, backend: Backend, selection: JobSelection,
             reached[partition] = LastEntry(max(last.epoch, row.epoch or 0), row.number)
             key, entry = latest_entry_of(CertifiedEntry(row.number, 0, 0, row.entry, b"", b"", 0, 0, 0, ()))
             if entry is not None and entry.outcome and caller.visitor.sees_job(key) and wanted.takes(key, entry):
-                jobs.append(job_document(FoundJob(key, partition, entry, standing_miss_of(row))))
+                jobs.append(job_document(IndexedJob(key, partition, entry, standing_miss_of(row))))
     return JobListing(jobs, len(jobs), reached)
 
 
@@ -201,7 +201,7 @@ def job_document(job: FoundJob) -> ListedJob:
         url=entry.url,
         display_name=entry.name or entry.series or parse_job_key(job.key).id,
     )
-    if job.standing_miss:
+    if isinstance(job, IndexedJob) and job.standing_miss:
         document["standing_miss"] = job.standing_miss
     return document
 

@@ -18,21 +18,31 @@ from finality.core.job_key import MAX_KEY_BYTES, is_job_key, job_key
 from finality.core.jobs.outcome import OUTCOMES
 from finality.core.results.job_table import LatestEntry
 
-__all__ = ["OPEN", "FoundJob", "JobFilter", "find_jobs"]
+__all__ = ["OPEN", "FoundJob", "IndexedJob", "JobFilter", "find_jobs"]
 
 OPEN = "OPEN"  # the filter value for jobs without an outcome
 
 
 class FoundJob(NamedTuple):
-    """A matching job with its partition and its latest entry.
-
-    `standing_miss` is the miss of an earlier attempt that still counts. Only the job index knows it.
-    """
+    """A matching job with its partition and its latest entry."""
 
     key: str
     partition: int
     word: LatestEntry
-    standing_miss: str = ""
+
+
+class IndexedJob(FoundJob):
+    """A job from the job index, which also knows the miss of an earlier attempt that still counts.
+
+    That is an attribute and no field, because programs unpack a `FoundJob` into three values.
+    """
+
+    standing_miss: str
+
+    def __new__(cls, key: str, partition: int, word: LatestEntry, standing_miss: str = "") -> IndexedJob:
+        job = super().__new__(cls, key, partition, word)
+        job.standing_miss = standing_miss
+        return job
 
 
 class JobFilter:
