@@ -36,6 +36,7 @@ __all__ = ["OVERVIEW", "filled_sites", "large", "release_memory", "sizes"]
 
 _ROUNDS = 3
 _RELEASE_MEMORY_S = 30  # A service returns freed memory to the system every 15 seconds.
+_NO_WATCHDOG = '[watchdog]\ntimeout = "1h"\n'  # The release takes a long write to its index for a stuck step.
 OVERVIEW = (
     *("series", "summary?broken=false", "job-alerts", "silences", "session", "approvals", "at-risk", "series/shared"),
     "jobs?ungrouped=true&order=time&limit=5&unmet=true",
@@ -54,6 +55,7 @@ class _Site:
         else:
             self.config = Path(build.call(set_up, str(stack.home), str(stack.context_path), self._folder.name, 8))
             self.site = site_of(self.config)
+            self.config.write_text(self.config.read_text() + _NO_WATCHDOG)
         self.index, self._changes, self.runs = self._folder / "index.sqlite", count(1), 0
         words = ("--config", str(self.config), "serve", "--index", str(self.index))
         self.served = start(self._folder, "serve", *words, variables=self._variables)
