@@ -11,6 +11,7 @@ from typing import Any
 from finality.core.errors import Retry
 from finality.index import sqlite_search
 from finality.index.database import Candidates, Rows, Texts
+from finality.index.sqlite_inserts import combine_inserts
 from finality.runtime.telemetry.health import made_progress
 
 __all__ = ["SqliteFile"]
@@ -26,7 +27,10 @@ class SqliteFile(sqlite3.Connection):
     def executemany(self, sql: str, rows: Iterable[Any], /) -> sqlite3.Cursor:
         """Run a statement without a result for each row of values."""
         made_progress()
-        return super().executemany(sql, rows)
+        cursor = self.cursor()
+        for statement, values in combine_inserts(sql, list(rows)):
+            cursor.executemany(statement, values)
+        return cursor
 
     def execute_each(self, sql: str, rows: Iterable[Sequence[Any]]) -> Iterator[Rows]:
         """Run a query once for each row of values."""
