@@ -6,8 +6,10 @@ Ingest, `finality sources check` and dry runs all map records through `with_rule
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Mapping
+from bisect import bisect_right
+from collections.abc import Callable, Mapping, Sequence
 from functools import cached_property, lru_cache
+from itertools import accumulate
 from typing import Any, NamedTuple
 from urllib.parse import quote
 
@@ -97,6 +99,20 @@ class EventRules:
     def may_have_secrets(self, records: bytes) -> bool:
         """Check raw JSON or CSV records quickly. False means that they certainly contain no secret to mask."""
         return self._suspects is None or self._suspects.search(records) is not None
+
+    def suspect_records(self, records: Sequence[bytes]) -> set[int]:
+        """Return the positions of the records for which `may_have_secrets` can be true, from one pass over all."""
+        if self._suspects is None:
+            return set(range(len(records)))
+        text = b"\n".join(records)
+        next_starts = list(accumulate(len(record) + 1 for record in records))
+        positions = set()
+        start = 0
+        while start < len(text) and (match := self._suspects.search(text, start)):
+            position = bisect_right(next_starts, match.start())
+            positions.add(position)
+            start = next_starts[position]
+        return positions
 
     @cached_property
     def _suspects(self) -> Any:
@@ -188,7 +204,7 @@ class Kernel(NamedTuple):
 
     borg_prefixes: tuple[str, str] | None
     keeps_messages: bool
-    may_have_secrets: Callable[[bytes], bool]  # The accelerator does not get such records.
+    suspect_records: Callable[[Sequence[bytes]], set[int]]  # The accelerator does not get such records.
     rerun_labels: tuple[str, ...] = MARK_LABELS
     rerun_prefix: str = MARK_PREFIX
 
@@ -206,7 +222,7 @@ class _Ruled:
         self.name = source.name
         prefixes = source.prefixes if type(source) is GoogleBorg else None
         is_known = prefixes is not None or type(source) is Canonical
-        kernel = Kernel(prefixes, rules.keeps_messages, rules.may_have_secrets)
+        kernel = Kernel(prefixes, rules.keeps_messages, rules.suspect_records)
         self.kernel = kernel if is_known and not rules.is_configured else None
 
     def map(self, value: bytes, headers: Headers) -> Mapped:

@@ -1,6 +1,7 @@
 """Secrets are masked wherever text enters Finality, before that text is cut or reordered. All values are invented."""
 
 import json
+import random
 from collections import Counter
 
 import pytest
@@ -9,7 +10,7 @@ from finality.core.interfaces import RawRecord, SourcePartition
 from finality.core.records import Record
 from finality.core.scrubber import Scrubber
 from finality.options import RedactOptions
-from finality.sources.event_rules import RuleSettings, with_rules
+from finality.sources.event_rules import EventRules, RuleSettings, with_rules
 from finality.sources.registry import source_by_name
 from finality.workers.ingest.map_batch import BatchMapper, Session
 
@@ -84,3 +85,13 @@ def test_a_secret_is_masked_also_where_the_source_cuts_it(secret, before):
     settings = RuleSettings(RedactOptions(mask_messages=patterns), secrets=("s3cr3t(value)",))
     (event,) = ingested({"message": f"{'.' * before} {secret} {'.' * 50}"}, settings=settings)
     assert ("s3c" in event["message"], "***" in event["message"]) == (False, True)
+
+
+def test_one_pass_suspects_the_same_records_as_a_check_of_each():
+    rules = EventRules("canonical", RuleSettings())
+    harmless = [b"", b"x", b"two\nlines", "wörd".encode(), b"\xff\xc3", b"pass", b"word"]
+    suspects = [b"\\", b"a\\", b"\xff\npassw", *((form % secret).encode() for form, secret in FORMS)]
+    generator = random.Random(1)
+    for _ in range(300):
+        records = generator.choices(harmless * 4 + suspects, k=generator.randrange(12))
+        assert rules.suspect_records(records) == {at for at, one in enumerate(records) if rules.may_have_secrets(one)}

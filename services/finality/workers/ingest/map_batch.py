@@ -206,9 +206,10 @@ class BatchMapper:
         """
         is_plain = self._kernels is not None and most > 1 and self._rates is None and self._records is None
         kernel = getattr(self._choose(run[0].place.topic, b"", ()), "kernel", None) if is_plain else None
-        if kernel is None or not kernel.may_have_secrets(b"\n".join([raw.record.value or b"" for raw in run])):
+        if kernel is None or not (suspects := kernel.suspect_records([raw.record.value or b"" for raw in run])):
             return [(kernel, run)]
-        return groupby(run, lambda raw: None if kernel.may_have_secrets(raw.record.value or b"") else kernel)
+        groups = groupby(range(len(run)), suspects.__contains__)
+        return [(None if is_suspect else kernel, [run[at] for at in positions]) for is_suspect, positions in groups]
 
     def _map_fast(self, kernel: Any, run: list[RawRecord], session: Session, most: int) -> Iterator[Out]:
         """Map consecutive records of one source partition to input records, using the accelerator where possible and
