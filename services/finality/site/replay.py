@@ -21,6 +21,7 @@ from finality.sources.registry import source_by_name
 __all__ = ["send_files"]
 
 _STEP = 1_000  # The number of records between two checks of the delivery reports.
+_LINGER_MS = 100  # Each batch makes ingest fetch from all source partitions again, so batches should be large.
 _BATCH_S = 0.2  # With a rate, records are sent in batches that are this far apart.
 
 
@@ -39,7 +40,7 @@ def send_files(
     reader = source_by_name(source)
     topic = site.names.raw(source)
     _, partitions = describe(site.kafka, topic)
-    appender = KafkaAppender(site.kafka, topic, linger_ms=5, message_timeout_s=60)
+    appender = KafkaAppender(site.kafka, topic, linger_ms=_LINGER_MS, message_timeout_s=60)
     is_switched = FoldSwitch(site).is_done()
     sent = 0
     too_large: list[str] = []
