@@ -199,7 +199,7 @@ def test_loops_do_not_shorten_the_switch_interval_once_a_client_has_a_token(iam,
     """At a short interval, the clients' threads starve the one that holds the interpreter's lock."""
     monkeypatch.setattr(MSKAuthTokenProvider, "generate_auth_token", lambda region: ("t", (time.time() + 900) * 1000))
     SWITCH_INTERVAL.shorten()
-    assert sys.getswitchinterval() < 0.001
+    assert sys.getswitchinterval() == pytest.approx(0.001)
     open_producer(iam, "test", {})
     assert sys.getswitchinterval() > 0.004
     SWITCH_INTERVAL.shorten()

@@ -4,9 +4,10 @@ A loop releases the GIL at each short call for records or votes, and then waits 
 of a flush. With four such threads, six calls took 128 ms at Python's default of 5 ms, and 23 ms at 0.5 ms. Loops
 therefore need a short interval.
 
-But every waiting thread wakes once in each interval. With tokens, each Kafka client has a thread that needs the GIL, so
-a hundred of them can queue behind one garbage collection. At a short interval, their wake-ups then take nearly all CPU
-time from the thread that holds the GIL, and the process stalls for minutes.
+But every waiting thread wakes once in each interval, so one below a millisecond wastes CPU time. With tokens, each
+Kafka client has a thread that needs the GIL, so a hundred of them can queue behind one garbage collection. At a short
+interval, their wake-ups then take nearly all CPU time from the thread that holds the GIL, and the process stalls for
+minutes.
 """
 
 from __future__ import annotations
@@ -15,7 +16,7 @@ import sys
 
 __all__ = ["SWITCH_INTERVAL", "SwitchInterval"]
 
-_SHORT_S = 0.0002
+_SHORT_S = 0.001
 _USUAL_S = 0.005
 
 
