@@ -73,8 +73,9 @@ class RecordReader(Protocol):
         """
 
     def hurry(self) -> None:
-        """Refresh the end offsets soon instead of at the next one-second interval, because a caller is waiting for
-        them.
+        """Refresh the end offsets soon instead of at the next one-second interval.
+
+        The caller repeats the call until it has end offsets that are new enough.
         """
 
     def seek(self, partition: int, offset: int) -> None:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from typing import Any
 
 from finality.index.database import Database
@@ -25,6 +25,16 @@ class Journal:
         """The next entries of a partition."""
         rows = self._select(COLUMNS, "number > ? order by number limit ?", partition, index, limit)
         return read_rows(self._base, sorted(rows, key=lambda row: row[3])[:limit])
+
+    def partitions_with_entries(self, after: Mapping[int, int]) -> set[int]:
+        """Return the partitions that have an entry after the given number. One query covers all of them."""
+        if not after:
+            return set()
+        cursors = ", ".join(["(cast(? as bigint), cast(? as bigint))"] * len(after))
+        newest = (f"(select max(number) from {table} where partition = column1) > column2" for table in _ENTRY_TABLES)
+        sql = f"select column1 from (values {cursors}) as cursors where {' or '.join(newest)}"
+        values = [value for cursor in after.items() for value in cursor]
+        return {partition for (partition,) in self._base.execute(sql, values)}
 
     def keys_after(self, partition: int, index: int, limit: int) -> list[tuple[int, str]]:
         """The numbers and job keys of the entries that `after` returns. This does not decode the entries."""

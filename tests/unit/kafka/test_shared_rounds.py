@@ -96,3 +96,22 @@ def test_a_watch_in_a_hurry_gets_an_end_from_after_that_moment(cluster):
     one.hurry()
     one.tick({0: 10})
     assert one.ends[0].offset == 20
+
+
+def test_a_hurry_during_a_request_sends_no_second_one(cluster, monkeypatch):
+    answers = []
+
+    def list_slowly(admin, places, *options):
+        answers.append(Future())
+        return dict.fromkeys(places, answers[-1])
+
+    monkeypatch.setattr(watch, "_list_places", list_slowly)
+    one = cluster.watches["a"]
+    for _ in range(2):
+        cluster.now += 2 * 10**8
+        one.hurry()
+        one.tick({0: 10})
+    answers[0].set_result(SimpleNamespace(offset=20))
+    one.tick({0: 10})
+    assert one.ends[0].offset == 20
+    assert len(answers) == 1

@@ -45,6 +45,7 @@ __all__ = [
 ]
 
 _ENDS_EVERY_NS = 1_000_000_000
+_EARLY_NS = 400_000_000  # From this long before its own request is due, a watch uses the requests of others.
 _HURRY_NS = 100_000_000
 _IDS_EVERY_NS = 2_000_000_000
 _PATIENCE_NS = 2_000_000_000
@@ -248,13 +249,21 @@ class TopicWatch:
         return ask_offsets(self._admin, self._topic, self._partitions, edge, self._isolation, self._where, timeout_s)
 
     def hurry(self) -> None:
-        """Request the end offsets at the next tick, unless they were just requested."""
+        """Request the end offsets at the next tick, unless they were just requested.
+
+        It does nothing during a request, so a caller repeats the call until it has offsets that are new enough.
+        """
+        if self._asked_ends is not None:
+            return
         self._next_ends = min(self._next_ends, self._asked_at + _HURRY_NS)
         self._before_ends = None
 
     def tick(self, positions: Mapping[int, int]) -> FinalityError | None:
         """Process finished requests, and send new ones when due. Return the fault that the responses prove, if any."""
         now = self._clock.monotonic_ns()
+        has_request = self._asked_ends is not None or self._asked_id is not None
+        if not has_request and now < min(self._next_ends, self._next_id) - _EARLY_NS:
+            return None
         if self._shared_rounds is not None and now >= self._alone_until:
             self._end_rounds = self._shared_rounds
             self._shared_rounds = None
@@ -265,6 +274,7 @@ class TopicWatch:
         self._join_id_round(now)
         fault = self._harvest_ends() or self._harvest_id()  # Another watch's round has usually been answered already.
         self._before_ends = self._before_ends or (None if self._asked_ends else (monotonic_ns(), dict(positions)))
+        self._id_since = self._id_since or monotonic_ns()
         return fault
 
     def _join_end_round(self, positions: Mapping[int, int], now: int) -> None:

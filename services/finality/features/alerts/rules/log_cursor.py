@@ -68,8 +68,9 @@ class LogCursor:
         limit = max(1, self._batch // max(1, len(self._after)))
         rows: list[Row] = []
         with self._jobs.journal() as journal:
+            unread = journal.partitions_with_entries(self._after)
             for partition, index in self._after.items():
-                batch = journal.after(partition, index, limit)
+                batch = journal.after(partition, index, limit) if partition in unread else []
                 self._batch_ends[partition] = batch[-1].number if batch else index
                 rows += batch
                 if len(batch) == limit:
