@@ -13,6 +13,7 @@ use std::sync::Arc;
 
 pub const DEADLINE: u8 = 0;
 pub const SETTLE: u8 = 1;
+const SPARE_ROWS: usize = 4_096;
 pub type Key = Arc<str>;
 type Body = Box<str>;
 
@@ -160,6 +161,16 @@ impl Jobs {
             }
             let body = job.write();
             self.replace(at, &body);
+        }
+    }
+
+    /// Frees the room that a backlog has left. Log time stands still during one, so all its jobs are open at once.
+    pub fn release_spare_room(&mut self) {
+        if self.open.capacity() > 4 * self.open.len() + SPARE_ROWS {
+            self.open.shrink_to(2 * self.open.len());
+        }
+        if self.due.capacity() > 4 * self.due.len() + SPARE_ROWS {
+            self.due.shrink_to(2 * self.due.len());
         }
     }
 

@@ -172,6 +172,7 @@ impl Store {
 
     fn arm(&mut self, previous: i128, log_time: i128) {
         self.jobs.arm(previous, log_time);
+        self.jobs.release_spare_room();
     }
 
     /// Fires the timers that are due and come before the row `limit`. Returns how many jobs have settled, and the key

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from functools import cache
+
 from finality.core.event import PHASES
 
 __all__ = ["Verdicts", "accepted_phases", "phase_verdicts"]
@@ -14,10 +16,11 @@ def accepted_phases(written: str | tuple[str, ...]) -> tuple[str, ...]:
     return (written,) if isinstance(written, str) else tuple(sorted(written, key=PHASES.index))
 
 
+@cache
 def phase_verdicts(targets: tuple[str, ...]) -> dict[str, Verdicts]:
     """Precompute (actual, delta) for a contract that requires only a phase.
 
-    The keys are the phases, "" and CONFLICT.
+    The keys are the phases, "" and CONFLICT. Contracts share the result, so no caller may change it.
     """
     table: dict[str, Verdicts] = {phase: ({"phase": phase}, {"phase": "UNMET"}) for phase in PHASES}
     table |= {target: ({"phase": target}, {}) for target in targets}
