@@ -1,6 +1,8 @@
 """What a whole `finality serve` costs at the rates of real sites, when idle, on a backlog and for an import.
 
-The release and this checkout take turns on one broker, each with a new site of eight partitions and default settings.
+The release and this checkout each have a broker, and new sites with eight partitions and default settings. When idle
+and at fixed rates they run at the same time, because the speed of a virtual machine varies. Otherwise they take turns.
+
 CPU time is counted for the service alone, and together with Kafka and Redis. A backlog or an import ends when all its
 outcomes can be queried. Ratios are the release's cost divided by this checkout's, so higher is better.
 """
@@ -11,7 +13,10 @@ import tempfile
 import time
 from collections import defaultdict
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack, contextmanager
+from functools import partial
+from itertools import product
 from pathlib import Path
 
 from bench.bench_builds import FAST, PYTHON, RELEASE, Build, builds_in
@@ -29,13 +34,14 @@ from support.waiting import until
 __all__ = ["traffic"]
 
 _ROUNDS = 3
-_SECONDS = 20
+_SECONDS = 10
 _REST_S = 35  # until the projector has closed the producers of its start
 _RUNS = 20_000
 _PATHS = {"pings": "/api/v1/ping", "openlineage": "/api/v1/events/openlineage"}
-_RATES = {"5": 5, "20": 20, "saturated": 0}
+_RATES = (5, 20)
 _WITHOUT_OUTPUTS = "[outputs]\ndeltas = false\noutcomes = false\njob_table = false\n"
 _Cost = tuple[float, float]  # CPU ms for each unit of work: of the service, and with Kafka and Redis
+_Sample = tuple[str, str, _Cost]  # the workload, the build and its cost
 
 
 class _Site:
@@ -85,39 +91,57 @@ def _site(stack: Stack, build: Build, settings: str = "") -> Iterator[_Site]:
         site.served.process.stop()
 
 
-def _costs(stack: Stack, build: Build) -> Iterator[tuple[str, _Cost]]:
-    with _site(stack, build) as site:
+def _live_costs(stacks: dict[str, Stack], builds: list[Build], rounds: int) -> Iterator[_Sample]:
+    with ExitStack() as opened, ThreadPoolExecutor() as pool:
+        sites = {build.name: opened.enter_context(_site(stacks[build.name], build)) for build in builds}
+
+        def together(name: str, work: Callable[[_Site], int]) -> list[_Sample]:
+            return list(pool.map(lambda build: (name, build, sites[build].cost(partial(work, sites[build]))), sites))
+
         time.sleep(_REST_S)
-        yield "idle", site.cost(site.idle)
-        site.send("pings", 20, _REST_S)  # From now on, runs settle as fast as they end.
-        for name, rate in _RATES.items():
-            for kind in _PATHS:
-                yield f"{kind}_{name}", site.cost(lambda kind=kind, rate=rate: site.send(kind, rate))
+        for _ in range(rounds):
+            yield from together("idle", _Site.idle)
+        for rate, kind in product(_RATES, _PATHS):
+            # After this, runs settle as fast as they end.
+            together("warm-up", partial(_Site.send, kind=kind, rate=rate, seconds=_REST_S))
+            for _ in range(rounds):
+                yield from together(f"{kind}_{rate}", partial(_Site.send, kind=kind, rate=rate))
+        for kind, _, build in product(_PATHS, range(rounds), sites):
+            yield f"{kind}_saturated", build, sites[build].cost(partial(sites[build].send, kind, 0))
+
+
+def _backlog_costs(stack: Stack, build: Build) -> Iterator[_Sample]:
     with _site(stack, build) as site:
-        yield "import", site.cost(lambda: site.backlog(is_history=True))
+        yield "import", build.name, site.cost(lambda: site.backlog(is_history=True))
     with _site(stack, build) as site:
         backlog = site.cost(site.backlog)
-        yield "backlog", backlog
+        yield "backlog", build.name, backlog
     if build.name == FAST:
         with _site(stack, build, _WITHOUT_OUTPUTS) as site:
             backlog = site.cost(site.backlog)
-    yield "backlog_without_outputs", backlog  # The release cannot turn them off.
+    yield "backlog_without_outputs", build.name, backlog  # The release cannot turn them off.
+
+
+def _samples(rounds: int) -> Iterator[_Sample]:
+    with ExitStack() as opened:
+        folder = Path(opened.enter_context(tempfile.TemporaryDirectory(prefix="finality-bench-")))
+        builds = [build for build in builds_in(folder) if build.name != PYTHON]
+        stacks = {}
+        for number, build in enumerate(builds):
+            stack = Stack.start(folder, f"bench{number}", with_dr=False, jvm=LARGE_JVM, tied=True)
+            stacks[build.name] = opened.enter_context(stack)
+        yield from _live_costs(stacks, builds, rounds)
+        for _, build in product(range(rounds), builds):
+            yield from _backlog_costs(stacks[build.name], build)
 
 
 def traffic(rounds: int = _ROUNDS) -> list[Table]:
-    """Starts its own stack and leaves nothing behind."""
+    """Starts its own stacks and leaves nothing behind."""
     found: dict[tuple[str, str], dict[str, list[float]]] = defaultdict(lambda: {RELEASE: [], FAST: []})
-    with (
-        tempfile.TemporaryDirectory(prefix="finality-bench-") as folder,
-        Stack.start(Path(folder), "bench", with_dr=False, jvm=LARGE_JVM, tied=True) as stack,
-    ):
-        builds = [build for build in builds_in(Path(folder)) if build.name != PYTHON]
-        for number in range(rounds):
-            for build in builds:
-                for name, (own, total) in _costs(stack, build):
-                    print(f"traffic: round {number + 1} of {rounds}, {build.name}, {name}: {own:.3f} ms", flush=True)
-                    found[name, ""][build.name].append(own)
-                    found[name, "_with_stores"][build.name].append(total)
+    for name, build, (own, total) in _samples(rounds):
+        print(f"traffic: {name}, {build}: {own:.3f} ms", flush=True)
+        found[name, ""][build].append(own)
+        found[name, "_with_stores"][build].append(total)
     return [
         costs_table(f"{name}{scope}".replace("_", " "), name + scope, "ms/s" if name == "idle" else "ms/event", costs)
         for (name, scope), costs in found.items()

@@ -1,6 +1,6 @@
 """Runs benchmarks, each in a process of its own, and prints their tables. docs/reference/EVIDENCE.md has the results.
 
-Without a name it runs those in `USUAL`, which takes about an hour on two cores. They measure what an event costs here
+Without a name it runs those in `USUAL`, which takes about two hours on two cores. They measure what an event costs here
 and in other programs, and how that cost grows with a site. The others concern large state, outages, several voters,
 distant sites and many partitions. Trust ratios more than timings, because one run measures both sides.
 """
@@ -104,12 +104,14 @@ USUAL = (
     "release-index",
     "release-paths",
     "release-line",
+    "release-start",
+    "release-memory",
 )
 EVIDENCE = (  # The word `evidence` runs these, which are all that docs/reference/EVIDENCE.md reports.
     *("failover", "storm", "copy", "distance", "line", "realistic", "voters", "sizes", "serve", "quiet", "recovery"),
     *("sources", "names", "exec", "kubernetes", "workflows", "validator", "tenants", "causes", "agent"),
     *("year", "api", "placement", "large", "postgres", "clients"),
-    "failback",
+    *("failback", "traffic"),
 )
 LIMIT_S = 3_600.0  # of one bench: it ends what hangs, and leaves time for slow machines
 
