@@ -74,10 +74,11 @@ def show(target: Target, as_json: AsJson = False) -> None:
 
 def _alert_cells(alert: operations.ListedAlert) -> dict[str, object]:
     acknowledged = alert.get("acknowledged")
+    merged_into = alert.get("merged_into")
     return {
         **dict.fromkeys(_COLUMNS, ""),
         **alert,
-        "notified": ", ".join(alert["told"]),
+        "notified": ", ".join(alert["told"]) or (f"see alert {merged_into}" if merged_into else ""),
         "acknowledged by": ": ".join(filter(None, (acknowledged.owner, acknowledged.comment))) if acknowledged else "",
         "series": alert.get("series") or _affected_series(alert),
         "latest error": _latest_error(alert),

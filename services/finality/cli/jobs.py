@@ -183,7 +183,7 @@ def show(
     key: Annotated[str, typer.Argument(help="Job key: tenant/source/instance/kind/id.")],
     json: Annotated[bool, typer.Option("--json", help="Print one JSON document.")] = False,
 ) -> None:
-    """Show a job's outcome, requirements, history and proof.
+    """Show a job's outcome, requirements and proof. The JSON also has its history.
 
     Example: finality jobs show default/google-borg/default/job/6251639640
     """

@@ -18,7 +18,7 @@ _TITLES = {
     "Incident with dependants": r"(Update: )?ledger-close \(finance\) failed \(2 more",
     "Update": r"Update: orders-import",
     "Reminder": r"Still open: customer-export",
-    "Summary": r"\d+ series of fleet are failing",
+    "Summary": r"\d+ series of fleet have failed",
     "At risk": r"train-ranker \(data\) is at risk",
     "Error budget": r"cleanup \(ops\) is using",
     "Not judged": r"Scheduled runs were not judged",

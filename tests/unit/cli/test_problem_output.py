@@ -30,3 +30,10 @@ def test_an_action_without_a_response_has_no_trailing_separator(capsys):
 def test_a_missing_series_names_its_successor(capsys):
     _show(SeriesSettings(tenant="acme", name="sync", successor="sync-v2"), as_json=False)
     assert "the new series 'sync-v2' runs in its slots" in capsys.readouterr().err
+
+
+def test_an_alert_that_a_summary_replaced_points_to_that_summary():
+    alert = {"told": [], "series": "backup", "root": None, "error": "disk full", "merged_into": "17000b8b"}
+    assert _alert_cells(alert)["notified"] == "see alert 17000b8b"
+    assert _alert_cells(alert | {"told": ["hook"]})["notified"] == "hook"
+    assert _alert_cells(alert | {"merged_into": ""})["notified"] == ""

@@ -95,10 +95,11 @@ def _unrecorded(run: Run, is_processed: bool, max_age: str) -> Notification:
 def _receipt(name: str, receipt: Receipt, miss: Miss, notes: Notes, now: int) -> Notification:
     alert, (state, at, detail) = ALERTS.get(notes, miss.carrier, now), msgspec.structs.astuple(receipt)
     silence = SILENCES.get(notes, detail, now) if state == "silenced" else None
+    knows = f"knew by {moment(at)}" if at else "knows"
     texts = {
         "pending": "The notification has not been delivered yet.",
         "sent": f"It was notified at {moment(at)}.",
-        "merged": f"The miss is part of alert {detail}, which it " + (f"knew by {moment(at)}." if at else "knows."),
+        "merged": f"The miss is part of alert {detail}, which this receiver {knows}.",
         "silenced": f"Silence {detail} held it back" + (f" ({silence.owner}: {silence.reason})." if silence else "."),
         "below_threshold": f"The contract alerts only after {miss.below} misses in a row.",
         "failed": f"It was not notified: {detail}.",

@@ -55,8 +55,9 @@ def _problem(news: AlertNotification) -> list[str]:
     root = news.subject
     if news.cause in NOTICES and root is not None:
         return ["", root.text, ""]
-    if news.is_summary:
-        return [f"{news.number:,} series of ", news.tenant, " are failing" if news.is_open else " failed"]
+    if news.is_summary:  # It also counts series that have recovered since, so it must not say that they are failing.
+        have = "has" if news.number == 1 else "have"
+        return [f"{news.number:,} series of ", news.tenant, f" {have} failed" if news.is_open else " failed"]
     if news.cause == "BUDGET":
         figures = root.text if root and news.is_open else ""
         return _joined(["", _contract(news), " is using its error budget too fast"], _after(": ", figures))

@@ -269,8 +269,8 @@ def test_a_burst_gets_a_summary_with_updates_even_if_each_series_has_a_contract(
         sent += messages(site)
     sent += messages(site, MINUTE)
     assert sent == [
-        ("opened", "12 series of default are failing"),
-        ("reminder", "Update: 15 series of default are failing"),
+        ("opened", "12 series of default have failed"),
+        ("reminder", "Update: 15 series of default have failed"),
     ]
 
 

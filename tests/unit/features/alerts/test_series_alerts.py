@@ -157,7 +157,7 @@ def test_a_summary_survives_a_restart_resolves_last_and_hides_no_later_failure(s
     here = site()
     for number in range(12):
         here.ends(f"series-{number}", "VIOLATED")
-    assert here.sent() == [("opened", "12 series of acme are failing")]
+    assert here.sent() == [("opened", "12 series of acme have failed")]
     assert here.sent(2 * MINUTE) == []
     here.ends("later", "VIOLATED")
     assert here.sent() == [("opened", "later (acme) failed")]

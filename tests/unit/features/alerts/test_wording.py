@@ -145,7 +145,7 @@ def test_a_summary_gives_an_example_of_the_error(watched):
         site.event(site.start(f"copy-{number}", "default") | {"phase": "FAILED", "message": "disk full"})
     sent(site, MINUTE)
     title, example, *_ = texts[0].splitlines()
-    assert (title, example.endswith(" failed: disk full")) == ("12 series of default are failing", True)
+    assert (title, example.endswith(" failed: disk full")) == ("12 series of default have failed", True)
 
 
 def test_an_alert_that_is_only_held_against_flapping_sends_no_reminder():
