@@ -8,7 +8,7 @@ from typing import Any, NamedTuple, TypeVar
 import msgspec
 
 from finality.index.attempt_timers import drop_timer
-from finality.index.database import Database, Texts, placeholders
+from finality.index.database import Database, Texts
 from finality.index.filter_groups import KIND, Kind
 from finality.index.job_counts import Tallied, Tallies
 from finality.index.job_query import MISS
@@ -47,9 +47,8 @@ _INSERT_ENTRY = f"insert into entries ({', '.join(_ENTRY)}, id) values (?{', ?' 
 _UPDATE_ENTRY = f"update entries set {', '.join(f'{name} = ?' for name in _ENTRY)} where id = ?"
 _LOAD = (
     f"select jobs.id, place, key, text, tags, member, kind, ended, counted, series, {KIND}, {', '.join(_ENTRY)} "
-    "from jobs cross join entries on entries.id = jobs.id cross join kinds on kinds.id = kind"
+    "from jobs cross join entries on entries.id = jobs.id cross join kinds on kinds.id = kind where key = ?"
 )
-_KEYS_AT_ONCE = 32
 
 
 class _Stored(msgspec.Struct, gc=False):
@@ -85,13 +84,10 @@ class JobBatch:
 
     def load(self, keys: Iterable[str]) -> None:
         """Read these jobs in one round trip."""
-        wanted = [key for key in dict.fromkeys(keys) if key not in self._jobs]
-        size = _KEYS_AT_ONCE if len(wanted) >= _KEYS_AT_ONCE else 1
-        wanted += wanted[-1:] * (-len(wanted) % size)  # The last key fills the last query.
-        groups = [wanted[at : at + size] for at in range(0, len(wanted), size)]
-        results = self._base.execute_each(f"{_LOAD} where key in ({placeholders(range(size))})", groups)
-        found = {row[2]: _job_of(self._base, row) for rows in results for row in rows.fetchall()}
-        self._jobs.update((key, found.get(key)) for key in wanted)
+        wanted = [(key,) for key in dict.fromkeys(keys) if key not in self._jobs]
+        for (key,), found in zip(wanted, self._base.execute_each(_LOAD, wanted), strict=True):
+            row = found.fetchone()
+            self._jobs[key] = row and _job_of(self._base, row)
 
     def get(self, key: str) -> Job | None:
         """A job, or None if the index does not have it."""
