@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from hypothesis import settings
+
 from support.failures import failures
 from support.histories.fuzz import draw_alike_everywhere
 from support.outside_data import outside_data, pytest_collection_modifyitems, pytest_configure, pytest_terminal_summary
@@ -31,3 +33,4 @@ __all__ = [
 ]
 
 draw_alike_everywhere()
+settings.load_profile("ci")  # This profile has fixed examples and no time limits, so a slow machine fails no test.
