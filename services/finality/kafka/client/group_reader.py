@@ -101,7 +101,6 @@ class KafkaGroupReader:
         self._error: KafkaException | None = None  # a deferred error that followed some records
         self._next: dict[tuple[str, int], int] = {}  # the offset after the last returned record
         self._ends: dict[SourcePartition, int] = {}
-        self._are_ends_stale = True
         self._polling = Lock()
         self._markers = TrailingMarkers()
         config = {**CONSUMER, **LASTING, **_GROUP, "group.id": group, "session.timeout.ms": session_ms}
@@ -121,10 +120,8 @@ class KafkaGroupReader:
         with suppress(Retry):
             self.commit(self._markers.due(self._held.values()))
         with self._polling:
-            if self._are_ends_stale:
-                self._note_ends()
+            self._note_ends()
             messages = self._consume(limit, timeout_s)
-            self._are_ends_stale = bool(messages)  # Reaching a new end offset also gives a message.
         if self._fault is not None:
             raise self._give_up()
         records: list[RawRecord] = []
