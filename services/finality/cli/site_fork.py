@@ -18,10 +18,12 @@ from finality.core.records import Record
 from finality.runtime.stderr_messages import note
 from finality.site.fork import Orphan, fork_of
 from finality.site.fork.progress import ProgressLines
+from finality.site.fork.unreplicated_commands import describe_command
 
 __all__ = ["fork"]
 
 _SHOWN = 20
+_Commands = dict[tuple[int, int], bytes]  # by partition and offset
 
 
 def fork(
@@ -40,18 +42,22 @@ def fork(
     Example: finality site fork
     """
     context = context_of(ctx)
+    commands: _Commands = {}
     with ExitStack() as open_ones:
         file = None if save is None else open_ones.enter_context(_open(save))
 
         def keep(orphan: Orphan, record: Record) -> None:
+            if orphan.kind == "command":
+                commands[orphan.partition, orphan.offset] = orphan.value
             if file is not None:
                 file.write(_line_of(record))
 
-        report, trouble = fork_of(context, epoch, None if file is None else keep, ProgressLines(note))
+        report, trouble = fork_of(context, epoch, keep, ProgressLines(note), in_order=file is not None)
     if json:
         show_json(report)
     else:
         _show(report)
+        _show_commands(_open_commands(report, commands))
     if save is not None:
         note(
             f"{counted(len(report['orphans']), 'record')} written to {save}, one JSON document per line, with the "
@@ -59,18 +65,31 @@ def fork(
         )
     if trouble:
         raise DependencyError(f"cannot determine which records exist only at {report['from']['site']}: {trouble}")
-    _judge(report)
+    _judge(report, len(_open_commands(report, commands)))
 
 
-def _judge(report: dict[str, Any]) -> None:
+def _open_commands(report: dict[str, Any], commands: _Commands) -> list[bytes]:
+    """Return each command that is still to be repeated once, although every partition has a copy of it."""
+    rows = [row for row in report["orphans"] if row["fate"] == "OPEN" and row["kind"] == "command"]
+    return list(dict.fromkeys(commands[row["partition"], row["offset"]] for row in rows))
+
+
+def _show_commands(commands: list[bytes]) -> None:
+    if commands:
+        show_table(("command to repeat",), [(describe_command(value),) for value in commands])
+
+
+def _judge(report: dict[str, Any], commands: int) -> None:
     """Raise `Failed` if records or commands are still to be recovered."""
     old, new = report["from"]["site"], report["to"]["site"]
-    commands = sum(row["fate"] == "OPEN" and row["kind"] == "command" for row in report["orphans"])
-    records, unread = report["sums"]["fates"]["OPEN"] - commands, report["sums"]["unread"]
+    copies = sum(row["fate"] == "OPEN" and row["kind"] == "command" for row in report["orphans"])
+    records = report["sums"]["fates"]["OPEN"] - copies
+    unread = report["sums"]["unread"]
     if records or unread:
         raise Failed(
             f"{new} is missing {counted(records, 'record')} that {old} had ingested, and {unread} still unread in its "
-            f"source topics; run 'finality run ingest --from {old} --site {new}' to recover them"
+            "source topics; wait until 'finality serve' has recovered them, or with separate processes "
+            f"run 'finality run ingest --from {old} --site {new}'"
         )
     if commands:
         raise Failed(f"{counted(commands, 'command')} reached only {old}; repeat at {new} those that still apply")
@@ -131,6 +150,7 @@ def _show(report: dict[str, Any]) -> None:
             f"not replicated: {counted(point['records'], 'source record')} from the last {point['ms']} ms; {counts}"
         )
     listed = [row for row in report["orphans"] if row["fate"] != "TICK"]
+    listed.sort(key=lambda row: row["fate"] != "OPEN")
     if listed:
         show_table(("place", "kind", "job", "source", "fate"), [_orphan_row(row) for row in listed[:_SHOWN]])
     if len(listed) > _SHOWN:

@@ -112,7 +112,7 @@ def _show(document: dict[str, Any]) -> None:
         typer.echo(
             f"still pending: {row['what']} ({row['why']}); when that is resolved, run the command again with --to {new}"
         )
-    typer.echo(
-        f"next: run 'finality run ingest --from {old} --site {new}' ('finality serve' does this automatically), then "
-        "'finality site fork' to see what was not replicated"
-    )
+    advice = f"next: run 'finality run ingest --from {old} --site {new}' ('finality serve' does this automatically)"
+    if document["kind"] == "forced":
+        advice += ", then 'finality site fork' to see what was not replicated"
+    typer.echo(advice)

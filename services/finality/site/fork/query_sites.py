@@ -31,10 +31,11 @@ def fork_of(
     keep: Keep | None = None,
     progress: Progress = lambda done, total: None,
     sites: KnownSites | None = None,
+    in_order: bool = True,
 ) -> tuple[dict[str, Any], str]:
     """Return the fork report of an epoch (0 for the latest), and why the old site was unreachable, or "".
 
-    Partitions are compared concurrently, unless `keep` must see their records in order. Raises as `report_of` and
+    Partitions are compared concurrently, unless `keep` must see their records `in_order`. Raises as `report_of` and
     `takeover_of` do, and `DependencyError` if the new site is unreachable.
     """
     sites = sites or KnownSites(context)
@@ -72,7 +73,7 @@ def fork_of(
     if keep is None:
         report = report_of(takeover, histories, progress=progress, each=map_concurrently)
     else:
-        report = report_of(takeover, histories, keep, progress)
+        report = report_of(takeover, histories, keep, progress, map if in_order else map_concurrently)
     sources = [row["source"] for row in report["orphans"] if row["source"] is not None]
     if old is not None and sources:
         names = source_topics(old.kafka, old.names.raw(""))

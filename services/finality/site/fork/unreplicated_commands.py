@@ -11,10 +11,36 @@ from collections.abc import Iterable, Sequence
 
 from finality.core.log.commands import decode_command
 from finality.core.log.control_topic import Numbered
-from finality.core.log.reissued_commands import bare, matter_of
+from finality.core.log.reissued_commands import bare, contract_named, matter_of
 from finality.site.fork.unreplicated_records import Orphan
 
-__all__ = ["find_commands"]
+__all__ = ["describe_command", "find_commands"]
+
+_VERBS = {
+    "contract": "apply the contract",
+    "contract-delete": "remove the contract",
+    "rollout": "start or advance the rollout of",
+    "rollout-end": "end the rollout of",
+    "voters": "set the voters",
+    "fold": "switch to fold version",
+    "namespace": "set the namespace",
+    "limit": "set the job limit of",
+    "gap": "accept the gap in",
+}
+
+
+def describe_command(value: bytes) -> str:
+    """Say what a command did, so that an operator can repeat it."""
+    command = decode_command(value)
+    if command is None:
+        return "a command that this release cannot read"
+    if command.op in ("contract", "rollout"):
+        subject = "/".join(contract_named(command) or ())
+    elif command.op in ("contract-delete", "rollout-end"):
+        subject = f"{command.tenant}/{command.name}"
+    else:
+        subject = command.job.replace("\n", ", ") or command.tenant or command.topic or command.namespace
+    return f"{_VERBS.get(command.op, command.op)} {subject or command.fold or ''}".rstrip()
 
 
 def find_commands(orphans: Iterable[Orphan], before: Sequence[Numbered], given: Sequence[Numbered]) -> None:

@@ -138,7 +138,7 @@ def _settle(context: Context, sites: Sites, move: Move, wanted: TakeoverRequest,
     debts = []
     new = sites.opened[move.target.site]
     if not move.planned and (given := give_again_if_retained(new, move.target.epoch)):
-        tell(f"reapplied {counted(len(given), 'command')} at the new active site")
+        tell(f"reapplied {counted(len(given), 'replicated command')} at the new active site")
     old = sites.open(context, move.old)
     try:
         if old is None:
