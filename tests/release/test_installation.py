@@ -70,7 +70,7 @@ def test_an_installation_runs_the_quickstart(way, request, tmp_path):
         shell.tell(f"unset PYTHONPATH; REPOSITORY=file://localhost{ROOT}")
         shell.tell(f"export CARGO_TARGET_DIR={ROOT}/build/cargo")  # It holds the accelerator's compiled dependencies.
         for line in next(block for block in blocks(page) if block.heading == heading).lines:
-            line = line.replace("/opt/finality", str(home)).replace("~/finality", str(home))
+            line = line.replace("/opt/finality", str(home)).replace("~/finality-venv", str(home))
             line = line.replace("[api]", "[api,stack]")  # The quickstart needs the local Kafka and Redis.
             assert shell.tell(line) == 0, f"{line}\n{shell.said()}"
         assert shell.said().endswith(f"finality {__version__}\naccelerator: in use\n"), shell.said()
