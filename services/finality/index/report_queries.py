@@ -140,6 +140,10 @@ class PeriodJobs:
         """The jobs whose latest entry counts in a span, in the order of their keys."""
         return self._select(f"{_WITHIN} order by key", *contract, *span)
 
+    def open_since(self, contract: Place, since: int) -> Iterator[JobEntries]:
+        """The jobs without an outcome that count at this time or later, in the order of their keys."""
+        return self._select(f"{_OWN} and counted >= ? and outcome = '' order by key", *contract, since)
+
     @cached_property
     def _moved(self) -> dict[Place, list[int]]:
         """The jobs that only an earlier entry assigns to the period."""

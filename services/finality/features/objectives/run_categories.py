@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+from bisect import bisect_left
 from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from dataclasses import dataclass
+from functools import cached_property
 from itertools import chain
+from operator import itemgetter
 
 from finality.core.contracts.document import BUILT_IN
 from finality.core.contracts.quantity import parse_duration
@@ -16,7 +19,7 @@ from finality.features.objectives.make_up_run_slot import slot_of_make_up
 from finality.features.objectives.objective_history import version_of
 from finality.features.objectives.report_inputs import ReportInputs
 from finality.features.schedules.calendar.compiled import schedule_of
-from finality.features.schedules.validation_and_slots import fault_of
+from finality.features.schedules.validation_and_slots import fault_of, slots
 from finality.index.job_query import OPEN
 from finality.index.past_entries import period_time
 from finality.index.read_index import Row
@@ -132,6 +135,41 @@ class ContractRuns:
                     break
             else:
                 self._find_run_of_interval(missed)
+            if missed.job not in self._late:
+                self._find_open_run(missed)
+
+    @cached_property
+    def _open_without_slot(self) -> list[tuple[int, int, CountedRun]]:
+        """The open runs that may be scheduled but show no slot, with their first times and IDs, oldest first."""
+        found = []
+        for job in self._jobs.open_since(self._place, self._jobs.span[0]):
+            counted = _runs_of(job)[-1]
+            run = counted.run
+            if not run.slot and not run.uncounted and run.labels.get(TRIGGER, "scheduled") == "scheduled":
+                found.append((run.appeared, job.id, counted))
+        return sorted(found, key=itemgetter(0))
+
+    def _find_open_run(self, missed: Run) -> None:
+        """Find an open run that started within the grace period of a missed slot, but was reported after it.
+
+        If its first report did not name the slot, only its outcome will, and a run that hangs has none.
+        """
+        contract = version_of(self._changes, missed.contract[1])
+        expect = contract.expect if contract is not None else None
+        if not self._open_without_slot or expect is None or fault_of(expect)[0]:
+            return
+        slot = missed.slot_ns
+        grace = schedule_of(expect).grace
+        following = next(slots(expect, slot), slot + 2 * grace)
+        closed = min(slot + grace, (slot + following) // 2)  # A later start may belong to the next slot.
+        runs = self._open_without_slot
+        first = bisect_left(runs, slot, key=itemgetter(0))
+        last = bisect_left(runs, closed, key=itemgetter(0))
+        for _, job, late in runs[first:last]:
+            if job not in self.merged and _has_same_owner(missed, late.run):
+                self.merged.add(job)
+                self._late[missed.job] = late
+                return
 
     def _find_run_of_interval(self, missed: Run) -> None:
         """Find the late run of a missed interval slot.
