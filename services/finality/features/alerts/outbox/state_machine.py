@@ -175,8 +175,15 @@ class Outbox:
             self._due |= dict.fromkeys(self._held, 0)
             self._held.clear()
 
-    def release_key(self, miss: Miss) -> None:
-        """Let a new run use the key of this ended miss. An open alert keeps the miss, which decides how it ends."""
+    def release_key(self, miss: Miss, appeared: int = 0) -> None:
+        """Let a new run use the key of this ended miss. An open alert keeps the miss, which decides how it ends.
+
+        Links from before the new run `appeared` refer to the old one, and must not draw the new one into its incident.
+        """
+        for other in list(self.misses.find("link", (miss.tenant, miss.run.job))):
+            if other.missed < appeared:
+                with self.misses.editing(other):
+                    other.links = tuple(link for link in other.links if link != miss.run.job)
         if grouping.has_open_alert(self.alerts, miss):
             with self.misses.editing(miss):
                 miss.is_key_reused = True
@@ -323,7 +330,12 @@ class Outbox:
         """Repair inconsistent stored state.
 
         A crash can store a miss without its alert, and an earlier release can end an alert without ending its misses.
+        A site that returns after a failover can bring a second record of a miss that has ended here.
         """
+        for miss in [miss for miss in self.misses.all.values() if not miss.why]:
+            newest = max(self.misses.find("subject", miss.subject), key=lambda other: other.entry)
+            if newest.why and newest.entry > miss.entry:
+                self.end([miss], newest.why, now, newest.recovered_at)
         turns = {ident: alert.turn for ident, alert in self.alerts.items()}
         for miss in [miss for miss in self.misses.all.values() if miss.alert]:
             turn = turns.get(miss.alert, 0)
@@ -367,14 +379,19 @@ class Outbox:
         """Update a miss from a later entry. A run stays one miss in one alert, whatever its later entries contain."""
         if miss.entry > known.entry:
             is_first_result = known.is_provisional or (known.is_open and not miss.is_open and not known.replaced)
-            was_settling = known.is_settling or is_first_result
+            # After a failover, the old site's record can arrive when the recovery has already been read.
+            is_new_epoch = Mark(miss.entry).epoch > Mark(known.entry).epoch
+            was_settling = known.is_settling or is_first_result or (is_new_epoch and miss.missed >= known.missed)
             with self.misses.editing(known):
                 known.run = miss.run
                 known.entry = miss.entry
                 known.missed = miss.missed if is_first_result else max(known.missed, miss.missed)
                 known.is_provisional = miss.is_provisional
                 known.links = tuple(dict.fromkeys((*miss.links, *known.links)))[:_MAX_LINKS]
-                known.upstream, known.profile = known.upstream or miss.upstream, miss.profile
+                if known.upstream is None:
+                    known.upstream = miss.upstream
+                    known.upstream_profile = miss.upstream_profile
+                known.profile = miss.profile
                 known.rerun = miss.rerun
                 known.is_settling = False
                 known.is_open = miss.is_open

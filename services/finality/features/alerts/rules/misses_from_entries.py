@@ -428,7 +428,7 @@ def _release_key_of_earlier_run(run: Run, outbox: Outbox) -> None:
         return
     appeared_ms = min(run.appeared, run.time_ns) // 10**6
     if appeared_ms > known.ended and not any(receipt.is_waiting for receipt in known.receipts.values()):
-        outbox.release_key(known)
+        outbox.release_key(known, appeared_ms)
 
 
 def _is_slot_of(other: Miss, miss: Miss, run: Run) -> bool:
