@@ -25,6 +25,7 @@ DAYS = (
     100_000_040,
     100_000_125,
     100_000_176,
+    101_000_018,  # A cancelled run gets its root only with a later entry.
 )
 STORIES = {
     "500041.14": "a rerun with more labels than the limit allows",
@@ -58,6 +59,13 @@ STORIES = {
     "300015.15": "spools that deliver a dependant before its upstream run",
     "500001.12": "a planned update whose miss is forgotten during a long stop",
     "500064.13": "a make-up run that fails for a run whose success is reported late",
+    "101000000.4": "a run that hangs and is reported after its slot was missed",
+    "101000002.18": "an alert that ends and returns while its receiver is down",
+    "101000004.19": "an overdue run whose rerun ends after a recovery",
+    "101000010.1": "a key that is used again after its earlier run burned a budget",
+    "101000011.11": "the first run of an interval within the grace period of an older slot",
+    "101000015.18": "a removal while a run that reports only its end is open",
+    "101000017.13": "a late success whose start arrives after its outcome",
 }
 STORY_SEEDS = 5
 SAVED = Path(__file__).with_name("saved")

@@ -228,6 +228,8 @@ class Alerts:
         since = min([alert.opening.at, *current]) - self._quiet - MINUTE
         if any(one.id == alert.id and one is not alert and since < one.ended <= alert.opening.at for one in self.all):
             return True
+        if self._has_returned_unseen(alert):
+            return True
         # An earlier period of the alert may have been silenced, or may have gone to a receiver that was removed.
         may_be_unseen = company.silences or any(one.until < inf or one.since > -inf for one in company.receivers)
         places = {member.run.terms.place for member in alert.members}
@@ -235,6 +237,17 @@ class Alerts:
             miss for miss in self._case.possible if miss.run.terms.place in places and miss.at < alert.opening.at
         ]
         return bool(may_be_unseen) and len(earlier) > 1
+
+    def _has_returned_unseen(self, alert):
+        """Whether all its misses recovered and a new one came while the receiver was down and could get no ending."""
+        case = self._case
+        for miss in alert.members:
+            known = case.due(miss, SKEW_S)
+            is_down = any(fault.target == alert.receiver for fault in case.faults(miss.at - MINUTE / 2, known))
+            earlier = [one for one in alert.members if one.known < miss.known]
+            if is_down and earlier and not any(case.is_failing(one, known) for one in earlier):
+                return True
+        return False
 
 
 def _due_time(run):

@@ -118,7 +118,7 @@ class Case:
         missed = max(miss.at, miss.failed_again) if is_known else miss.at
         for other in self.runs_at[miss.run.place]:
             if other.shares_member(miss.run) and other.can_recover(miss.run):
-                bad = [one.attempt for one in self.misses_of[other] if one.is_certain]
+                bad = [one.attempt for one in self.misses_of[other] if one.is_certain and not _looked_good(one)]
                 good = [one for one in other.attempts if one.ending in other.terms.good_endings and one not in bad]
                 starts = [max(one.start, one.reports[0].at) for one in good if one.end <= at]
                 if any(missed <= start + _ROUNDING_S for start in starts):
@@ -172,6 +172,15 @@ class Case:
         if run not in self.reported:
             return ()
         return (Miss(run, "", run.due, self.reported[run], is_certain=False),)
+
+
+def _looked_good(miss):
+    """Only its start shows that it missed its deadline, and that came after its successful end had settled (ADR 76)."""
+    attempt = miss.attempt
+    if not miss.reason.startswith("ended beyond") or miss.run.terms.deadline == inf:
+        return False
+    first = miss.run.attempts[0].reports[0]
+    return attempt.arrival("end") + miss.run.terms.settle < first.arrived
 
 
 def _waits_for_source(miss):

@@ -137,8 +137,11 @@ def _heard_at(case, miss, receiver):
     if (upstream := miss.run.upstream) in case.reported and not is_punctual(upstream):
         incident += (upstream,)  # Its report came so late that it was rightly taken for a miss.
     times = []
+    known = miss.known
+    if miss.run.started_by("action") and not miss.number:  # It may have been overdue before its reruns ended.
+        known = min(known, max(miss.at, case.reported.get(miss.run, inf)))
     for alert in case.alerts.on_misses:
-        is_open = alert.ended > miss.known and miss in alert.members
+        is_open = alert.ended > known and miss in alert.members
         for message in alert.messages if alert.receiver == receiver else ():
             named = case.named(message)
             is_named = set(named) & set(incident) and (not miss.number or message.at >= miss.at - SKEW_S)

@@ -94,7 +94,8 @@ def wait_between_runs(player, contract, schedule=None):
         now = player.now
         jobs = [job for one in player.contracts for job in one.jobs if one is contract or one.role == "leader"]
         firsts = [run.attempts[0].reports for job in jobs for run in job.runs[-3:] if run.attempts]
-        last = max((report.at + report.delay for own in firsts for report in own if report.kind == "start"), default=0)
+        starts = [next((report for report in own if report.kind == "start"), own[0]) for own in firsts]
+        last = max((report.at + report.delay for report in starts), default=0)  # Some systems report only the end.
         last = max([last, *(run.due - 3 for job in jobs for run in job.runs[-1:] if not run.attempts)])
         lead = 0 if not contract.schedule else 45 if contract.schedule.is_rolling or _is_early(contract) else 15
         is_clear = all(job.next_slot > now + lead for job in contract.jobs) and last + DOUBT_S < now

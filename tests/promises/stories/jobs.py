@@ -98,12 +98,9 @@ class Job:
             self.next_slot = self._healthy_until = now + DOUBT_S + _ROLLING_LEAD_S
         else:
             self.next_slot = schedule.next_slot(now)
-        for run in self.runs[-3:]:
-            if (
-                not run.attempts
-                and run.terms.is_rolling
-                and self.next_slot - _ROLLING_LEAD_S < run.due + run.terms.grace
-            ):
+        for run in [run for run in self.runs[-3:] if not run.attempts]:
+            is_matched_by_time = run.terms.is_rolling or (schedule is not None and schedule.is_rolling)
+            if is_matched_by_time and self.next_slot - _ROLLING_LEAD_S < run.due + run.terms.grace:
                 run.doubt = "the first run under the new schedule starts within its grace period"
 
     def tick(self):
