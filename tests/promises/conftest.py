@@ -66,6 +66,8 @@ STORIES = {
     "101000011.11": "the first run of an interval within the grace period of an older slot",
     "101000015.18": "a removal while a run that reports only its end is open",
     "101000017.13": "a late success whose start arrives after its outcome",
+    "101000027.7": "a further attempt that becomes overdue far down the list of jobs",
+    "101000027.11": "a series that only fails after an edit of groupBy",
 }
 STORY_SEEDS = 5
 SAVED = Path(__file__).with_name("saved")

@@ -149,8 +149,15 @@ class Observer:
         keys = {job["key"] for job in jobs}
         is_complete = is_complete and keys >= self._repeating
         self._repeating -= keys
-        self._repeating |= {job["key"] for job in jobs if job["state"] == "running" and (job.get("attempts") or 1) > 1}
+        self._repeating |= {job["key"] for job in jobs if self._may_become_overdue(job)}
         return is_complete
+
+    def _may_become_overdue(self, job):
+        """The list keeps showing a success while a person's further attempt is open."""
+        if (job.get("attempts") or 1) == 1 or job["state"] not in ("running", "succeeded"):
+            return False
+        run = self._day.company.run_of(job["key"])
+        return job["state"] == "running" or (run is not None and bool(run.started_by("person")))
 
     def _note(self, jobs):
         for job in jobs:

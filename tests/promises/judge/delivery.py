@@ -201,7 +201,8 @@ def _affected(case, alert):
     group = () if first.data.get("series") else (first.data["tenant"], first.data["contract"])
     receivers = [one for one in case.company.receivers if one.name == alert.receiver and one.until > alert.ended]
     for miss in case.misses:
-        is_alike = miss.run.terms.place == group or any(miss.run.member == run.member for run, _ in named)
+        is_in_group = miss.run.terms.place == group and not miss.run.terms.is_grouped_by_series
+        is_alike = is_in_group or any(miss.run.member == run.member for run, _ in named)
         has_joined = is_alike and first.at < miss.at and case.due(miss, MINUTE, alert.receiver) < alert.ended
         is_exempt = case.is_dismissed(miss, alert.ended) or case.is_not_judged(miss.run)
         if has_joined and not is_exempt and case.alerts.reaches_threshold(miss):
