@@ -19,7 +19,7 @@ import pytest
 from promises.day import Day
 from promises.judge import Judge
 from promises.model import Fault
-from promises.narrative import describe
+from promises.narrative import describe, describe_all
 from promises.plan import CHANNELS, draw_company
 from promises.receivers import RECEIVERS
 from release.levels import levels
@@ -73,6 +73,7 @@ def play(installation, folder, seed, minutes):
     installation.run(day.connect())
     setup_s = max(60, 6 * (time.time() - started))  # The contracts take longer to apply on a busy machine.
     company = day.company = draw_company(seed, 60 * ceil((time.time() + setup_s) / 60), 60, minutes)
+    company.quiet = installation.quiet
     company.faults = draw_faults(company)
     installation.spawn(installation.kill_hung_scripts())
     installation.spawn(measure(installation, company))
@@ -83,11 +84,12 @@ def play(installation, folder, seed, minutes):
     return Judge(company, day.seen)
 
 
-def save_records(installation, folder):
+def save_records(installation, judge, folder):
     """Other runs of pytest delete the temporary folder as soon as this one has ended."""
     kept = ROOT / "build" / "soak" / time.strftime("%Y%m%d-%H%M%S")
     kept.mkdir(parents=True, exist_ok=True)
     (kept / "samples.json").write_text(json.dumps([sample._asdict() for sample in installation.samples]))
+    (kept / "timeline.txt").write_text(describe_all(judge))
     for log in folder.glob("*.log"):
         shutil.copy(log, kept)
     return kept
@@ -102,7 +104,7 @@ def test_a_soak_breaks_no_promise_and_its_resources_level_off(serve, stack1, tmp
     finally:
         installation.close()
 
-    print(f"The samples and the logs of the sites are in {save_records(installation, tmp_path)}.")
+    print(f"The samples, the timeline and the logs are in {save_records(installation, judge, tmp_path)}.")
     company = judge.company
     stories = [describe(judge, one) for one in judge.violations()]
     causes = [*(miss.at for miss in judge.misses), *(fault.begin for fault in company.faults)]

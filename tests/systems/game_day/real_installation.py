@@ -34,6 +34,8 @@ class RealInstallation:
     `links` are the proxies through which each site's Kafka is reached from the other site, if there are any.
     """
 
+    quiet = ""  # The sites start before the company is drawn, so the judge must be given their `alerts.quiet`.
+
     def __init__(self, folder, stack, starter, voters=("r1",), links=None):
         self._voters, self._links, self._other_voters = voters, links or {}, {}
         self._folder, self._stack, self._starter = folder, stack, starter
@@ -46,7 +48,7 @@ class RealInstallation:
         self._url = f"http://127.0.0.1:{self._server.server_port}"
         servers = write_config(folder, stack, ("primary", "dr")).read_text()
         servers = servers.replace("redis = ", f"voters = {json.dumps(voters)}\nredis = ")
-        self._config = write_configuration(folder, servers, self._url, "")
+        self._config = write_configuration(folder, servers, self._url, self.quiet)
         self._kafka, self._producers = {}, {}
         for name in ("primary", "dr"):
             kafka = self._kafka[name] = KafkaCase(

@@ -72,6 +72,7 @@ def test_a_real_day_has_only_known_violations(serve, stack1, links, tmp_path):
         setup_s = max(60, 6 * (time.time() - started))  # The contracts take longer to apply on a busy machine.
         begin = 60 * ceil((time.time() + setup_s) / 60)
         company = day.company = draw_company(SEED, begin, 60, MINUTES)
+        company.quiet = installation.quiet
         company.faults = [Fault(kind, target, begin + at, begin + at + length) for kind, target, at, length in FAULTS]
         installation.spawn(installation.partition(*(begin + at for at in PARTITION)))
         installation.run(day.play(tail_s=120))
