@@ -221,10 +221,14 @@ class Run(msgspec.Struct, gc=False):
             return "overdue" if not self.outcome else "missed" if self.reason == "NEVER_BEGAN" else _STATES[miss]
         if self.outcome:
             return "succeeded" if self.outcome == "SATISFIED" else "cancelled"
-        if self.due:
-            has_failed = self.phase == "FAILED" or (self.phase == "SUCCEEDED" and pending_cause(self) == "VIOLATED")
-            return "failed" if has_failed else "overdue"
-        return "running"
+        if not self.due:
+            return "running"
+        is_violation = pending_cause(self) == "VIOLATED" and miss_cause("VIOLATED", self.phase, self.contract[0], ())
+        if self.phase == "FAILED" or is_violation:
+            return "failed"
+        is_late = any(self.delta.get(item) == "UNMET" for item in ("deadline", "runTime", "latency"))
+        is_dropped = self.phase in ("CANCELLED", "SKIPPED") and not is_late and self.earlier is None
+        return "cancelled" if is_dropped else "overdue"
 
     @property
     def search_text(self) -> str:
