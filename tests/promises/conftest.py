@@ -26,6 +26,7 @@ DAYS = (
     100_000_125,
     100_000_176,
     101_000_018,  # A cancelled run gets its root only with a later entry.
+    101_000_030,  # A failover loses an ending and its alert.
 )
 STORIES = {
     "500041.14": "a rerun with more labels than the limit allows",
@@ -68,6 +69,9 @@ STORIES = {
     "101000017.13": "a late success whose start arrives after its outcome",
     "101000027.7": "a further attempt that becomes overdue far down the list of jobs",
     "101000027.11": "a series that only fails after an edit of groupBy",
+    "101000032.6": "a skipped run that waits for a ticket",
+    "101000033.16": "a message that lists two runs with one key",
+    "101000038.1": "starts that arrive after their endings have settled",
 }
 STORY_SEEDS = 5
 SAVED = Path(__file__).with_name("saved")

@@ -78,9 +78,10 @@ class Notification(NamedTuple):
     def keys(self):
         return [job["job"] for job in self.jobs]
 
-    def time_of(self, key):
-        """The time of the miss that it reports for a key, which tells the runs apart if the key is used again."""
-        times = [datetime.fromisoformat(job["since"]) for job in self.jobs if job["job"] == key and "since" in job]
+    def time_of(self, job):
+        """The time of the miss that it reports for a job, which tells the runs apart if a key is used again."""
+        listed = [job] if job in self.jobs else [one for one in self.jobs if one["job"] == job["job"]]
+        times = [datetime.fromisoformat(one["since"]) for one in listed if "since" in one]
         return times[0].timestamp() if times else self.at
 
 

@@ -52,7 +52,7 @@ class Case:
         return self._runs[place]
 
     def named(self, notification):
-        runs = (self.run_of(key, notification.time_of(key)) for key in notification.keys)
+        runs = (self.run_of(job["job"], notification.time_of(job)) for job in notification.jobs)
         return [run for run in runs if run is not None]
 
     def histories(self, run):

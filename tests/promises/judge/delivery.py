@@ -60,6 +60,7 @@ def one_opening(case):
                     del opened[cause]
         elif one.type == "opened" and runs and one.data["cause"] not in ("AT_RISK", "APPROVAL", "DRIFT"):
             causes = [_cause_of(case, run, one) for run in runs]
+            opened = {cause: first for cause, first in opened.items() if not _is_lost(case, first, cause[1], one.at)}
             if all(cause in opened for cause in causes) and not _follows_warning(case, opened[causes[0]], one):
                 first = opened[causes[0]]
                 about = "one run" if runs[0] in case.named(first) else "a dependant"
@@ -152,6 +153,13 @@ def _heard_at(case, miss, receiver):
             if is_named or (is_open and (is_ongoing or is_burst)):
                 times.append(message.at)
     return min(times, default=inf)
+
+
+def _is_lost(case, opening, run, at):
+    """A failover has lost both the opening and a report behind it, so the new site cannot derive its ID (ADR 76)."""
+    lost = [report.delivered for attempt in run.attempts for report in attempt.reports if report.is_lost]
+    failovers = [fault for fault in case.faults(opening.at, opening.at) if fault.kind == "failover"]
+    return any(time < opening.at for time in lost) and any(fault.end <= at for fault in failovers)
 
 
 def _follows_warning(case, first, second):

@@ -17,7 +17,7 @@ def series_are_right(case):
     """Each run has its own series, and a message names only series that have missed."""
     for message in case.seen.notifications:
         for job in _described(message):
-            run = case.run_of(job["job"], message.time_of(job["job"]))
+            run = case.run_of(job["job"], message.time_of(job))
             if run is not None and (job.get("series") or run.series.name) != run.series.name:
                 yield Violation(4, "wrong series", run, message.at, f"{job['series']} for {job['job']}")
     for alert in case.alerts.on_misses:
@@ -84,11 +84,12 @@ def errors_are_right(case):
                     yield Violation(4, "error of another run", run, message.at, message.data["summary"])
     for alert in case.alerts.on_misses:
         for message in alert.messages:
-            texts = [(job["job"], job.get("message", "")) for job in message.jobs]
+            texts = [(job, job.get("message", "")) for job in message.jobs]
             is_count = message.data["count"] > 1 and not all(job.get("series") for job in message.jobs)
             if (message.type != "resolved" or message.jobs) and not alert.is_summary and not is_count:
-                texts += [(job["job"], message.data["summary"]) for job in _quoted(message)[:1]]
-            runs = [(case.run_of(key, message.time_of(key)), key, text) for key, text in texts if key]
+                texts += [(job, message.data["summary"]) for job in _quoted(message)[:1]]
+            texts = [(job, text) for job, text in texts if job["job"]]
+            runs = [(case.run_of(job["job"], message.time_of(job)), job["job"], text) for job, text in texts]
             faults = [(run, _error_fault(run, key, text, message.at)) for run, key, text in runs if run is not None]
             for run, symptom in dict.fromkeys(fault for fault in faults if fault[1]):
                 yield Violation(4, symptom, run, message.at, message.data["summary"])
@@ -163,7 +164,7 @@ def _selects(receiver, data):
 def subject_of(case, message):
     """The run that the title is about, or None if there is no such run."""
     jobs = _described(message)
-    return case.run_of(jobs[0]["job"], message.time_of(jobs[0]["job"])) if jobs and jobs[0]["job"] else None
+    return case.run_of(jobs[0]["job"], message.time_of(jobs[0])) if jobs and jobs[0]["job"] else None
 
 
 def _described(message):

@@ -21,6 +21,7 @@ def healthy_runs_are_not_reported(case):
         truth = case.truth[run]
         is_early = at < min((miss.at for miss in truth.misses), default=inf) - SKEW_S
         is_clear = not truth.misses or (is_punctual(run) and is_delivered(run.attempts))
+        is_clear = is_clear and not _is_unproven_until_its_start(case, run)
         if run.trigger == "import" and run in alerted:
             yield Violation(5, "alert for history", run, at)
         elif is_early and is_clear and not _has_expired_in_gap(case, run) and not _is_unproven_by_loss(case, run):
@@ -153,6 +154,15 @@ def _has_expired_in_gap(case, run):
         return False
     last = run.attempts[-1]
     return bool(case.gaps(run.due, last.end)) or any(report.is_lost for report in last.reports)
+
+
+def _is_unproven_until_its_start(case, run):
+    """Its start came only after its ending had settled, so promise 1 required UNPROVEN until then (ADR 76)."""
+    if not any(one.arrival("end") + run.terms.settle < one.arrival("start") < inf for one in run.attempts):
+        return False
+    sent = [job for one in case.seen.notifications for job in one.jobs if case.run_of(job["job"], one.at) is run]
+    shown = [one for one in case.shown(run) if one.is_miss]
+    return all(job.get("what") == "is unproven" for job in sent) and all(one.outcome == "UNPROVEN" for one in shown)
 
 
 def _is_unproven_by_loss(case, run):
