@@ -72,6 +72,7 @@ STORIES = {
     "101000032.6": "a skipped run that waits for a ticket",
     "101000033.16": "a message that lists two runs with one key",
     "101000038.1": "starts that arrive after their endings have settled",
+    "101000043.13": "an edit that reads the ending of a late run again, without its start",
 }
 STORY_SEEDS = 5
 SAVED = Path(__file__).with_name("saved")

@@ -12,7 +12,7 @@ from finality.core.records import KIND, Record
 from finality.features.alerts.rules.budgets import Budgets
 from finality.features.alerts.rules.misses_from_entries import Problems
 from finality.features.schedules import checker, input_runs
-from finality.features.schedules.known_runs import has_scheduled_run, known_runs
+from finality.features.schedules.known_runs import has_scheduled_run, known_runs, with_stored_start
 from finality.features.schedules.slot_pauses_and_labels import SeriesSlots
 from finality.features.series.overview import Overview, Selection
 from finality.features.series.retirement_and_excuse_expiry import end_retirements
@@ -63,6 +63,7 @@ class WatchedSite(IndexedSite):
             **stored,
             series=SeriesSlots(self.jobs, self.registry),
             has_scheduled_run=partial(has_scheduled_run, self.jobs),
+            with_start=partial(with_stored_start, self.jobs),
         )
         self.schedules.watch(self._contracts)
 

@@ -57,6 +57,7 @@ class ScheduleChecker:
     - `has_job`: returns whether the job index has a job.
     - `held_by`: see `WakeQueue`.
     - `has_scheduled_run`: returns whether the index has a scheduled run of a contract in a series.
+    - `with_start`: completes a run whose start lies before the input that has been read.
 
     Slots after the time that `known_until` returns are not decided yet.
     """
@@ -73,11 +74,13 @@ class ScheduleChecker:
         series: SeriesSlots | None = None,
         held_by: Callable[[Contract], Hashable] = lambda contract: None,
         has_scheduled_run: Callable[[Contract, SelectorIndex, str], bool] = lambda contract, others, series: False,
+        with_start: Callable[[Run], Run] = lambda run: run,
     ) -> None:
         self._site = site
         self._clock = clock
         self._known_until = known_until
         self._shared = Surroundings(notes, clock, known_runs, not_judged, has_job, series, has_scheduled_run)
+        self._shared.with_start = with_start
         self._schedules: dict[str, ContractSchedule] = {}  # by checkpoint ID
         self._unsaved: set[str] = set()
         self._retired: set[str] = set()

@@ -1,4 +1,4 @@
-"""Queries a contract's stored runs for the series that must run in its first slot, and those with scheduled runs."""
+"""Queries a contract's stored runs for the series that must run, and for starts that the checker has not read."""
 
 from __future__ import annotations
 
@@ -13,9 +13,9 @@ from finality.features.schedules.timetable import Run
 from finality.index.find_runs import RunQuery
 from finality.index.read_index import IndexReader
 from finality.index.runs import Run as StoredRun
-from finality.index.series_members import is_placeholder_key, member_of
+from finality.index.series_members import DAY, is_placeholder_key, member_of
 
-__all__ = ["has_scheduled_run", "known_runs"]
+__all__ = ["has_scheduled_run", "known_runs", "with_stored_start"]
 
 _MOST_RUNS = 20_000
 
@@ -24,6 +24,21 @@ def has_scheduled_run(jobs: IndexReader, contract: Contract, others: SelectorInd
     """Whether the contract would select one of the latest runs of a series that are marked `scheduled`."""
     query = RunQuery(contract.tenant, 20, series, contract.name, labels=(f"{TRIGGER}=scheduled",), newest_first=True)
     return any(_is_run_of(contract, others, row.run) for row in jobs.runs(query))
+
+
+def with_stored_start(jobs: IndexReader, run: Run) -> Run:
+    """Give a run its earlier start from the index, if it has one.
+
+    After a restart or an edit, reading begins in the middle of some runs. Their later reports must not fill a later
+    slot, which would hide that slot's miss and also move the run's own deadline.
+    """
+    is_imported = run.at < run.seen - DAY
+    row = None if run.slot or run.is_unscheduled or is_imported else jobs.job(run.job)
+    if row is None or not (stored := row.run).start:
+        return run
+    start = stored.appeared if (stored.attempts or 1) > 1 else stored.start_ns
+    may_reuse_key = stored.outcome and stored.time_ns < run.at - DAY
+    return run if may_reuse_key or start >= run.at else run._replace(at=start, is_ending=False, created=0)
 
 
 def _is_run_of(contract: Contract, others: SelectorIndex, run: StoredRun) -> bool:
