@@ -73,6 +73,8 @@ STORIES = {
     "101000033.16": "a message that lists two runs with one key",
     "101000038.1": "starts that arrive after their endings have settled",
     "101000043.13": "an edit that reads the ending of a late run again, without its start",
+    "101000043.14": "two rounds of the services just under a second apart",
+    "101000048.19": "a contract that is applied while a run with too many labels is open",
 }
 STORY_SEEDS = 5
 SAVED = Path(__file__).with_name("saved")

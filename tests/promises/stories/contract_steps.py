@@ -19,6 +19,9 @@ def apply(player, contract, through="dashboard"):
     if contract.terms is not None:
         return False
     yield from store(player, contract, contract.design, None, through, "application")
+    for run in _runs(contract) if contract.design.has_many_labels and contract.design.selector == "narrow" else ():
+        if not run.terms.name and any(report.at > player.now - DOUBT_S for report in run.attempts[-1].reports):
+            run.doubt = "it was open when the contract was applied, and ingest only then kept the label that selects it"
     if player.now - contract.removed_at < _REMOVAL_S:
         for run in _runs(contract):
             run.dismissals = [

@@ -74,6 +74,7 @@ def substitute(installation):
         if id(value) in replaced:
             setattr(module, name, replaced[id(value)])
     sys.modules["finality.api.intake.kafka_producer"]._LOOK_S = 0
+    sys.modules["finality.kafka.intake_heartbeat"].BEAT_S = 0.9  # A skipped beat and an idle round must be no gap.
     os.urandom = random._urandom = installation.world.dice("urandom").randbytes
     litestar.concurrency._run_sync_asyncio = _call_now
     subprocess.Popen = partial(_run_action, installation)
