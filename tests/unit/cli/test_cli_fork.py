@@ -30,7 +30,7 @@ def test_people_read_what_is_owed_and_how_to_pay_it(
     sites = forked()
     sites.new.ingest(12, opens=True)
     found = report(sites)
-    monkeypatch.setattr(site_fork, "fork_of", lambda context, epoch, keep, progress: (found, ""))
+    monkeypatch.setattr(site_fork, "fork_of", lambda context, epoch, keep, progress, in_order: (found, ""))
     with pytest.raises(
         Failed, match=r"dr is missing 1 record that primary had ingested, and 0 .* ingest --from primary --site dr"
     ):
@@ -47,7 +47,8 @@ def test_people_read_what_is_owed_and_how_to_pay_it(
 def test_what_only_the_old_site_has_is_kept_with_its_bytes(monkeypatch: pytest.MonkeyPatch) -> None:
     sites = forked()
 
-    def told(context: object, epoch: int, keep: Keep, progress) -> tuple[dict[str, Any], str]:
+    def told(context: object, epoch: int, keep: Keep, progress, in_order) -> tuple[dict[str, Any], str]:
+        assert in_order
         return report(sites, keep=keep), "no broker answers"
 
     monkeypatch.setattr(site_fork, "fork_of", told)
