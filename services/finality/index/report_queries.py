@@ -120,6 +120,11 @@ class PeriodJobs:
         current = [job for job, _ in self._base.execute(sql, (*contract, *self.span) * 2)]
         return map(self._entries, chain(current, self._moved[contract]))
 
+    def unusual(self, contract: Place, span: Span) -> Iterator[JobEntries]:
+        """Yield the contract's misses and amended runs whose latest entry counts in a span."""
+        rows = self._base.execute(_unusual("key"), (*contract, *span) * 2).fetchall()
+        return (self._entries(job) for job, _ in rows)
+
     def placeholders(self, contract: Place, span: Span) -> Iterator[JobEntries]:
         """Yield the placeholder jobs of the missed slots in a span."""
         is_placeholder = "(key glob '*/*/expected/*/*' or key glob '*/*/*/*/expected:*')"

@@ -10,8 +10,7 @@ from itertools import islice, takewhile
 
 from finality.core.contracts.contract import Contract
 from finality.core.event import ORDER_LABEL
-from finality.core.jobs.compensation import command_id
-from finality.core.jobs.job import Job
+from finality.features.objectives.unfinished_reruns import request_ids
 from finality.features.schedules.example_job import example_job
 from finality.features.schedules.missed_run_events import missed_job
 from finality.features.schedules.timetable import Owner
@@ -48,6 +47,4 @@ def _request_ids(run: Run, contract: Contract, slot: int) -> Iterator[str]:
     key = missed_job(contract, slot, slot)["job"]
     if contract.expect is not None and contract.expect.per == "series":
         key += f"~{Owner(run.series, run.member.labels, run.name).suffix}"
-    for compensation in contract.compensations:
-        for attempt in range(1, compensation.budget + 1):
-            yield command_id(Job(key, contract), compensation.action, str(attempt))
+    return request_ids(key, contract)

@@ -18,6 +18,7 @@ from finality.features.objectives.documents import ExcusedRun
 from finality.features.objectives.make_up_run_slot import slot_of_make_up
 from finality.features.objectives.objective_history import version_of
 from finality.features.objectives.report_inputs import ReportInputs
+from finality.features.objectives.unfinished_reruns import unfinished_reruns
 from finality.features.schedules.calendar.compiled import schedule_of
 from finality.features.schedules.validation_and_slots import fault_of, slots
 from finality.index.job_query import OPEN
@@ -88,13 +89,13 @@ class CountedRun:
 
 
 class ContractRuns:
-    """The runs of one contract in a period. `merged` has the IDs of the jobs that count as part of a missed slot."""
+    """The runs of one contract in a period. `merged` has the IDs of the jobs that count as part of another miss."""
 
     def __init__(self, jobs: PeriodJobs, place: Place, inputs: ReportInputs) -> None:
         self._jobs, self._place, self._facts = jobs, place, inputs.facts
-        self.merged: set[int] = set()
         self._late: dict[str, CountedRun] = {}
         self._changes = inputs.contracts.changes.get(place, ())
+        self.merged = set(unfinished_reruns(jobs, place, self._changes))
         self._find_late_reports()
         self._find_lost_slots()
 
