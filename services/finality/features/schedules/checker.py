@@ -11,6 +11,7 @@ slot and run to one version, and `contract_schedule.py` holds the state of one c
 
 from __future__ import annotations
 
+from collections import deque
 from collections.abc import Callable, Hashable, Iterable, Iterator
 from contextlib import contextmanager
 
@@ -80,7 +81,8 @@ class ScheduleChecker:
         self._clock = clock
         self._known_until = known_until
         self._shared = Surroundings(notes, clock, known_runs, not_judged, has_job, series, has_scheduled_run)
-        self._shared.with_start = with_start
+        self._with_start = with_start
+        self._unmatched: deque[tuple[Begun, bool]] = deque()  # The flag marks a run of a replaced version.
         self._schedules: dict[str, ContractSchedule] = {}  # by checkpoint ID
         self._unsaved: set[str] = set()
         self._retired: set[str] = set()
@@ -119,7 +121,7 @@ class ScheduleChecker:
         events.
         """
         has_read = self._runs is None or self._runs.log_time >= self._current_from
-        return bool(self._review_at) and has_read and not self._shared.unsent
+        return bool(self._review_at) and has_read and not self._shared.unsent and not self._unmatched
 
     def watch(self, contracts: Iterable[Contract], history: ContractHistory | None = None) -> None:
         """Set the contracts whose schedules are checked. Raises `DependencyError`.
@@ -148,18 +150,17 @@ class ScheduleChecker:
         """
         if (runs := self._runs) is None:
             return 0
-        found = sum(self._reread(rereader) for rereader in (self._earlier, self._recent))
+        found = self._match_runs()
+        found += sum(self._reread(rereader) for rereader in (self._earlier, self._recent))
         try:
-            found += self._take(runs.step())
+            self._unmatched.extend((begun, False) for begun in runs.step())
         except IntegrityFault as fault:
             if fault.name != "RETENTION_OVERTOOK":
                 raise
             self._open_input()
             return found
-        for tenant, name, run in runs.former_runs:
-            if (ident := timetable_id(tenant, name)) in self._closing and ident in self._schedules:
-                with self._working_on(ident) as schedule:
-                    schedule.take_former(run)
+        self._unmatched.extend((begun, True) for begun in runs.former_runs)
+        found += self._match_runs()
         if (gaps := runs.ticks.gaps) and gaps[-1] != self._reviewed_gap:
             for ident, schedule in self._schedules.items():
                 schedule.review(gaps[-1])
@@ -174,6 +175,7 @@ class ScheduleChecker:
         if self._runs is not None:
             self._runs.close()
         self._runs = None
+        self._unmatched.clear()
         self._recent.close()
         self._earlier.close()
         self._events.close()
@@ -299,19 +301,31 @@ class ScheduleChecker:
 
     def _reread(self, rereader: Rereader) -> int:
         begun, complete = rereader.step(self._shared.versions.current)
-        found = self._take(begun)
+        self._unmatched.extend((one, False) for one in begun)
         for place, blind_until in complete.items():
             if (ident := timetable_id(*place)) in self._schedules:
                 with self._working_on(ident) as schedule:
                     schedule.blind_until = max(schedule.blind_until, blind_until)
-        return found
+        return self._match_runs()
 
-    def _take(self, begun: list[Begun]) -> int:
+    def _match_runs(self) -> int:
+        """Match the runs that have been read to their slots.
+
+        If the job index is unavailable, the rest wait for the next step, and no slot is decided before them.
+        """
         found = 0
-        for tenant, name, run in begun:
-            if (ident := timetable_id(tenant, name)) in self._schedules:
+        while self._unmatched:
+            (tenant, name, run), is_former = self._unmatched[0]
+            ident = timetable_id(tenant, name)
+            if ident in self._schedules and (not is_former or ident in self._closing):
+                with self._failed.guard(ident, resolves=False):
+                    run = self._with_start(run)
                 with self._working_on(ident) as schedule:
-                    found += schedule.take(run)
+                    if is_former:
+                        schedule.take_former(run)
+                    else:
+                        found += schedule.take(run)
+            self._unmatched.popleft()
         return found
 
     def _decide(self, runs: InputRuns) -> int:

@@ -57,7 +57,6 @@ class Surroundings:
     versions: ContractVersions = field(default_factory=ContractVersions)
     unsent: list[dict[str, Any]] = field(default_factory=list)
     unjudged: int = 0
-    with_start: Callable[[Run], Run] = lambda run: run
 
 
 class ContractSchedule:
@@ -105,7 +104,7 @@ class ContractSchedule:
 
         A run that fills no slot of the schedule in force may be an early run for the first slot of a later schedule.
         """
-        run = self._scheduled.classify(self._with_start(run))
+        run = self._scheduled.classify(run)
         if run.is_unscheduled:
             self._unscheduled = (*self._unscheduled[1 - _MAX_UNSCHEDULED :], run)
         own = self.periods.of_run(run)
@@ -123,7 +122,6 @@ class ContractSchedule:
 
     def take_former(self, run: Run) -> None:
         """Match a run that only a replaced contract version selects to that version's remaining slots."""
-        run = self._with_start(run)
         own = self.periods.of_run(run)
         if own.until != NEVER:
             self._fill(self._scheduled.classify(run), [own])
@@ -189,14 +187,6 @@ class ContractSchedule:
     def _selectors(self) -> SelectorIndex:
         return self._shared.versions.current[self.place[0]]
 
-    def _with_start(self, run: Run) -> Run:
-        """Under `successEvery`, the time of a run is that of its success, so its start does not matter."""
-        expected = (period.timetable.contract.expect for period in self.periods.open())
-        if not any(expect is not None and expect.success_every for expect in expected):
-            with suppress(Retry):  # A busy index must not delay the schedule.
-                return self._shared.with_start(run)
-        return run
-
     def _stored_runs(self, timetable: Timetable) -> Iterable[Run]:
         return self._shared.known_runs(self.periods.latest.contract or timetable.contract, self._selectors)
 
@@ -214,7 +204,7 @@ class ContractSchedule:
             timetable = period.timetable
             if is_placed and not timetable.schedule.is_rolling:
                 continue
-            slot = self._fill_in(period, run)
+            slot = self._fill_in(period, period.with_former_grace(run))
             if slot is not None and slot <= period.until:
                 filled = slot
             taken = timetable.filled_by(run)

@@ -33,7 +33,7 @@ def with_stored_start(jobs: IndexReader, run: Run) -> Run:
     slot, which would hide that slot's miss and also move the run's own deadline.
     """
     is_imported = run.at < run.seen - DAY
-    row = None if run.slot or run.is_unscheduled or is_imported else jobs.job(run.job)
+    row = None if run.slot or run.is_unscheduled or run.is_success or is_imported else jobs.job(run.job)
     if row is None or not (stored := row.run).start:
         return run
     start = stored.appeared if (stored.attempts or 1) > 1 else stored.start_ns

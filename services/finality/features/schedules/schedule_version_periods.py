@@ -33,6 +33,7 @@ class Period:
     since: int
     until: int = NEVER
     is_removed: bool = False  # A removal has followed, which withdraws the slots that were still open.
+    former_grace: int = 0  # The schedule that it replaced allowed runs to start this early.
 
     @property
     def is_open(self) -> bool:
@@ -42,6 +43,23 @@ class Period:
     def has_slot(self, slot: int) -> bool:
         """Whether a slot lies in this period."""
         return self.since < slot <= self.until
+
+    def earliest_start(self, slot: int) -> int:
+        """Return the earliest start of a run for a slot. A shorter `grace` does not apply to runs before the edit."""
+        earliest = slot - self.timetable.grace
+        former = slot - self.former_grace
+        return min(earliest, former) if former < self.since else earliest
+
+    def with_former_grace(self, run: Run) -> Run:
+        """Move a start from before the edit into the first slot's grace period, if it was in the former one."""
+        timetable = self.timetable
+        if run.at > self.since or self.former_grace <= timetable.grace or timetable.schedule.is_rolling:
+            return run
+        first = next(timetable.schedule.slots(self.since), NEVER)
+        if run.at < self.earliest_start(first):
+            return run
+        is_nearest = next(timetable.schedule.slots(2 * run.at - first), NEVER) == first
+        return run._replace(at=max(run.at, first - timetable.grace)) if is_nearest else run
 
 
 class Periods:
@@ -86,7 +104,8 @@ class Periods:
             for period in self.all:
                 period.is_removed = True
         elif contract.expect is not None and not fault_of(contract.expect)[0]:
-            self.all.append(Period(_following(contract, version.since, last), version.since))
+            timetable = _following(contract, version.since, last)
+            self.all.append(Period(timetable, version.since, former_grace=_early_allowance(last, timetable)))
         while len(self.all) > 1 and not self.all[0].is_open and self.all[0].until < version.since - _KEPT_NS:
             del self.all[0]
         while len(self._versions) > 1 and self._versions[1].since < version.since - _KEPT_NS:
@@ -94,14 +113,14 @@ class Periods:
 
     def first_run_time(self) -> int:
         """The earliest time at which a run can have started that fills an undecided slot."""
-        return min((period.timetable.upto - period.timetable.grace for period in self.open()), default=NEVER)
+        return min((period.earliest_start(period.timetable.upto) for period in self.open()), default=NEVER)
 
     def early_start(self) -> int:
         """Return the earliest start of a run that could fill the next slot, if that predates the newest
         version, or 0.
         """
         timetable = self.all[-1].timetable
-        earliest = next(timetable.schedule.slots(timetable.upto), NEVER) - timetable.grace
+        earliest = self.all[-1].earliest_start(next(timetable.schedule.slots(timetable.upto), NEVER))
         return earliest if self.all[-1].until == NEVER and earliest < self.latest.since else 0
 
     def unsettled_since(self) -> int:
@@ -148,6 +167,14 @@ def _first_check(period: Period, now: int) -> int:
     A schedule that is more than a day old is checked only from now on, so that past slots do not flood the receivers.
     """
     return period.since if now - period.since < _DAY else min(now, period.until)
+
+
+def _early_allowance(previous: Period | None, following: Timetable) -> int:
+    """Return how early the replaced schedule let the run for the next slot start, or 0 if the edit moved that slot."""
+    if previous is None or previous.timetable.schedule.is_rolling or following.schedule.is_rolling:
+        return 0
+    before, after = (next(one.schedule.slots(previous.until), NEVER) for one in (previous.timetable, following))
+    return previous.timetable.grace if before == after else 0
 
 
 def _has_same_slots(one: Contract, other: Contract) -> bool:

@@ -156,6 +156,7 @@ class BegunRuns:
             seen=known.seen,
             has_other_cause=known.has_trigger and not (known.is_scheduled or known.is_unscheduled),
             created=_earliest_start(known, at),
+            is_success=bool(contract.expect.success_every),
         )
         known.has_begun = True
         return Begun(contract.tenant, contract.name, run)

@@ -66,6 +66,7 @@ class Run(NamedTuple):
     - `seen`: when its first event was stored.
     - `has_other_cause`: its trigger is another cause, such as a push; see `unscheduled_triggers.py`.
     - `created`: for a run without a reported start, the time after which it started, or 0.
+    - `is_success`: its contract has `successEvery`, so `at` is the time of its success.
     """
 
     job: str
@@ -82,6 +83,7 @@ class Run(NamedTuple):
     seen: int = 0
     has_other_cause: bool = False
     created: int = 0
+    is_success: bool = False
 
     @property
     def owner(self) -> Owner:

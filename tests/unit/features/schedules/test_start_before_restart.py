@@ -1,13 +1,17 @@
 """A run starts before the input that a new validator reads, and reports again at the time of the next slot."""
 
+from unittest.mock import patch
+
 import pytest
 
+from finality.core.errors import Retry
 from support.across_runs.dependent_runs import MINUTE
 from support.across_runs.watched_site import DAY, HOUR, MIDNIGHT
 
 
 @pytest.mark.parametrize("phase", ["SUCCEEDED", "RUNNING"])
-def test_it_fills_no_second_slot_and_keeps_its_deadline(watched, phase):
+@pytest.mark.parametrize("busy_steps", [0, 2])
+def test_it_fills_no_second_slot_and_keeps_its_deadline(watched, phase, busy_steps):
     site = watched(load={"expect": {"cron": "0 2 * * *", "grace": "15m"}, "deadline": "3h"})
     site.until(MIDNIGHT + 2 * HOUR)
     job = site.start("load")["job"]
@@ -17,6 +21,10 @@ def test_it_fills_no_second_slot_and_keeps_its_deadline(watched, phase):
     site.until(MIDNIGHT + DAY + 2 * HOUR + MINUTE)
 
     site.event({"job": job, "name": "load", "phase": phase, "at": str(site.time)})
+    for _ in range(busy_steps):
+        with patch.object(site.jobs, "job", side_effect=Retry("the index is busy")), pytest.raises(Retry):
+            site.schedules.step()
+        assert not site.schedules.is_current
     site.wait(MINUTE)
     site.wait(HOUR)
 
