@@ -251,6 +251,10 @@ class StoredAlert(msgspec.Struct, omit_defaults=True):
         """Whether a later run has met the contract."""
         return self.met > self.since
 
+    def is_ending_untried(self, told: DeliveryState | None) -> bool:
+        """Whether a receiver lacks the ending although no request has failed, as after a long stop of the site."""
+        return told is not None and told.open and not self.faults and self.cause != "NOT_JUDGED"
+
     def add(self, problem: Problem, now: int, quiet: int) -> bool:
         """Add a job's problem, and open the alert if necessary. Return False if the problem was already known."""
         name, since, place = short_name(problem.job), problem.since // 10**6, fingerprint(problem)

@@ -133,6 +133,8 @@ def _neighbour(group: str, series: str, expected: str, actual: str) -> str:
 def _lateness(item: str, expected: str, actual: str, has_ended: bool, deadline_ns: int) -> str:
     if item == "finishBy":
         return _ended_late(parse_duration(actual.removesuffix(" late")), deadline_ns, expected)
+    if actual == "late":  # The run waits for an action, and only its outcome will say how late it was.
+        return "ended after its deadline"
     limit = parse_duration(expected.removeprefix("<= "))
     took = parse_duration(actual)
     allowed = exact_duration(limit)

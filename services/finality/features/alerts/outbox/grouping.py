@@ -128,7 +128,17 @@ def ends_at(alert: StoredAlert, own: Collection[Miss], quiet: int, started: int 
     settled = max(waits, default=0)
     awaiting = (miss for miss in own if any(link.startswith(absent_link("")) for link in miss.links))
     settled = max([settled, *(miss.joined + _DEPENDANTS_MS for miss in awaiting)])  # Their root may still miss.
-    return max(settled, alert.broke + quiet if is_unproven or (alert.returned and not alert.series) else 0)
+    return max(settled, alert.broke + quiet if is_unproven or _is_flapping(alert, own) else 0)
+
+
+def _is_flapping(alert: StoredAlert, own: Collection[Miss]) -> bool:
+    """Whether a contract's alert has returned with a new failure.
+
+    After a backlog, it can also return with misses that had recovered before its last ending.
+    """
+    runs = [miss for miss in own if miss.cause != "BUDGET"]
+    is_old_news = bool(runs) and all(0 < miss.recovered_at <= alert.ended for miss in runs)
+    return alert.returned and not alert.series and not is_old_news
 
 
 def ending_of(own: Collection[Miss]) -> str:

@@ -34,6 +34,7 @@ from finality.features.series.profile import Profile
 __all__ = ["Outbox"]
 
 _SWEEP_MS = 3_600_000
+_LONGEST_STOP_MS = 90 * 86_400_000
 _MAX_LINKS = 8
 _RETRY_MS = 5_000
 _MANY = 200  # An alert with more misses is brought up to date less often, so that a storm takes linear time.
@@ -62,7 +63,7 @@ class Outbox:
         self.misses, self.changed = MissTable(), set[str]()
         self.refreshed: set[str] = set()
         self.backlogs: dict[str, dict[str, Backlog]] = {}
-        self.kept_ms = max(quiet, GIVEN_UP_MS)
+        self._kept_ms = max(quiet, GIVEN_UP_MS)
         self._quiet, self._receivers, self._bursts = quiet, receivers, Bursts()
         self._silences: Mapping[str, Silence] = {}
         self._closings: Mapping[str, Closing] = {}
@@ -295,6 +296,13 @@ class Outbox:
         ]
         return bool(own) and all(miss.series and miss.why in ("recovered", "repaired") for miss in own)
 
+    def retention_ms(self, alert: StoredAlert) -> int:
+        """Return how long an ended alert is kept. One whose ending is still to be sent outlasts a stop of the site."""
+        configured = {receiver.name for receiver in self._receivers if not receiver.is_disabled}
+        waiting = (name for name, told in alert.told.items() if alert.is_ending_untried(told))
+        is_needed = any(name in configured or is_destination(name) for name in waiting)
+        return max(self._kept_ms, _LONGEST_STOP_MS if is_needed else 0)
+
     def is_silenced(self, alert: StoredAlert, now: int) -> bool:
         """Whether a silence covers this alert on a condition or, for a budget alert, the incident that it
         belongs to.
@@ -454,9 +462,9 @@ class Outbox:
             self.changed.add(ident)
             self._wake(alert.summary)
         if not alert.is_open:
-            due = alert.ended + (GIVEN_UP_MS if now - alert.ended < GIVEN_UP_MS else self.kept_ms)
+            due = alert.ended + (GIVEN_UP_MS if now - alert.ended < GIVEN_UP_MS else self.retention_ms(alert))
         del self._due[ident]
-        if not alert.is_open and now - alert.ended >= self.kept_ms:
+        if not alert.is_open and now - alert.ended >= self.retention_ms(alert):
             for table in (self.alerts, self.backlogs, self._not_before):
                 table.pop(ident, None)
             self.changed.discard(ident)

@@ -23,7 +23,7 @@ from finality.features.alerts.outbox.state_machine import Outbox
 from finality.features.alerts.problem import ENDINGS, Problem
 from finality.features.alerts.rules.close_or_reroute_misses import ManagedMisses
 from finality.features.alerts.rules.log_cursor import LogCursor
-from finality.features.alerts.rules.misses_awaiting_actions import certain_misses
+from finality.features.alerts.rules.misses_awaiting_actions import certain_misses, pending_deadline
 from finality.features.alerts.rules.series_run_queries import (
     SeriesFacts,
     arrival_bound,
@@ -314,12 +314,13 @@ class Problems:
         tenant = parse_job_key(run.job).tenant
         contract = self._contract(run)
         needed = 1 if run.member.has_lost_label else self._rules(run).failure_threshold
-        streak = self._facts.streak(tenant, run, needed) if needed > 1 else 1
+        streak = self._facts.streak(tenant, run, needed, self._will_miss) if needed > 1 else 1
         downstream = self._downstream(tenant, run.group)
         text = _remarks(run, streak, downstream, self._facts.successor(tenant, run))
         miss = miss_of(self._alerting.routed(self.problem(run.miss, row, text)))
         slot = run.slot_ns if run.slot and run.reason == "NEVER_BEGAN" else 0
-        miss.missed = arrival_bound(row, run, slot or missed_limit(run) or miss.missed * 10**6)
+        limit = missed_limit(run) or pending_deadline(run, contract)
+        miss.missed = arrival_bound(row, run, slot or limit or miss.missed * 10**6)
         miss.slot = run.slot_ns // 10**6
         miss.needs_scheduler = needs_scheduler(run)
         miss.started = min(run.began // 10**6, miss.missed) if run.group else 0
@@ -360,6 +361,10 @@ class Problems:
         ):
             miss.upstream = replace(miss.upstream, what=f"is {period.kind} and had not run")
         return miss
+
+    def _will_miss(self, job: str) -> bool:
+        miss = self._alerting.outbox.misses.latest("subject", job)
+        return miss is not None and miss.is_provisional and miss.why != "repaired"
 
     def _profile(self, tenant: str, upstream: Upstream) -> Profile:
         """Return an upstream series' profile.

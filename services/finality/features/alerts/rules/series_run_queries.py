@@ -5,6 +5,7 @@ Partitions are read in any order, so later runs may have been processed before t
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from itertools import takewhile
 
 from finality.core.event import TRIGGER, UNSCHEDULED
@@ -125,16 +126,23 @@ class SeriesFacts:
 
         return bool(series) and Activity.of(latest_start, LATEST).third_day > 0
 
-    def streak(self, tenant: str, subject: Run, needed: int) -> int:
-        """Return the length of the streak of consecutive misses that includes `subject`."""
+    def streak(self, tenant: str, subject: Run, needed: int, will_miss: Callable[[str], bool]) -> int:
+        """Return the length of the streak of consecutive misses that includes `subject`.
+
+        `will_miss` says whether a job's miss is certain although its outcome still waits for an action.
+        """
+
+        def is_miss(run: Run) -> bool:
+            return bool(run.miss) or run.job == subject.job or will_miss(run.job)
+
         query = _peers(tenant, subject, needed + _MORE_RUNS)
         for one in (query, query._replace(until=subject.began)):
             runs = [run for _, run in self._runs(one) if run.contract[0] == subject.contract[0]]
-            judged = [run for run in runs if run.miss or _ends_streak(run, subject)]
+            judged = [run for run in runs if is_miss(run) or _ends_streak(run, subject)]
             for at, run in enumerate(judged):
                 if run.job == subject.job:
                     sides = judged[at + 1 :], judged[:at][::-1]
-                    return 1 + sum(len(list(takewhile(lambda run: run.miss, side))) for side in sides)
+                    return 1 + sum(len(list(takewhile(is_miss, side))) for side in sides)
         return needed  # The index is inconclusive, and an extra notification is better than a lost one.
 
     def _runs(self, query: RunQuery) -> list[tuple[Row, Run]]:
