@@ -257,5 +257,5 @@ class DirectNoteStore(NoteStore):
     @cached_property
     def _state(self) -> _State:  # type: ignore[override]
         for site, error in self._shared.away.items():
-            self._warn(f"site {site} is unreachable and will receive changes later: {error}")
+            self._warn(f"site {site} is unreachable, and receives any changes only if it returns: {error}")
         return _State(self._shared.notes, time.time_ns())
