@@ -75,6 +75,13 @@ STORIES = {
     "101000043.13": "an edit that reads the ending of a late run again, without its start",
     "101000043.14": "two rounds of the services just under a second apart",
     "101000048.19": "a contract that is applied while a run with too many labels is open",
+    "101000051.5": "Misses that have already recovered reopen an alert after a backlog.",
+    "101000057.2": "A missed slot joins an alert before its ticket is filed.",
+    "101000062.20": "A root misses after its dependant's contract was removed.",
+    "101000072.6": "A rerun starts after the run's outcome, and hangs.",
+    "101000078.1": "An edit shortens the grace period after a run has started early.",
+    "101000083.14": "The site stops for eight days between an opening and its ending.",
+    "101000105.10": "Two requests in a row are not approved.",
 }
 STORY_SEEDS = 5
 SAVED = Path(__file__).with_name("saved")

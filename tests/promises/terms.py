@@ -48,6 +48,8 @@ class Terms:
         self.action = self.compensation.get("action", "")
         self.budget = self.compensation.get("budget", 1) if self.compensation else 0
         self.action_wait = self.budget * (seconds(self.compensation.get("expires", "5m")) + 10)
+        if self.action == "approved":  # The run settles again after each request that the executor answers as failed.
+            self.action_wait += self.budget * self.settle
 
     @property
     def place(self):

@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from math import inf
 
 from promises.judge.case import MINUTE, SKEW_S, Violation
+from promises.judge.messages import subject_of
 from promises.judge.results import overdue
 from promises.terms import seconds
 from promises.truth import is_punctual
@@ -56,7 +58,7 @@ def one_opening(case):
         elif one.data.get("why") == "closed":  # If only a dependant was dismissed, its root still needs an alert.
             closed = [cause for cause, first in opened.items() if first.data["alert"] == one.data["alert"]]
             for cause in [cause for cause in closed if cause[0] == one.receiver]:
-                if not any(dismissal.is_certain for dismissal in cause[1].dismissals):
+                if not any(dismissal.is_certain and dismissal.at <= one.at for dismissal in cause[1].dismissals):
                     del opened[cause]
         elif one.type == "opened" and runs and one.data["cause"] not in ("AT_RISK", "APPROVAL", "DRIFT"):
             causes = [_cause_of(case, run, one) for run in runs]
@@ -99,6 +101,7 @@ def endings_are_true(case):
     for alert in case.alerts.on_misses:
         failing = [miss for miss in _affected(case, alert) if case.is_failing(miss, alert.ended)] if alert.why else []
         failing = [miss for miss in failing if miss.run.series.is_recurring]
+        failing = [miss for miss in failing if not _has_only_slot_recovered(case, miss, alert)]
         if alert.why == "aged":
             failing = [miss for miss in failing if alert.ended - miss.at < _AGING_S and _is_recurring(case, miss)]
         elif alert.why == "closed":
@@ -107,6 +110,16 @@ def endings_are_true(case):
         if failing:
             symptom = "false recovery" if alert.why == "recovered" else f"false ending as {alert.why}"
             yield Violation(4, symptom, failing[0].run, alert.ended, alert.receiver)
+
+
+def _has_only_slot_recovered(case, miss, alert):
+    """The alert was about a missed slot that has recovered, while a failure of its late run was still settling."""
+    keys = {key for message in alert.messages for key in message.keys}
+    is_settling = miss.known <= alert.ended < case.after(miss.known, miss.run.terms.settle)
+    is_named = any(attempt.key in keys for attempt in miss.run.started_by("scheduler"))
+    if not is_settling or is_named or not miss.run.started_by("scheduler"):
+        return False
+    return not case.is_failing(replace(miss, failed_again=-inf), alert.ended)
 
 
 def _has_own_alert(case, miss, closed):
@@ -141,11 +154,15 @@ def _heard_at(case, miss, receiver):
     known = miss.known
     if miss.run.started_by("action") and not miss.number:  # It may have been overdue before its reruns ended.
         known = min(known, max(miss.at, case.reported.get(miss.run, inf)))
+    if miss.run.terms.action == "ticket" and not miss.number:  # It need not wait until the executor files the ticket.
+        known = min([known, *(shown.at for shown in case.shown(miss.run) if shown.state == "failed")])
     for alert in case.alerts.on_misses:
         is_open = alert.ended > known and miss in alert.members
         for message in alert.messages if alert.receiver == receiver else ():
             named = case.named(message)
             is_named = set(named) & set(incident) and (not miss.number or message.at >= miss.at - SKEW_S)
+            if miss.reason == "upstream" and subject_of(case, message) is upstream and message.at >= miss.at:
+                is_named = True  # The incident is about an upstream run that had not finished, and that need not miss.
             is_ongoing = any(one.shares_member(other) and one.due <= miss.at for one in named for other in incident)
             is_counted = message.data["count"] > len(named) and message.at > miss.known
             is_ongoing = is_ongoing or (is_counted and any(one.member == miss.run.member for one in named))

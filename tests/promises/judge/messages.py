@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from fnmatch import fnmatchcase
 
 from promises.judge.case import MINUTE, SKEW_S, Violation
 from promises.receivers import MISSES
@@ -69,7 +70,9 @@ def _runs_of_series(case, alert):
     runs = [run for message in alert.messages for run in case.named(message)]
     for message in alert.messages:
         names = [*message.data.get("affected", ()), message.data.get("root", {}).get("series")]
-        runs += [run for name in names for run in case.runs_at.get((message.data["tenant"], name), ())]
+        for (tenant, series), own in case.runs_at.items():  # A notice can name a contract's pattern.
+            if tenant == message.data["tenant"] and any(name and fnmatchcase(series, name) for name in names):
+                runs += own
     return runs
 
 
@@ -90,7 +93,7 @@ def errors_are_right(case):
                 texts += [(job, message.data["summary"]) for job in _quoted(message)[:1]]
             texts = [(job, text) for job, text in texts if job["job"]]
             runs = [(case.run_of(job["job"], message.time_of(job)), job["job"], text) for job, text in texts]
-            faults = [(run, _error_fault(run, key, text, message.at)) for run, key, text in runs if run is not None]
+            faults = [(run, _error_fault(case, run, key, text, message.at)) for run, key, text in runs if run]
             for run, symptom in dict.fromkeys(fault for fault in faults if fault[1]):
                 yield Violation(4, symptom, run, message.at, message.data["summary"])
 
@@ -180,7 +183,7 @@ def _quoted(message):
     return jobs
 
 
-def _error_fault(run, key, text, at):
+def _error_fault(case, run, key, text, at):
     ended = [attempt for attempt in run.attempts if attempt.error and attempt.end <= at]
     found = set(ERROR_ID.findall(text))
     if not found <= {ident for attempt in ended for ident in ERROR_ID.findall(attempt.error)}:
@@ -190,7 +193,7 @@ def _error_fault(run, key, text, at):
         return ""
     started = [attempt for attempt in run.attempts if attempt.start <= at and not _is_make_up(run, attempt, key)]
     last = started[-1] if started else None
-    is_known = last in ended and last.arrival("end") + run.terms.settle + _EFFECT_S < at
+    is_known = last in ended and case.after(last.arrival("end"), run.terms.settle + _EFFECT_S) < at
     is_only_attempt = len(started) == 1 and last.key == key  # A missed slot is a miss before its rerun fails.
     is_only_cause = last in ended and last.intent is not None and last.end < last.intent.limit and is_only_attempt
     has_error = any(attempt.error in text for attempt in ended)
