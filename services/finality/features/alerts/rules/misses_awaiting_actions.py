@@ -35,9 +35,10 @@ class _ProvisionalRow(Row):
 def pending_deadline(run: Run, contract: Contract | None) -> int:
     """Return the deadline that one of these runs has missed, in ns, or 0. Only its outcome will state that time."""
     is_late = run.action and run.outcome == "EXPIRED" and run.end and (run.attempts or 1) == 1
-    if not is_late or not run.created or contract is None or not contract.deadline:
+    began = run.created_ns or run.start_ns
+    if not is_late or not began or contract is None or not contract.deadline:
         return 0
-    return min(max(run.created_ns, run.slot_ns) + contract.deadline, int(run.end))
+    return min(max(began, run.slot_ns) + contract.deadline, int(run.end))
 
 
 def certain_misses(

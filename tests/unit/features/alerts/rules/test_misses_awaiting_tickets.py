@@ -37,7 +37,7 @@ def test_a_late_run_misses_at_its_deadline_and_not_when_its_report_arrives(watch
     site.wait(5 * MINUTE)
     site.run("load")
     site.wait(MINUTE)
-    times = {"start": str(start), "created": str(start), "end": str(start + 3 * MINUTE)}
+    times = {"start": str(start), "end": str(start + 3 * MINUTE)}
     site.event({"job": "default/canonical/prod/run/late", "name": "load", "phase": "SUCCEEDED", **times})
     site.wait(MINUTE)
     site.wait(MINUTE)
