@@ -14,10 +14,10 @@ from typing import Literal
 from msgspec.structs import replace
 
 from finality.features.alerts.alert_state import StoredAlert, alert_id, ident_of, short_name
-from finality.features.alerts.checkpoints import Mark
 from finality.features.alerts.outbox import grouping
 from finality.features.alerts.outbox.alert_content import describe_alert
 from finality.features.alerts.outbox.burst_summaries import Bursts, drop_ended_members
+from finality.features.alerts.outbox.later_entries import MAX_LINKS, has_failed_again, merge_entry
 from finality.features.alerts.outbox.merge_budget_alerts import merge_budget, stands_for_others
 from finality.features.alerts.outbox.miss_records import MAX_MISSES, Closing, Miss, Receipt
 from finality.features.alerts.outbox.miss_table import MissTable
@@ -35,7 +35,6 @@ __all__ = ["Outbox"]
 
 _SWEEP_MS = 3_600_000
 _LONGEST_STOP_MS = 90 * 86_400_000
-_MAX_LINKS = 8
 _RETRY_MS = 5_000
 _MANY = 200  # An alert with more misses is brought up to date less often, so that a storm takes linear time.
 _CONTRACT_CONDITIONS = ("BUDGET", "PROBE", "AT_RISK")  # They are checked only while the contract is applied.
@@ -82,7 +81,7 @@ class Outbox:
     def add(self, miss: Miss, now: int, is_repeat: bool = False) -> None:
         """Record a miss, or a later entry about one. `is_repeat` says that the entry only adds evidence."""
         known = self.misses.latest("subject", miss.subject)
-        if known is not None and not _has_failed_again(known, miss):
+        if known is not None and not has_failed_again(known, miss):
             self._revise(known, miss, now)
             return
         earlier, name = self.alerts.get(grouping.own_alert(miss)), short_name(miss.run.job)
@@ -157,7 +156,7 @@ class Outbox:
         """Link another job to this job's miss, so that a miss of the other joins the same incident."""
         if (miss := self.misses.latest("subject", job)) is not None and other not in miss.links:
             with self.misses.editing(miss):
-                miss.links = (other, *miss.links[-_MAX_LINKS:])
+                miss.links = (other, *miss.links[-MAX_LINKS:])
 
     def repaired(self, job: str, entry: int, now: int, attempts: int | None = None, recovered_at: int = 0) -> None:
         """End a job's miss, because the job itself is no longer a miss."""
@@ -386,25 +385,8 @@ class Outbox:
     def _revise(self, known: Miss, miss: Miss, now: int) -> None:
         """Update a miss from a later entry. A run stays one miss in one alert, whatever its later entries contain."""
         if miss.entry > known.entry:
-            is_first_result = known.is_provisional or (known.is_open and not miss.is_open and not known.replaced)
-            # After a failover, the old site's record can arrive when the recovery has already been read.
-            is_new_epoch = Mark(miss.entry).epoch > Mark(known.entry).epoch
-            was_settling = known.is_settling or is_first_result or (is_new_epoch and miss.missed >= known.missed)
             with self.misses.editing(known):
-                known.run = miss.run
-                known.entry = miss.entry
-                known.missed = miss.missed if is_first_result else max(known.missed, miss.missed)
-                known.is_provisional = miss.is_provisional
-                known.links = tuple(dict.fromkeys((*miss.links, *known.links)))[:_MAX_LINKS]
-                if known.upstream is None:
-                    known.upstream = miss.upstream
-                    known.upstream_profile = miss.upstream_profile
-                known.profile = miss.profile
-                known.rerun = miss.rerun
-                known.is_settling = False
-                known.is_open = miss.is_open
-                if miss.cause != known.cause:
-                    known.earlier_cause, known.cause = known.cause, miss.cause
+                was_settling = merge_entry(known, miss)
             if was_settling and miss.why and not known.why:
                 self.end([known], miss.why, now, miss.recovered_at)
             self._touch(known)
@@ -555,21 +537,3 @@ class Outbox:
 
 def _is_unadopted(alert: StoredAlert) -> bool:
     return alert.is_open and alert.cause in ENDINGS and not alert.has_misses and not alert.is_summary
-
-
-def _has_failed_again(known: Miss, miss: Miss) -> bool:
-    """Whether an entry is a new failure of a job whose miss has ended.
-
-    After a failover, old entries reappear in a new epoch and must not count.
-    """
-    if not known.why or miss.cause not in ENDINGS or 0 < miss.entry <= known.entry:
-        return False
-    if not miss.entry:
-        return miss.missed > known.missed
-    if known.why != "repaired" and miss.rerun != known.rerun:  # A failed rerun leaves the same miss unrepaired.
-        return False
-    if known.why == "recovered":  # Only a further attempt can fail after the success that recovered the run.
-        is_later = (miss.run.attempts or 1) > 1 and miss.missed > known.missed
-        return is_later and not miss.why and not miss.rerun
-    is_retry = (miss.run.attempts or 1) > max(known.attempts, known.run.attempts or 1)
-    return is_retry or (known.why == "repaired" and Mark(miss.entry).epoch == Mark(known.entry).epoch)
