@@ -59,12 +59,14 @@ def _with_watches(site: OpenSite, launch: Launch, ports: ReconcilerInterfaces) -
     if site.genesis.parameters.log_time == "events":
         return ports
     # A reload can add or remove a collector without rebuilding the voter.
-    ports = ports._replace(collectors=CollectorWatch(site, lambda: launch.shared.context, SystemClock()).behind)
+    collectors = CollectorWatch(site, lambda: launch.shared.context, SystemClock())
+    ports = ports._replace(collectors=collectors.behind, on_close=(*ports.on_close, collectors.close))
     if not site.context.topics.allow:
         return ports
     from finality.features.topics.lag import LagInExistingTopics
 
-    return ports._replace(tenant_lag=LagInExistingTopics(site))
+    lag = LagInExistingTopics(site)
+    return ports._replace(tenant_lag=lag, on_close=(*ports.on_close, lag.close))
 
 
 def learner(launch: Launch) -> Loop:

@@ -376,6 +376,9 @@ class OtherSites(Protocol):
         Never blocks.
         """
 
+    def close(self) -> None:
+        """Release the connections. A second call does nothing."""
+
 
 class NoOtherSites:
     """An `OtherSites` implementation for a deployment in which no other site can become active."""
@@ -383,6 +386,9 @@ class NoOtherSites:
     def newest(self) -> ActiveSite | None:
         """Return None."""
         return None
+
+    def close(self) -> None:
+        """Do nothing, because there is no connection."""
 
 
 class StepHook(Protocol):

@@ -102,6 +102,11 @@ class BeatReader:
                     if message.key() == self._key:
                         yield message.timestamp()[1] * 10**6
 
+    def close(self) -> None:
+        """Release the connection."""
+        if self._consumer is not None:
+            self._consumer.close()
+
 
 class IntakeWatch:
     """Detects periods in which the API could not accept reports, from the gaps between its heartbeats.
@@ -116,6 +121,15 @@ class IntakeWatch:
         self._since: int | None = None
         self._beat = self._looked_at = self._asked_at = self._fresh_at = 0
         self._has_failed = self._lacks_topic = False
+        self._closed = threading.Event()
+        self._release: Callable[[], None] = lambda: None
+
+    @classmethod
+    def reading(cls, reader: BeatReader, clock: Clock) -> IntakeWatch:
+        """Create a watch whose thread uses `reader`, and closes it at its end."""
+        watch = cls(reader.read, clock)
+        watch._release = reader.close
+        return watch
 
     def gaps(self, log_time: int, down_since: int) -> IntakeGaps | None:
         """Return the known gaps in the API's heartbeat, or None briefly while that information is out of date.
@@ -141,10 +155,15 @@ class IntakeWatch:
         is_down = (looked_at if is_fresh else now) - last > _SILENCE and log_time < last + _REMOVED
         return IntakeGaps(tuple(self._past), last if is_down else 0)
 
+    def close(self) -> None:
+        """End the thread, which then releases its connections. Does not wait."""
+        self._closed.set()
+
     def _run(self) -> None:
-        while True:
+        while not self._closed.is_set():
             self._look()
-            time.sleep(_ABSENT_S if self._lacks_topic else BEAT_S)
+            self._closed.wait(_ABSENT_S if self._lacks_topic else BEAT_S)
+        self._release()
 
     def _look(self) -> None:
         began = self._clock.wall_ns()

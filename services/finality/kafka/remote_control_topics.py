@@ -7,6 +7,7 @@ says. An unreachable site is ignored: no call here blocks, and no error stops a 
 from __future__ import annotations
 
 from collections.abc import Mapping
+from contextlib import suppress
 from typing import NamedTuple
 
 from confluent_kafka import Consumer, KafkaException, TopicPartition
@@ -52,9 +53,10 @@ class KafkaOtherSites:
         return [row.log for row in self._followed]
 
     def close(self) -> None:
-        """Release the connections."""
+        """Release the connections. Never raises."""
         for row in self._followed:
-            row.consumer.close()
+            with suppress(KafkaException, RuntimeError):
+                row.consumer.close()
 
     def _open(self, settings: KafkaSettings) -> Consumer:
         own = {**CONSUMER, "auto.offset.reset": "earliest", "queued.min.messages": 100, "fetch.wait.max.ms": 5_000}

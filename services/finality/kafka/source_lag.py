@@ -42,6 +42,7 @@ from finality.kafka.client.errors import translate
 from finality.kafka.client.reader import CONSUMER
 from finality.kafka.client.shared_admin import shared_admin
 from finality.kafka.client.watch import Edge, ask_offsets, offsets_at_once
+from finality.kafka.demand import Demand
 
 __all__ = ["NOT_KNOWN_YET", "KafkaLagWatch", "Unread"]
 
@@ -121,7 +122,7 @@ class KafkaLagWatch:
         self._answer: tuple[int, dict[str, str]] | None = None  # the time of the last query, and the result for `late`
         self._stalled: frozenset[str] = frozenset()
         self._trouble = "no broker has responded"
-        self._wanted = threading.Event()
+        self._demand = Demand()
         self._thread: threading.Thread | None = None
 
     def held(self) -> str:
@@ -143,7 +144,7 @@ class KafkaLagWatch:
         if self._thread is None:
             self._thread = threading.Thread(target=self._run, name="lag-watch", daemon=True)
             self._thread.start()
-        self._wanted.set()
+        self._demand.want()
         now = self._clock.monotonic_ns()
         if now - self._called_at > self._bound_ms * 1_000_000:  # A new leader must not use an earlier result.
             self._since, self._answer = now, None
@@ -157,6 +158,10 @@ class KafkaLagWatch:
         """The topics in which ingest makes no progress. Calls of `late` or `held` keep this up to date."""
         return self._stalled
 
+    def close(self) -> None:
+        """End the thread, which then releases its connections. Does not wait."""
+        self._demand.close()
+
     # -- on the thread --------------------------------------------------------------------------
 
     def _is_source(self, topic: str) -> bool:
@@ -164,10 +169,7 @@ class KafkaLagWatch:
 
     def _run(self) -> None:
         round_ = _Round(self._settings, self._group, self._is_source, self._clock, self._bound_ms // 2)
-        pause = threading.Event()
-        while True:
-            self._wanted.wait()
-            self._wanted.clear()
+        for _ in self._demand.rounds(self._every_s):
             asked_at, stalled = self._clock.monotonic_ns(), self._stalled if self._silence_holds else frozenset()
             try:
                 unread = round_.unread()
@@ -182,7 +184,7 @@ class KafkaLagWatch:
             except Exception as error:  # The thread must not die silently. The result goes stale, which is reported.
                 self._trouble = f"unexpected {type(error).__name__}: {error}"
             self._stalled = stalled
-            pause.wait(self._every_s)
+        round_.close()
 
 
 class _Round:
@@ -227,6 +229,12 @@ class _Round:
         except KafkaException as error:
             raise translate(error, self._where) from None
         return [row._replace(is_open=hidden.get(row[:2]) == row.offset) for row in self._aged(found)]
+
+    def close(self) -> None:
+        """Release the connections."""
+        self._consumer.close()
+        if self._peeking is not None:
+            self._peeking.close()
 
     def _late(self, places: list[_Place]) -> dict[_Place, int]:
         """Return the partitions that have unread records, each with ingest's offset.

@@ -117,7 +117,9 @@ def _ports_of(
     readers[0].gather_s = _GATHER_S
     tell_troubles("kafka_away", site.name, *readers, site=site.name)
     lag = lag_watch_of(site, clock, others)
-    return ReconcilerInterfaces(
+    intake = IntakeWatch.reading(BeatReader(site.kafka, names.processes), clock)
+    validator = IntakeWatch.reading(BeatReader(site.kafka, names.processes, EVIDENCE_BEAT), clock)
+    ports = ReconcilerInterfaces(
         input=readers[0],
         log=readers[1],
         control=KafkaReader(site.kafka, names.control, {0: 0}, clock, dense=True),
@@ -131,11 +133,14 @@ def _ports_of(
         open_state=None if site.is_mirrored else lambda partition, tell: state_sink_of(site, partition, tell),
         alerts=KafkaAlerts(site.kafka, names, replica, SERVICE_LOG),
         others=others,
-        intake=IntakeWatch(BeatReader(site.kafka, names.processes).read, clock).gaps,
-        validator=IntakeWatch(BeatReader(site.kafka, names.processes, EVIDENCE_BEAT).read, clock).gaps,
+        intake=intake.gaps,
+        validator=validator.gaps,
         retention=retention_watch_of(site),
         reference_clock=RedisClock(site.redis.all, replace(redis_options(site.context, site.name), timeout_s=0.25)),
+        on_close=(lag.close,) if isinstance(lag, LagEverywhere) else (),
     )
+    opened = (*readers, ports.control, ports.input_appender, ports.log_appender, ledger, others, intake, validator)
+    return ports._replace(on_close=(*ports.on_close, *(one.close for one in opened)))
 
 
 def _recovered(site: OpenSite, partitions: list[int]) -> dict[int, LoadedReplica]:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import threading
-import time
 from collections.abc import Callable, Mapping
 from typing import NamedTuple
 
@@ -12,6 +11,7 @@ from finality.core.errors import FinalityError
 from finality.core.interfaces import Clock
 from finality.core.log.ticks import COLLECTOR
 from finality.core.notes import Notes
+from finality.kafka.demand import Demand
 from finality.kafka.notes_tail import NotesTail
 from finality.options import SourceOptions
 from finality.runtime.service_log import SERVICE_LOG
@@ -101,7 +101,7 @@ class CollectorWatch:
         self._site, self._context, self._clock = site, context, clock
         self._holds = CollectorHolds()
         self._answer: tuple[int, list[str]] | None = None
-        self._wanted = threading.Event()
+        self._demand = Demand()
         self._thread: threading.Thread | None = None
 
     def behind(self) -> list[str]:
@@ -114,16 +114,19 @@ class CollectorWatch:
         if self._thread is None or not self._thread.is_alive():
             self._thread = threading.Thread(target=self._run, name="collector-watch", daemon=True)
             self._thread.start()
-        self._wanted.set()
+        self._demand.want()
         answer = self._answer
         if answer is None or self._clock.monotonic_ns() - answer[0] > _FRESH_NS:
             return [row.scope for row in collectors.values()]
         return answer[1]
 
+    def close(self) -> None:
+        """End the thread, which then releases its connections. Does not wait."""
+        self._demand.close()
+
     def _run(self) -> None:
         site, tail = self._site, None
-        while self._wanted.wait():
-            self._wanted.clear()
+        for _ in self._demand.rounds(_LOOK_S):
             try:
                 tail = tail or NotesTail({site.name: site.kafka}, site.names, POSITIONS.kind)
                 tail.catch_up()
@@ -132,4 +135,5 @@ class CollectorWatch:
             except FinalityError as error:
                 text = f"deadlines wait for the jobs of all collectors, because their positions cannot be read: {error}"
                 SERVICE_LOG.begins("positions_unread", text, calm_s=30.0)
-            time.sleep(_LOOK_S)
+        if tail is not None:
+            tail.close()

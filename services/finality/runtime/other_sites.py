@@ -79,6 +79,12 @@ class LagEverywhere:
         """Whether ingest has stopped reading one of this site's source topics."""
         return isinstance(self._own, KafkaLagWatch) and bool(self._own.stalled())
 
+    def close(self) -> None:
+        """End the threads of the watches."""
+        for watch in (self._own, *self._rest):
+            if isinstance(watch, KafkaLagWatch):
+                watch.close()
+
 
 def retention_watch_of(site: OpenSite) -> RetentionWatch:
     """Build the check that warns when retention is about to overtake a reader of the active site or a copier."""

@@ -191,10 +191,11 @@ class Projector:
         )
 
     def close(self) -> None:
-        """Close the sinks. The next projector writes whatever was not committed."""
+        """Close the sinks and the reader. The next projector writes whatever was not committed."""
         for targets in self._targets.values():
             for target in targets.values():
                 target.link.close()
+        self._log.close()
 
     def _has_room(self) -> bool:
         window = self._options.window

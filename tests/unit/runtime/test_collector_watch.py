@@ -84,7 +84,7 @@ def test_a_collector_whose_process_is_down_raises_the_alert_after_max_lag():
 
 def test_a_voter_holds_the_configured_collectors_until_it_has_read_their_positions(monkeypatch):
     monkeypatch.setattr(collector_lag, "threading", Mock())
-    site, launch, ports = Mock(), Mock(), Mock()
+    site, launch, ports = Mock(), Mock(), Mock(on_close=())
     site.context.topics.allow, launch.shared.context = (), CONTEXT
     _with_watches(site, launch, ports)
     behind = ports._replace.call_args.kwargs["collectors"]
@@ -98,11 +98,12 @@ def test_the_watch_reads_the_positions_and_distrusts_an_answer_that_it_cannot_re
     leader, clock = Leader(), Mock(wall_ns=lambda: ms(1) * 10**6, monotonic_ns=lambda: 0)
     leader.save(0)
     tail = Mock(notes=leader.notes, catch_up=Mock(side_effect=[None, Retry("no broker responds")]))
-    for name, stand_in in {"threading": Mock(), "time": Mock(), "NotesTail": Mock(return_value=tail)}.items():
+    for name, stand_in in {"threading": Mock(), "Demand": Mock(), "NotesTail": Mock(return_value=tail)}.items():
         monkeypatch.setattr(collector_lag, name, stand_in)
     watch = CollectorWatch(Mock(), lambda: CONTEXT, clock)
-    watch._wanted.wait.side_effect = [True, True, False]
+    watch._demand.rounds.return_value = range(2)
     watch._run()
+    tail.close.assert_called_once()
     assert watch.behind() == []
     clock.monotonic_ns = lambda: 16 * 10**9
     assert watch.behind() == [SCOPE]

@@ -68,6 +68,8 @@ THREADS = {
     "kafka/retention/reader_warnings.py": "its questions block, and the reconciler's loop must not",
     "kafka/client/transaction.py": "commits of the transaction sink block, with the GIL released",
     "kafka/load_state.py": "two large saved states are restored at a time",
+    "kafka/demand.py": "events only: a loop paces and ends the threads of its watches",
+    "tests/sites/test_closed_components.py": "it lists the threads that a closed component has left",
     "kafka/source_lag.py": "asking for the names of all topics blocks, and a leader must not wait",
     "kafka/client/watch.py": "the type of the admin client's answers; nothing is started",
     "runtime/service_log.py": "a lock only: Kafka's client speaks from threads of its own",

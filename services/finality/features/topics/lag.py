@@ -6,8 +6,7 @@ Without this check, a deadline could expire while the job's final event is still
 from __future__ import annotations
 
 import threading
-import time
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 
 from finality.clock import SystemClock
 from finality.core.errors import FinalityError
@@ -16,6 +15,7 @@ from finality.features.topics.catalog_follower import FollowedCatalog
 from finality.features.topics.clusters import clusters_of, is_read
 from finality.features.topics.resume import group_of
 from finality.features.topics.source_versions import Catalog
+from finality.kafka.demand import Demand
 from finality.kafka.send_command import read_control
 from finality.kafka.source_lag import NOT_KNOWN_YET, KafkaLagWatch
 from finality.runtime.service_log import SERVICE_LOG
@@ -52,7 +52,7 @@ class LagInExistingTopics:
         self._made: dict[tuple[str, str], KafkaLagWatch] = {}
         self._watches: dict[str, KafkaLagWatch] | None = None
         self._trouble = "the Sources are not known yet"
-        self._wanted = threading.Event()
+        self._demand = Demand()
         self._thread: threading.Thread | None = None
 
     def held(self) -> str:
@@ -74,24 +74,33 @@ class LagInExistingTopics:
                 SERVICE_LOG.begins("source_behind", text, scope, calm_s=10.0)
         return list(found)
 
+    def close(self) -> None:
+        """End the thread, which then releases its connections. Does not wait."""
+        self._demand.close()
+
     def _current(self) -> dict[str, KafkaLagWatch] | None:
         if self._thread is None:
             self._thread = threading.Thread(target=self._run, name="topics-lag", daemon=True)
             self._thread.start()
-        self._wanted.set()
+        self._demand.want()
         return self._watches
 
     def _run(self) -> None:
         followed = FollowedCatalog(self._site.context, [self._site.name])
-        while self._wanted.wait():
-            self._wanted.clear()
+        for _ in self._demand.rounds(_LOOK_S):
             try:
                 self._catalog = followed.refresh()
                 self._watches = self._needed()
+                self._close_unused(self._watches.values())
             except FinalityError as error:  # The last known Sources stay watched.
                 self._trouble = f"the Sources cannot be read: {error}"
                 SERVICE_LOG.begins("sources_unread", self._trouble, calm_s=30.0)
-            time.sleep(_LOOK_S)
+        self._close_unused(())
+        followed.close()
+
+    def _close_unused(self, used: Collection[KafkaLagWatch]) -> None:
+        for key in [key for key, watch in self._made.items() if watch not in used]:
+            self._made.pop(key).close()
 
     def _needed(self) -> dict[str, KafkaLagWatch]:
         site, current = self._site, self._catalog.current()

@@ -130,7 +130,7 @@ class _Cluster:
         site, switch = self._site, FoldSwitch(self._site)
         resume = Resume(site, read_control(site.kafka, site.names))
         roles = roles_of(site, stands_by=False)
-        opened.callback(roles.control.close)
+        opened.callback(roles.close)
         group = ExistingTopicReader(
             self._settings,
             resume.group,

@@ -163,9 +163,12 @@ class _LeaderQueue:
             try:
                 return consumer.offsets_for_times(rows, timeout=timeout_s)
             except KafkaException as error:
-                if error.args[0].code() == KafkaError._TIMED_OUT:
-                    _refresh(consumer, {row.topic for row in rows})
-                raise
+                problem = error.args[0]
+            # This must stay outside the handler. If a call of confluent-kafka fails while an exception is being
+            # handled, that exception is never freed, and neither is any frame that it is later raised through.
+            if problem.code() == KafkaError._TIMED_OUT:
+                _refresh(consumer, {row.topic for row in rows})
+        raise KafkaException(problem)
 
 
 def _refresh(consumer: Consumer, topics: Iterable[str]) -> None:

@@ -37,6 +37,9 @@ class ModelOtherSites:
                 self._read += 1
         return self._log.leads
 
+    def close(self) -> None:
+        """Do nothing, because there is no connection."""
+
 
 def open_reader(
     process: Process, cluster: ModelCluster, topic: str, starts: dict[int, int] | None = None, far: bool = False

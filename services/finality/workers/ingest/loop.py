@@ -92,6 +92,11 @@ class Roles(NamedTuple):
     stands_by: bool = False
     reads_packs: Callable[[], bool] = lambda: False
 
+    def close(self) -> None:
+        """Close the readers of the control topics. A second call does nothing."""
+        self.control.close()
+        self.others.close()
+
 
 class Ingest:
     """The ingest service.
@@ -204,6 +209,8 @@ class Ingest:
         """Leave the consumer group. The next session resends the unacknowledged records."""
         self._reader.close()
         self._appender.close()
+        if self._roles is not None:
+            self._roles.close()
 
     def _may_write(self) -> bool:
         """Whether the control topic has been read to its end, and this site and generation are active."""

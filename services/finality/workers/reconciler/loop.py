@@ -14,6 +14,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
+from contextlib import ExitStack
 from typing import NamedTuple
 
 from finality.core.alerts import Alert
@@ -108,6 +109,7 @@ class ReconcilerInterfaces(NamedTuple):
     validator: Callable[[int, int], IntakeGaps | None] | None = None  # the same for the intake of evidence
     is_stalled: Callable[[], bool] = bool  # see `LagEverywhere.is_stalled`
     collectors: Callable[[], Sequence[str]] = tuple  # see `CollectorWatch.behind`
+    on_close: tuple[Callable[[], None], ...] = ()  # These release the connections and end the threads of the above.
 
 
 class Reconciler:
@@ -204,15 +206,18 @@ class Reconciler:
 
     def close(self) -> None:
         """Release the leases so that peers need not wait for their expiry, and resolve this process's
-        transient alerts.
+        transient alerts. Then close the dependencies.
         """
-        for place in self._places.values():
-            if place.flusher is not None:
-                place.flusher.close()
-        writes: list[Write] = [LeaseWrite(partition, "release") for partition in self._led()]
-        if writes:
-            self._ports.ledger.exchange(writes, {})
-        self._ports.alerts.close()
+        with ExitStack() as afterwards:
+            for close in self._ports.on_close:
+                afterwards.callback(close)
+            for place in self._places.values():
+                if place.flusher is not None:
+                    place.flusher.close()
+            writes: list[Write] = [LeaseWrite(partition, "release") for partition in self._led()]
+            if writes:
+                self._ports.ledger.exchange(writes, {})
+            self._ports.alerts.close()
 
     def _led(self) -> Sequence[int]:
         return [partition for partition, place in self._places.items() if place.claim.holds(place.view)]
