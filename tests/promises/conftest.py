@@ -82,6 +82,7 @@ STORIES = {
     "101000078.1": "An edit shortens the grace period after a run has started early.",
     "101000083.14": "The site stops for eight days between an opening and its ending.",
     "101000105.10": "Two requests in a row are not approved.",
+    "101000110.18": "A recovered root takes one of the five places in a message.",
 }
 STORY_SEEDS = 5
 SAVED = Path(__file__).with_name("saved")

@@ -164,12 +164,20 @@ def _heard_at(case, miss, receiver):
             if miss.reason == "upstream" and subject_of(case, message) is upstream and message.at >= miss.at:
                 is_named = True  # The incident is about an upstream run that had not finished, and that need not miss.
             is_ongoing = any(one.shares_member(other) and one.due <= miss.at for one in named for other in incident)
-            is_counted = message.data["count"] > len(named) and message.at > miss.known
+            is_counted = message.at > miss.known and _counts_unnamed_runs(case, message)
             is_ongoing = is_ongoing or (is_counted and any(one.member == miss.run.member for one in named))
             is_burst = alert.is_summary and message.at < case.due(miss, 2 * MINUTE, receiver)
             if is_named or (is_open and (is_ongoing or is_burst)):
                 times.append(message.at)
     return min(times, default=inf)
+
+
+def _counts_unnamed_runs(case, message):
+    """A message also names the roots of its runs, but does not count those that have recovered."""
+    named = case.named(message)
+    roots = {case.root(run) for run in named if case.root(run) is not run}.intersection(named)
+    recovered = [root for root in roots if not any(case.is_failing(miss, message.at) for miss in case.misses_of[root])]
+    return message.data["count"] > len(named) - len(recovered)
 
 
 def _is_lost(case, opening, run, at):
