@@ -31,6 +31,8 @@ def lists_exactly(site, count):
         page, summary = site.get("jobs?limit=1000"), site.get("summary")
         return page and summary and (sorted(row["key"] for row in page["jobs"]), summary["outcomes"])
 
+    # A new API rejects anonymous callers until it has read the notes of the other site, which may hold tokens.
+    until(lambda: request(f"{site.url}/api/v1/summary")[0] != 401, "anonymous access")
     wanted = (sorted(map(key, range(count))), {"VIOLATED": count})
     until(lambda: found() == wanted, lambda: f"{count} jobs: {found()}, {site.process}")
 
@@ -130,6 +132,7 @@ def test_the_index_of_a_replaced_site_loses_the_entries_that_the_failover_lost(c
     primary.process.stop()
 
     dr = serve(config, "--only", "standby,reconciler,ingest,projector,api,indexer", site="dr")
+    dr.logs("running", replica="r1")  # The command gives a voter only five seconds to show that it runs.
     operate("finality site takeover --forced --accept-fork")
     lists_exactly(dr, 4)
     dr.process.stop()
