@@ -76,7 +76,7 @@ def decide(
         results[item] = after_finding(run, after, zone, history, known, gaps_for(item), was_open)
     for item, after in terms.shared.items():
         if permitted is not None and item in permitted:
-            results[item] = shared_finding(run, after, zone, history, known, gaps_for(item), before.get(item))
+            results[item] = shared_finding(run, after, zone, history, known, gaps_for(item), before.get(item), was_open)
         else:  # Revoking a share does not change an earlier finding.
             results[item] = NOT_EVALUATED if permitted is None else before.get(item, NOT_SHARED)
     for item, follow in terms.followed_by.items():
