@@ -12,6 +12,7 @@ from random import Random
 
 import fastavro
 
+from finality.features.schedules.timetable import Owner
 from promises.model import iso
 from promises.plan import GOOD, MARKS_IMPORTS, UNREADABLE
 
@@ -53,11 +54,20 @@ def start(day, run, attempt):
         day.finality.spawn(_report(day, run, attempt, report))
 
 
+def _series_of(day, key):
+    """An action can come before the observer has seen its job. A missed slot's key ends with a hash of its series."""
+    for run in day.company.runs:
+        owners = (Owner(run.series.name), Owner(run.series.name, (("host", run.host),)))
+        if any(key.endswith(f"~{owner.suffix}") for owner in owners):
+            return run.series.name
+    return day.seen.series.get(key)
+
+
 def act(day, action, variables):
     """The executor has run the command of an action with these environment variables."""
     now = day.finality.now()
     key = variables["FINALITY_JOB"]
-    run = day.company.run_of(key, variables.get("FINALITY_RERUN_OF", day.seen.series.get(key)))
+    run = day.company.run_of(key, variables.get("FINALITY_RERUN_OF") or _series_of(day, key))
     if run is None:
         day.seen.stray_actions.append((now, key))
         return

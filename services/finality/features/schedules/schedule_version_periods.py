@@ -158,6 +158,12 @@ class Periods:
         index = max((index for index, period in enumerate(self.all) if period.since <= run.seen), default=0)
         while index > 0 and _is_from_before(run, self.all[index], self.all[index - 1]):
             index -= 1
+        for earlier in reversed(range(index)):  # Several edits can fall into the grace period of one slot.
+            following = self.all[earlier + 1]
+            if self.all[earlier].until != following.since or _has_slot_for(run, following):
+                break
+            if _awaits(run, self.all[earlier], self.all[index].since):
+                return self.all[earlier]
         return self.all[index]
 
 
@@ -200,9 +206,17 @@ def _is_from_before(run: Run, period: Period, previous: Period) -> bool:
         return False
     if period.since - _DAY < (run.slot or run.at) <= period.since:
         return True
-    slot = previous.timetable.own_slot(run)
-    is_waiting = previous.has_slot(slot) and previous.timetable.closes_at(slot) >= period.since
-    return is_waiting and not period.since < period.timetable.own_slot(run) <= run.at
+    return _awaits(run, previous, period.since) and not _has_slot_for(run, period)
+
+
+def _awaits(run: Run, period: Period, edit: int) -> bool:
+    """Whether the run is on time for a slot of the period that was still open at the time of an edit."""
+    slot = period.timetable.own_slot(run)
+    return period.has_slot(slot) and period.timetable.closes_at(slot) >= edit
+
+
+def _has_slot_for(run: Run, period: Period) -> bool:
+    return period.since < period.timetable.own_slot(run) <= run.at
 
 
 def _following(contract: Contract, since: int, previous: Period | None) -> Timetable:
