@@ -86,6 +86,7 @@ STORIES = {
     "101000115.7": "a shared upstream run reports again after a gap",
     "101000121.13": "two edits fall into the grace period of one slot",
     "101000122.1": "a ticket for a missed slot is filed before the observer sees the slot",
+    "101000133.15": "a missed slot that recovers before its late run has reported",
 }
 STORY_SEEDS = 5
 SAVED = Path(__file__).with_name("saved")

@@ -113,13 +113,14 @@ def endings_are_true(case):
 
 
 def _has_only_slot_recovered(case, miss, alert):
-    """The alert was about a missed slot that has recovered, while a failure of its late run was still settling."""
+    """The alert was about a missed slot that has recovered, before a failure of its late run could be judged."""
     keys = {key for message in alert.messages for key in message.keys}
-    is_settling = miss.known <= alert.ended < case.after(miss.known, miss.run.terms.settle)
+    is_undecided = alert.ended < case.after(miss.known, miss.run.terms.settle)
     is_named = any(attempt.key in keys for attempt in miss.run.started_by("scheduler"))
-    if not is_settling or is_named or not miss.run.started_by("scheduler"):
+    if not is_undecided or is_named or not miss.run.started_by("scheduler"):
         return False
-    return not case.is_failing(replace(miss, failed_again=-inf), alert.ended)
+    slot = replace(miss, run=replace(miss.run, attempts=[]), at=miss.run.due, failed_again=-inf)
+    return not case.is_failing(slot, alert.ended)
 
 
 def _has_own_alert(case, miss, closed):
