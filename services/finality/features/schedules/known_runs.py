@@ -34,11 +34,20 @@ def with_stored_start(jobs: IndexReader, run: Run) -> Run:
     """
     is_imported = run.at < run.seen - DAY
     row = None if run.slot or run.is_unscheduled or run.is_success or is_imported else jobs.job(run.job)
-    if row is None or not (stored := row.run).start:
+    if row is None or not (start := _first_start(stored := row.run)):
         return run
-    start = stored.appeared if (stored.attempts or 1) > 1 else stored.start_ns
     may_reuse_key = stored.outcome and stored.time_ns < run.at - DAY
     return run if may_reuse_key or start >= run.at else run._replace(at=start, is_ending=False, created=0)
+
+
+def _first_start(run: StoredRun) -> int:
+    """Return when a stored run first started, or 0.
+
+    A run can report RUNNING without a start time. If it has been given a slot, its first event stands in for that time.
+    """
+    if run.start:
+        return run.appeared if (run.attempts or 1) > 1 else run.start_ns
+    return max(run.created_ns, run.slot_ns) if run.slot and run.created else 0
 
 
 def _is_run_of(contract: Contract, others: SelectorIndex, run: StoredRun) -> bool:

@@ -11,10 +11,12 @@ from support.across_runs.watched_site import DAY, HOUR, MIDNIGHT
 
 @pytest.mark.parametrize("phase", ["SUCCEEDED", "RUNNING"])
 @pytest.mark.parametrize("busy_steps", [0, 2])
-def test_it_fills_no_second_slot_and_keeps_its_deadline(watched, phase, busy_steps):
+@pytest.mark.parametrize("times", [("at", "start"), ("at",)])
+def test_it_fills_no_second_slot_and_keeps_its_deadline(watched, phase, busy_steps, times):
     site = watched(load={"expect": {"cron": "0 2 * * *", "grace": "15m"}, "deadline": "3h"})
     site.until(MIDNIGHT + 2 * HOUR)
-    job = site.start("load")["job"]
+    job = "default/canonical/prod/run/long"
+    site.event({"job": job, "name": "load", "phase": "RUNNING", **dict.fromkeys(times, str(site.time))})
     site.wait(HOUR)
     site.wait(3 * HOUR)
     site.restart_schedules()
