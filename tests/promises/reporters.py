@@ -7,12 +7,13 @@ Producers of events retry until they are acknowledged. A ping is tried three tim
 from __future__ import annotations
 
 import io
+import json
 import uuid
+from hashlib import sha256
 from random import Random
 
 import fastavro
 
-from finality.features.schedules.timetable import Owner
 from promises.model import iso
 from promises.plan import GOOD, MARKS_IMPORTS, UNREADABLE
 
@@ -57,9 +58,10 @@ def start(day, run, attempt):
 def _series_of(day, key):
     """An action can come before the observer has seen its job. A missed slot's key ends with a hash of its series."""
     for run in day.company.runs:
-        owners = (Owner(run.series.name), Owner(run.series.name, (("host", run.host),)))
-        if any(key.endswith(f"~{owner.suffix}") for owner in owners):
-            return run.series.name
+        for labels in ([], [["host", run.host]]):
+            owner = json.dumps([run.series.name, labels], separators=(",", ":"))
+            if key.endswith(f"~{sha256(owner.encode()).hexdigest()[:12]}"):
+                return run.series.name
     return day.seen.series.get(key)
 
 
