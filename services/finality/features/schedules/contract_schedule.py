@@ -18,6 +18,7 @@ from finality.features.schedules.calendar.days_off import NEVER
 from finality.features.schedules.contract_versions import ContractVersions, Place
 from finality.features.schedules.expected_runs import Decided, timetable_id
 from finality.features.schedules.missed_run_events import is_selected, missed_run, under_version
+from finality.features.schedules.observed_starts import ObservedStarts
 from finality.features.schedules.outage_slots import NotJudged, ends_earlier_slot, gap_over, slot_filled_late
 from finality.features.schedules.per_series import MOST_OWNERS, PerSeries, owners_of
 from finality.features.schedules.recent_missed_slots import SlotRecord
@@ -73,6 +74,7 @@ class ContractSchedule:
         self.blind_until = 0
         self._shared = shared
         self._record = SlotRecord(timetable_id(*place), note)
+        self._starts = ObservedStarts(note.observed_starts if note else {})
         self._noted_upto = 0
         self._unscheduled: tuple[Run, ...] = ()  # the latest runs that can fill no slot
         self._scheduled = ScheduledSeries(self._has_scheduled_run)
@@ -104,7 +106,7 @@ class ContractSchedule:
 
         A run that fills no slot of the schedule in force may be an early run for the first slot of a later schedule.
         """
-        run = self._scheduled.classify(run)
+        run = self._scheduled.classify(self._starts.track(run))
         if run.is_unscheduled:
             self._unscheduled = (*self._unscheduled[1 - _MAX_UNSCHEDULED :], run)
         own = self.periods.of_run(run)
@@ -122,6 +124,7 @@ class ContractSchedule:
 
     def take_former(self, run: Run) -> None:
         """Match a run that only a replaced contract version selects to that version's remaining slots."""
+        run = self._starts.track(run)
         own = self.periods.of_run(run)
         if own.until != NEVER:
             self._fill(self._scheduled.classify(run), [own])
@@ -176,6 +179,7 @@ class ContractSchedule:
             gap_slots=self._record.gap_slots,
             gap=(gap[0] // _MS, gap[1] // _MS) if gap else None,
             earlier=(closing.upto // _MS, closing.since // _MS) if closing else None,
+            observed_starts=self._starts.checkpoint(self.periods.first_run_time()),
         )
 
     def mark_noted(self) -> None:

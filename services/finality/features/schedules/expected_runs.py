@@ -78,6 +78,7 @@ class Decided(msgspec.Struct, frozen=True):
     - `gap_slots`: the unjudged slots that a late report can fill.
     - `gap`: the last gap in the reports.
     - `earlier`: `upto` and `since` of a schedule that was replaced while it had open slots.
+    - `observed_starts`: see `ObservedStarts`.
     """
 
     tenant: str
@@ -91,6 +92,7 @@ class Decided(msgspec.Struct, frozen=True):
     gap_slots: tuple[GapSlot, ...] = ()
     gap: tuple[int, int] | None = None
     earlier: tuple[int, int] | None = None
+    observed_starts: dict[str, tuple[int, int]] = {}
 
 
 # A forced failover removes all contracts for a moment, which must not lose their progress.

@@ -84,6 +84,7 @@ class _Known(msgspec.Struct, array_like=True, gc=False):
     is_unscheduled: bool = False
     has_trigger: bool = False
     has_begun: bool = False
+    has_start_time: bool = False
 
 
 _said = msgspec.json.Decoder(_Said)
@@ -157,6 +158,8 @@ class BegunRuns:
             has_other_cause=known.has_trigger and not (known.is_scheduled or known.is_unscheduled),
             created=_earliest_start(known, at),
             is_success=bool(contract.expect.success_every),
+            has_start_time=known.has_start_time,
+            end=known.end,
         )
         known.has_begun = True
         return Begun(contract.tenant, contract.name, run)
@@ -200,6 +203,7 @@ def _merge(known: _Known, said: _Said, arrived: int, now: int) -> bool:
     known.is_scheduled |= said.labels.get(TRIGGER) == "scheduled"
     known.is_unscheduled |= said.labels.get(TRIGGER) in UNSCHEDULED
     known.has_trigger |= bool(said.labels.get(TRIGGER))
+    known.has_start_time |= bool(said.start)
     if is_time(said.created):
         known.created = known.created or int(said.created)
     if said.phase in ("PENDING", "PAUSED"):

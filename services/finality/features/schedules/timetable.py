@@ -67,6 +67,8 @@ class Run(NamedTuple):
     - `has_other_cause`: its trigger is another cause, such as a push; see `unscheduled_triggers.py`.
     - `created`: for a run without a reported start, the time after which it started, or 0.
     - `is_success`: its contract has `successEvery`, so `at` is the time of its success.
+    - `has_start_time`: one of its events has the field `start`.
+    - `end`: when it ended, or 0.
     """
 
     job: str
@@ -84,6 +86,8 @@ class Run(NamedTuple):
     has_other_cause: bool = False
     created: int = 0
     is_success: bool = False
+    has_start_time: bool = False
+    end: int = 0
 
     @property
     def owner(self) -> Owner:

@@ -32,3 +32,22 @@ def test_it_fills_no_second_slot_and_keeps_its_deadline(watched, phase, busy_ste
 
     assert site.jobs.job(job).run.outcome == "EXPIRED"
     assert [day for *_, day in site.missed()] == [1]
+
+
+@pytest.mark.parametrize(("first_phase", "missed_day"), [("RUNNING", 1), ("PENDING", 0)])
+@pytest.mark.parametrize("phase", ["SUCCEEDED", "RUNNING"])
+def test_without_a_start_time_or_a_deadline_it_fills_only_one_slot(watched, first_phase, missed_day, phase):
+    site = watched(load={"expect": {"cron": "0 2 * * *", "grace": "15m"}})
+    site.until(MIDNIGHT + 2 * HOUR)
+    job = "default/canonical/prod/run/long"
+    site.event({"job": job, "name": "load", "phase": first_phase, "at": str(site.time)})
+    site.wait(HOUR)
+    site.wait(3 * HOUR)
+    site.restart_schedules()
+    site.until(MIDNIGHT + DAY + 2 * HOUR + MINUTE)
+
+    site.event({"job": job, "name": "load", "phase": phase, "at": str(site.time)})
+    site.wait(MINUTE)
+    site.wait(HOUR)
+
+    assert [day for *_, day in site.missed()] == [missed_day]
