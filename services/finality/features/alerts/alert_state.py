@@ -207,6 +207,7 @@ class StoredAlert(msgspec.Struct, omit_defaults=True):
     faults: dict[str, str] = {}  # The last response of each receiver that did not accept everything.
     profile: Profile = NO_PROFILE  # Silences and filters select the alert by this.
     root_profile: Profile | None = None  # It is set if the root has another owner or runbook than `profile`.
+    resumed: int = 0  # When delivery began again, if a stop of the site outlasted the time for retries.
 
     def copy(self) -> StoredAlert:
         """A copy that can be changed without affecting this alert."""
@@ -245,6 +246,11 @@ class StoredAlert(msgspec.Struct, omit_defaults=True):
         if self.has_misses or self.cause == "BUDGET":
             return self.affected if len(self.affected) == self.affected_count else ()
         return tuple(job.series for job in self.worst) if self.count == len(self.worst) else ()
+
+    @property
+    def retries_from(self) -> int:
+        """When the time for delivering the messages of an ended alert starts to count."""
+        return max(self.ended, self.resumed)
 
     @property
     def is_met(self) -> bool:
@@ -370,7 +376,10 @@ ALERTS = Collection(
     StoredAlert,
     key="HASH",
     about="A job alert, and what each receiver was sent",
-    expiry=Expiry("While it is open, then for 3 days (7 for a condition) or `alerts.quiet`, whichever is longer"),
+    expiry=Expiry(
+        "While it is open, then for 3 days (7 for a condition, 90 while a message waits) or `alerts.quiet`, "
+        "whichever is longer"
+    ),
 )
 
 

@@ -447,7 +447,7 @@ class Alerting:
         for ident in sorted(outbox.changed):
             alert = outbox.alerts[ident]
             # The history of a week comes from the records of misses, which an alert on a condition does not have.
-            kept_ms = max(outbox.retention_ms(alert), 0 if alert.has_misses else RETENTION_MS)
+            kept_ms = max(outbox.retention_ms(ident), 0 if alert.has_misses else RETENTION_MS)
             ALERTS.put(self._notes, ident, alert, now, ends=0 if alert.is_open else (alert.ended + kept_ms) * 10**6)
         outbox.misses.changed.clear()
         outbox.changed.clear()

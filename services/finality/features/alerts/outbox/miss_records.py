@@ -110,15 +110,20 @@ class Miss(msgspec.Struct, omit_defaults=True):
         return self.run.job if self.cause in ENDINGS else f"{self.cause} {self.run.job}"
 
     @property
+    def is_unsent(self) -> bool:
+        """Whether a receiver is still to hear of the miss or its incident."""
+        return any(receipt.state == "pending" for receipt in self.receipts.values())
+
+    @property
     def kept_until(self) -> int:
         """When the record expires, or 0 while the miss is failing or decides how its open alert will end.
 
-        It is kept longer if its run still awaits an outcome.
+        It is kept longer if its run still awaits an outcome, or if a receiver still awaits a message.
         """
         if not self.ended or self.decides_ending:
             return 0
-        awaits_outcome = self.is_open or self.is_provisional
-        return max(self.ended, self.released) + (_OPEN_RETENTION_MS if awaits_outcome else RETENTION_MS)
+        is_awaited = self.is_open or self.is_provisional or self.is_unsent
+        return max(self.ended, self.released) + (_OPEN_RETENTION_MS if is_awaited else RETENTION_MS)
 
     @property
     def scope(self) -> tuple[str, str, str]:
@@ -158,7 +163,8 @@ MISSES = Collection(
     key="HASH",
     about="A miss, and its state for each receiver",
     expiry=Expiry(
-        "While it is failing or decides how its alert ends, then for 7 days, or 90 days if its run is open",
+        "While it is failing or decides how its alert ends, then for 7 days, or 90 days if its run is open "
+        "or a message waits",
         lambda miss, _: miss.kept_until * 10**6,
     ),
 )

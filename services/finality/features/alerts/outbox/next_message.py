@@ -79,7 +79,7 @@ def next_message(
     is_acknowledged: bool,
 ) -> DeliveryState | None:
     """Return the receiver's delivery state after it accepts its next message, or None if no message is due."""
-    if not alert.is_open and now - alert.ended >= GIVEN_UP_MS and not alert.is_ending_untried(told):
+    if not alert.is_open and now - alert.retries_from >= GIVEN_UP_MS and not alert.is_ending_untried(told):
         return None
     is_due = backlog.due is not None and backlog.due <= now
     if told is not None and told.how == "doubtful":

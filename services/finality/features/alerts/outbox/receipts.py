@@ -101,7 +101,7 @@ def _decide(alert: StoredAlert, miss: Miss, receiver: Receiver, silence: str, is
         return Receipt("silenced", detail=silence)
     if receiver.is_disabled:
         return Receipt("failed", detail="it is disabled, because it responded with 410 Gone")
-    if not alert.is_open and now - alert.ended >= GIVEN_UP_MS:
+    if not alert.is_open and now - alert.retries_from >= GIVEN_UP_MS:
         return Receipt("failed", now, f"retries ended after three days: {alert.faults.get(receiver.name, '')}")
     if told is not None and told.open and (told.how == "taken" or told.reminders):
         return Receipt("merged", now if is_known else 0, alert.id)

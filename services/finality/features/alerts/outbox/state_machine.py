@@ -62,7 +62,6 @@ class Outbox:
         self.misses, self.changed = MissTable(), set[str]()
         self.refreshed: set[str] = set()
         self.backlogs: dict[str, dict[str, Backlog]] = {}
-        self._kept_ms = max(quiet, GIVEN_UP_MS)
         self._quiet, self._receivers, self._bursts = quiet, receivers, Bursts()
         self._silences: Mapping[str, Silence] = {}
         self._closings: Mapping[str, Closing] = {}
@@ -295,12 +294,20 @@ class Outbox:
         ]
         return bool(own) and all(miss.series and miss.why in ("recovered", "repaired") for miss in own)
 
-    def retention_ms(self, alert: StoredAlert) -> int:
-        """Return how long an ended alert is kept. One whose ending is still to be sent outlasts a stop of the site."""
+    def retention_ms(self, ident: str) -> int:
+        """Return how long an alert is kept after its end. One with an unsent message outlasts a stop of the site."""
+        alert = self.alerts[ident]
+        retried_ms = alert.retries_from - alert.ended + GIVEN_UP_MS
+        return max(self._quiet, retried_ms, _LONGEST_STOP_MS if self._has_ended_unsent(ident) else 0)
+
+    def _has_ended_unsent(self, ident: str) -> bool:
+        alert = self.alerts[ident]
+        if alert.is_open:
+            return False
         configured = {receiver.name for receiver in self._receivers if not receiver.is_disabled}
         waiting = (name for name, told in alert.told.items() if alert.is_ending_untried(told))
         is_needed = any(name in configured or is_destination(name) for name in waiting)
-        return max(self._kept_ms, _LONGEST_STOP_MS if is_needed else 0)
+        return is_needed or any(miss.is_unsent for miss in self.misses.find("carrier", ident))
 
     def is_silenced(self, alert: StoredAlert, now: int) -> bool:
         """Whether a silence covers this alert on a condition or, for a budget alert, the incident that it
@@ -431,7 +438,11 @@ class Outbox:
 
     def _refresh(self, ident: str, now: int) -> None:
         alert = self.alerts[ident]
-        before, due = alert.copy(), None
+        before = alert.copy()
+        due = None
+        was_unsent = self._has_ended_unsent(ident)
+        if was_unsent and alert.retries_from + GIVEN_UP_MS <= self._started:
+            alert.resumed = now
         if _is_unadopted(alert):
             self.adopt(ident, (), now)
         if alert.has_misses:
@@ -443,10 +454,13 @@ class Outbox:
         if alert != before:
             self.changed.add(ident)
             self._wake(alert.summary)
+        if was_unsent and not self._has_ended_unsent(ident):
+            self.changed.add(ident)  # Its stored record can expire sooner.
         if not alert.is_open:
-            due = alert.ended + (GIVEN_UP_MS if now - alert.ended < GIVEN_UP_MS else self.retention_ms(alert))
+            given_up = alert.retries_from + GIVEN_UP_MS
+            due = given_up if now < given_up else alert.ended + self.retention_ms(ident)
         del self._due[ident]
-        if not alert.is_open and now - alert.ended >= self.retention_ms(alert):
+        if not alert.is_open and now - alert.ended >= self.retention_ms(ident):
             for table in (self.alerts, self.backlogs, self._not_before):
                 table.pop(ident, None)
             self.changed.discard(ident)
