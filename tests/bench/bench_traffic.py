@@ -9,6 +9,7 @@ outcomes can be queried. Ratios are the release's cost divided by this checkout'
 
 from __future__ import annotations
 
+import statistics
 import tempfile
 import time
 from collections import defaultdict
@@ -19,9 +20,9 @@ from functools import partial
 from itertools import product
 from pathlib import Path
 
-from bench.bench_builds import FAST, PYTHON, RELEASE, Build, builds_in
+from bench.bench_builds import FAST, PYTHON, RELEASE, Build, builds_in, this_build
 from bench.bench_release import costs_table, set_up, site_of
-from bench.bench_rows import Table, cpu_s_of
+from bench.bench_rows import Row, Table, cpu_s_of
 from bench.bench_serve import indexed_outcomes, start
 from bench.traffic import send_traffic
 from bench.workloads import write_workload
@@ -31,7 +32,7 @@ from finality.site.replay import send_files
 from support.command import finality
 from support.waiting import until
 
-__all__ = ["traffic"]
+__all__ = ["rates", "traffic"]
 
 _ROUNDS = 3
 _SECONDS = 10
@@ -122,10 +123,10 @@ def _backlog_costs(stack: Stack, build: Build) -> Iterator[_Sample]:
     yield "backlog_without_outputs", build.name, backlog  # The release cannot turn them off.
 
 
-def _samples(rounds: int) -> Iterator[_Sample]:
+def _samples(rounds: int, with_release: bool = True) -> Iterator[_Sample]:
     with ExitStack() as opened:
         folder = Path(opened.enter_context(tempfile.TemporaryDirectory(prefix="finality-bench-")))
-        builds = [build for build in builds_in(folder) if build.name != PYTHON]
+        builds = [build for build in builds_in(folder) if build.name != PYTHON] if with_release else [this_build()]
         stacks = {}
         for number, build in enumerate(builds):
             stack = Stack.start(folder, f"bench{number}", with_dr=False, jvm=LARGE_JVM, tied=True)
@@ -133,6 +134,20 @@ def _samples(rounds: int) -> Iterator[_Sample]:
         yield from _live_costs(stacks, builds, rounds)
         for _, build in product(range(rounds), builds):
             yield from _backlog_costs(stacks[build.name], build)
+
+
+def rates(rounds: int = _ROUNDS) -> list[Table]:
+    """The costs of this checkout, with no other site on the machine."""
+    found: dict[str, list[_Cost]] = defaultdict(list)
+    for name, _, cost in _samples(rounds, with_release=False):
+        print(f"rates: {name}: {cost[0]:.3f} ms", flush=True)
+        found[name].append(cost)
+    rows = []
+    for name, costs in found.items():
+        own, total = map(statistics.median, zip(*costs, strict=True))
+        unit = "ms/s" if name == "idle" else "ms/event"
+        rows.append(Row(name.replace("_", " "), own, unit, note=f"{total:.2f} {unit} with Kafka and Redis"))
+    return [Table("CPU time of finality serve", rows)]
 
 
 def traffic(rounds: int = _ROUNDS) -> list[Table]:

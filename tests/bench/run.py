@@ -32,6 +32,7 @@ BENCHES = {
     "realistic": "bench_realistic:realistic",
     "serve": "bench_serve:serving",
     "traffic": "bench_traffic:traffic",
+    "rates": "bench_traffic:rates",
     "copy": "bench_copy:copying",
     "api": "bench_api:api",
     "parts": "bench_parts:parts",
