@@ -33,7 +33,7 @@ class Period:
     since: int
     until: int = NEVER
     is_removed: bool = False  # A removal has followed, which withdraws the slots that were still open.
-    former_grace: int = 0  # The schedule that it replaced allowed runs to start this early.
+    former_graces: tuple[tuple[int, int], ...] = ()  # Each earlier `grace` of its first slot, and when it was replaced.
 
     @property
     def is_open(self) -> bool:
@@ -46,17 +46,16 @@ class Period:
 
     def earliest_start(self, slot: int) -> int:
         """Return the earliest start of a run for a slot. A shorter `grace` does not apply to runs before the edit."""
-        earliest = slot - self.timetable.grace
-        former = slot - self.former_grace
-        return min(earliest, former) if former < self.since else earliest
+        former = [grace for grace, replaced in self.former_graces if slot - grace < replaced]
+        return slot - max([self.timetable.grace, *former])
 
     def with_former_grace(self, run: Run) -> Run:
-        """Move a start from before the edit into the first slot's grace period, if it was in the former one."""
+        """Move a start from before the edit into the first slot's grace period, if it was in a former one."""
         timetable = self.timetable
-        if run.at > self.since or self.former_grace <= timetable.grace or timetable.schedule.is_rolling:
+        if run.at > self.since or not self.former_graces:
             return run
         first = next(timetable.schedule.slots(self.since), NEVER)
-        if run.at < self.earliest_start(first):
+        if not any(first - grace <= run.at <= replaced for grace, replaced in self.former_graces):
             return run
         is_nearest = next(timetable.schedule.slots(2 * run.at - first), NEVER) == first
         return run._replace(at=max(run.at, first - timetable.grace)) if is_nearest else run
@@ -105,7 +104,7 @@ class Periods:
                 period.is_removed = True
         elif contract.expect is not None and not fault_of(contract.expect)[0]:
             timetable = _following(contract, version.since, last)
-            self.all.append(Period(timetable, version.since, former_grace=_early_allowance(last, timetable)))
+            self.all.append(Period(timetable, version.since, former_graces=_former_graces(last, timetable)))
         while len(self.all) > 1 and not self.all[0].is_open and self.all[0].until < version.since - _KEPT_NS:
             del self.all[0]
         while len(self._versions) > 1 and self._versions[1].since < version.since - _KEPT_NS:
@@ -175,12 +174,15 @@ def _first_check(period: Period, now: int) -> int:
     return period.since if now - period.since < _DAY else min(now, period.until)
 
 
-def _early_allowance(previous: Period | None, following: Timetable) -> int:
-    """Return how early the replaced schedule let the run for the next slot start, or 0 if the edit moved that slot."""
+def _former_graces(previous: Period | None, following: Timetable) -> tuple[tuple[int, int], ...]:
+    """Return how early the replaced schedules let the run for the next slot start, unless the edit moved that slot."""
     if previous is None or previous.timetable.schedule.is_rolling or following.schedule.is_rolling:
-        return 0
+        return ()
     before, after = (next(one.schedule.slots(previous.until), NEVER) for one in (previous.timetable, following))
-    return previous.timetable.grace if before == after else 0
+    if before != after:
+        return ()
+    graces = (*previous.former_graces, (previous.timetable.grace, previous.until))
+    return tuple((grace, replaced) for grace, replaced in graces if after - grace < replaced)
 
 
 def _has_same_slots(one: Contract, other: Contract) -> bool:

@@ -195,3 +195,14 @@ def test_an_edit_holds_back_only_its_own_contract(site):
     checker.step()
     assert [row["name"] for row in site.sent] == ["other", "hourly"]
     assert [reader for reader in site.readers if reader.is_open] == [main]
+
+
+@pytest.mark.parametrize(("start", "missed"), [(45, [120]), (52, [60, 120]), (56, [120])])
+def test_an_early_run_keeps_the_grace_of_its_time_through_several_edits(operator, start, missed):
+    operator.apply(version(grace="20m"))
+    operator.until(50, runs=[start])
+    operator.apply(version(grace="5m"))
+    operator.until(57, runs=[start])
+    operator.apply(version(grace="2m"))
+    operator.until(140)
+    assert operator.missed() == missed
