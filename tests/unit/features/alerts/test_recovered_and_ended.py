@@ -9,7 +9,7 @@ import pytest
 from finality.features.alerts import ended_alerts
 from finality.features.alerts.listing import Listing, alert_row
 from support.across_runs.dependent_runs import MINUTE
-from support.across_runs.watched_site import DAY, HOUR
+from support.across_runs.watched_site import DAY, HOUR, MIDNIGHT
 from support.api import alert_case
 from support.api.alert_case import AlertCase, problem
 
@@ -136,3 +136,20 @@ def test_only_the_newest_ended_alerts_are_listed(watched, monkeypatch):
     for name in "abc":
         fail_and_recover(site, name)
     assert [row["contract"] for row in ended(site.case)] == ["c", "b"]
+
+
+def test_a_long_run_without_a_start_time_recovers_no_slot_that_was_missed_meanwhile(watched):
+    site = watched(load={"expect": {"cron": "0 2 * * *", "grace": "15m"}})
+    site.until(MIDNIGHT + 2 * HOUR)
+    run = {"job": "default/canonical/prod/run/long", "name": "load"}
+    site.event({**run, "phase": "RUNNING", "at": str(site.time)})
+    site.wait(25 * HOUR)
+    site.wait(MINUTE)
+    assert site.sent() == ["VIOLATED"]
+
+    site.event({**run, "phase": "SUCCEEDED", "at": str(site.time)})
+    site.wait(MINUTE)
+    assert site.sent() == []
+
+    site.run("load")
+    assert site.sent() == ["recovered"]

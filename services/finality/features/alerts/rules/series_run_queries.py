@@ -38,8 +38,12 @@ def arrival_bound(row: Row, run: Run, time_ns: int) -> int:
 
 
 def recovery_time(run: Run) -> int:
-    """Return the time before which a success recovers misses, in ns. A rerun of an old slot recovers no later one."""
-    return int((run.reruns and run.slot) or run.start or run.ended or 0)
+    """Return the time before which a success recovers misses, in ns. A rerun of an old slot recovers no later one.
+
+    A first attempt without a start time may have been running since its creation, so that time counts (ADR 75).
+    """
+    created = run.created if (run.attempts or 1) == 1 else ""
+    return int((run.reruns and run.slot) or run.start or created or run.ended or 0)
 
 
 def success_time(row: Row, run: Run) -> int:
