@@ -87,6 +87,7 @@ STORIES = {
     "101000121.13": "two edits fall into the grace period of one slot",
     "101000122.1": "a ticket for a missed slot is filed before the observer sees the slot",
     "101000133.15": "a missed slot that recovers before its late run has reported",
+    "101000167.5": "an edit from successEvery to cron reads a failed run as a start",
 }
 STORY_SEEDS = 5
 SAVED = Path(__file__).with_name("saved")

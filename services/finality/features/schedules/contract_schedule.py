@@ -19,7 +19,7 @@ from finality.features.schedules.contract_versions import ContractVersions, Plac
 from finality.features.schedules.expected_runs import Decided, timetable_id
 from finality.features.schedules.missed_run_events import is_selected, missed_run, under_version
 from finality.features.schedules.observed_starts import ObservedStarts
-from finality.features.schedules.outage_slots import NotJudged, ends_earlier_slot, gap_over, slot_filled_late
+from finality.features.schedules.outage_slots import GapSlot, NotJudged, ends_earlier_slot, gap_over, slot_filled_late
 from finality.features.schedules.per_series import MOST_OWNERS, PerSeries, owners_of
 from finality.features.schedules.recent_missed_slots import SlotRecord
 from finality.features.schedules.schedule_version_periods import Period, Periods
@@ -117,9 +117,12 @@ class ContractSchedule:
         ]
         filled = self._fill(run, [own, *others])
         if (contract := self.periods.contract_at(run.seen)) is not None and contract.expect is not None:
-            missed = self._record.missed_by(run)
-            if evidence := evidence_for(own.timetable, run, filled, missed, contract, own.since):
+            unjudged = self._record.unjudged_for(run) if run.is_ending and filled is None else {}
+            empty = {*self._record.missed_by(run), *unjudged}
+            if evidence := evidence_for(own.timetable, run, filled, empty, contract, own.since):
                 self._shared.unsent.append(evidence)
+                if row := unjudged.get(int(evidence.get("slot", 0))):
+                    self._remove_unjudged(row)
         return filled is not None
 
     def take_former(self, run: Run) -> None:
@@ -208,6 +211,8 @@ class ContractSchedule:
             timetable = period.timetable
             if is_placed and not timetable.schedule.is_rolling:
                 continue
+            if period.is_open and period.counts_successes != run.is_success:
+                continue  # After such an edit, the old and the new version each read the run in their own way.
             slot = self._fill_in(period, period.with_former_grace(run))
             if slot is not None and slot <= period.until:
                 filled = slot
@@ -224,8 +229,7 @@ class ContractSchedule:
             return None if ends_earlier_slot(timetable, waiting, run) else timetable.began(run)
         slot = row.slot * _MS
         timetable.fill_late(run, slot)
-        self._record.remove_gap_slot(row)
-        self._count_unjudged({row.slot: self._record.runs_lacking(slot)})
+        self._remove_unjudged(row)
         return None if timetable.schedule.is_rolling else slot
 
     def _decide(self, period: Period, complete_until: int, ticks: Completeness, blind_until: int) -> int:
@@ -277,6 +281,10 @@ class ContractSchedule:
         slot = int(found.event["slot"])
         self._shared.unjudged += self._record.add_gap_slot(slot, owner, found.gap[0])
         self._count_unjudged({slot // _MS: self._record.runs_lacking(slot)})
+
+    def _remove_unjudged(self, row: GapSlot) -> None:
+        self._record.remove_gap_slot(row)
+        self._count_unjudged({row.slot: self._record.runs_lacking(row.slot * _MS)})
 
     def _count_unjudged(self, runs_by_slot_ms: dict[int, int]) -> None:
         record_unjudged(self._shared.notes.notes, self.contract, runs_by_slot_ms, self._shared.clock.wall_ns())

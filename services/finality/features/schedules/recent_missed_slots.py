@@ -40,6 +40,11 @@ class SlotRecord:
         """The missed slots that a run may belong to."""
         return [slot * _MS for slot, job in self.missed if job.endswith("Z") or job.endswith(f"~{run.owner.suffix}")]
 
+    def unjudged_for(self, run: Run) -> dict[int, GapSlot]:
+        """The unjudged slots that a run may belong to, by their time."""
+        owners = ("", run.owner.suffix) if self.gap_slots else ()
+        return {row.slot * _MS: row for row in self.gap_slots if row.owner in owners}
+
     def add_gap_slot(self, slot: int, owner: str, gap: int) -> int:
         """Record a slot that an outage left unjudged and that a late report can still fill.
 

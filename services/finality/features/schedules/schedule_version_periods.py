@@ -40,6 +40,12 @@ class Period:
         """Whether the period may still have a slot to decide."""
         return not self.is_removed and self.timetable.upto < self.until
 
+    @property
+    def counts_successes(self) -> bool:
+        """Whether its schedule expects successes (`successEvery`) rather than starts."""
+        expect = self.timetable.contract.expect
+        return expect is not None and bool(expect.success_every)
+
     def has_slot(self, slot: int) -> bool:
         """Whether a slot lies in this period."""
         return self.since < slot <= self.until
