@@ -27,6 +27,8 @@ DAYS = (
     100_000_176,
     101_000_018,  # A cancelled run gets its root only with a later entry.
     101_000_030,  # A failover loses an ending and its alert.
+    101_000_161,  # A late ending belongs to a slot that a failover has left unjudged.
+    *(101_000_067, 101_000_078, 101_000_098, 101_000_100),  # The judge can misread these outages and failovers.
 )
 STORIES = {
     "500041.14": "a rerun with more labels than the limit allows",
@@ -88,6 +90,7 @@ STORIES = {
     "101000122.1": "a ticket for a missed slot is filed before the observer sees the slot",
     "101000133.15": "a missed slot that recovers before its late run has reported",
     "101000167.5": "an edit from successEvery to cron reads a failed run as a start",
+    "101000073.15": "a run whose count in the report depends on an outage",
 }
 STORY_SEEDS = 5
 SAVED = Path(__file__).with_name("saved")
