@@ -117,6 +117,8 @@ class ContractRuns:
                 run.category = "without_contract"
             elif late is not None and _repairs(late, run):
                 run.category = "repaired"
+            elif run.category == "missed" and late and late.category == "not_judged" and _was_punctual(late, run):
+                run.category = "not_judged"
             elif run.category == "missed":
                 run.excuse = self._facts.excuse(run.run) or (self._facts.excuse(late.run) if late else None)
                 run.category = "excused" if run.excuse else "missed"
@@ -265,6 +267,9 @@ def _repairs(late: CountedRun, missed: CountedRun) -> bool:
 
     A first-time success that started after the grace period remains a miss.
     """
+    return late.category == "repaired" or (late.category == "met" and _was_punctual(late, missed))
+
+
+def _was_punctual(late: CountedRun, missed: CountedRun) -> bool:
     first_start = late.run.appeared if (late.run.attempts or 1) > 1 else late.run.began  # A retry moves `began`.
-    was_punctual = first_start <= (missed.entries[0][1].ended or 0)
-    return late.category == "repaired" or (late.category == "met" and was_punctual)
+    return first_start <= (missed.entries[0][1].ended or 0)

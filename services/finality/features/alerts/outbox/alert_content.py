@@ -188,8 +188,13 @@ def _has_recovered(root: Miss, everything: list[Miss]) -> bool:
 
 
 def _roots(misses: list[Miss]) -> dict[str, Miss]:
-    """Map each incident to its root: the earliest miss that was not caused by an upstream run or a child run."""
+    """Map each incident to its root: the earliest miss that was not caused by an upstream run or a child run.
+
+    If an incident has two misses with one job key, the newer one counts, because the job's page shows its error.
+    """
     parents = {miss.parent for miss in misses}
+    current = {(miss.incident, miss.run.job) for miss in misses if not miss.is_key_reused}
+    misses = [miss for miss in misses if not miss.is_key_reused or (miss.incident, miss.run.job) not in current]
 
     def order(miss: Miss) -> tuple[int, ...]:
         return bool(miss.upstream), miss.is_skipped, miss.run.job in parents, miss.missed

@@ -354,12 +354,11 @@ class Problems:
         if chain:
             miss.upstream = _described(chain[0], miss.missed)
             miss.upstream_profile = self._profile(tenant, chain[0])
-        if (
-            miss.upstream
-            and not miss.upstream.job
-            and (period := self._registry.current_break(tenant, miss.upstream.series, self._jobs))
-        ):
-            miss.upstream = replace(miss.upstream, what=f"is {period.kind} and had not run")
+        if miss.upstream and not miss.upstream.job:
+            if period := self._registry.current_break(tenant, miss.upstream.series, self._jobs):
+                miss.upstream = replace(miss.upstream, what=f"is {period.kind} and had not run")
+            elif GAP_IN_REPORTS in run.marks:
+                miss.upstream = replace(miss.upstream, what="is not known to have run")
         return miss
 
     def _will_miss(self, job: str) -> bool:
