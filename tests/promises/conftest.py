@@ -28,6 +28,8 @@ DAYS = (
     101_000_018,  # A cancelled run gets its root only with a later entry.
     101_000_030,  # A failover loses an ending and its alert.
     101_000_161,  # A late ending belongs to a slot that a failover has left unjudged.
+    101_000_177,  # A run fails after a failover has lost its start and its expiry.
+    101_000_190,  # A run that is reported after its slot was missed cannot be judged.
     *(101_000_067, 101_000_078, 101_000_098, 101_000_100),  # The judge can misread these outages and failovers.
 )
 STORIES = {
@@ -91,6 +93,7 @@ STORIES = {
     "101000133.15": "a missed slot that recovers before its late run has reported",
     "101000167.5": "an edit from successEvery to cron reads a failed run as a start",
     "101000073.15": "a run whose count in the report depends on an outage",
+    "101000191.3": "a silence stops the retries of an opening whose responses were lost",
 }
 STORY_SEEDS = 5
 SAVED = Path(__file__).with_name("saved")

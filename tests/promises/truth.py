@@ -62,6 +62,20 @@ def is_punctual(run):
     return is_prompt and (run.upstream is None or is_punctual(run.upstream))
 
 
+def note_undated_upstream_failures(runs):
+    """A failed run whose start was lost may be newer than the upstream run that started before its end (ADR 76)."""
+    for failed in runs:
+        last = failed.attempts[-1] if failed.attempts else None
+        if last is None or last.ending != "failed" or is_delivered([last]) or last.arrival("end") == inf:
+            continue
+        for run in runs:
+            upstream = run.upstream
+            if upstream in (None, failed) or upstream.place != failed.place or not (upstream.attempts and run.attempts):
+                continue
+            if upstream.attempts[0].start < last.end <= run.attempts[-1].start and truth_of(run).verdict != "missed":
+                run.doubt = "a failure without a start may be its newest upstream run"
+
+
 def truth_of(run):
     """The result of a run after all of its attempts. Only a success undoes a failure."""
     own = _own_result(run)

@@ -9,7 +9,7 @@ from typing import NamedTuple
 
 from promises.model import Run
 from promises.receivers import MISSES
-from promises.truth import Miss, Truth, truth_of
+from promises.truth import Miss, Truth, note_undated_upstream_failures, truth_of
 
 MINUTE = 60
 SKEW_S = 5  # The times of the company and of Finality may differ by this much for one event.
@@ -31,6 +31,7 @@ class Case:
     def __init__(self, company, seen):
         self.company = company
         self.seen = seen
+        note_undated_upstream_failures(company.runs)
         self.truth = {run: self._with_executor(self._in_log_time(truth_of(run))) for run in company.runs}
         self._runs = {}
         keys = [key for run in company.runs for key in {attempt.key for attempt in run.attempts}]

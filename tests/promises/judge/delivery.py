@@ -67,9 +67,18 @@ def one_opening(case):
                 first = opened[causes[0]]
                 about = "one run" if runs[0] in case.named(first) else "a dependant"
                 about = "a budget" if "BUDGET" in (one.data["cause"], first.data["cause"]) else about
-                yield Violation(4, f"second opening for {about}", runs[0], one.at, one.receiver)
+                if one.data["cause"] != "BUDGET" or not _was_silenced_unconfirmed(case, first):
+                    yield Violation(4, f"second opening for {about}", runs[0], one.at, one.receiver)
             is_first_of_misses = causes[0] in opened and _follows_warning(case, opened[causes[0]], one)
             opened = dict.fromkeys(causes, one) | opened | ({causes[0]: one} if is_first_of_misses else {})
+
+
+def _was_silenced_unconfirmed(case, opening):
+    """Whether every response to an opening was lost until a silence stopped its retries (ADR 76)."""
+    last = max(one.at for one in case.seen.notifications if (one.receiver, one.id) == (opening.receiver, opening.id))
+    faults = [one for one in case.company.faults if (one.kind, one.target) == ("lost-response", opening.receiver)]
+    is_unconfirmed = any(fault.begin <= opening.at and last <= fault.end for fault in faults)
+    return is_unconfirmed and any(abs(silence.begin - last) < MINUTE for silence in case.company.silences)
 
 
 def endings_are_due(case):
