@@ -94,6 +94,7 @@ STORIES = {
     "101000167.5": "an edit from successEvery to cron reads a failed run as a start",
     "101000073.15": "a run whose count in the report depends on an outage",
     "101000191.3": "a silence stops the retries of an opening whose responses were lost",
+    "101000192.19": "a gap ends just before a dependant without an upstream run starts",
 }
 STORY_SEEDS = 5
 SAVED = Path(__file__).with_name("saved")

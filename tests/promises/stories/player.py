@@ -212,7 +212,8 @@ class Player(Day):
         for run in (run for run in self.company.runs if run.attempts and run.trigger != "import"):
             reports = [report for attempt in run.attempts for report in attempt.reports]
             last = run.attempts[-1]
-            gaps = [fault for fault in self.company.faults if fault.stops_intake and fault.end > run.due]
+            since = run.due - (WITHIN_S if last.intent.breaks == "upstream" else 0)
+            gaps = [fault for fault in self.company.faults if fault.stops_intake and fault.end > since]
             if run.series.channel == "ping" and any(report.arrived > report.at + 0.5 for report in reports):
                 run.doubt = "a ping has no time of its own, and this one was delayed or lost"
             if last.intent.breaks in ("follow-up", "upstream") and any(gap.begin < last.end + 60 for gap in gaps):
