@@ -95,6 +95,8 @@ STORIES = {
     "101000073.15": "a run whose count in the report depends on an outage",
     "101000191.3": "a silence stops the retries of an opening whose responses were lost",
     "101000192.19": "a gap ends just before a dependant without an upstream run starts",
+    "101000207.3": "an alert is closed while a later miss is silenced",
+    "101000209.15": "an operator asks for a rerun just before the company closes",
 }
 STORY_SEEDS = 5
 SAVED = Path(__file__).with_name("saved")

@@ -116,6 +116,7 @@ def endings_are_true(case):
         elif alert.why == "closed":
             failing = [miss for miss in failing if not case.is_dismissed(miss, alert.ended)]
             failing = [miss for miss in failing if not _has_own_alert(case, miss, alert)]
+            failing = [miss for miss in failing if not _is_still_unannounced(case, miss, alert)]
         if failing:
             symptom = "false recovery" if alert.why == "recovered" else f"false ending as {alert.why}"
             yield Violation(4, symptom, failing[0].run, alert.ended, alert.receiver)
@@ -136,6 +137,12 @@ def _has_own_alert(case, miss, closed):
     """Whether the receiver still has the miss in another alert. Unlike a recovery, a closing then misleads no one."""
     others = [one for one in case.alerts.on_misses if one.receiver == closed.receiver and one is not closed]
     return any(one.opening.at < closed.ended <= one.ended and miss in one.members for one in others)
+
+
+def _is_still_unannounced(case, miss, closed):
+    """Whether a silence has covered the miss from its start. The third promise requires its alert afterwards."""
+    silences = [one for one in case.company.silences if one.begin <= miss.at and closed.ended <= one.end]
+    return any(silence.covers(miss.run) for silence in silences)
 
 
 def _due_at(case, miss, receiver):

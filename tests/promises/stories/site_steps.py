@@ -50,6 +50,9 @@ def jump(player, contract, days=1):
 def _is_ready(player):
     """No run is open or about to start, and nothing is broken or paused."""
     is_calm = all(job.next_slot > player.now + 60 for job in player.jobs) and player.is_idle()
+    awaiting = (run for run in player.company.runs if len(run.reruns_asked) > len(run.started_by("operator")))
+    if any(player.now < run.reruns_asked[-1] + 60 for run in awaiting):
+        return False
     are_actions_paused = any(until == inf for _, until in player.company.action_pauses)
     return is_calm and not are_actions_paused and player.current_fault is None and player.is_site_up()
 
