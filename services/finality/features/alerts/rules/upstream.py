@@ -11,7 +11,7 @@ from finality.core.contracts.contract import Contract
 from finality.core.contracts.document import After
 from finality.core.contracts.quantity import parse_duration
 from finality.core.event import ENDED
-from finality.core.log.cross_run_evidence import Finding
+from finality.core.log.cross_run_evidence import MAY_BE_LOST, Finding
 from finality.features.across_runs.upstream_and_follow_up import after_finding, period_start
 from finality.index.find_runs import RunQuery
 from finality.index.indexed_runs import IndexedRuns
@@ -52,7 +52,8 @@ def upstream_of(subject: Run, jobs: IndexReader, contract_of: Callable[[Run], Co
                 if isinstance(finding, int):  # The upstream run has ended, and waits for its outcome.
                     chains.append(through_settling(run, term.series))
                 elif finding.job:
-                    chains.append(through(jobs.job(finding.job), term.series, finding.verdict == "UNMET"))
+                    row = jobs.job(finding.job)
+                    chains.append(through(row, term.series, _is_to_blame(row, finding)))
                 elif finding.verdict == "UNMET":
                     chains.append([*behind_absent(run, term), Upstream(term.series, None)])
         return min(filter(None, chains), key=_earliest_miss, default=[])
@@ -104,6 +105,12 @@ def upstream_of(subject: Run, jobs: IndexReader, contract_of: Callable[[Run], Co
 
     own = contract_of(subject)
     return chain(subject, own) if own is not None and own.terms is not None else []
+
+
+def _is_to_blame(upstream: Row | None, finding: Finding) -> bool:
+    """Whether an upstream run has kept a term from being met, even if it has reported a success since."""
+    is_awaited = finding.actual == MAY_BE_LOST and upstream is not None and not upstream.run.outcome
+    return finding.verdict == "UNMET" or is_awaited
 
 
 def _earliest_miss(chain: list[Upstream]) -> tuple[bool, int]:
