@@ -98,6 +98,7 @@ STORIES = {
     "101000192.19": "a gap ends just before a dependant without an upstream run starts",
     "101000207.3": "an alert is closed while a later miss is silenced",
     "101000209.15": "an operator asks for a rerun just before the company closes",
+    "101000235.16": "the rerun of an earlier failure hangs just after a later run has been announced",
 }
 STORY_SEEDS = 5
 SAVED = Path(__file__).with_name("saved")

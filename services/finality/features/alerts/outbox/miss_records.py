@@ -94,6 +94,7 @@ class Miss(msgspec.Struct, omit_defaults=True):
     why: Literal["", "recovered", "repaired", "aged", "closed"] = ""  # "repaired": the same job succeeded after all.
     ended: int = 0
     recovered_at: int = 0  # When the run that recovered or repaired it ended, or 0 if that is unknown.
+    first_started: int = 0  # When its first attempt began, if `started` is that of a later one.
     is_settling: bool = False  # It was overdue and now waits for its outcome, so it cannot recover yet.
     is_key_reused: bool = False  # A later run has its key. It is kept because it decides how its alert ends.
     decides_ending: bool = False  # It ended without a recovery, so it is kept for as long as its alert is open.

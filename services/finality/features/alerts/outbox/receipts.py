@@ -60,15 +60,16 @@ def receipts_of(
     known: dict[object, int] = {}
     for miss in sorted(misses, key=lambda miss: miss.sequence):
         job = miss.owner, miss.cause
+        started = miss.first_started or miss.started
         receipt = before = miss.receipts.get(name)
         if _is_undecided(miss, before, receiver):
-            is_known = known.get(job, inf) <= miss.started or alert.cause == "NOT_JUDGED"
+            is_known = known.get(job, inf) <= started or alert.cause == "NOT_JUDGED"
             receipt = _decide(alert, miss, receiver, silenced.get(miss.key, ""), is_known, now)
             if receipt != before:
                 changes[miss.key] = receipt
         is_heard = receipt is not None and receipt.reaches and receipt.at and _is_current(alert, told, miss)
         if is_heard and (not miss.why or not miss.series or now - miss.ended < quiet):
-            known[job] = min(miss.started, known.get(job, miss.started))
+            known[job] = min(started, known.get(job, started))
     return changes
 
 

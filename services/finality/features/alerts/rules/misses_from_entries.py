@@ -324,6 +324,7 @@ class Problems:
         miss.slot = run.slot_ns // 10**6
         miss.needs_scheduler = needs_scheduler(run)
         miss.started = min(run.began // 10**6, miss.missed) if run.group else 0
+        miss.first_started = min(run.appeared // 10**6, miss.started) if (run.attempts or 1) > 1 else 0
         miss.entry, miss.below = position_of(row.epoch or 0, row.number), needed if streak < needed else 0
         if self._facts.has_recovered(tenant, run, miss.missed):
             miss.why = "recovered"
