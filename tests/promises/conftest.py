@@ -99,6 +99,7 @@ STORIES = {
     "101000207.3": "an alert is closed while a later miss is silenced",
     "101000209.15": "an operator asks for a rerun just before the company closes",
     "101000235.16": "the rerun of an earlier failure hangs just after a later run has been announced",
+    "101000251.1": "a contract that selects by job name misses its first slot",
 }
 STORY_SEEDS = 5
 SAVED = Path(__file__).with_name("saved")

@@ -19,21 +19,32 @@ def series_are_right(case):
     for message in case.seen.notifications:
         for job in _described(message):
             run = case.run_of(job["job"], message.time_of(job))
-            if run is not None and (job.get("series") or run.series.name) != run.series.name:
+            if run is not None and (job.get("series") or run.series.name) not in _series_names(case, run):
                 yield Violation(4, "wrong series", run, message.at, f"{job['series']} for {job['job']}")
     for alert in case.alerts.on_misses:
         for message in alert.messages:
             data = message.data
             if any(case.run_of(key, message.at) is None for key in case.seen.jobs):
                 continue  # Promise 5 reports the invented run, whose series has not missed.
-            missed = {miss.run.place for miss in case.possible if miss.at <= message.at + SKEW_S}
-            missed |= {run.place for run, at in case.reported.items() if at <= message.at}  # See promise 5.
+            missed = {miss.run for miss in case.possible if miss.at <= message.at + SKEW_S}
+            missed |= {run for run, at in case.reported.items() if at <= message.at}  # See promise 5.
+            places = {(run.series.tenant, name) for run in missed for name in _series_names(case, run)}
             names = [*data.get("affected", ()), *([data["series"]] if "series" in data else ())]
-            wrong = [name for name in names if (data["tenant"], name) not in missed]
+            wrong = [name for name in names if (data["tenant"], name) not in places]
             subject = subject_of(case, message)
             is_counted = not all(job.get("series") for job in message.jobs) or alert.is_summary
             if wrong or (subject and not is_counted and subject.series.name not in data["summary"]):
                 yield Violation(4, "wrong series", subject, message.at, data["summary"])
+
+
+def _series_names(case, run):
+    """A slot may be listed under its job's name if no report had linked that name to a series by then (ADR 76)."""
+    name = run.terms.spec.get("selector", {}).get("job")
+    if not name or not run.has_slot:
+        return {run.series.name}
+    attempts = [attempt for one in case.runs_at[run.place] if one.trigger != "import" for attempt in one.attempts]
+    is_known = any(report.arrived <= run.due + run.terms.grace for attempt in attempts for report in attempt.reports)
+    return {run.series.name} if is_known else {run.series.name, name}
 
 
 def owners_are_right(case):

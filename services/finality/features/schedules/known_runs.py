@@ -11,19 +11,32 @@ from finality.core.job_key import parse_job_key
 from finality.features.schedules.per_series import MOST_OWNERS
 from finality.features.schedules.timetable import Run
 from finality.index.find_runs import RunQuery
+from finality.index.job_query import JobQuery
 from finality.index.read_index import IndexReader
 from finality.index.runs import Run as StoredRun
+from finality.index.search_text import searchable
 from finality.index.series_members import DAY, is_placeholder_key, member_of
 
-__all__ = ["has_scheduled_run", "known_runs", "with_stored_start"]
+__all__ = ["has_scheduled_run", "known_runs", "series_of_earlier_run", "with_stored_start"]
 
 _MOST_RUNS = 20_000
+_MOST_MATCHES = 200
 
 
 def has_scheduled_run(jobs: IndexReader, contract: Contract, others: SelectorIndex, series: str) -> bool:
     """Whether the contract would select one of the latest runs of a series that are marked `scheduled`."""
     query = RunQuery(contract.tenant, 20, series, contract.name, labels=(f"{TRIGGER}=scheduled",), newest_first=True)
     return any(_is_run_of(contract, others, row.run) for row in jobs.runs(query))
+
+
+def series_of_earlier_run(jobs: IndexReader, contract: Contract) -> str:
+    """Return the series of the latest run that fits a contract which has not judged any run yet, or ""."""
+    literals = [text for glob in (contract.names, contract.series) if glob for text in glob.literals()]
+    if not (text := max(literals, key=len, default="")):
+        return ""
+    rows, _ = jobs.page(JobQuery(tenant=contract.tenant, text=text, phrase=searchable(text)), _MOST_MATCHES)
+    alone = SelectorIndex([contract])
+    return next((row.run.series for row in rows if _is_run_of(contract, alone, row.run)), "")
 
 
 def with_stored_start(jobs: IndexReader, run: Run) -> Run:

@@ -12,6 +12,7 @@ from finality.core.contracts.selector_index import SelectorIndex
 from finality.core.errors import Retry
 from finality.core.jobs.describing.description import MAX_LABELS
 from finality.features.schedules.example_job import example_series
+from finality.features.schedules.known_runs import series_of_earlier_run
 from finality.features.schedules.missed_run_events import is_selected
 from finality.features.schedules.per_series import PerSeries
 from finality.features.schedules.timetable import Owner, Run, Timetable
@@ -77,12 +78,12 @@ class SeriesSlots:
         return event | {"labels": labels} if is_own else event
 
     def _recall_series(self, timetable: Timetable, until: int) -> None:
-        """Look up the series of the last run, which a timetable does not know after a restart."""
+        """Look up the series of the last run, which a timetable does not know at first or after a restart."""
         contract = timetable.contract
         if contract.series is None or not contract.series.exact:
             with suppress(Retry):
                 row = self._jobs.job(self._jobs.ask(latest_real_run_of_contract, contract.tenant, contract.name, until))
-                timetable.series = row.run.series if row else ""
+                timetable.series = row.run.series if row else series_of_earlier_run(self._jobs, contract)
 
     def _owes(self, timetable: Timetable, slot: int, owner: Owner) -> bool:
         period = self._break_over(timetable, slot, owner.key[0])

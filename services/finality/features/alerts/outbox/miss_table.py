@@ -9,11 +9,22 @@ from typing import Literal
 
 from finality.features.alerts.outbox.miss_records import Miss
 from finality.features.alerts.problem import ENDINGS
+from finality.index.series_members import is_placeholder_key
 
 __all__ = ["MissTable"]
 
 _By = Literal[
-    "subject", "tenant", "owner", "alert", "carrier", "link", "failing", "failing contract", "settling", "unjudged"
+    "subject",
+    "tenant",
+    "owner",
+    "alert",
+    "carrier",
+    "link",
+    "failing",
+    "failing contract",
+    "failing slot",
+    "settling",
+    "unjudged",
 ]
 
 
@@ -73,6 +84,8 @@ def _groups_of(miss: Miss) -> set[tuple[_By, object]]:
         groups.update([("link", (miss.tenant, link)) for link in (miss.subject, *miss.links)])
     if not miss.why and miss.cause in ENDINGS:
         groups.add(("failing", miss.scope))
+        if is_placeholder_key(miss.run.job) and "Z~" not in miss.run.job:  # Any series of the contract can fill it.
+            groups.add(("failing slot", (miss.tenant, miss.contract)))
         if miss.is_settling:
             groups.add(("settling", True))
         if miss.is_recurring and not miss.by_series:

@@ -49,8 +49,9 @@ from finality.index.attempt_timers import overdue_attempts
 from finality.index.job_query import JobQuery
 from finality.index.launched_spark_runs import is_left_to_launcher
 from finality.index.read_index import IndexReader, Row
-from finality.index.runs import Run
+from finality.index.runs import LATEST, Run
 from finality.index.series_members import is_placeholder_key
+from finality.index.series_queries import latest_real_runs
 from finality.index.slot_recovery import can_recover, needs_scheduler
 from finality.index.tables import changed_ms
 from finality.index.time_limits import missed_limit
@@ -246,6 +247,18 @@ class Problems:
         if failing := outbox.misses.find("failing", scope):
             aged = self._jobs.health(tenant, run.group).aged
             outbox.end([miss for miss in failing if miss.member in aged], "aged", now)
+        for group in self._invented_series(tenant, run, outbox):
+            started = arrival_bound(row, run, recovery_time(run))
+            outbox.succeeded((tenant, group, ""), "", started, now, partial(_is_recovery, run), ended)
+
+    def _invented_series(self, tenant: str, run: Run, outbox: Outbox) -> list[str]:
+        """Return the series of the slots that a run's contract missed before any of its runs was known.
+
+        Such a name comes from the selector, and no run has it.
+        """
+        names = {miss.series for miss in outbox.misses.find("failing slot", (tenant, run.contract[0]))}
+        others = sorted(names - {"", run.group})
+        return [name for name in others if not self._jobs.ask(latest_real_runs, tenant, name, LATEST, {}, 1)]
 
     def _await_unread_entries(self, failing: Collection[Miss], member: str, started: int) -> None:
         """Delay the recovery of misses whose jobs have unread entries, because such an entry can change the time of a

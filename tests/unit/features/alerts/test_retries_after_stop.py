@@ -6,7 +6,7 @@ from finality.features.alerts.alert_state import ALERTS
 from finality.features.alerts.outbox.miss_records import MISSES
 from support.across_runs.dependent_runs import MINUTE
 from support.across_runs.watched_site import DAY
-from support.web.alert_receivers import SECRET, Fault, SlackServer, WebhookServer
+from support.web.alert_receivers import Fault
 
 
 def end_an_unsent_alert(site):
