@@ -1,4 +1,4 @@
-"""Runs benchmarks, each in a process of its own, and prints their tables. docs/reference/EVIDENCE.md has the results.
+"""Runs benchmarks, each in a process of its own, and prints their tables. docs/reference/EVIDENCE.md has a selection.
 
 Without a name it runs those in `USUAL`, which takes about two hours on two cores. They measure what an event costs here
 and in other programs, and how that cost grows with a site. The others concern large state, outages, several voters,
@@ -109,10 +109,17 @@ USUAL = (
     "release-memory",
 )
 EVIDENCE = (  # The word `evidence` runs these, which are all that docs/reference/EVIDENCE.md reports.
-    *("failover", "storm", "copy", "distance", "line", "realistic", "voters", "sizes", "serve", "quiet", "recovery"),
-    *("sources", "names", "exec", "kubernetes", "workflows", "validator", "tenants", "causes", "agent"),
-    *("year", "api", "placement", "large", "postgres", "clients"),
-    *("failback", "traffic"),
+    "storm",
+    "tenants",
+    "rates",
+    "failover",
+    "line",
+    "realistic",
+    "copy",
+    "distance",
+    "sizes",
+    "large",
+    "recovery",
 )
 LIMIT_S = 3_600.0  # of one bench: it ends what hangs, and leaves time for slow machines
 
