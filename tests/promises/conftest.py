@@ -31,6 +31,7 @@ DAYS = (
     101_000_177,  # A run fails after a failover has lost its start and its expiry.
     101_000_190,  # A run that is reported after its slot was missed cannot be judged.
     101_000_218,  # An upstream run that was silent since a gap ends between the outcomes of its dependants.
+    101_000_262,  # A slot is missed behind an upstream run whose failure was lost.
     *(101_000_067, 101_000_078, 101_000_098, 101_000_100),  # The judge can misread these outages and failovers.
 )
 STORIES = {

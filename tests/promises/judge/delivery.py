@@ -167,6 +167,8 @@ def _heard_at(case, miss, receiver):
     incident = (miss.run, case.root(miss.run))
     if (upstream := miss.run.upstream) in case.reported and not is_punctual(upstream):
         incident += (upstream,)  # Its report came so late that it was rightly taken for a miss.
+    elif upstream in case.reported and upstream.attempts and upstream.attempts[-1].ending == "failed":
+        incident += (upstream,)  # It is the true root, even if the report of its failure was lost.
     times = []
     known = miss.known
     if miss.run.started_by("action") and not miss.number:  # It may have been overdue before its reruns ended.
