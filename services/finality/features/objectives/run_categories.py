@@ -184,6 +184,8 @@ class ContractRuns:
         if expect is None or not expect.every or fault_of(expect)[0] or not schedule_of(expect).is_rolling:
             return
         closed = missed.ended or missed.slot_ns
+        if expect.reports != "end":  # A rerun of the slot moves its end.
+            closed = min(closed, missed.slot_ns + schedule_of(expect).grace)
         earliest = 2 * missed.slot_ns - closed
         for job in self._jobs.between(self._place, (earliest, closed + 1)):
             late = _runs_of(job)[-1]
