@@ -101,6 +101,9 @@ STORIES = {
     "101000209.15": "an operator asks for a rerun just before the company closes",
     "101000235.16": "the rerun of an earlier failure hangs just after a later run has been announced",
     "101000251.1": "a contract that selects by job name misses its first slot",
+    "101000277.6": "an overdue run fails after a success of its contract, and waits for an approval",
+    "101000277.18": "a rerun of a missed interval ends after a late run",
+    "101000288.10": "a missed interval and the run before it count separately",
 }
 STORY_SEEDS = 5
 SAVED = Path(__file__).with_name("saved")

@@ -416,7 +416,7 @@ def _repeats_result(run: Run, outbox: Outbox) -> bool:
 def _add_error(run: Run, outbox: Outbox) -> None:
     """Add the error of an overdue run that has failed to its miss, even while its outcome waits for an action."""
     miss = outbox.misses.latest("subject", run.job)
-    if miss is None or not miss.is_settling or not run.message:
+    if miss is None or not (miss.is_settling or miss.is_open) or not run.message:
         return
     is_key_reused = not miss.is_open and min(run.appeared, run.time_ns) // 10**6 > miss.joined
     if not is_key_reused:
