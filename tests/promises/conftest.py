@@ -104,6 +104,7 @@ STORIES = {
     "101000277.6": "an overdue run fails after a success of its contract, and waits for an approval",
     "101000277.18": "a rerun of a missed interval ends after a late run",
     "101000288.10": "a missed interval and the run before it count separately",
+    "101000298.5": "a run ends late just after its quarantine",
 }
 STORY_SEEDS = 5
 SAVED = Path(__file__).with_name("saved")

@@ -130,6 +130,7 @@ class Run:
     dismissals: list[Dismissal] = field(default_factory=list)
     closed_at: float = inf  # when an operator closed it while it was open
     released_at: float = 0.0  # when its quarantine ended
+    timer_held_until: float = 0.0  # A run that is overdue at its release waits a minute for its ending.
     redacted_at: float = inf
     doubt: str = ""  # why the promises allow several answers for it
 

@@ -202,6 +202,7 @@ def _result(run, attempt, origin):
     started = attempt.arrival("start")
     ended = attempt.arrival("end")
     timer = limit if started < limit else started + _OVERDUE_START_S
+    timer = max(timer, run.timer_held_until)
     if attempt.ending == "hung":
         reason = f"hung beyond {name}" if limit < run.closed_at else "closed while open"
         known = min(timer, run.closed_at)

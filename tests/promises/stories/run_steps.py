@@ -165,7 +165,8 @@ def quarantine(player, contract, seconds=30):
     yield from player.wait_for_site()
     yield from player.post("operations/jobs/release", asked)
     is_overdue = found.attempts[-1].intent.limit < player.now + DOUBT_S
-    found.released_at = player.now + (60 if is_overdue else 0)  # Its timer then starts again.
+    found.released_at = player.now
+    found.timer_held_until = player.now + (60 if is_overdue else 0)
     return True
 
 
