@@ -25,7 +25,7 @@ from finality.cli.recorded_jobs import short_error, show_filled
 from finality.cli.redact import redact
 from finality.cli.target import Target, with_target
 from finality.client import Refused
-from finality.clock import SystemClock, moment_of, rfc3339, show_moment
+from finality.clock import NS_PER_MS, SystemClock, moment_of, rfc3339, show_moment
 from finality.core.contracts.quantity import format_duration, parse_duration
 from finality.core.error_line import in_original_order
 from finality.core.errors import UsageError
@@ -230,7 +230,7 @@ def _print_job(answer: Mapping[str, Any]) -> None:
     if answer["labels"]:
         typer.echo(plain("  labels " + ", ".join(f"{name}={value}" for name, value in answer["labels"].items())))
     rows = [
-        (item, expected, _with_excess(item, expected, answer["actual"].get(item, "")), answer["delta"].get(item, "met"))
+        (item, expected, _shown_value(item, expected, answer["actual"].get(item, "")), answer["delta"].get(item, "met"))
         for item, expected in answer["expected"].items()
     ]
     show_table(("item", "expected", "actual", "verdict"), rows)
@@ -261,15 +261,17 @@ def _print_job(answer: Mapping[str, Any]) -> None:
     )
 
 
-def _with_excess(item: str, expected: str, actual: str) -> str:
+def _shown_value(item: str, expected: str, actual: str) -> str:
     """Return the actual value for display. For a missed deadline, append how late the run was."""
-    if item != "deadline":
+    if item not in ("deadline", "latency", "runTime"):
         return actual
     try:
-        late = parse_duration(actual) - parse_duration(expected.removeprefix("<= "))
-    except ValueError:  # The duration exceeds ten years, which only a wrong clock causes.
+        duration = -(-parse_duration(actual) // NS_PER_MS) * NS_PER_MS  # Rounding down could hide a miss.
+        late = duration - parse_duration(expected.removeprefix("<= "))
+    except ValueError:  # The duration is unknown, or exceeds ten years because of a wrong clock.
         return actual
-    return f"{actual}, {format_duration(late)} late"
+    shown = format_duration(duration)
+    return f"{shown}, {format_duration(late)} late" if item == "deadline" else shown
 
 
 _Key = Annotated[str, typer.Argument(help="Job key: tenant/source/instance/kind/id.")]
