@@ -106,6 +106,9 @@ class ContractSchedule:
 
         A run that fills no slot of the schedule in force may be an early run for the first slot of a later schedule.
         """
+        first = self.periods.all[0]
+        if 0 < run.open_since < min(run.at, first.since - first.timetable.grace):  # It is older than the schedule.
+            run = run._replace(at=run.open_since, is_ending=False)
         run = self._scheduled.classify(self._starts.track(run))
         if run.is_unscheduled:
             self._unscheduled = (*self._unscheduled[1 - _MAX_UNSCHEDULED :], run)

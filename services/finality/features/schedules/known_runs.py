@@ -47,10 +47,24 @@ def with_stored_start(jobs: IndexReader, run: Run) -> Run:
     """
     is_imported = run.at < run.seen - DAY
     row = None if run.slot or run.is_unscheduled or run.is_success or is_imported else jobs.job(run.job)
-    if row is None or not (start := _first_start(stored := row.run)):
+    if row is None:
         return run
+    stored = row.run
     may_reuse_key = stored.outcome and stored.time_ns < run.at - DAY
-    return run if may_reuse_key or start >= run.at else run._replace(at=start, is_ending=False, created=0)
+    if may_reuse_key:
+        return run
+    if start := _first_start(stored):
+        return run._replace(at=start, is_ending=False, created=0) if start < run.at else run
+    return run._replace(open_since=_open_since(stored, run))
+
+
+def _open_since(stored: StoredRun, run: Run) -> int:
+    """Return since when a run without a start time has been open, or 0 if it may only now have left its queue."""
+    if run.has_start_time or run.created or not stored.created:
+        return 0
+    if run.is_ending:
+        return stored.created_ns
+    return max(stored.created_ns, stored.time_ns) if stored.phase == "RUNNING" else 0
 
 
 def _first_start(run: StoredRun) -> int:

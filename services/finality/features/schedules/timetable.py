@@ -69,6 +69,7 @@ class Run(NamedTuple):
     - `is_success`: its contract has `successEvery`, so `at` is the time of its success.
     - `has_start_time`: one of its events has the field `start`.
     - `end`: when it ended, or 0.
+    - `open_since`: for a run without a reported start, since when the job index has it as open, or 0.
     """
 
     job: str
@@ -88,6 +89,7 @@ class Run(NamedTuple):
     is_success: bool = False
     has_start_time: bool = False
     end: int = 0
+    open_since: int = 0
 
     @property
     def owner(self) -> Owner:

@@ -5,7 +5,7 @@ from unittest.mock import patch
 import pytest
 
 from finality.core.errors import Retry
-from support.across_runs.dependent_runs import MINUTE
+from support.across_runs.dependent_runs import MINUTE, contract
 from support.across_runs.watched_site import DAY, HOUR, MIDNIGHT
 
 
@@ -51,3 +51,35 @@ def test_without_a_start_time_or_a_deadline_it_fills_only_one_slot(watched, firs
     site.wait(HOUR)
 
     assert [day for *_, day in site.missed()] == [missed_day]
+
+
+@pytest.mark.parametrize(
+    ("first_phase", "phase", "missed_days"),
+    [("RUNNING", "SUCCEEDED", [0]), ("RUNNING", "RUNNING", [0]), ("PENDING", "RUNNING", [])],
+)
+def test_a_run_from_before_the_schedule_does_not_fill_its_first_slot(watched, first_phase, phase, missed_days):
+    site = watched(load={})
+    job = "default/canonical/prod/run/long"
+    site.event({"job": job, "name": "load", "phase": first_phase, "at": str(site.time)})
+    site.wait(HOUR)
+    site.restart_schedules()
+    site.schedules.watch([contract("load", {"expect": {"cron": "0 2 * * *", "grace": "15m"}})])
+    site.until(MIDNIGHT + 2 * HOUR + MINUTE)
+
+    site.event({"job": job, "name": "load", "phase": phase, "at": str(site.time)})
+    site.wait(MINUTE)
+    site.wait(HOUR)
+
+    assert [day for *_, day in site.missed()] == missed_days
+
+
+@pytest.mark.parametrize(("fields", "sent"), [({}, ["EXPIRED"]), ({"slot": str(MIDNIGHT + 2 * HOUR)}, [])])
+def test_a_run_that_is_queued_early_waits_only_if_it_names_its_slot(watched, fields, sent):
+    site = watched(load={"expect": {"cron": "0 2 * * *", "grace": "15m"}, "deadline": "30m"})
+    job = "default/canonical/prod/run/early"
+    site.event({"job": job, "name": "load", "phase": "PENDING", "at": str(site.time), **fields})
+
+    site.wait(HOUR)
+    site.wait(5 * MINUTE)
+
+    assert site.sent() == sent
