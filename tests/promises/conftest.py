@@ -105,6 +105,7 @@ STORIES = {
     "101000277.18": "a rerun of a missed interval ends after a late run",
     "101000288.10": "a missed interval and the run before it count separately",
     "101000298.5": "a run ends late just after its quarantine",
+    "101000305.18": "a silence begins after one receiver has an opening, while the other is down",
 }
 STORY_SEEDS = 5
 SAVED = Path(__file__).with_name("saved")

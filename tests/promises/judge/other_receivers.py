@@ -21,6 +21,9 @@ def openings_are_mirrored(case):
                 continue
             if any(since <= dismissal.at <= opening.at + SKEW_S for dismissal in run.dismissals):
                 continue  # An operator dismissed the miss while the openings were on their way.
+            missed = min((miss.at for miss in case.misses_until(run, opening.at)[-1:]), default=since)
+            if _is_disturbed(case, missed, until):  # The webhook was down, and then a silence held back its opening.
+                since = min(since, missed)
             details = [opening.data.get(name, "") for name in ("owner", "runbook")]
             words = [
                 run.series.name if run.series.is_named else "",
