@@ -78,7 +78,7 @@ def _alert_cells(alert: operations.ListedAlert) -> dict[str, object]:
     return {
         **dict.fromkeys(_COLUMNS, ""),
         **alert,
-        "notified": ", ".join(alert["told"]) or (f"see alert {merged_into}" if merged_into else ""),
+        "notified": ", ".join(alert["told"]) or (f"with alert {merged_into}" if merged_into else ""),
         "acknowledged by": ": ".join(filter(None, (acknowledged.owner, acknowledged.comment))) if acknowledged else "",
         "series": alert.get("series") or _affected_series(alert),
         "latest error": _latest_error(alert),
@@ -95,7 +95,10 @@ def _affected_series(alert: operations.ListedAlert) -> str:
 def _latest_error(alert: operations.ListedAlert) -> str:
     root = alert["root"] or {}
     what = root.get("what", "")
-    return alert["error"] or root.get("miss") or ("no error message" if what == "failed" else what)
+    error = alert["error"] or root.get("miss") or ("no error message" if what == "failed" else what)
+    shown = alert.get("series") or next(iter(alert["affected"]), "")
+    is_of_other_series = shown and root.get("series") not in (None, "", shown)
+    return f"{root['series']}: {error}" if is_of_other_series else str(error)
 
 
 @app.command()

@@ -4,6 +4,8 @@ from finality.cli.alerts import _alert_cells
 from finality.cli.jobs import _print_job
 from finality.cli.series import _show
 from finality.core.jobs.describing.entry_fields import NAMING
+from finality.features.alerts.alert_state import StoredAlert
+from finality.features.alerts.listing import Listed, alert_row
 from finality.features.series.documents import SeriesSettings
 
 
@@ -34,6 +36,18 @@ def test_a_missing_series_names_its_successor(capsys):
 
 def test_an_alert_that_a_summary_replaced_points_to_that_summary():
     alert = {"told": [], "series": "backup", "root": None, "error": "disk full", "merged_into": "17000b8b"}
-    assert _alert_cells(alert)["notified"] == "see alert 17000b8b"
+    assert _alert_cells(alert)["notified"] == "with alert 17000b8b"
     assert _alert_cells(alert | {"told": ["hook"]})["notified"] == "hook"
     assert _alert_cells(alert | {"merged_into": ""})["notified"] == ""
+
+
+def test_the_error_of_an_upstream_run_names_its_series():
+    root = {"series": "extract", "what": "had not finished"}
+    alert = {"told": [], "error": "", "affected": ["load"], "affected_count": 1, "root": root}
+    assert _alert_cells(alert)["latest error"] == "extract: had not finished"
+    assert _alert_cells(alert | {"affected": ["extract"]})["latest error"] == "had not finished"
+
+
+def test_a_summary_whose_series_have_left_still_counts_them():
+    summary = StoredAlert("acme", "*", "VIOLATED", affected_count=12, has_misses=True)
+    assert alert_row(Listed(summary, ""))["title"] == "12 series of acme have failed"

@@ -105,6 +105,8 @@ def alert_row(row: Listed) -> dict[str, Any]:
     """Return an alert as a JSON document, with ISO times."""
     alert = row.alert
     news = news_of(alert, alert.turn, True, "")._replace(affected=alert.affected, affected_count=alert.affected_count)
+    if alert.is_summary and not news.number:  # A summary can stay open after its last series has left.
+        news = news._replace(number=alert.affected_count or alert.most)
     news = news.for_people()
     root = alert.root or next(iter(alert.worst), None)
     return {

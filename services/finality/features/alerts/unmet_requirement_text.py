@@ -141,7 +141,8 @@ def _lateness(item: str, expected: str, actual: str, has_ended: bool, deadline_n
     if item == "deadline" and has_ended and took > limit:
         return _ended_late(took - limit, deadline_ns, allowed)
     if item == "deadline":
-        return f"had not ended by its {clock_time(deadline_ns) if deadline_ns else allowed} deadline"
+        deadline = clock_time(deadline_ns, with_seconds=True) if deadline_ns else allowed
+        return f"had not ended by its {deadline} deadline"
     if not has_ended:
         phase = "running" if item == "runTime" else "open"
         return f"has been {phase} for more than the {allowed} that the contract allows"

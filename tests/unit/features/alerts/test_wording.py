@@ -66,11 +66,12 @@ def test_a_slot_keeps_its_seconds(watched):
     assert titles(site, 4 * HOUR) == ["load (default) missed its 03:00:20 UTC slot: no run had started by 03:15:20 UTC"]
 
 
-def test_a_run_that_is_open_at_its_deadline_names_the_time(watched):
-    site = watched(load=ROWS | {"deadline": "1h"})
+@pytest.mark.parametrize(("deadline", "time"), [("1h", "01:00"), ("1h30s", "01:00:30")])
+def test_a_run_that_is_open_at_its_deadline_names_the_time(watched, deadline, time):
+    site = watched(load=ROWS | {"deadline": deadline})
     site.start("load")
     site.wait(HOUR + MINUTE)
-    assert titles(site, 2 * MINUTE) == ["load (default) timed out: had not ended by its 01:00 UTC deadline"]
+    assert titles(site, 2 * MINUTE) == [f"load (default) timed out: had not ended by its {time} UTC deadline"]
 
 
 def test_a_run_that_is_open_at_its_finish_time_names_the_time(watched):
