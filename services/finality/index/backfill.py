@@ -67,6 +67,7 @@ class Backfill:
                 if change is not None and change.request:
                     requests.append(change)
                 elif change is not None:
+                    change.run.certified_ms = change.changed
                     past.append(change)
                     count_ended(ended, change.run)
                     changes.setdefault(change.run.job, change).run.inherit(change.run)

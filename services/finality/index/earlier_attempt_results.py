@@ -26,6 +26,7 @@ __all__ = ["EarlierResult", "apply_earlier_result", "inherit_result", "is_reopen
 _SECOND = 10**9
 _ENDING_WAIT = 60 * _SECOND  # for the ending of an attempt that is already overdue when it is reported
 _SKEW = 2 * _SECOND
+_LOG_LAG = 10 * _SECOND  # Without an outage, log time trails the wall clock by less than this.
 _RESULT_FIELDS = ("outcome", "phase", "reason", "start", "end", "delta", "actual", "marks")
 _CANCELLED = 0
 _FAILED = 1
@@ -163,10 +164,21 @@ def _own_result(run: Run) -> EarlierResult | None:
     if not (cause or run.outcome):
         return None
     is_empty_slot = is_placeholder_key(run.job) and not run.start
-    missed_ns = (run.slot_ns if is_empty_slot else 0) or run.ended or run.late_since or run.time_ns
+    missed_ns = (run.slot_ns if is_empty_slot else 0) or run.ended or run.late_since or _latest_end(run)
     fields = {name: getattr(run, name) for name in _RESULT_FIELDS}
     fields["limit_ns"] = missed_limit(run)
     return EarlierResult(cause, bool(run.miss), missed_ns, run.time_ns, run.attempts or 1, len(run.reruns), **fields)
+
+
+def _latest_end(run: Run) -> int:
+    """Return the time by which a run without an outcome had ended.
+
+    Its entry has no end, and its log time is that of the previous tick. A run that started between the two is no
+    recovery.
+    """
+    if run.phase not in ENDED or not run.time:
+        return run.time_ns
+    return max(run.time_ns, min(run.certified_ms * 10**6, run.time_ns + _LOG_LAG))
 
 
 def pending_cause(run: Run) -> str:
@@ -199,5 +211,6 @@ def _is_later_attempt(run: Run, earlier: EarlierResult) -> bool:
     """
     if run.kind != "amendment" and run.created and 0 < earlier.time_ns < run.created_ns - DAY:
         return False
-    has_restarted = earlier.phase in ENDED and run.start != earlier.start and run.start_ns > earlier.missed_ns
+    ended = earlier.missed_ns if earlier.outcome else min(earlier.missed_ns, earlier.time_ns)
+    has_restarted = earlier.phase in ENDED and run.start != earlier.start and run.start_ns > ended
     return (run.attempts or 1) > earlier.attempts or len(run.reruns) > earlier.reruns or has_restarted

@@ -82,6 +82,7 @@ class Run(msgspec.Struct, gc=False):
     sender: str = ""
     uncounted: bool = False  # The index sets this on a rerun that no job lists among its attempts.
     action: str = ""  # The action of a request's entry. The index copies it to the open run that waits for it.
+    certified_ms: int = 0  # The index sets this before a later entry inherits from this one. It is not stored.
     inherited: tuple[str, ...] = ()  # The values of these fields come from an earlier entry.
 
     # `earlier_attempt_results.py` explains and sets the remaining fields.

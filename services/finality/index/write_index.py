@@ -267,7 +267,9 @@ class _Classifier:
     def put(self, change: Change, entry: Entry, split_of: SplitOf) -> None:
         batch, run = self.batch, change.run
         if (known := batch.get(run.job)) is not None:
-            run.inherit(before := known.run)
+            before = known.run
+            before.certified_ms = changed_ms(known.place)
+            run.inherit(before)
             self._follow_attempts(known, run, change.changed * 10**6)
             if before.action:
                 set_waiting(self._base, known.id, False)
