@@ -11,7 +11,7 @@ import pytest
 from litestar.testing import TestClient
 
 from bench.backtest_at_risk import table
-from finality.features.alerts.rules.misses_from_entries import problem_of
+from finality.features.alerts.rules.describe_problem import problem_of
 from finality.features.alerts.rules.risk_alerts import warn_of_risks
 from finality.features.forecast.at_risk import Forecast
 from finality.features.forecast.dependencies import dependencies_of

@@ -14,7 +14,7 @@ from finality.api.caller_identity import Visitor
 from finality.core.contracts.contract import compile_contract
 from finality.core.hashing import entry_hash
 from finality.features.alerts.rules.budgets import Budgets
-from finality.features.alerts.rules.misses_from_entries import problem_of
+from finality.features.alerts.rules.describe_problem import problem_of
 from finality.features.contracts.apply import Applied
 from finality.features.objectives.budget import status_of
 from finality.index.read_index import IndexReader

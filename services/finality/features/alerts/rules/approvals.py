@@ -10,7 +10,7 @@ from finality.core.notes import Notes
 from finality.features.actions.request_history import ORDERS, Done, with_decisions
 from finality.features.alerts.notification import moment
 from finality.features.alerts.problem import Problem
-from finality.features.alerts.rules.misses_from_entries import problem_of
+from finality.features.alerts.rules.describe_problem import problem_of
 from finality.features.alerts.service import Alerting
 from finality.index.read_index import IndexReader, Row
 from finality.options import AlertOptions

@@ -9,19 +9,19 @@ from msgspec.structs import replace
 
 from finality.clock import SystemClock
 from finality.core.contracts.contract import AlertRules, Compensation, Contract
-from finality.core.error_line import error_line
-from finality.core.event import DELAYED, ENDED, ORDER_LABEL
+from finality.core.event import DELAYED, ORDER_LABEL
 from finality.core.interfaces import Clock
 from finality.core.job_key import parse_job_key
 from finality.core.jobs.entry_flags import GAP_IN_REPORTS, HISTORY, is_history
 from finality.features.actions.known_actions import actions_in
-from finality.features.alerts.alert_state import UNFINISHED, BrokenJob, described, short_name
+from finality.features.alerts.alert_state import short_name
 from finality.features.alerts.checkpoints import position_of
 from finality.features.alerts.outbox.grouping import absent_link, overlaps
 from finality.features.alerts.outbox.miss_records import Miss, miss_of
 from finality.features.alerts.outbox.state_machine import Outbox
-from finality.features.alerts.problem import ENDINGS, Problem
+from finality.features.alerts.problem import Problem
 from finality.features.alerts.rules.close_or_reroute_misses import ManagedMisses
+from finality.features.alerts.rules.describe_problem import describe_upstream, is_repeat, problem_of, remarks_on
 from finality.features.alerts.rules.log_cursor import LogCursor
 from finality.features.alerts.rules.misses_awaiting_actions import certain_misses, pending_deadline
 from finality.features.alerts.rules.series_run_queries import (
@@ -33,12 +33,6 @@ from finality.features.alerts.rules.series_run_queries import (
 from finality.features.alerts.rules.upstream import Upstream, upstream_of
 from finality.features.alerts.run_description import (
     excerpt,
-    host_of,
-    instance_of,
-    join_clauses,
-    state_of,
-    what_happened,
-    what_missed,
 )
 from finality.features.alerts.service import Alerting
 from finality.features.schedules.missed_run_events import missed_job
@@ -55,7 +49,6 @@ from finality.index.series_queries import latest_real_runs
 from finality.index.slot_recovery import can_recover, needs_scheduler
 from finality.index.tables import changed_ms
 from finality.index.time_limits import missed_limit
-from finality.index.unproven_advice import what_to_send
 from finality.runtime.failed_items import SetAside
 
 __all__ = ["Problems", "problem_of", "said_of"]
@@ -63,6 +56,7 @@ __all__ = ["Problems", "problem_of", "said_of"]
 _LINKS = 3  # upstream runs that a miss remembers
 _MAX_BATCHES_MS = 1_200  # one batch interval of ingest and one of the index
 _MAX_ADOPTED = 2_000
+_MIN_MEMORY_MS = 86_400_000  # The state machine remembers a finished job for at least this long.
 _COUNTING_NS = 5 * 10**9  # Another partition has this long to count a failed rerun as an attempt.
 _OVERDUE_NS = 5 * 10**9  # Misses that have no new entry are looked up this often.
 ContractOf = Callable[[str, str, str], Contract | None]  # by tenant, name and version
@@ -71,39 +65,6 @@ ContractOf = Callable[[str, str, str], Contract | None]  # by tenant, name and v
 def said_of(row: Row) -> Run:
     """Return a job's latest entry."""
     return row.run
-
-
-def problem_of(cause: str, row: Row, text: str = "", rules: AlertRules | None = None) -> Problem:
-    """Describe a job's problem from its latest entry. `rules` are the alert rules of its contract."""
-    run = _as_failed(said_of(row))
-    rules = rules or AlertRules()
-    chain = f", chain {row.chain.hex()[:16]}…" if row.chain is not None else ""
-    return Problem(
-        cause=cause,
-        tenant=parse_job_key(run.job).tenant,
-        contract=run.contract[0],
-        job=run.job,
-        owed={name: run.expected.get(name, "") for name in run.delta},
-        got={name: run.actual.get(name, "unknown") for name in run.delta},
-        since=failure.missed_ns if (failure := run.standing_failure) else run.ended or run.late_since or run.time_ns,
-        attempts=run.attempts,
-        proof=f"partition {row.partition}, entry {row.number}{chain}",
-        text=text,
-        name=run.name,
-        series=run.group,
-        message=run.message,
-        url=run.url,
-        by_series=rules.group_by == "series" and bool(run.group) and cause not in ("PROBE", "AT_RISK", "BUDGET"),
-        receivers=rules.receivers_for(run.labels) or (),
-        remind_ms=rules.remind_every // 10**6,
-        is_repeat=cause in ENDINGS and _is_repeat(run),
-        member=run.member.key if run.group and cause in ENDINGS else "",
-        what=what_happened(run) if cause in (*ENDINGS, "BUDGET") else "",
-        state=state_of(run),
-        miss=what_missed(run),
-        host=host_of(run),
-        instance=instance_of(run),
-    )
 
 
 class Problems:
@@ -214,8 +175,8 @@ class Problems:
             chain = upstream_of(run, self._jobs, self._contract)
             for at, (_, other) in enumerate(chain):  # A root in another partition may not have been read yet.
                 if other and other.run.miss and self._cursor.is_new(other) and not self._is_quiet(other.run):
-                    outbox.add(self._miss(other, chain[:at]), now, _is_repeat(other.run))
-            outbox.add(self._miss(row, chain), now, _is_repeat(run))
+                    outbox.add(self._miss(other, chain[:at]), now, is_repeat(other.run))
+            outbox.add(self._miss(row, chain), now, is_repeat(run))
         elif run.outcome and not run.miss:
             outbox.repaired(run.job, position_of(row.epoch or 0, row.number), now, run.attempts, success_time(row, run))
         elif not run.miss:
@@ -329,7 +290,7 @@ class Problems:
         needed = 1 if run.member.has_lost_label else self._rules(run).failure_threshold
         streak = self._facts.streak(tenant, run, needed, self._will_miss) if needed > 1 else 1
         downstream = self._downstream(tenant, run.group)
-        text = _remarks(run, streak, downstream, self._facts.successor(tenant, run))
+        text = remarks_on(run, streak, downstream, self._facts.successor(tenant, run))
         miss = miss_of(self._alerting.routed(self.problem(run.miss, row, text)))
         slot = run.slot_ns if run.slot and run.reason == "NEVER_BEGAN" else 0
         limit = missed_limit(run) or pending_deadline(run, contract)
@@ -366,7 +327,7 @@ class Problems:
         miss.has_dependants = bool(downstream)
         miss.waited = _time_in_batches(row, run, self._alerting.now())
         if chain:
-            miss.upstream = _described(chain[0], miss.missed)
+            miss.upstream = describe_upstream(chain[0], miss.missed)
             miss.upstream_profile = self._profile(tenant, chain[0])
         if miss.upstream and not miss.upstream.job:
             if period := self._registry.current_break(tenant, miss.upstream.series, self._jobs):
@@ -425,15 +386,6 @@ def _add_error(run: Run, outbox: Outbox) -> None:
         outbox.delivered([ident for ident in (miss.alert, miss.carrier) if ident in outbox.alerts])
 
 
-def _as_failed(run: Run) -> Run:
-    """Return the run as of its failed attempt, which is what notifications describe if no later attempt has repaired
-    it.
-    """
-    if (failure := run.standing_failure) is None:
-        return run
-    return replace(run, phase=failure.phase, reason=failure.reason, delta=failure.delta, actual=failure.actual)
-
-
 def _release_key_of_earlier_run(run: Run, outbox: Outbox) -> None:
     """Set aside the ended miss of an earlier run with the same key, because the new run needs its own record.
 
@@ -445,7 +397,9 @@ def _release_key_of_earlier_run(run: Run, outbox: Outbox) -> None:
     if known.is_open and run.reruns:  # The run only seems new, because its rerun has moved its times.
         return
     appeared_ms = min(run.appeared, run.time_ns) // 10**6
-    if appeared_ms > known.ended and not any(receipt.is_waiting for receipt in known.receipts.values()):
+    was_forgotten = not known.is_open and appeared_ms > known.missed + _MIN_MEMORY_MS
+    is_new_run = appeared_ms > known.ended or was_forgotten
+    if is_new_run and not any(receipt.is_waiting for receipt in known.receipts.values()):
         outbox.release_key(known, appeared_ms)
 
 
@@ -461,47 +415,6 @@ def _is_slot_of(other: Miss, miss: Miss, run: Run) -> bool:
 
 def _is_recovery(run: Run, miss: Miss) -> bool:
     return can_recover(run, miss.slot, miss.needs_scheduler)
-
-
-def _is_repeat(run: Run) -> bool:
-    return (run.kind, run.class_) == ("amendment", "evidence") or not run.outcome
-
-
-def _described(upstream: Upstream, since: int) -> BrokenJob:
-    if upstream.row is None:
-        return BrokenJob("", {}, {}, since, 0, series=upstream.series, what="had not run")
-    run = _as_failed(upstream.row.run)
-    what = what_happened(run) if run.miss or run.phase in ("FAILED", "SKIPPED", "CANCELLED") else UNFINISHED
-    job = described(problem_of(run.miss, upstream.row))
-    job = replace(job, since=since, series=upstream.series, message=error_line(run.message), what=what)
-    return job if run.miss else replace(job, owed={}, got={}, lacks=0, state="", miss="")
-
-
-def _remarks(run: Run, streak: int, downstream: list[str], successor: str) -> str:
-    """Return the remarks that a notification adds about a run, such as a failure streak or affected downstream
-    contracts.
-    """
-    more = f" and {len(downstream) - 3} more" if len(downstream) > 3 else ""
-    lost = "a report" if run.outcome == "UNPROVEN" else "its ending"
-    remarks = (
-        _latest_attempt(run),
-        f"the job may have been renamed, because the new series {successor} runs in its slots" if successor else "",
-        f"{lost} may have been lost while Finality could not receive reports" * (GAP_IN_REPORTS in run.marks),
-        f"at least {streak} runs in a row missed the contract" if streak > 1 else "",
-        what_to_send(run.miss, run.delta, run.actual),
-        run.message.partition(". ")[2] if run.reason == "NEVER_BEGAN" else "",
-        f"affects downstream: {', '.join(downstream[:3])}{more}" if downstream else "",
-    )
-    return join_clauses(remarks)
-
-
-def _latest_attempt(run: Run) -> str:
-    """What a notification says about an attempt that is open, or that was cancelled after a failure."""
-    if (failure := run.standing_failure) is not None and failure.phase in ENDED:
-        return "its rerun was cancelled" if run.outcome and not run.is_repeating else "its rerun is still running"
-    if failure is not None and run.is_repeating and run.is_overdue:  # Otherwise `what_missed` says so.
-        return "a further attempt is still open beyond its time limit"
-    return ""
 
 
 def _longest_wait(compensation: Compensation) -> int:

@@ -1,0 +1,112 @@
+"""Describes a stored run as the problem that an alert shows."""
+
+from __future__ import annotations
+
+from msgspec.structs import replace
+
+from finality.core.contracts.contract import AlertRules
+from finality.core.error_line import error_line
+from finality.core.event import ENDED
+from finality.core.job_key import parse_job_key
+from finality.core.jobs.entry_flags import GAP_IN_REPORTS
+from finality.features.alerts.alert_state import UNFINISHED, BrokenJob, described
+from finality.features.alerts.problem import ENDINGS, Problem
+from finality.features.alerts.rules.upstream import Upstream
+from finality.features.alerts.run_description import (
+    host_of,
+    instance_of,
+    join_clauses,
+    state_of,
+    what_happened,
+    what_missed,
+)
+from finality.index.read_index import Row
+from finality.index.runs import Run
+from finality.index.unproven_advice import what_to_send
+
+__all__ = ["describe_upstream", "is_repeat", "problem_of", "remarks_on"]
+
+
+def problem_of(cause: str, row: Row, text: str = "", rules: AlertRules | None = None) -> Problem:
+    """Describe a job's problem from its latest entry. `rules` are the alert rules of its contract."""
+    run = _as_failed(row.run)
+    rules = rules or AlertRules()
+    chain = f", chain {row.chain.hex()[:16]}…" if row.chain is not None else ""
+    return Problem(
+        cause=cause,
+        tenant=parse_job_key(run.job).tenant,
+        contract=run.contract[0],
+        job=run.job,
+        owed={name: run.expected.get(name, "") for name in run.delta},
+        got={name: run.actual.get(name, "unknown") for name in run.delta},
+        since=failure.missed_ns if (failure := run.standing_failure) else run.ended or run.late_since or run.time_ns,
+        attempts=run.attempts,
+        proof=f"partition {row.partition}, entry {row.number}{chain}",
+        text=text,
+        name=run.name,
+        series=run.group,
+        message=run.message,
+        url=run.url,
+        by_series=rules.group_by == "series" and bool(run.group) and cause not in ("PROBE", "AT_RISK", "BUDGET"),
+        receivers=rules.receivers_for(run.labels) or (),
+        remind_ms=rules.remind_every // 10**6,
+        is_repeat=cause in ENDINGS and is_repeat(run),
+        member=run.member.key if run.group and cause in ENDINGS else "",
+        what=what_happened(run) if cause in (*ENDINGS, "BUDGET") else "",
+        state=state_of(run),
+        miss=what_missed(run),
+        host=host_of(run),
+        instance=instance_of(run),
+    )
+
+
+def _as_failed(run: Run) -> Run:
+    """Return the run as of its failed attempt, which is what notifications describe if no later attempt has repaired
+    it.
+    """
+    if (failure := run.standing_failure) is None:
+        return run
+    return replace(run, phase=failure.phase, reason=failure.reason, delta=failure.delta, actual=failure.actual)
+
+
+def is_repeat(run: Run) -> bool:
+    """Whether an entry brings no new outcome."""
+    return (run.kind, run.class_) == ("amendment", "evidence") or not run.outcome
+
+
+def describe_upstream(upstream: Upstream, since: int) -> BrokenJob:
+    """Describe the upstream run behind a miss, or its absence. `since` is the time of that miss in ms."""
+    if upstream.row is None:
+        return BrokenJob("", {}, {}, since, 0, series=upstream.series, what="had not run")
+    run = _as_failed(upstream.row.run)
+    what = what_happened(run) if run.miss or run.phase in ("FAILED", "SKIPPED", "CANCELLED") else UNFINISHED
+    job = described(problem_of(run.miss, upstream.row))
+    job = replace(job, since=since, series=upstream.series, message=error_line(run.message), what=what)
+    return job if run.miss else replace(job, owed={}, got={}, lacks=0, state="", miss="")
+
+
+def remarks_on(run: Run, streak: int, downstream: list[str], successor: str) -> str:
+    """Return the remarks that a notification adds about a run, such as a failure streak or affected downstream
+    contracts.
+    """
+    more = f" and {len(downstream) - 3} more" if len(downstream) > 3 else ""
+    lost = "a report" if run.outcome == "UNPROVEN" else "its ending"
+    remarks = (
+        _latest_attempt(run),
+        f"the job may have been renamed, because the new series {successor} runs in its slots" if successor else "",
+        f"{lost} may have been lost while Finality could not receive reports" * (GAP_IN_REPORTS in run.marks),
+        f"at least {streak} runs in a row missed the contract" if streak > 1 else "",
+        what_to_send(run.miss, run.delta, run.actual),
+        run.message.partition(". ")[2] if run.reason == "NEVER_BEGAN" else "",
+        f"affects downstream: {', '.join(downstream[:3])}{more}" if downstream else "",
+    )
+    return join_clauses(remarks)
+
+
+def _latest_attempt(run: Run) -> str:
+    """What a notification says about an attempt that is open, or that was cancelled after a failure."""
+    if (failure := run.standing_failure) is not None and failure.phase in ENDED:
+        return "its rerun was cancelled" if run.outcome and not run.is_repeating else "its rerun is still running"
+    if failure is not None and run.is_repeating and run.is_overdue:  # Otherwise `what_missed` says so.
+        return "a further attempt is still open beyond its time limit"
+    return ""
