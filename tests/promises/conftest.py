@@ -106,6 +106,10 @@ STORIES = {
     "101000288.10": "a missed interval and the run before it count separately",
     "101000298.5": "a run ends late just after its quarantine",
     "101000305.18": "a silence begins after one receiver has an opening, while the other is down",
+    "101000314.1": "a success starts between the last tick and a failure whose rerun is cancelled",
+    "101000314.5": "a key is used again just before its old miss recovers",
+    "101000317.11": "a late report burns a budget before the run's true miss",
+    "101000317.19": "an overdue run joins an alert between two polls of the observer",
 }
 STORY_SEEDS = 5
 SAVED = Path(__file__).with_name("saved")

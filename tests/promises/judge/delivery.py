@@ -8,6 +8,7 @@ from math import inf
 from promises.judge.case import MINUTE, SKEW_S, Violation
 from promises.judge.messages import subject_of
 from promises.judge.results import overdue
+from promises.observer import POLL_S
 from promises.terms import seconds
 from promises.truth import is_punctual
 
@@ -172,7 +173,7 @@ def _heard_at(case, miss, receiver):
     times = []
     known = miss.known
     if miss.run.started_by("action") and not miss.number:  # It may have been overdue before its reruns ended.
-        known = min(known, max(miss.at, case.reported.get(miss.run, inf)))
+        known = min(known, max(miss.at, case.reported.get(miss.run, inf) - POLL_S))
     if miss.run.terms.action == "ticket" and not miss.number:  # It need not wait until the executor files the ticket.
         known = min([known, *(shown.at for shown in case.shown(miss.run) if shown.state == "failed")])
     for alert in case.alerts.on_misses:

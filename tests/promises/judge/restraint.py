@@ -65,9 +65,14 @@ def budget_alerts_have_a_reason(case):
             mentioned.setdefault((one.data["tenant"], name), one)
     versions = [run.terms for run in case.company.runs] + [terms for _, terms, _ in case.company.changes]
     for place, one in mentioned.items():
-        misses = [miss for miss in case.possible if miss.run.terms.place == place and miss.at <= one.at]
+        misses = [miss for miss in case.possible if miss.run.terms.place == place and _counts(case, miss, one.at)]
         if not any(_burns(terms, misses) for terms in set(versions) if terms.place == place):
             yield Violation(5, "groundless BUDGET", misses[-1].run if misses else None, one.at, place[1])
+
+
+def _counts(case, miss, at):
+    """A run that reports late can rightly be taken for a miss before its true one (ADR 59)."""
+    return miss.at <= at or (not is_punctual(miss.run) and case.reported.get(miss.run, inf) <= at)
 
 
 def _burns(terms, misses):
