@@ -33,6 +33,7 @@ DAYS = (
     101_000_218,  # An upstream run that was silent since a gap ends between the outcomes of its dependants.
     101_000_262,  # A slot is missed behind an upstream run whose failure was lost.
     *(101_000_067, 101_000_078, 101_000_098, 101_000_100),  # The judge can misread these outages and failovers.
+    101_000_330,  # a failover loses a failure and the request for its rerun, which fails too
 )
 STORIES = {
     "500041.14": "a rerun with more labels than the limit allows",
@@ -110,6 +111,7 @@ STORIES = {
     "101000314.5": "a key is used again just before its old miss recovers",
     "101000317.11": "a late report burns a budget before the run's true miss",
     "101000317.19": "an overdue run joins an alert between two polls of the observer",
+    "101000325.12": "a key is used again after its contract was removed",
 }
 STORY_SEEDS = 5
 SAVED = Path(__file__).with_name("saved")

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections import Counter, defaultdict
 from collections.abc import Collection, Iterator
 from functools import cached_property
-from itertools import chain
+from itertools import chain, pairwise
 from typing import NamedTuple
 
 import msgspec
@@ -59,7 +59,7 @@ class PeriodJobs:
     def contracts(self) -> set[Place]:
         """The contracts that have any job in the index."""
         sql = "select distinct tenant, contract from kinds where jobs > 0 and contract != ?"
-        return set(self._base.execute(sql, (RERUNS,)))
+        return set(self._base.execute(sql, (RERUNS,))).union(*self.former_contracts.values())
 
     def tips(self) -> dict[int, LogTip]:
         """How far each partition's log has been indexed."""
@@ -118,7 +118,8 @@ class PeriodJobs:
         """Yield the contract's jobs in the period whose entries must be decoded, such as misses and amended runs."""
         sql = f"{_unusual('counted')} order by 2 desc, 1"
         current = [job for job, _ in self._base.execute(sql, (*contract, *self.span) * 2)]
-        return map(self._entries, chain(current, self._moved[contract]))
+        reused = [job for job, places in self.former_contracts.items() if contract in places]
+        return map(self._entries, chain(current, self._moved[contract], reused))
 
     def unusual(self, contract: Place, span: Span) -> Iterator[JobEntries]:
         """Yield the contract's misses and amended runs whose latest entry counts in a span."""
@@ -148,6 +149,25 @@ class PeriodJobs:
     def open_since(self, contract: Place, since: int) -> Iterator[JobEntries]:
         """The jobs without an outcome that count at this time or later, in the order of their keys."""
         return self._select(f"{_OWN} and counted >= ? and outcome = '' order by key", *contract, since)
+
+    @cached_property
+    def former_contracts(self) -> dict[int, set[Place]]:
+        """For each job whose key an earlier run of the period had, the other contracts under which such runs ended.
+
+        The state machine remembers a key for at least a day, so closer entries need no decoding.
+        """
+        sql = (
+            "select distinct tenant, contract, jobs.id from past cross join jobs using (id) "
+            "cross join kinds on kinds.id = kind where past.counted >= ? and past.counted < ? "
+            "and (jobs.counted - past.counted >= ? or jobs.place - past.place >= ?) order by jobs.id"
+        )
+        found = {}
+        for tenant, contract, job in self._base.execute(sql, (*self.span, DAY, place_of(DAY // 10**6, 0))).fetchall():
+            runs = [row.run for row in self._entries(job).rows]
+            names = {run.contract[0] for run, later in pairwise(runs) if later.reuses_key_of(run) and not run.is_rerun}
+            if others := names - {contract}:
+                found[job] = {(tenant, name) for name in others}
+        return found
 
     @cached_property
     def _moved(self) -> dict[Place, list[int]]:

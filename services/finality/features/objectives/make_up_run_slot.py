@@ -10,7 +10,7 @@ from itertools import islice, takewhile
 
 from finality.core.contracts.contract import Contract
 from finality.core.event import ORDER_LABEL
-from finality.features.objectives.unfinished_reruns import request_ids
+from finality.features.objectives.unlisted_reruns import request_ids
 from finality.features.schedules.example_job import example_job
 from finality.features.schedules.missed_run_events import missed_job
 from finality.features.schedules.timetable import Owner

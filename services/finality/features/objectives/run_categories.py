@@ -18,7 +18,7 @@ from finality.features.objectives.documents import ExcusedRun
 from finality.features.objectives.make_up_run_slot import slot_of_make_up
 from finality.features.objectives.objective_history import version_of
 from finality.features.objectives.report_inputs import ReportInputs
-from finality.features.objectives.unfinished_reruns import unfinished_reruns
+from finality.features.objectives.unlisted_reruns import unlisted_reruns
 from finality.features.schedules.calendar.compiled import schedule_of
 from finality.features.schedules.validation_and_slots import fault_of, slots
 from finality.index.job_query import OPEN
@@ -95,7 +95,7 @@ class ContractRuns:
         self._jobs, self._place, self._facts = jobs, place, inputs.facts
         self._late: dict[str, CountedRun] = {}
         self._changes = inputs.contracts.changes.get(place, ())
-        self.merged = set(unfinished_reruns(jobs, place, self._changes))
+        self.merged = set(unlisted_reruns(jobs, place, self._changes))
         self._find_late_reports()
         self._find_lost_slots()
 
@@ -109,7 +109,7 @@ class ContractRuns:
 
     def _counted(self, jobs: Iterable[JobEntries]) -> Iterator[CountedRun]:
         since, until = self._jobs.span
-        for run in chain.from_iterable(_runs_of(job) for job in jobs if job.id not in self.merged):
+        for run in chain.from_iterable(self._own_runs(job) for job in jobs if job.id not in self.merged):
             if not since <= run.time < until:
                 continue
             late = run.late = self._late.get(run.run.job)
@@ -123,6 +123,13 @@ class ContractRuns:
                 run.excuse = self._facts.excuse(run.run) or (self._facts.excuse(late.run) if late else None)
                 run.category = "excused" if run.excuse else "missed"
             yield run
+
+    def _own_runs(self, job: JobEntries) -> list[CountedRun]:
+        """Return a job's runs under this contract. Runs that have used one key can have different contracts."""
+        runs = _runs_of(job)
+        if job.id not in self._jobs.former_contracts:
+            return runs
+        return [one for one in runs if one.run.contract[0] == self._place[1] and not one.run.is_rerun]
 
     def _find_late_reports(self) -> None:
         jobs, slot, candidates = self._jobs, -1, list[tuple[int, CountedRun]]()

@@ -177,11 +177,13 @@ class Problems:
                 if other and other.run.miss and self._cursor.is_new(other) and not self._is_quiet(other.run):
                     outbox.add(self._miss(other, chain[:at]), now, is_repeat(other.run))
             outbox.add(self._miss(row, chain), now, is_repeat(run))
+            if run.uncounted:  # A failover has lost its request, so the original run will never get this error.
+                _add_error(self._job_of_request(run.labels.get(ORDER_LABEL, "")), run, outbox)
         elif run.outcome and not run.miss:
             outbox.repaired(run.job, position_of(row.epoch or 0, row.number), now, run.attempts, success_time(row, run))
         elif not run.miss:
             outbox.settling(run.job, position_of(row.epoch or 0, row.number))
-            _add_error(run, outbox)
+            _add_error(run.job, run, outbox)
         if not run.miss:
             self._link_to_slot(run, outbox)
         if run.outcome == "SATISFIED":
@@ -374,9 +376,9 @@ def _repeats_result(run: Run, outbox: Outbox) -> bool:
     return known is None or not known.is_settling
 
 
-def _add_error(run: Run, outbox: Outbox) -> None:
-    """Add the error of an overdue run that has failed to its miss, even while its outcome waits for an action."""
-    miss = outbox.misses.latest("subject", run.job)
+def _add_error(job: str, run: Run, outbox: Outbox) -> None:
+    """Add the error of a failed attempt to the miss of its overdue job, even before that job has an outcome."""
+    miss = outbox.misses.latest("subject", job)
     if miss is None or not (miss.is_settling or miss.is_open) or not run.message:
         return
     is_key_reused = not miss.is_open and min(run.appeared, run.time_ns) // 10**6 > miss.joined
