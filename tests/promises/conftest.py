@@ -112,6 +112,7 @@ STORIES = {
     "101000317.11": "a late report burns a budget before the run's true miss",
     "101000317.19": "an overdue run joins an alert between two polls of the observer",
     "101000325.12": "a key is used again after its contract was removed",
+    "101000338.2": "a run reports late and fails while its missed slot waits for a ticket",
 }
 STORY_SEEDS = 5
 SAVED = Path(__file__).with_name("saved")

@@ -196,7 +196,8 @@ class Problems:
         """
         tenant = parse_job_key(run.job).tenant
         failing = outbox.misses.latest("failing", (tenant, run.group, ""))
-        if failing and is_placeholder_key(failing.run.job) and (slot := self._facts.missed_slot(tenant, run)):
+        has_missed_slot = failing is not None and is_placeholder_key(failing.run.job)
+        if has_missed_slot and (slot := self._facts.missed_slot(tenant, run, self._contract(run))):
             outbox.link(slot, run.job)
 
     def _succeeded(self, row: Row, run: Run, outbox: Outbox, now: int) -> None:
@@ -312,7 +313,7 @@ class Problems:
         miss.is_provisional = bool(run.outcome and run.action)
         miss.is_skipped = run.phase in ("SKIPPED", "CANCELLED") or run.reason == "UPSTREAM_FAILED"
         original = self._job_of_request(run.labels.get(ORDER_LABEL, "")) if run.uncounted else ""
-        own_slot = self._facts.missed_slot(tenant, run) or self._facts.late_run(tenant, run)
+        own_slot = self._facts.missed_slot(tenant, run, contract) or self._facts.late_run(tenant, run)
         linked = self._alerting.outbox.misses.find("link", (tenant, run.job))
         own_slot = own_slot or next((one.run.job for one in linked if _is_slot_of(one, miss, run)), "")
         own_slot = own_slot or self._lost_slot(tenant, run, contract)

@@ -8,7 +8,10 @@ from __future__ import annotations
 from collections.abc import Callable
 from itertools import takewhile
 
+from finality.core.contracts.contract import Contract
 from finality.core.event import TRIGGER, UNSCHEDULED
+from finality.features.schedules.calendar.compiled import schedule_of
+from finality.features.schedules.validation_and_slots import fault_of
 from finality.features.series.rename_detection import successor_of
 from finality.index.find_runs import RunQuery
 from finality.index.job_query import JobQuery
@@ -92,11 +95,12 @@ class SeriesFacts:
             or arrival_bound(row, run, recovery_time(run) if subject.group else run.ended or 0) > missed
         ]
 
-    def missed_slot(self, tenant: str, subject: Run) -> str:
+    def missed_slot(self, tenant: str, subject: Run, contract: Contract | None) -> str:
         """The placeholder job of this run's slot, if the run was reported only after that slot had been missed."""
         for _, run in self._runs(_peers(tenant, subject, _MORE_RUNS)) if subject.group else ():
-            if run.reason == "NEVER_BEGAN" and run.job != subject.job and run.slot:
-                is_within = run.slot_ns <= subject.began <= (run.ended or 0)
+            awaits_action = is_placeholder_key(run.job) and not run.outcome  # Such an entry has no reason and no end.
+            if (run.reason == "NEVER_BEGAN" or awaits_action) and run.job != subject.job and run.slot:
+                is_within = run.slot_ns <= subject.began <= (run.ended or run.slot_ns + _grace_of(contract))
                 is_scheduled = subject.labels.get(TRIGGER) not in UNSCHEDULED and _can_recover(subject, run)
                 if run.slot == subject.slot or (is_within and is_scheduled and not subject.slot):
                     return run.job
@@ -167,3 +171,8 @@ def _peers(tenant: str, run: Run, limit: int) -> RunQuery:
     if run.group:
         return RunQuery(tenant, limit, run.group, newest_first=True, member=run.member, tie="place")
     return RunQuery(tenant, limit, contract=run.contract[0], newest_first=True)
+
+
+def _grace_of(contract: Contract | None) -> int:
+    expect = contract.expect if contract is not None else None
+    return 0 if expect is None or fault_of(expect)[0] else schedule_of(expect).grace
