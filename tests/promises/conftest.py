@@ -113,6 +113,8 @@ STORIES = {
     "101000317.19": "an overdue run joins an alert between two polls of the observer",
     "101000325.12": "a key is used again after its contract was removed",
     "101000338.2": "a run reports late and fails while its missed slot waits for a ticket",
+    "101000345.17": "a receiver first hears of an incident after its root has recovered",
+    "101000349.15": "an alert with a budget ends and returns while a receiver is down",
 }
 STORY_SEEDS = 5
 SAVED = Path(__file__).with_name("saved")

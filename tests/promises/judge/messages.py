@@ -10,7 +10,7 @@ from promises.receivers import MISSES
 from promises.terms import seconds
 
 ERROR_ID = re.compile(r"\bE\d+\b")  # Each error of the company has one of these, and no two have the same.
-_ROOT_IS_OK = " is OK again, but "
+ROOT_IS_OK = " is OK again, but "
 _EFFECT_S = 10  # A silence, an acknowledgement or a redaction takes effect within this time.
 
 
@@ -114,7 +114,7 @@ def recovered_roots_are_true(case):
     for alert in case.alerts.on_misses:
         for message in alert.messages:
             root = subject_of(case, message)
-            if root is None or _ROOT_IS_OK not in message.data["summary"]:
+            if root is None or ROOT_IS_OK not in message.data["summary"]:
                 continue
             misses = [miss for miss in case.misses_until(root, message.at) if miss.is_certain]
             if misses and case.is_failing(misses[0], message.at) and not case.is_dismissed(misses[0], message.at):
@@ -136,6 +136,8 @@ def updates_have_news(case):
             is_reminder = message.type == "reminder" and not message.data.get("update")
             if is_reminder and not _is_requested(case, alert, before, message):
                 yield Violation(4, "reminder without a request", run, message.at, alert.receiver)
+            if message.type == "opened":  # The alert has ended and returned while the receiver was down.
+                known = set()
             known |= _facts(case, message)
 
 
@@ -189,7 +191,7 @@ def _described(message):
 def _quoted(message):
     """The title quotes the error of the first of these. Once the root has recovered, it turns to another series."""
     jobs = _described(message)
-    if _ROOT_IS_OK in message.data["summary"]:
+    if ROOT_IS_OK in message.data["summary"]:
         return [job for job in jobs if job.get("series") != jobs[0].get("series")]
     return jobs
 

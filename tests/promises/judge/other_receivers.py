@@ -5,7 +5,7 @@ from __future__ import annotations
 from math import inf
 
 from promises.judge.case import MINUTE, SKEW_S, Violation
-from promises.judge.messages import ERROR_ID, subject_of
+from promises.judge.messages import ERROR_ID, ROOT_IS_OK, subject_of
 
 _PROGRAMS = ("pagerduty", "alertmanager")
 
@@ -24,15 +24,24 @@ def openings_are_mirrored(case):
             missed = min((miss.at for miss in case.misses_until(run, opening.at)[-1:]), default=since)
             if _is_disturbed(case, missed, until):  # The webhook was down, and then a silence held back its opening.
                 since = min(since, missed)
-            details = [opening.data.get(name, "") for name in ("owner", "runbook")]
             words = [
                 run.series.name if run.series.is_named else "",
-                *details,
+                *_owner_and_runbook(case, opening, receiver),
                 *ERROR_ID.findall(opening.data["summary"]),
             ]
             near = [message for message in messages if since <= message.at <= until]
             if not any(all(word in message.text for word in words) for message in near):
                 yield Violation(3, f"opening not sent to {receiver.kind}", run, opening.at, " ".join(words))
+
+
+def _owner_and_runbook(case, opening, receiver):
+    """Once an incident's root has recovered, people get those of the run that is still failing."""
+    if receiver.kind in _PROGRAMS or ROOT_IS_OK not in opening.data["summary"]:
+        return [opening.data.get(name, "") for name in ("owner", "runbook")]
+    root = subject_of(case, opening)
+    failing = next(run for run in case.named(opening) if run.place != root.place)
+    owners = failing.series.owners_between(failing.due - SKEW_S, opening.at)
+    return [*(owners if len(owners) == 1 else ()), failing.terms.spec.get("runbook", "")]
 
 
 def endings_are_mirrored(case):
