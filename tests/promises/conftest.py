@@ -115,6 +115,7 @@ STORIES = {
     "101000338.2": "a run reports late and fails while its missed slot waits for a ticket",
     "101000345.17": "a receiver first hears of an incident after its root has recovered",
     "101000349.15": "an alert with a budget ends and returns while a receiver is down",
+    "101000356.18": "a forecast uses runs from before a limit was shortened",
 }
 STORY_SEEDS = 5
 SAVED = Path(__file__).with_name("saved")

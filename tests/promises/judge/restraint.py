@@ -141,11 +141,13 @@ def _asks_for_forecasts(case, run):
 
 
 def _may_be_late(case, run, at):
-    """The run has used half of its time, or an earlier run of its series or its upstream run was in trouble."""
+    """The run has used half of its time, an earlier run took longer than that time, or a related run has missed."""
     limits = [(attempt.start, attempt.intent.limit) for attempt in run.attempts if attempt.intent]
     is_slow = any(at - run.due > (limit - run.due) / 2 for _, limit in limits)
     others = [other for other in (*case.runs_at[run.place], run.upstream) if other and other.due < at]
-    return is_slow or any(case.misses_of[other] for other in others if other is not run)
+    earlier = [attempt for other in case.runs_at[run.place] for attempt in other.attempts if attempt.end < run.due]
+    is_limit_tighter = any(one.end - one.start > limit - start for one in earlier for start, limit in limits)
+    return is_slow or is_limit_tighter or any(case.misses_of[other] for other in others if other is not run)
 
 
 def _has_expired_in_gap(case, run):
