@@ -19,7 +19,7 @@ from finality.features.alerts.checkpoints import position_of
 from finality.features.alerts.outbox.grouping import absent_link, overlaps
 from finality.features.alerts.outbox.miss_records import Miss, miss_of
 from finality.features.alerts.outbox.state_machine import Outbox
-from finality.features.alerts.problem import Problem
+from finality.features.alerts.problem import ENDINGS, Problem
 from finality.features.alerts.rules.close_or_reroute_misses import ManagedMisses
 from finality.features.alerts.rules.describe_problem import describe_upstream, is_repeat, problem_of, remarks_on
 from finality.features.alerts.rules.log_cursor import LogCursor
@@ -51,7 +51,7 @@ from finality.index.tables import changed_ms
 from finality.index.time_limits import missed_limit
 from finality.runtime.failed_items import SetAside
 
-__all__ = ["Problems", "problem_of", "said_of"]
+__all__ = ["ENDINGS", "Problems", "problem_of", "said_of"]
 
 _LINKS = 3  # upstream runs that a miss remembers
 _MAX_BATCHES_MS = 1_200  # one batch interval of ingest and one of the index
