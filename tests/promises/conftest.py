@@ -116,6 +116,7 @@ STORIES = {
     "101000345.17": "a receiver first hears of an incident after its root has recovered",
     "101000349.15": "an alert with a budget ends and returns while a receiver is down",
     "101000356.18": "a forecast uses runs from before a limit was shortened",
+    "101000369.14": "a retired series is started by hand just after a slot",
 }
 STORY_SEEDS = 5
 SAVED = Path(__file__).with_name("saved")

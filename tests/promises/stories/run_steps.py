@@ -44,6 +44,8 @@ def run(player, contract, is_twin=False, member="", upstream="succeeded", has_ga
         return True
     if fate.ending == "absent" or not can_start_by_hand(job):
         return False
+    if job.is_retired and contract.schedule and contract.schedule.next_slot(player.now - 1) == player.now:
+        yield player.now + 1  # A series that returns exactly at a slot would owe that slot, which was just skipped.
     job.start_now(fate, **details)
     yield player.now + 2
     return True
