@@ -12,6 +12,7 @@ import datetime
 import json
 import os
 import platform
+import shutil
 import subprocess
 import sys
 import time
@@ -154,6 +155,14 @@ def run(name: str) -> list[Table]:
     return msgspec.json.decode(child.stdout, type=list[Table])
 
 
+def _commit() -> str:
+    """The commit, with a mark if files have changed since, or "" without git."""
+    if not shutil.which("git"):
+        return ""
+    words = ["git", "describe", "--always", "--dirty", "--exclude", "*"]
+    return subprocess.run(words, cwd=ROOT, capture_output=True, text=True, check=False).stdout.strip()
+
+
 def where() -> dict[str, str]:
     """Where and on what this was measured."""
     model = platform.processor() or platform.machine()
@@ -161,11 +170,8 @@ def where() -> dict[str, str]:
     if cpuinfo.exists():
         names = [line.partition(":")[2].strip() for line in cpuinfo.read_text().splitlines() if "model name" in line]
         model = names[0] if names else model
-    # The tree may hold what is in no commit yet: that is marked.
-    words = ["git", "describe", "--always", "--dirty", "--exclude", "*"]
-    commit = subprocess.run(words, cwd=ROOT, capture_output=True, text=True, check=False)
     return {
-        "commit": commit.stdout.strip() or "unknown",
+        "commit": _commit() or "unknown",
         "date": str(datetime.datetime.now(datetime.UTC).date()),
         "load": f"{os.getloadavg()[0]:.1f}",
         "machine": f"{os.cpu_count()} × {model}",

@@ -4,25 +4,28 @@ from __future__ import annotations
 
 import ast
 import gc
+import shutil
 import subprocess
 from collections.abc import Iterator
 from functools import cache
 from pathlib import Path
 
+from pathspec import GitIgnoreSpec
+
 ROOT = Path(__file__).resolve().parents[2]
 PACKAGE = ROOT / "services" / "finality"
-_UNPACKED = {".git", ".venv", ".finality", "__pycache__", ".mypy_cache", ".ruff_cache", ".hypothesis", "build"}
 
 
 @cache
 def files() -> tuple[Path, ...]:
     """Every file that belongs to the project: known to git, or new and not ignored; without git, what was unpacked."""
-    if (ROOT / ".git").exists():
+    if (ROOT / ".git").exists() and shutil.which("git"):
         words = ["git", "ls-files", "-z", "--cached", "--others", "--exclude-standard"]
         found = subprocess.run(words, cwd=ROOT, capture_output=True, check=True).stdout.decode().split("\0")
         paths = [ROOT / name for name in found if name]
     else:
-        paths = [path for path in ROOT.rglob("*") if not _UNPACKED & set(path.relative_to(ROOT).parts)]
+        ignored = GitIgnoreSpec.from_lines([".git", *(ROOT / ".gitignore").read_text("utf-8").splitlines()])
+        paths = [path for path in ROOT.rglob("*") if not ignored.match_file(path.relative_to(ROOT))]
     return tuple(sorted(path for path in set(paths) if path.is_file()))
 
 

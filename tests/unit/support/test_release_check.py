@@ -122,6 +122,7 @@ class Project:
 
 @pytest.fixture
 def project(tmp_path, monkeypatch):
+    """It needs git, which `make test` must not require, so its tests are marked as slow."""
     monkeypatch.setenv("PYTHONPATH", str(ROOT / "tests"))
     monkeypatch.setenv("PYTEST_DISABLE_PLUGIN_AUTOLOAD", "1")
     monkeypatch.setenv("FINALITY_DATA", str(tmp_path))
@@ -129,6 +130,7 @@ def project(tmp_path, monkeypatch):
     return Project(tmp_path)
 
 
+@pytest.mark.slow
 def test_a_later_run_skips_the_passes_and_repeats_what_is_named(project):
     first, scripts = project.commit(), {"a1": "true", "a2": "true", "b": "test -e fixed"}
     assert project.run(project.check(**scripts)) == ["a1", "a2", "b"]
@@ -147,6 +149,7 @@ def test_a_later_run_skips_the_passes_and_repeats_what_is_named(project):
         check.choose(["c"])
 
 
+@pytest.mark.slow
 def test_an_interrupted_part_loses_its_earlier_pass_and_a_finished_one_keeps_it(project, monkeypatch):
     def interrupt(running):
         if check.results()["quick"]["result"] == "passed":
@@ -160,6 +163,7 @@ def test_an_interrupted_part_loses_its_earlier_pass_and_a_finished_one_keeps_it(
     assert [part.name for part in check.choose([])] == ["long"]
 
 
+@pytest.mark.slow
 def test_a_pass_with_modified_files_does_not_count_for_the_commit(project):
     check = project.check(a="touch new")
     project.run(check)
@@ -167,6 +171,7 @@ def test_a_pass_with_modified_files_does_not_count_for_the_commit(project):
     assert [part.name for part in check.choose(["older"])] == ["a"]
 
 
+@pytest.mark.slow
 def test_the_result_of_a_suite_is_also_recorded_for_ci(project, monkeypatch, capsys):
     monkeypatch.setattr(release_check, "PROGRESS_S", 0)
     check = project.check(dbt="echo half done; sleep 0.3", slurm="false")
