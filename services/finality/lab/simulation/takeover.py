@@ -199,9 +199,9 @@ def check_passed_on(site: SimulatedSite, partition: int, new: LogReport) -> list
     findings = [row for row in findings if row.name != "BEHIND"]
     if site.takeover != "planned":
         place = topics["log"][partition]
-        late = [
+        late = [  # A process cannot recall a record that the network still holds.
             at
-            for at, author in zip(place.landed, place.authors, strict=True)
+            for at, author in zip(place.sent, place.authors, strict=True)
             if at > site.met_at + _ENDS_WITHIN and not _has_just_woken(site, author, at)
         ]
         lasts = late and site.met_at and late[0] < site.met_at + _UNTOLD

@@ -35,6 +35,7 @@ class Partition:
     - `records` holds every record that was written and not truncated, for the checkers. `held` returns those that the
       broker still has.
     - `landed` holds the time at which each became readable, in ns.
+    - `sent` holds the time at which its process gave each to a producer, in ns.
     - `authors` holds the process incarnation that sent each.
     - `cuts` holds the end offset after each truncation.
     - `first` is the first offset that retention has left.
@@ -45,6 +46,7 @@ class Partition:
         self.number = number
         self.records: list[Record] = []
         self.landed: list[int] = []
+        self.sent: list[int] = []
         self.authors: list[str] = []
         self.cuts: list[int] = []
         self.readers: list[ModelReader] = []
@@ -98,7 +100,14 @@ class ModelCluster:
         self.twice = self.holes = 0.0
 
     def append(
-        self, topic: str, partition: int, key: bytes | None, value: bytes | None, headers: Headers, author: str = ""
+        self,
+        topic: str,
+        partition: int,
+        key: bytes | None,
+        value: bytes | None,
+        headers: Headers,
+        author: str = "",
+        sent: int = 0,
     ) -> int:
         """Write a record now, and return its offset."""
         place = self.topics[topic][partition]
@@ -107,6 +116,7 @@ class ModelCluster:
         record = Record(partition, offset, key, value, tuple(headers), timestamp, len(place.cuts))
         place.records.append(record)
         place.landed.append(self.world.now)
+        place.sent.append(sent or self.world.now)
         place.authors.append(author)
         self.watch(place, record)
         for reader in place.readers:
@@ -116,7 +126,7 @@ class ModelCluster:
     def truncate(self, topic: str, partition: int, keep: int) -> None:
         """Simulate an unclean leader election, after which only the first `keep` records remain."""
         place = self.topics[topic][partition]
-        for rows in (place.records, place.landed, place.authors):
+        for rows in (place.records, place.landed, place.sent, place.authors):
             del rows[keep:]
         place.cuts.append(keep)
 
@@ -274,7 +284,7 @@ class ModelAppender:
             if self._dice.random() < 0.5:
                 return ticket  # The record never left the client's queue.
         record = (partition, key, value, tuple(headers))
-        self._world.after(arrival - now, lambda: self._land(producer, ticket, record))
+        self._world.after(arrival - now, lambda: self._land(producer, ticket, record, now))
         return ticket
 
     def poll(self) -> list[Delivery]:
@@ -301,17 +311,19 @@ class ModelAppender:
         """Discard the producer. Records in flight may still be written."""
         self.reset()
 
-    def _land(self, producer: _Producer, ticket: int, record: tuple[int, bytes | None, bytes | None, Headers]) -> None:
+    def _land(
+        self, producer: _Producer, ticket: int, record: tuple[int, bytes | None, bytes | None, Headers], sent: int
+    ) -> None:
         partition = record[0]
         if producer.is_dropped and self._dice.random() < 0.3:
             producer.stopped.add(partition)  # This record and all later ones were still in the purged queue.
         if producer.error or partition in producer.stopped:
             return
-        offset = self._cluster.append(self._topic, *record, self._author)
+        offset = self._cluster.append(self._topic, *record, self._author, sent)
         self._world.after(self._link.delay(), lambda: self._report(producer, ticket, offset, ""))
         if self._dice.random() < self._cluster.twice:
             late = int(self._dice.random() * 3 * SECOND)
-            self._world.after(late, lambda: self._cluster.append(self._topic, *record, self._author))
+            self._world.after(late, lambda: self._cluster.append(self._topic, *record, self._author, sent))
 
     def _report(self, producer: _Producer, ticket: int, offset: int, error: str) -> None:
         partition = producer.waiting.pop(ticket, None)
