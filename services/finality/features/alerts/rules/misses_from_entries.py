@@ -31,9 +31,7 @@ from finality.features.alerts.rules.series_run_queries import (
     success_time,
 )
 from finality.features.alerts.rules.upstream import Upstream, upstream_of
-from finality.features.alerts.run_description import (
-    excerpt,
-)
+from finality.features.alerts.run_description import excerpt
 from finality.features.alerts.service import Alerting
 from finality.features.schedules.missed_run_events import missed_job
 from finality.features.series.labels import labels_of_run
@@ -381,6 +379,8 @@ def _add_error(job: str, run: Run, outbox: Outbox) -> None:
     """Add the error of a failed attempt to the miss of its overdue job, even before that job has an outcome."""
     miss = outbox.misses.latest("subject", job)
     if miss is None or not (miss.is_settling or miss.is_open) or not run.message:
+        return
+    if miss.tenant != parse_job_key(run.job).tenant:  # A run's label can name another tenant's request.
         return
     is_key_reused = not miss.is_open and min(run.appeared, run.time_ns) // 10**6 > miss.joined
     if not is_key_reused:
