@@ -10,8 +10,6 @@ from collections.abc import Iterator
 from functools import cache
 from pathlib import Path
 
-from pathspec import GitIgnoreSpec
-
 ROOT = Path(__file__).resolve().parents[2]
 PACKAGE = ROOT / "services" / "finality"
 
@@ -24,6 +22,8 @@ def files() -> tuple[Path, ...]:
         found = subprocess.run(words, cwd=ROOT, capture_output=True, check=True).stdout.decode().split("\0")
         paths = [ROOT / name for name in found if name]
     else:
+        from pathspec import GitIgnoreSpec  # It comes with mypy, which not every test environment has.
+
         ignored = GitIgnoreSpec.from_lines([".git", *(ROOT / ".gitignore").read_text("utf-8").splitlines()])
         paths = [path for path in ROOT.rglob("*") if not ignored.match_file(path.relative_to(ROOT))]
     return tuple(sorted(path for path in set(paths) if path.is_file()))
