@@ -8,7 +8,7 @@ from msgspec.structs import replace
 from finality.core.contracts.format_durations import rounded_duration
 from finality.core.error_line import error_line
 from finality.features.alerts.alert_state import BrokenJob, described
-from finality.features.alerts.notification import AlertNotification, brief_of, text_of
+from finality.features.alerts.notification import AlertNotification, brief_of, news_of, text_of
 from finality.features.alerts.unmet_requirement_text import unmet_in_words
 from finality.settings import ReceiverOptions
 from support.across_runs.dependent_runs import MINUTE, SECOND, run
@@ -226,3 +226,15 @@ def test_a_missed_slot_is_not_counted_as_a_failed_run(watched):
     sent(site, 4 * HOUR)
     site.run("load", "FAILED", "default", message="OSError: disk full")
     assert titles(site, MINUTE) == ["Update: load (default) failed (2 misses): OSError: disk full"]
+
+
+def test_a_missed_slot_and_its_late_run_are_one_miss(watched):
+    site = watched(load={"expect": {"cron": "0 3 * * *", "grace": "90s"}, "alerts": {"groupBy": "series"}})
+    slot = site.time + 3 * HOUR
+    sent(site, 4 * HOUR)
+    site.run("load", "FAILED", "default", message="OSError: disk full", slot=str(slot))
+    shown = titles(site, MINUTE)
+    (alert,) = site.case.alerting.outbox.alerts.values()
+
+    assert alert.count == 2
+    assert not any("misses" in title for title in (*shown, news_of(alert, alert.turn, True, "").title))

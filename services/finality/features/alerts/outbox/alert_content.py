@@ -50,6 +50,7 @@ def describe_alert(alert: StoredAlert, misses: Collection[Miss]) -> None:
     if not alert.is_summary:
         alert.jobs = {short_name(miss.run.job): miss.fingerprint for miss in counted[-KNOWN:]}
         alert.more = sum(1 + miss.replaced for miss in counted) - len(alert.jobs)
+        alert.duplicates = _duplicates(counted)
         alert.since = max(miss.missed for miss in runs)
     alert.most = max(alert.most, alert.count)
 
@@ -96,6 +97,7 @@ def _described(
         news = news._replace(contract=contract, cause=cause, series=series, part=alert.id)
     return news._replace(
         number=len(digest.series) if alert.is_summary else sum(1 + miss.replaced for miss in shown),
+        duplicates=_duplicates(shown),
         jobs=digest.jobs if (message.open or has_news) and alert.cause != "NOT_JUDGED" else (),
         root=digest.root,
         profiles=digest.profiles,
@@ -112,6 +114,13 @@ def _described(
         dismissal="" if message.open else max(runs, key=lambda miss: miss.ended).dismissal,
         failing_ms=None if message.open else _failing_ms(runs, news.opened),
     )
+
+
+def _duplicates(misses: list[Miss]) -> int:
+    """Count the records that describe the same run as another of these. Two records can name each other."""
+    jobs = {miss.run.job for miss in misses}
+    pairs = {frozenset((miss.run.job, miss.same_run)) for miss in misses if miss.same_run in jobs}
+    return sum(len(pair) == 2 for pair in pairs)
 
 
 def _failing_ms(misses: list[Miss], opened: int) -> int | None:

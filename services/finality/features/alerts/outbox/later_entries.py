@@ -45,6 +45,7 @@ def merge_entry(known: Miss, miss: Miss) -> bool:
         known.upstream_profile = miss.upstream_profile
     known.profile = miss.profile
     known.rerun = miss.rerun
+    known.same_run = miss.same_run or known.same_run
     known.is_settling = False
     known.is_open = miss.is_open
     if miss.cause != known.cause:

@@ -73,6 +73,7 @@ class Miss(msgspec.Struct, omit_defaults=True):
     upstream_profile: Profile = NO_PROFILE
     is_explained: bool = False  # That run has missed too, or may still miss.
     is_attempt: bool = False  # It is the late report of a missed slot, or a rerun whose ending may have been lost.
+    same_run: str = ""  # Another job of the same run: its missed slot, its late run, or the job that it reruns.
     rerun: str = ""  # The latest job that an action request started for it.
     is_skipped: bool = False
     is_open: bool = False  # Its run, or a further attempt of it, has no outcome yet.

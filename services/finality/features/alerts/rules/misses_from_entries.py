@@ -315,6 +315,7 @@ class Problems:
         linked = self._alerting.outbox.misses.find("link", (tenant, run.job))
         own_slot = own_slot or next((one.run.job for one in linked if _is_slot_of(one, miss, run)), "")
         own_slot = own_slot or self._lost_slot(tenant, run, contract)
+        miss.same_run = original or own_slot
         miss.is_attempt = bool(own_slot or (original and GAP_IN_REPORTS in run.marks))
         miss.is_explained = any(one.row and (one.row.run.miss or not one.row.run.outcome) for one in chain[:1])
         upstream = [one.row.run.job if one.row else absent_link(one.series) for one in chain]
