@@ -55,7 +55,12 @@ def test_without_a_start_time_or_a_deadline_it_fills_only_one_slot(watched, firs
 
 @pytest.mark.parametrize(
     ("first_phase", "phase", "missed_days"),
-    [("RUNNING", "SUCCEEDED", [0]), ("RUNNING", "RUNNING", [0]), ("PENDING", "RUNNING", [])],
+    [
+        ("RUNNING", "SUCCEEDED", [0]),
+        ("RUNNING", "RUNNING", [0]),
+        ("PENDING", "RUNNING", []),
+        ("PENDING", "SUCCEEDED", [0]),
+    ],
 )
 def test_a_run_from_before_the_schedule_does_not_fill_its_first_slot(watched, first_phase, phase, missed_days):
     site = watched(load={})
