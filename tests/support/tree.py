@@ -22,7 +22,7 @@ def files() -> tuple[Path, ...]:
         found = subprocess.run(words, cwd=ROOT, capture_output=True, check=True).stdout.decode().split("\0")
         paths = [ROOT / name for name in found if name]
     else:
-        from pathspec import GitIgnoreSpec  # It comes with mypy, which not every test environment has.
+        from pathspec import GitIgnoreSpec  # Only the main test environment has it.
 
         ignored = GitIgnoreSpec.from_lines([".git", *(ROOT / ".gitignore").read_text("utf-8").splitlines()])
         paths = [path for path in ROOT.rglob("*") if not ignored.match_file(path.relative_to(ROOT))]
