@@ -21,6 +21,7 @@ from finality.features.alerts.rules.approvals import Approvals
 from finality.features.alerts.rules.budgets import Budgets
 from finality.features.alerts.rules.downtime_tracking import Outages
 from finality.features.alerts.rules.drift import Drift
+from finality.features.alerts.rules.failure_times import input_since
 from finality.features.alerts.rules.liveness_probes import Probes
 from finality.features.alerts.rules.misses_from_entries import Problems
 from finality.features.alerts.rules.not_judged import notice_of, withdraw_settled
@@ -99,7 +100,14 @@ class ActiveTasks:
         )
         history = self._is_history, self._collectors.delayed_until
         self._problems = Problems(
-            jobs, alerting, self._contract_of, *history, self.evidence.downstream, clock, self._job_of_request
+            jobs,
+            alerting,
+            self._contract_of,
+            *history,
+            self.evidence.downstream,
+            clock,
+            self._job_of_request,
+            partial(input_since, site),
         )
         self._problems.begin(site.genesis.partitions)
         self.schedules = ScheduleChecker(

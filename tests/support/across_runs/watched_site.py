@@ -48,7 +48,12 @@ class WatchedSite(IndexedSite):
         self.case.restart()
         named, alerting = {one.name: one for one in self._contracts}, self.case.alerting
         self.problems = Problems(
-            self.jobs, alerting, lambda _, name, __: named[name], lambda end, at: at - end > 3_600_000, clock=self
+            self.jobs,
+            alerting,
+            lambda _, name, __: named[name],
+            lambda end, at: at - end > 3_600_000,
+            clock=self,
+            input_since=lambda partition, since: self._poll({0: 0}, 0, 0),
         )
         self.problems.begin(1)
         self.budgets = Budgets(self.jobs, alerting, self, self.problems.problem, self.wall_ns, self.problems.is_history)

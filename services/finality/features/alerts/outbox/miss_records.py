@@ -78,6 +78,7 @@ class Miss(msgspec.Struct, omit_defaults=True):
     is_skipped: bool = False
     is_open: bool = False  # Its run, or a further attempt of it, has no outcome yet.
     is_provisional: bool = False  # Its outcome is certain but waits for an action, so `missed` may be too late.
+    is_undated: bool = False  # No entry has the time of its failure, so `missed` may be that of the report.
     has_dependants: bool = False
     waited: int = 0  # The ms that it has already spent in batching. Its opening waits that much less.
     profile: Profile = NO_PROFILE

@@ -22,6 +22,7 @@ from finality.features.alerts.outbox.state_machine import Outbox
 from finality.features.alerts.problem import ENDINGS, Problem
 from finality.features.alerts.rules.close_or_reroute_misses import ManagedMisses
 from finality.features.alerts.rules.describe_problem import describe_upstream, is_repeat, problem_of, remarks_on
+from finality.features.alerts.rules.failure_times import FailureTimes, InputSince, undated_failure
 from finality.features.alerts.rules.log_cursor import LogCursor
 from finality.features.alerts.rules.misses_awaiting_actions import certain_misses, pending_deadline
 from finality.features.alerts.rules.series_run_queries import (
@@ -83,6 +84,7 @@ class Problems:
         downstream: Callable[[str, str], list[str]] = lambda tenant, series: [],
         clock: Clock | None = None,
         job_of_request: Callable[[str], str] = lambda request: "",
+        input_since: InputSince = lambda partition, since: (),
     ) -> None:
         self._job_of_request = job_of_request
         self._failed = SetAside("the outcome of job", clock)
@@ -91,6 +93,7 @@ class Problems:
         self._contract_of = contract_of
         self._is_history = is_history
         self._clock = clock or SystemClock()
+        self._failure_times = FailureTimes(input_since, self._clock)
         self._uncounted: dict[str, int] = {}  # until when each failed rerun waits
         self._jobs, self._alerting, self._facts = jobs, alerting, SeriesFacts(jobs)
         self._registry = alerting.registry
@@ -204,6 +207,7 @@ class Problems:
         outbox.succeeded((tenant, "", run.contract[0]), "", ended - 1, now, recovered_at=ended)
         if outbox.misses.find("failing", scope := (tenant, run.group, "")):
             started = arrival_bound(row, run, recovery_time(run))
+            self._date_failures(outbox.misses.find("failing", scope), started)
             self._await_unread_entries(outbox.misses.find("failing", scope), run.member.key, started)
             outbox.succeeded(scope, run.member.key, started, now, partial(_is_recovery, run), ended)
         if failing := outbox.misses.find("failing", scope):
@@ -221,6 +225,14 @@ class Problems:
         names = {miss.series for miss in outbox.misses.find("failing slot", (tenant, run.contract[0]))}
         others = sorted(names - {"", run.group})
         return [name for name in others if not self._jobs.ask(latest_real_runs, tenant, name, LATEST, {}, 1)]
+
+    def _date_failures(self, failing: Collection[Miss], started: int) -> None:
+        """Look up the exact times of the failures that were reported after a successful run had started."""
+        for miss in [miss for miss in failing if miss.is_undated and started < miss.missed]:
+            if row := self._jobs.job(miss.run.job):
+                missed = self._failure_times.corrected(row, miss.missed)
+                with self._alerting.outbox.misses.editing(miss):
+                    miss.missed = missed
 
     def _await_unread_entries(self, failing: Collection[Miss], member: str, started: int) -> None:
         """Delay the recovery of misses whose jobs have unread entries, because such an entry can change the time of a
@@ -296,6 +308,10 @@ class Problems:
         slot = run.slot_ns if run.slot and run.reason == "NEVER_BEGAN" else 0
         limit = missed_limit(run) or pending_deadline(run, contract)
         miss.missed = arrival_bound(row, run, slot or limit or miss.missed * 10**6)
+        if failure := undated_failure(run):
+            miss.is_undated = True
+            if self._facts.has_recovered(tenant, run, int(failure.start or 0) // 10**6):  # The time can matter.
+                miss.missed = self._failure_times.corrected(row, miss.missed)
         miss.slot = run.slot_ns // 10**6
         miss.needs_scheduler = needs_scheduler(run)
         miss.started = min(run.began // 10**6, miss.missed) if run.group else 0
