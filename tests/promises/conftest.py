@@ -117,6 +117,7 @@ STORIES = {
     "101000349.15": "an alert with a budget ends and returns while a receiver is down",
     "101000356.18": "a forecast uses runs from before a limit was shortened",
     "101000369.14": "a retired series is started by hand just after a slot",
+    "101000375.13": "a late run fails after its unnamed slot has recovered",
 }
 STORY_SEEDS = 5
 SAVED = Path(__file__).with_name("saved")
