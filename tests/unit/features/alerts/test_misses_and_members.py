@@ -235,3 +235,13 @@ def test_a_run_that_waits_for_finality_itself_does_not_drift(watched, name, subj
     alerts = OpenJobAlerts(site.jobs, site.case.alerting, site.problems.problem, None, site.case)
     list(alerts.check_drift(Drift(1), lambda run: Finding(name, subject, "").holds_jobs_of(*run.origin)))
     assert site.sent() == sent
+
+
+def test_a_missed_slot_and_its_late_run_count_once_for_the_threshold(watched):
+    site = watched(load={"expect": {"cron": "0 3 * * *"}, "alerts": {"failureThreshold": 2}})
+    site.wait(4 * HOUR)
+    site.wait(MINUTE)
+    site.run("load", "FAILED", slot=str(MIDNIGHT + 3 * HOUR))
+    assert site.sent() == []
+    site.run("load", "FAILED")
+    assert site.sent() == ["VIOLATED"]

@@ -238,3 +238,7 @@ def test_a_missed_slot_and_its_late_run_are_one_miss(watched):
 
     assert alert.count == 2
     assert not any("misses" in title for title in (*shown, news_of(alert, alert.turn, True, "").title))
+
+    site.run("load", "FAILED", "default", slot=str(slot))
+    titles(site, MINUTE)
+    assert "(2 misses)" in news_of(alert, alert.turn, True, "").title

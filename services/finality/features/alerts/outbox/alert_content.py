@@ -19,6 +19,7 @@ from finality.features.alerts.alert_state import (
 from finality.features.alerts.notification import AlertNotification
 from finality.features.alerts.outbox.miss_records import Miss
 from finality.features.series.profile import Profile, combined, with_texts_of
+from finality.index.series_members import is_placeholder_key
 
 __all__ = ["describe_alert", "describe_news", "describe_present"]
 
@@ -117,10 +118,10 @@ def _described(
 
 
 def _duplicates(misses: list[Miss]) -> int:
-    """Count the records that describe the same run as another of these. Two records can name each other."""
+    """Count the records that describe the same run as another of these. A missed slot has only one late run."""
     jobs = {miss.run.job for miss in misses}
-    pairs = {frozenset((miss.run.job, miss.same_run)) for miss in misses if miss.same_run in jobs}
-    return sum(len(pair) == 2 for pair in pairs)
+    linked = [miss for miss in misses if miss.same_run in jobs and miss.same_run != miss.run.job]
+    return len({miss.same_run if is_placeholder_key(miss.same_run) else miss.run.job for miss in linked})
 
 
 def _failing_ms(misses: list[Miss], opened: int) -> int | None:

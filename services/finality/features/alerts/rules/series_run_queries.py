@@ -150,13 +150,20 @@ class SeriesFacts:
             for at, run in enumerate(judged):
                 if run.job == subject.job:
                     sides = judged[at + 1 :], judged[:at][::-1]
-                    return 1 + sum(len(list(takewhile(is_miss, side))) for side in sides)
+                    return _count_misses([run, *(other for side in sides for other in takewhile(is_miss, side))])
         return needed  # The index is inconclusive, and an extra notification is better than a lost one.
 
     def _runs(self, query: RunQuery) -> list[tuple[Row, Run]]:
         if query not in self._answers:
             self._answers[query] = [(row, row.run) for row in self._jobs.runs(query)]
         return self._answers[query]
+
+
+def _count_misses(runs: list[Run]) -> int:
+    """A missed slot and its late run count as one."""
+    missed = {run.slot for run in runs if run.slot and is_placeholder_key(run.job)}
+    late = {run.slot for run in runs if not is_placeholder_key(run.job) and run.labels.get(TRIGGER) not in UNSCHEDULED}
+    return len(runs) - len(missed & late)
 
 
 def _can_recover(run: Run, subject: Run) -> bool:
