@@ -26,6 +26,7 @@ from finality.features.alerts.rules.liveness_probes import Probes
 from finality.features.alerts.rules.misses_from_entries import Problems
 from finality.features.alerts.rules.not_judged import notice_of, withdraw_settled
 from finality.features.alerts.rules.open_jobs import OpenJobAlerts
+from finality.features.alerts.rules.overtaken_failures import OvertakenFailures
 from finality.features.alerts.rules.recover_stalled_misses import release_stalled
 from finality.features.alerts.rules.removed_contracts import close_removed, last_version
 from finality.features.alerts.service import Alerting
@@ -47,6 +48,7 @@ from finality.runtime.cached_results import KeptAnswer
 from finality.runtime.tasks import Task, TaskTable
 from finality.site.audit.trail import Trail
 from finality.site.contract_commands import ContractHistory, contract_history
+from finality.site.internal_events import OwnEvents
 
 __all__ = ["CAUGHT_UP", "ActiveTasks"]
 
@@ -99,6 +101,8 @@ class ActiveTasks:
             SilentRuns(link.read_since, clock),
         )
         history = self._is_history, self._collectors.delayed_until
+        self._own_events = OwnEvents(site)
+        self._overtaken = OvertakenFailures(jobs, link.read_since, self._own_events.send, clock)
         self._problems = Problems(
             jobs,
             alerting,
@@ -108,6 +112,7 @@ class ActiveTasks:
             clock,
             self._job_of_request,
             partial(input_since, site),
+            self._overtaken.notice,
         )
         self._problems.begin(site.genesis.partitions)
         self.schedules = ScheduleChecker(
@@ -144,6 +149,7 @@ class ActiveTasks:
             Task("evidence-heartbeat", self._beat),
             Task("retirements", partial(end_retirements, jobs, registry), _RETURN_S),
             Task("outcomes", self.read_outcomes),
+            Task("overtaken-failures", self._overtaken.step),
             Task("settling", self._release_stalled, _RETURN_S),
             Task("schedules", self.schedules.step),
             Task("notices", self._withdraw_settled, _SOON_S),
@@ -188,7 +194,7 @@ class ActiveTasks:
     def close(self) -> None:
         """Release the connections and threads."""
         with ExitStack() as closing:
-            for part in (self._table, self.schedules, self._changes, self.evidence):
+            for part in (self._table, self.schedules, self._changes, self.evidence, self._overtaken, self._own_events):
                 closing.callback(part.close)
 
     def _release_stalled(self) -> None:

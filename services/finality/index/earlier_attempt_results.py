@@ -21,8 +21,17 @@ from finality.index.time_limits import missed_limit
 if TYPE_CHECKING:
     from finality.index.runs import Run
 
-__all__ = ["EarlierResult", "apply_earlier_result", "inherit_result", "is_reopened", "overdue_time", "pending_cause"]
+__all__ = [
+    "FAILED_AT",
+    "EarlierResult",
+    "apply_earlier_result",
+    "inherit_result",
+    "is_reopened",
+    "overdue_time",
+    "pending_cause",
+]
 
+FAILED_AT = "finality.failed_at"  # The validator sets this metric to the time, in ms, of a failure that has no entry.
 _SECOND = 10**9
 _ENDING_WAIT = 60 * _SECOND  # for the ending of an attempt that is already overdue when it is reported
 _SKEW = 2 * _SECOND
@@ -79,6 +88,9 @@ def inherit_result(run: Run, earlier: Run) -> bool:
     if _is_decided(run) or run.reuses_key_of(earlier):
         return False
     result, message = _latest_result(earlier)
+    if (result is None or result.weight < _DECIDED) and (failure := _overtaken_failure(run)):
+        result = failure
+        message = run.message
     if result is None or (run.earlier is not None and run.earlier.weight >= result.weight):
         return False
     run.earlier = result
@@ -102,6 +114,8 @@ def apply_earlier_result(run: Run) -> None:
                 setattr(run, name, getattr(earlier, name))
             _carry(run, earlier)
             run.is_repeating = True
+        elif is_later and earlier.phase in ENDED and earlier.weight == _FAILED:
+            _restore_cancellation(run, earlier)
     elif run.outcome:
         if is_later and _has_failed(run, earlier):
             _carry(run, earlier)
@@ -134,6 +148,37 @@ def overdue_time(run: Run, contract: Contract | None, certified_ns: int) -> int:
     is_rerun = len(run.reruns) > earlier.reruns or (started or run.time_ns) >= requested - _SKEW
     waits = [row.expires for row in contract.compensations if row.on == earlier.cause]
     return requested + max(waits) if is_rerun and waits else 0
+
+
+def _restore_cancellation(run: Run, earlier: EarlierResult) -> None:
+    """Give a reopened run its outcome back. That was CANCELLED, because any other would have replaced `earlier`."""
+    for name in _RESULT_FIELDS:
+        setattr(run, name, getattr(earlier, name))
+    run.outcome = "CANCELLED"
+    run.phase = "CANCELLED"
+    run.carried_miss = ""
+    run.is_repeating = True
+    if _has_failed(run, earlier):
+        _carry(run, earlier)
+
+
+def _overtaken_failure(run: Run) -> EarlierResult | None:
+    """The failure before a cancelled retry, if only the metric `FAILED_AT` shows it."""
+    if run.outcome != "CANCELLED" or not (text := run.metrics.get(FAILED_AT, "")).isdigit():
+        return None
+    failed_ns = min(int(text) * 10**6, run.ended or 0)
+    return EarlierResult(
+        cause="VIOLATED",
+        was_miss=False,
+        missed_ns=failed_ns,
+        time_ns=failed_ns,
+        attempts=max((run.attempts or 1) - 1, 1),
+        reruns=len(run.reruns),
+        phase="FAILED",
+        end=str(failed_ns),
+        delta={"phase": "UNMET"},
+        actual={"phase": "FAILED"},
+    )
 
 
 def _carry(run: Run, earlier: EarlierResult) -> None:

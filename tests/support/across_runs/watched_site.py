@@ -11,6 +11,7 @@ from finality.core.names import Names
 from finality.core.records import KIND, Record
 from finality.features.alerts.rules.budgets import Budgets
 from finality.features.alerts.rules.misses_from_entries import Problems
+from finality.features.alerts.rules.overtaken_failures import OvertakenFailures
 from finality.features.schedules import checker, input_runs
 from finality.features.schedules.known_runs import has_scheduled_run, known_runs, with_stored_start
 from finality.features.schedules.slot_pauses_and_labels import SeriesSlots
@@ -47,6 +48,9 @@ class WatchedSite(IndexedSite):
         self.case.receivers |= receivers
         self.case.restart()
         named, alerting = {one.name: one for one in self._contracts}, self.case.alerting
+        self.overtaken = OvertakenFailures(
+            self.jobs, lambda *_: self.reader("input", {0: 0}), lambda events: list(map(self.event, events)), self
+        )
         self.problems = Problems(
             self.jobs,
             alerting,
@@ -54,6 +58,7 @@ class WatchedSite(IndexedSite):
             lambda end, at: at - end > 3_600_000,
             clock=self,
             input_since=lambda partition, since: self._poll({0: 0}, 0, 0),
+            on_entry=self.overtaken.notice,
         )
         self.problems.begin(1)
         self.budgets = Budgets(self.jobs, alerting, self, self.problems.problem, self.wall_ns, self.problems.is_history)
@@ -98,6 +103,7 @@ class WatchedSite(IndexedSite):
             self.case.now = max(self.case.now, at // 10**6)
             end_retirements(self.jobs, self.registry)
             self.schedules.step()
+            self.overtaken.step()
             self.validate(3)
             self.problems.step()
 

@@ -26,7 +26,7 @@ from finality.index.series_members import is_placeholder_key
 from finality.kafka.client.read_to_end import offsets_at
 from finality.site.open_site import OpenSite
 
-__all__ = ["FailureTimes", "InputSince", "input_since", "undated_failure"]
+__all__ = ["FailureTimes", "InputSince", "Report", "input_since", "report_in", "undated_failure"]
 
 InputSince = Callable[[int, int], Iterable[Record]]  # by partition and time in ns
 _MINUTE_NS = 60 * 10**9
@@ -35,14 +35,26 @@ _MAX_RECORDS = 20_000
 _MAX_CACHED = 1_000
 
 
-class _Event(msgspec.Struct, gc=False):
+class Report(msgspec.Struct, gc=False):
+    """The fields of an event that describe how an attempt ended."""
+
     job: str = ""
     phase: str = ""
     at: str = ""
     end: str = ""
+    attempt: int = 0
+    message: str = ""
 
 
-_decode = msgspec.json.Decoder(_Event).decode
+_decode = msgspec.json.Decoder(Report).decode
+
+
+def report_in(record: Record) -> Report | None:
+    """Return the event in a single record of the input log, or None if it has none."""
+    try:
+        return _decode(record.value or b"") if (KIND, EVENT) in record.headers else None
+    except (msgspec.MsgspecError, UnicodeDecodeError):
+        return None
 
 
 def input_since(site: OpenSite, partition: int, since_ns: int) -> Iterator[Record]:
@@ -56,7 +68,7 @@ def undated_failure(run: Run) -> EarlierResult | None:
     failure = run.standing_failure
     if failure is None or failure.outcome or failure.limit_ns or is_placeholder_key(run.job):
         return None
-    return failure if failure.phase in ENDED else None
+    return failure if failure.phase in ENDED and failure.end != str(failure.missed_ns) else None
 
 
 class FailureTimes:
@@ -95,11 +107,8 @@ def _reported_end(records: Iterable[Record], run: Run, failure: EarlierResult) -
     job = run.reruns[: failure.reruns][-1] if failure.reruns and run.reruns else run.job
     times = []
     for record in islice(single_records(records), _MAX_RECORDS):
-        if (KIND, EVENT) in record.headers:
-            with suppress(msgspec.MsgspecError, UnicodeDecodeError):
-                event = _decode(record.value or b"")
-                if (event.job, event.phase) == (job, failure.phase):
-                    times.append(event.end or event.at)
+        if (report := report_in(record)) and (report.job, report.phase) == (job, failure.phase):
+            times.append(report.end or report.at)
         elif (KIND, TICK) in record.headers and (tick := read_tick(record.value)) and int(tick.at) > failure.time_ns:
             end = max(map(int, times), default=0) if all(map(is_time, times)) else 0
             return end if end >= int(failure.start or 0) else 0

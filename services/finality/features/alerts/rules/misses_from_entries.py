@@ -85,7 +85,9 @@ class Problems:
         clock: Clock | None = None,
         job_of_request: Callable[[str], str] = lambda request: "",
         input_since: InputSince = lambda partition, since: (),
+        on_entry: Callable[[Row], None] = lambda row: None,
     ) -> None:
+        self._on_entry = on_entry
         self._job_of_request = job_of_request
         self._failed = SetAside("the outcome of job", clock)
         self._downstream = downstream
@@ -121,6 +123,7 @@ class Problems:
         for row in filter(None, (*again.values(), *filter(self._cursor.is_new, rows))):
             run = row.run
             with self._failed.guard(run.job):
+                self._on_entry(row)
                 self._take(row, run)
             if run.job in self._failed:
                 retries[run.job] = row.partition
@@ -386,7 +389,8 @@ def _repeats_result(run: Run, outbox: Outbox) -> bool:
     """Whether an entry is about an attempt that left the result unchanged. The outbox already has that result."""
     if run.carried_miss == "":
         return True
-    if (failure := run.standing_failure) is None or not failure.was_miss:
+    had_outcome = run.is_repeating and not run.is_overdue
+    if (failure := run.standing_failure) is None or not (failure.was_miss or had_outcome):
         return False
     known = outbox.misses.latest("subject", run.job)
     return known is None or not known.is_settling

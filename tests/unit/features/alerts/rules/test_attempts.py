@@ -327,3 +327,88 @@ def test_the_recovered_miss_of_one_run_does_not_hide_the_failure_of_another(watc
     site.end(other, "FAILED")
     site.end(slow, "FAILED")
     assert (site.sent(), site.series("db").status) == (["VIOLATED"], "failing")
+
+
+def report_retry(site, steps):
+    """Report the steps of a run that failed and whose retry was cancelled, in the given order."""
+    job = site.start("db", attempt=1)["job"]
+    site.wait(MINUTE)
+    reports = {
+        "failed": {"attempt": 1, "phase": "FAILED", "at": str(site.time - 9 * SECOND), "message": "disk full"},
+        "bare": {"attempt": 1, "phase": "FAILED"},
+        "retried": {"attempt": 2, "phase": "RUNNING", "at": str(site.time - 5 * SECOND)},
+        "cancelled": {"attempt": 2, "phase": "CANCELLED", "at": str(site.time)},
+    }
+    for step in [*steps.split(), "wait", "wait", "wait"]:
+        if step == "restart":
+            site.use_receivers()
+        elif step in reports:
+            site.event({"job": job} | reports[step])
+        site.wait(2 * MINUTE if step == "wait" else 10 * SECOND)
+    return site.jobs.job(job).run
+
+
+@pytest.mark.parametrize(
+    "steps",
+    [
+        "failed retried cancelled",
+        "retried failed cancelled",
+        "retried cancelled failed",
+        "cancelled failed retried",
+        "retried cancelled wait wait failed",
+        "retried cancelled wait wait bare",
+        "retried cancelled wait wait restart bare",
+    ],
+)
+def test_a_cancelled_retry_leaves_the_failure_in_any_order_of_reports(watched, steps):
+    site = watched(db=BY_SERIES | {"settle": "1m"})
+    report_retry(site, steps)
+    assert seen(site) == (["VIOLATED"], "failing", ["missed"])
+    assert ("failed: disk full" in site.bodies[0]["data"]["summary"]) == ("failed" in steps)
+    site.run("db")
+    site.wait(2 * MINUTE)
+    assert seen(site) == (["recovered"], "ok", ["met", "missed"])
+
+
+@pytest.mark.parametrize(
+    ("terms", "steps"),
+    [({}, "retried cancelled"), ({"targetState": {"phase": ["SUCCEEDED", "FAILED"]}}, "retried failed cancelled")],
+)
+def test_a_cancelled_retry_is_no_miss_without_a_failure_that_breaks_the_contract(watched, terms, steps):
+    site = watched(db=BY_SERIES | terms)
+    report_retry(site, steps)
+    assert seen(site) == ([], "ok", ["cancelled"])
+
+
+@pytest.mark.parametrize("steps", ["failed retried cancelled", "retried failed cancelled"])
+@pytest.mark.parametrize(("phase", "sent"), [("FAILED", ["VIOLATED"]), ("CANCELLED", []), ("SUCCEEDED", [])])
+def test_an_attempt_after_a_cancelled_retry_counts_only_when_it_ends(watched, steps, phase, sent):
+    site = watched(db=BY_SERIES | {"settle": "1m"})
+    run = report_retry(site, steps)
+    assert site.sent() == ["VIOLATED"]
+    site.run("db")
+    site.wait(2 * MINUTE)
+    assert site.sent() == ["recovered"]
+    third = attempt(site, run, 3)
+    assert seen(site) == ([], "ok", ["met", "missed"])
+    site.end(third, phase)
+    assert site.sent() == sent
+
+
+@pytest.mark.parametrize("order", [(0, 1, 2), (1, 0, 2), (1, 2, 0)])
+def test_attempts_need_no_numbers_to_leave_the_failure(watched, order):
+    site = watched(db=BY_SERIES | {"settle": "1m"})
+    job = site.start("db")["job"]
+    site.wait(MINUTE)
+    retried = str(site.time - 5 * SECOND)
+    reports = [
+        {"phase": "FAILED", "at": str(site.time - 30 * SECOND), "message": "disk full"},
+        {"phase": "RUNNING", "at": retried, "start": retried},
+        {"phase": "CANCELLED", "at": str(site.time)},
+    ]
+    for number in order:
+        site.event({"job": job} | reports[number])
+    for _ in range(3):
+        site.wait(2 * MINUTE)
+    assert seen(site) == (["VIOLATED"], "failing", ["missed"])
+    assert "failed: disk full" in site.bodies[0]["data"]["summary"]
