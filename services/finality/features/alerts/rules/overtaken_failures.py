@@ -151,7 +151,7 @@ def _failure_event(run: Run, report: Report) -> dict[str, Any] | None:
 
 def _may_hide_failure(run: Run) -> bool:
     """Whether a run was cancelled in a further attempt, and no entry shows that it had failed or succeeded."""
-    if run.outcome != "CANCELLED" or (run.attempts or 1) == 1 or run.miss or run.is_repeating:
+    if run.outcome != "CANCELLED" or (run.attempts or 1) == 1 or run.standing_failure or run.is_repeating:
         return False
     if not run.stored or HISTORY in run.marks or FAILED_AT in run.metrics or is_placeholder_key(run.job):
         return False

@@ -412,3 +412,11 @@ def test_attempts_need_no_numbers_to_leave_the_failure(watched, order):
         site.wait(2 * MINUTE)
     assert seen(site) == (["VIOLATED"], "failing", ["missed"])
     assert "failed: disk full" in site.bodies[0]["data"]["summary"]
+
+
+def test_a_cancelled_retry_in_a_slot_shows_the_error_that_was_reported_late(watched):
+    site = watched(db=BY_SERIES | {"settle": "1m", "expect": {"cron": "0 2 * * *"}})
+    site.wait(2 * HOUR)
+    assert report_retry(site, "retried cancelled failed").message == "disk full"
+    assert seen(site) == (["VIOLATED"], "failing", ["missed"])
+    assert "disk full" in site.bodies[0]["data"]["summary"]
