@@ -118,6 +118,7 @@ STORIES = {
     "101000356.18": "a forecast uses runs from before a limit was shortened",
     "101000369.14": "a retired series is started by hand just after a slot",
     "101000375.13": "a late run fails after its unnamed slot has recovered",
+    "101000392.6": "a miss changes its cause while its update is retried",
 }
 STORY_SEEDS = 5
 SAVED = Path(__file__).with_name("saved")

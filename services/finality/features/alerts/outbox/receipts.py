@@ -105,7 +105,9 @@ def _decide(alert: StoredAlert, miss: Miss, receiver: Receiver, silence: str, is
     if not alert.is_open and now - alert.retries_from >= GIVEN_UP_MS:
         return Receipt("failed", now, f"retries ended after three days: {alert.faults.get(receiver.name, '')}")
     if told is not None and told.open and (told.how == "taken" or told.reminders):
-        return Receipt("merged", now if is_known else 0, alert.id)
+        # An update that is being retried must keep its news, even if the miss has since changed to a known cause.
+        is_in_retry = told.how == "doubtful" and miss.sequence <= told.covers and bool(before and before.is_waiting)
+        return Receipt("merged", now if is_known and not is_in_retry else 0, alert.id)
     return _PENDING
 
 
