@@ -34,6 +34,7 @@ DAYS = (
     101_000_262,  # A slot is missed behind an upstream run whose failure was lost.
     *(101_000_067, 101_000_078, 101_000_098, 101_000_100),  # The judge can misread these outages and failovers.
     101_000_330,  # a failover loses a failure and the request for its rerun, which fails too
+    101_000_396,  # the root lies behind a series that has never run
 )
 STORIES = {
     "500041.14": "a rerun with more labels than the limit allows",

@@ -113,6 +113,7 @@ class ActiveTasks:
             self._job_of_request,
             partial(input_since, site),
             self._overtaken.notice,
+            lambda: self._contracts or (),
         )
         self._problems.begin(site.genesis.partitions)
         self.schedules = ScheduleChecker(

@@ -71,7 +71,7 @@ class Problems:
 
     `is_history` returns whether a run that ended and arrived at the given times (ms) is too old. `delayed_until`
     returns the earliest time at which a job's end could have been collected. `downstream` returns the contracts that
-    depend on a series.
+    depend on a series, and `applied` all that are in force. `on_entry` is called for each new entry.
     """
 
     def __init__(
@@ -86,7 +86,9 @@ class Problems:
         job_of_request: Callable[[str], str] = lambda request: "",
         input_since: InputSince = lambda partition, since: (),
         on_entry: Callable[[Row], None] = lambda row: None,
+        applied: Callable[[], Sequence[Contract]] = tuple,
     ) -> None:
+        self._applied = applied
         self._on_entry = on_entry
         self._job_of_request = job_of_request
         self._failed = SetAside("the outcome of job", clock)
@@ -176,7 +178,7 @@ class Problems:
             return  # The application may catch the error. If it does not, its launcher fails.
         elif run.miss and not self.is_history(run):
             _release_key_of_earlier_run(run, outbox)
-            chain = upstream_of(run, self._jobs, self._contract)
+            chain = upstream_of(run, self._jobs, self._contract, self._applied())
             for at, (_, other) in enumerate(chain):  # A root in another partition may not have been read yet.
                 if other and other.run.miss and self._cursor.is_new(other) and not self._is_quiet(other.run):
                     outbox.add(self._miss(other, chain[:at]), now, is_repeat(other.run))

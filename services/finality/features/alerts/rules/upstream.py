@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from typing import NamedTuple
 
 from msgspec.structs import replace
@@ -13,6 +13,7 @@ from finality.core.contracts.quantity import parse_duration
 from finality.core.event import ENDED
 from finality.core.log.cross_run_evidence import MAY_BE_LOST, Finding
 from finality.features.across_runs.upstream_and_follow_up import after_finding, period_start
+from finality.features.series.overview import named_series
 from finality.index.find_runs import RunQuery
 from finality.index.indexed_runs import IndexedRuns
 from finality.index.read_index import IndexReader, Row
@@ -31,10 +32,13 @@ class Upstream(NamedTuple):
     row: Row | None
 
 
-def upstream_of(subject: Run, jobs: IndexReader, contract_of: Callable[[Run], Contract | None]) -> list[Upstream]:
+def upstream_of(
+    subject: Run, jobs: IndexReader, contract_of: Callable[[Run], Contract | None], applied: Sequence[Contract] = ()
+) -> list[Upstream]:
     """Return the chain of missed or unfinished upstream runs that explains a run's miss, farthest first.
 
-    If there are several chains, the one with the earliest miss is chosen.
+    If there are several chains, the one with the earliest miss is chosen. `applied` has the contracts in force, for
+    a series that has no run under a contract yet.
     """
     history, visited = IndexedRuns(jobs), {subject.group}
 
@@ -72,7 +76,7 @@ def upstream_of(subject: Run, jobs: IndexReader, contract_of: Callable[[Run], Co
         It was due at any time in the term's period.
         """
         last, before = latest(run, term.series), set(visited)
-        contract = contract_of(last.run) if last else None
+        contract = (contract_of(last.run) if last else None) or _contract_naming(run.tenant, term.series, applied)
         found = chain(run, contract)
         if found and found[0].row is None and term.within:
             visited.intersection_update(before)
@@ -105,6 +109,11 @@ def upstream_of(subject: Run, jobs: IndexReader, contract_of: Callable[[Run], Co
 
     own = contract_of(subject)
     return chain(subject, own) if own is not None and own.terms is not None else []
+
+
+def _contract_naming(tenant: str, series: str, applied: Sequence[Contract]) -> Contract | None:
+    dependent = (one for one in applied if one.terms is not None and one.tenant == tenant)
+    return next((one for one in dependent if named_series(one) == series), None)
 
 
 def _is_to_blame(upstream: Row | None, finding: Finding) -> bool:
