@@ -120,6 +120,7 @@ STORIES = {
     "101000369.14": "a retired series is started by hand just after a slot",
     "101000375.13": "a late run fails after its unnamed slot has recovered",
     "101000392.6": "a miss changes its cause while its update is retried",
+    "101000413.18": "a run is closed two seconds after its start",
 }
 STORY_SEEDS = 5
 SAVED = Path(__file__).with_name("saved")

@@ -206,9 +206,8 @@ def _result(run, attempt, origin):
     if attempt.ending == "hung":
         reason = f"hung beyond {name}" if limit < run.closed_at else "closed while open"
         known = min(timer, run.closed_at)
-        return (
-            _missed(run, attempt, reason, min(limit, run.closed_at - _LOG_LAG_S), known) if known < inf else _doubt(run)
-        )
+        closed = max(attempt.start, run.closed_at - _LOG_LAG_S)
+        return _missed(run, attempt, reason, min(limit, closed), known) if known < inf else _doubt(run)
     if attempt.intent is None and abs(attempt.end - limit) < _MARGIN_S:
         return _doubt(run)
     is_late = attempt.end > limit
