@@ -17,16 +17,16 @@ from finality.features.across_runs.kafka_access import InputLink
 from finality.features.across_runs.open_upstream_watch import SilentRuns
 from finality.features.actions.request_history import ORDERS
 from finality.features.alerts.audit_notifications import ChangeSender
+from finality.features.alerts.earlier_attempts.failure_time import correct_failure_time
+from finality.features.alerts.earlier_attempts.watch import AttemptSite, EarlierAttempts
 from finality.features.alerts.rules.approvals import Approvals
 from finality.features.alerts.rules.budgets import Budgets
 from finality.features.alerts.rules.downtime_tracking import Outages
 from finality.features.alerts.rules.drift import Drift
-from finality.features.alerts.rules.failure_times import input_since
 from finality.features.alerts.rules.liveness_probes import Probes
 from finality.features.alerts.rules.misses_from_entries import Problems
 from finality.features.alerts.rules.not_judged import notice_of, withdraw_settled
 from finality.features.alerts.rules.open_jobs import OpenJobAlerts
-from finality.features.alerts.rules.overtaken_failures import OvertakenFailures
 from finality.features.alerts.rules.recover_stalled_misses import release_stalled
 from finality.features.alerts.rules.removed_contracts import close_removed, last_version
 from finality.features.alerts.service import Alerting
@@ -44,6 +44,7 @@ from finality.features.self_monitoring.monitor_liveness import PRESENCES
 from finality.features.series.retirement_and_excuse_expiry import end_retirements, expire_excuses
 from finality.features.series.settings_lookup import Registry
 from finality.host.shared_resources import Shared
+from finality.index.contract_version_cache import SplitLabels
 from finality.runtime.cached_results import KeptAnswer
 from finality.runtime.tasks import Task, TaskTable
 from finality.site.audit.trail import Trail
@@ -102,7 +103,16 @@ class ActiveTasks:
         )
         history = self._is_history, self._collectors.delayed_until
         self._own_events = OwnEvents(site)
-        self._overtaken = OvertakenFailures(jobs, link.read_since, self._own_events.send, clock)
+        attempt_site = AttemptSite(
+            jobs=jobs,
+            input=link,
+            send=self._own_events.send,
+            contract_of_version=SplitLabels(site).contract,
+            findings_at=self.evidence.findings_at,
+            on_failure_time=partial(correct_failure_time, jobs, alerting),
+            memory_ns=int(site.genesis.parameters.memory),
+        )
+        self._attempts = EarlierAttempts(attempt_site, clock)
         self._problems = Problems(
             jobs,
             alerting,
@@ -111,8 +121,7 @@ class ActiveTasks:
             self.evidence.downstream,
             clock,
             self._job_of_request,
-            partial(input_since, site),
-            self._overtaken.notice,
+            self._attempts.notice,
             lambda: self._contracts or (),
         )
         self._problems.begin(site.genesis.partitions)
@@ -150,7 +159,7 @@ class ActiveTasks:
             Task("evidence-heartbeat", self._beat),
             Task("retirements", partial(end_retirements, jobs, registry), _RETURN_S),
             Task("outcomes", self.read_outcomes),
-            Task("overtaken-failures", self._overtaken.step),
+            *self._attempts.tasks(),
             Task("settling", self._release_stalled, _RETURN_S),
             Task("schedules", self.schedules.step),
             Task("notices", self._withdraw_settled, _SOON_S),
@@ -195,7 +204,7 @@ class ActiveTasks:
     def close(self) -> None:
         """Release the connections and threads."""
         with ExitStack() as closing:
-            for part in (self._table, self.schedules, self._changes, self.evidence, self._overtaken, self._own_events):
+            for part in (self._table, self.schedules, self._changes, self.evidence, self._attempts, self._own_events):
                 closing.callback(part.close)
 
     def _release_stalled(self) -> None:

@@ -15,6 +15,8 @@ from finality.core.contracts.finish_time import finish_time
 from finality.core.contracts.schedule_fields import FINISH_METRIC
 from finality.core.event import ENDED
 from finality.core.jobs.entry_flags import OVERDUE
+from finality.index.attempt_metrics import decode_result, failed_at
+from finality.index.miss_definition import miss_cause
 from finality.index.series_members import DAY, is_placeholder_key
 from finality.index.time_limits import missed_limit
 
@@ -22,7 +24,6 @@ if TYPE_CHECKING:
     from finality.index.runs import Run
 
 __all__ = [
-    "FAILED_AT",
     "EarlierResult",
     "apply_earlier_result",
     "inherit_result",
@@ -31,7 +32,6 @@ __all__ = [
     "pending_cause",
 ]
 
-FAILED_AT = "finality.failed_at"  # The validator sets this metric to the time, in ms, of a failure that has no entry.
 _SECOND = 10**9
 _ENDING_WAIT = 60 * _SECOND  # for the ending of an attempt that is already overdue when it is reported
 _SKEW = 2 * _SECOND
@@ -48,6 +48,7 @@ class EarlierResult(msgspec.Struct, frozen=True, omit_defaults=True, gc=False):
     `cause` is the cause under which the result alerts or would have alerted, and `missed_ns` is the time of that miss.
     If the run had exceeded a time limit, `limit_ns` is that limit, and a success after it is a recovery.
     `was_miss` is false for a failure that was still waiting for its outcome or for an action.
+    `is_from_input` means that no entry had the result, and that the validator has found it in the input log.
     """
 
     cause: str
@@ -57,6 +58,7 @@ class EarlierResult(msgspec.Struct, frozen=True, omit_defaults=True, gc=False):
     attempts: int
     reruns: int
     limit_ns: int = 0
+    is_from_input: bool = False
     outcome: str = ""
     phase: str = ""
     reason: str = ""
@@ -73,6 +75,12 @@ class EarlierResult(msgspec.Struct, frozen=True, omit_defaults=True, gc=False):
             return _DECIDED
         return _FAILED if self.cause else _CANCELLED
 
+    @property
+    def ended_attempt(self) -> int:
+        """The attempt that had this result. Without attempt numbers, an entry keeps an ending until the next one."""
+        is_stale = self.attempts > 1 and self.end and self.start and int(self.end) <= int(self.start)
+        return self.attempts - 1 if is_stale else self.attempts
+
 
 def is_reopened(run: Run) -> bool:
     """Whether an entry amends an outcome because the job is open again. Its outcome is then not a result."""
@@ -88,9 +96,14 @@ def inherit_result(run: Run, earlier: Run) -> bool:
     if _is_decided(run) or run.reuses_key_of(earlier):
         return False
     result, message = _latest_result(earlier)
-    if (result is None or result.weight < _DECIDED) and (failure := _overtaken_failure(run)):
-        result = failure
-        message = run.message
+    found = _result_from_input(run)
+    if found is not None and not _supersedes(result, found):
+        if run.earlier not in (None, found):
+            return False
+        before = (run.earlier, run.earlier_message)
+        run.earlier_message = _first_message(run, earlier, found) if found.cause else ""
+        run.earlier = found
+        return before != (run.earlier, run.earlier_message)
     if result is None or (run.earlier is not None and run.earlier.weight >= result.weight):
         return False
     run.earlier = result
@@ -104,6 +117,9 @@ def apply_earlier_result(run: Run) -> None:
     if earlier is None or run.carried_miss is not None:
         return
     is_later = _is_later_attempt(run, earlier)
+    if not (earlier.outcome or earlier.end) and 0 < (end := failed_at(run.metrics)) < earlier.missed_ns:
+        earlier = msgspec.structs.replace(earlier, missed_ns=end, end=str(end))
+        run.earlier = earlier
     if is_reopened(run):
         if run.is_overdue:
             run.carried_miss = "EXPIRED"
@@ -114,7 +130,7 @@ def apply_earlier_result(run: Run) -> None:
                 setattr(run, name, getattr(earlier, name))
             _carry(run, earlier)
             run.is_repeating = True
-        elif is_later and earlier.phase in ENDED and earlier.weight == _FAILED:
+        elif is_later and earlier.phase in ENDED and earlier.weight < _DECIDED:
             _restore_cancellation(run, earlier)
     elif run.outcome:
         if is_later and _has_failed(run, earlier):
@@ -162,23 +178,42 @@ def _restore_cancellation(run: Run, earlier: EarlierResult) -> None:
         _carry(run, earlier)
 
 
-def _overtaken_failure(run: Run) -> EarlierResult | None:
-    """The failure before a cancelled retry, if only the metric `FAILED_AT` shows it."""
-    if run.outcome != "CANCELLED" or not (text := run.metrics.get(FAILED_AT, "")).isdigit():
+def _result_from_input(run: Run) -> EarlierResult | None:
+    """Return the result of an earlier attempt that the validator has added to the run's metrics."""
+    if run.kind != "amendment" or (run.attempts or 1) == 1:
         return None
-    failed_ns = min(int(text) * 10**6, run.ended or 0)
+    result, _ = decode_result(run.metrics)
+    if result is None:
+        return None
     return EarlierResult(
-        cause="VIOLATED",
+        cause=result.cause,
         was_miss=False,
-        missed_ns=failed_ns,
-        time_ns=failed_ns,
-        attempts=max((run.attempts or 1) - 1, 1),
-        reruns=len(run.reruns),
-        phase="FAILED",
-        end=str(failed_ns),
-        delta={"phase": "UNMET"},
-        actual={"phase": "FAILED"},
+        missed_ns=result.time_ns,
+        time_ns=result.time_ns,
+        attempts=result.attempt,
+        reruns=0,
+        is_from_input=True,
+        phase=result.phase,
+        end=str(result.time_ns),
+        delta=dict.fromkeys(result.unmet, "UNKNOWN" if result.cause == "UNPROVEN" else "UNMET"),
+        actual=result.unmet,
     )
+
+
+def _supersedes(result: EarlierResult | None, found: EarlierResult) -> bool:
+    """Whether an entry's result is the success or the miss of a later attempt than the one from the input log."""
+    if result is None or result.weight < _DECIDED or result.outcome == "CANCELLED":
+        return False
+    return result.ended_attempt > found.attempts
+
+
+def _first_message(run: Run, earlier: Run, found: EarlierResult) -> str:
+    """Return the message of the first entry with a result from the input log, which is that attempt's error."""
+    if earlier.earlier == found:
+        return earlier.earlier_message
+    if _result_from_input(earlier) == found:
+        return earlier.message
+    return run.earlier_message if run.earlier == found else run.message
 
 
 def _carry(run: Run, earlier: EarlierResult) -> None:
@@ -205,7 +240,7 @@ def _own_result(run: Run) -> EarlierResult | None:
     has_ended = bool(run.outcome) or run.phase in ENDED
     if not (has_ended or run.marks or "deadline" in run.delta) or run.carried_miss is not None or is_reopened(run):
         return None
-    cause = run.miss or pending_cause(run)
+    cause = run.miss or miss_cause(pending_cause(run), run.phase, run.contract[0], ())
     if not (cause or run.outcome):
         return None
     is_empty_slot = is_placeholder_key(run.job) and not run.start
@@ -246,7 +281,7 @@ def _has_failed(run: Run, earlier: EarlierResult) -> bool:
     An ending that did not definitely miss a requirement counts only if Finality started a rerun for it.
     """
     is_certain = earlier.was_miss or "UNMET" in earlier.delta.values() or len(run.reruns) > earlier.reruns
-    return bool(earlier.cause) and is_certain
+    return bool(earlier.cause) and (is_certain or earlier.is_from_input)
 
 
 def _is_later_attempt(run: Run, earlier: EarlierResult) -> bool:
@@ -258,4 +293,4 @@ def _is_later_attempt(run: Run, earlier: EarlierResult) -> bool:
         return False
     ended = earlier.missed_ns if earlier.outcome else min(earlier.missed_ns, earlier.time_ns)
     has_restarted = earlier.phase in ENDED and run.start != earlier.start and run.start_ns > ended
-    return (run.attempts or 1) > earlier.attempts or len(run.reruns) > earlier.reruns or has_restarted
+    return (run.attempts or 1) > earlier.ended_attempt or len(run.reruns) > earlier.reruns or has_restarted

@@ -42,6 +42,7 @@ class Fate:
     reruns: tuple[str, ...] = ()
     has_traceback: bool = False
     is_shuffled: bool = False  # Its reports arrive twice, and in reverse order after it has ended.
+    overtaken_s: int = 0  # Its ending arrives this late, after a retry that is cancelled.
 
     def fitted(self, design):
         """Without the choices that this contract or channel cannot express."""
@@ -86,6 +87,9 @@ def build_attempts(company, run, design, fate, created, slot):
         run.attempts[0].reports.insert(0, Report("PENDING", created))
     if fate.is_shuffled:
         _shuffle(run)
+    elif fate.overtaken_s:
+        attempt.reports[-1].delay = fate.overtaken_s
+        run.attempts.append(build_further_attempt(company, run, design, Fate("killed"), attempt.end + 1, "person"))
 
 
 def build_further_attempt(company, run, design, fate, start, started_by):

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from bisect import bisect_left
 from functools import partial
 from types import SimpleNamespace
 
@@ -9,9 +10,10 @@ from finality.api.http.series_responses import series_page
 from finality.core.contracts.contract_set import ContractSet
 from finality.core.names import Names
 from finality.core.records import KIND, Record
+from finality.features.alerts.earlier_attempts.failure_time import correct_failure_time
+from finality.features.alerts.earlier_attempts.watch import AttemptSite, EarlierAttempts
 from finality.features.alerts.rules.budgets import Budgets
 from finality.features.alerts.rules.misses_from_entries import Problems
-from finality.features.alerts.rules.overtaken_failures import OvertakenFailures
 from finality.features.schedules import checker, input_runs
 from finality.features.schedules.known_runs import has_scheduled_run, known_runs, with_stored_start
 from finality.features.schedules.slot_pauses_and_labels import SeriesSlots
@@ -34,13 +36,14 @@ class WatchedSite(IndexedSite):
         super().__init__(folder / "index", contracts, 1, fold=4)
         self.kafka, self.names, self.genesis = None, Names(), SimpleNamespace(partitions=1)
         self.case, self._count = AlertCase("webhook"), 0
+        self._stored = []  # the time of each input record
         self.tick(MIDNIGHT)
-        sender = SimpleNamespace(send=lambda events: list(map(self.event, events)), close=list)
+        sender = SimpleNamespace(send=self.send_events, close=list)
         monkeypatch.setattr(input_runs, "offsets_at", lambda *_: {0: len(self.log)})
         monkeypatch.setattr(input_runs, "start_offsets", lambda *_: {0: 0})
         monkeypatch.setattr(checker, "OwnEvents", lambda _: sender)
-        self.use_receivers()
         self.start_validator()
+        self.use_receivers()
         self.restart_schedules()
 
     def use_receivers(self, **receivers):
@@ -48,17 +51,23 @@ class WatchedSite(IndexedSite):
         self.case.receivers |= receivers
         self.case.restart()
         named, alerting = {one.name: one for one in self._contracts}, self.case.alerting
-        self.overtaken = OvertakenFailures(
-            self.jobs, lambda *_: self.reader("input", {0: 0}), lambda events: list(map(self.event, events)), self
+        attempt_site = AttemptSite(
+            jobs=self.jobs,
+            input=self,
+            send=self.send_events,
+            contract_of_version={one.version: one for one in self._contracts}.get,
+            findings_at=self.sender.findings_at,
+            on_failure_time=partial(correct_failure_time, self.jobs, alerting),
+            memory_ns=7 * DAY,
         )
+        self.attempts = EarlierAttempts(attempt_site, self)
         self.problems = Problems(
             self.jobs,
             alerting,
             lambda _, name, __: named[name],
             lambda end, at: at - end > 3_600_000,
             clock=self,
-            input_since=lambda partition, since: self._poll({0: 0}, 0, 0),
-            on_entry=self.overtaken.notice,
+            on_entry=self.attempts.notice,
         )
         self.problems.begin(1)
         self.budgets = Budgets(self.jobs, alerting, self, self.problems.problem, self.wall_ns, self.problems.is_history)
@@ -103,7 +112,8 @@ class WatchedSite(IndexedSite):
             self.case.now = max(self.case.now, at // 10**6)
             end_retirements(self.jobs, self.registry)
             self.schedules.step()
-            self.overtaken.step()
+            for task in self.attempts.tasks():
+                list(task.run() or ())
             self.validate(3)
             self.problems.step()
 
@@ -137,10 +147,24 @@ class WatchedSite(IndexedSite):
     def reader(self, kind, starts):
         return SimpleNamespace(poll=partial(self._poll, starts), close=list)
 
+    def read_since(self, partitions, since):
+        return self.reader("input", {0: bisect_left(self._stored, since)})
+
+    def records_since(self, partition, since):
+        return self.read_since([partition], since).poll(0, 0)
+
+    def send_events(self, events):
+        for event in events:
+            self.event(event)
+
+    def fold(self, partition, kind, value):
+        super().fold(partition, kind, value)
+        self._stored.append(self.time)
+
     def _poll(self, positions, limit, timeout_s):
-        rows = self.log[positions[0] :]
+        rows = list(enumerate(self.log[positions[0] :], positions[0]))
         positions[0] += len(rows)
-        return [Record(0, 0, None, value, ((KIND, kind),), self.time // 10**6) for _, kind, value in rows]
+        return [Record(0, at, None, value, ((KIND, kind),), self._stored[at] // 10**6) for at, (_, kind, value) in rows]
 
     def wall_ns(self):
         return self.time

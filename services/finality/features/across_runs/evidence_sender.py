@@ -16,7 +16,7 @@ from typing import Protocol
 from finality.core.contracts.contract import Contract, default_contract
 from finality.core.event import ENDED
 from finality.core.interfaces import Clock
-from finality.core.log.cross_run_evidence import EvidenceRecord, Findings
+from finality.core.log.cross_run_evidence import EvidenceRecord, Finding, Findings
 from finality.core.metrics import Figure
 from finality.core.notes import Notes
 from finality.features.across_runs.dependents import Dependents
@@ -146,6 +146,12 @@ class EvidenceSender:
         self._due.extend(self._failed.due())
         return self._evaluate_due()
 
+    def findings_at(self, run: Run, contract: Contract, time: int) -> dict[str, Finding]:
+        """Return the evidence that a run would have got by a past time, without sending it."""
+        permitted = self._permitted(contract)
+        record = decide(run, contract, IndexedRuns(self._jobs), time, None, self._has_gap, permitted).record
+        return record.items if record is not None else {}
+
     def figures(self) -> list[Figure]:
         """The metrics of the sender."""
         return [
@@ -237,6 +243,15 @@ class EvidenceSender:
             )
             SERVICE_LOG.event("evidence_not_written", text, "warning")
 
+    def _permitted(self, contract: Contract) -> dict[str, str]:
+        """Return the other tenant of each term whose series is shared with the contract's tenant."""
+        terms = contract.terms.shared if contract.terms else {}
+        return {
+            item: term.tenant
+            for item, term in terms.items()
+            if term.tenant and contract.tenant in self._registry.shared_with(term.tenant, term.series)
+        }
+
     def _evaluate(self, key: str) -> None:
         row = self._jobs.job(key)
         run = row.run if row is not None else None
@@ -246,11 +261,9 @@ class EvidenceSender:
             return
         if key in self._sent and run.evidence is not None and run.evidence.number >= self._sent[key].number:
             del self._sent[key]
-        known, permitted = self._known_until(contract, self._known), []
-        for item, term in contract.terms.shared.items() if contract.terms else ():
-            if term.tenant and contract.tenant in self._registry.shared_with(term.tenant, term.series):
-                permitted.append(item)
-                known = min(known, self._known_until(_any_job_of(term.tenant, 0), self._known))
+        permitted = self._permitted(contract)
+        others = [_any_job_of(tenant, 0) for tenant in permitted.values()]
+        known = min(self._known_until(one, self._known) for one in (contract, *others))
         record, _, again = decide(
             run, contract, self._history, known, self._sent.get(key), self._has_gap, permitted, self._was_open
         )

@@ -6,35 +6,18 @@ run's state and gets no certified entry, so it has to be found in the input log.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection
 from dataclasses import dataclass, field
 
-import msgspec
+from finality.core.event import ENDED, Event
+from finality.core.interfaces import Clock
+from finality.features.across_runs.input_follower import InputFollower, OpenInput, events_of
 
-from finality.core.batch_size import Portion
-from finality.core.errors import IntegrityFault
-from finality.core.event import ENDED, is_time
-from finality.core.interfaces import Clock, RecordReader
-from finality.core.log.packs import single_records
-from finality.core.records import EVENT, KIND, Record
+__all__ = ["SilentRuns"]
 
-__all__ = ["OpenInput", "SilentRuns"]
-
-OpenInput = Callable[[Collection[int], int], RecordReader]  # reads these partitions from a time in ns
-_BATCH = 2_000
 _WATCH_NS = 86_400 * 10**9  # from the start of a dependant
 _SKEW_NS = 300 * 10**9
 _REWIND_NS = 20 * 10**9  # The minimum interval between two restarts of the reader.
 _NOT_OPEN = frozenset(("", "UNKNOWN", *ENDED))
-
-
-class _Report(msgspec.Struct, gc=False):
-    job: str = ""
-    phase: str = ""
-    at: str = ""
-
-
-_decode = msgspec.json.Decoder(_Report).decode
 
 
 @dataclass
@@ -51,11 +34,9 @@ class SilentRuns:
     """
 
     def __init__(self, open_input: OpenInput, clock: Clock) -> None:
-        self._open_input = open_input
+        self._follower = InputFollower(open_input)
         self._clock = clock
         self._watches: dict[str, _Watch] = {}
-        self._reader: RecordReader | None = None
-        self._portion = Portion(_BATCH)
         self._needs_rewind = False
         self._rewind_at = 0
         self._expire_at = 0
@@ -83,22 +64,12 @@ class SilentRuns:
         self._expire()
         if self._needs_rewind and self._clock.monotonic_ns() >= self._rewind_at:
             self._rewind()
-        if self._reader is None:
-            return []
-        try:
-            records = self._reader.poll(self._portion.count, 0)
-        except IntegrityFault:  # Retention has overtaken the reader.
-            self.close()
-            self._needs_rewind = True
-            return []
-        self._portion.learn(records)
-        return [key for record in single_records(records) for key in self._decided_by(record)]
+        events = [event for record in self._follower.poll() for event in events_of(record, self._watches)]
+        return [key for event in events for key in self._decided_by(event)]
 
     def close(self) -> None:
         """Release the connection."""
-        if self._reader is not None:
-            self._reader.close()
-        self._reader = None
+        self._follower.close()
 
     def _expire(self) -> None:
         if self._clock.monotonic_ns() < self._expire_at:
@@ -117,21 +88,15 @@ class SilentRuns:
         waiting = [watch for watch in self._watches.values() if watch.dependants]
         if waiting:
             since = min(min(watch.dependants.values()) for watch in waiting) - _SKEW_NS
-            self._reader = self._open_input({watch.partition for watch in waiting}, max(0, since))
+            self._follower.follow({watch.partition for watch in waiting}, since)
         self._needs_rewind = False
         self._rewind_at = self._clock.monotonic_ns() + _REWIND_NS
 
-    def _decided_by(self, record: Record) -> list[str]:
-        if (KIND, EVENT) not in record.headers:
+    def _decided_by(self, event: Event) -> list[str]:
+        if event.phase in _NOT_OPEN or not event.at:
             return []
-        try:
-            report = _decode(record.value or b"")
-        except (msgspec.MsgspecError, UnicodeDecodeError):
-            return []
-        watch = self._watches.get(report.job)
-        if watch is None or report.phase in _NOT_OPEN or not report.at or not is_time(report.at):
-            return []
-        watch.open_at = max(watch.open_at, int(report.at))
+        watch = self._watches[event.job]
+        watch.open_at = max(watch.open_at, int(event.at))
         decided = [key for key, start in watch.dependants.items() if start < watch.open_at]
         for key in decided:
             del watch.dependants[key]

@@ -39,7 +39,6 @@ def merge_entry(known: Miss, miss: Miss) -> bool:
     known.entry = miss.entry
     known.missed = miss.missed if is_first_result else max(known.missed, miss.missed)
     known.is_provisional = miss.is_provisional
-    known.is_undated = miss.is_undated
     known.links = tuple(dict.fromkeys((*miss.links, *known.links)))[:MAX_LINKS]
     if known.upstream is None:
         known.upstream = miss.upstream

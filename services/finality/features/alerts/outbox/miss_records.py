@@ -78,7 +78,6 @@ class Miss(msgspec.Struct, omit_defaults=True):
     is_skipped: bool = False
     is_open: bool = False  # Its run, or a further attempt of it, has no outcome yet.
     is_provisional: bool = False  # Its outcome is certain but waits for an action, so `missed` may be too late.
-    is_undated: bool = False  # No entry has the time of its failure, so `missed` may be that of the report.
     has_dependants: bool = False
     waited: int = 0  # The ms that it has already spent in batching. Its opening waits that much less.
     profile: Profile = NO_PROFILE
@@ -95,6 +94,7 @@ class Miss(msgspec.Struct, omit_defaults=True):
     replaced: int = 0  # The number of failing runs whose records it has replaced.
     why: Literal["", "recovered", "repaired", "aged", "closed"] = ""  # "repaired": the same job succeeded after all.
     ended: int = 0
+    reported: int = 0  # The time that its entries show, if the input log has proved an earlier one for `missed`.
     recovered_at: int = 0  # When the run that recovered or repaired it ended, or 0 if that is unknown.
     first_started: int = 0  # When its first attempt began, if `started` is that of a later one.
     is_settling: bool = False  # It was overdue and now waits for its outcome, so it cannot recover yet.
@@ -127,6 +127,13 @@ class Miss(msgspec.Struct, omit_defaults=True):
             return 0
         is_awaited = self.is_open or self.is_provisional or self.is_unsent
         return max(self.ended, self.released) + (_OPEN_RETENTION_MS if is_awaited else RETENTION_MS)
+
+    def backdate(self, failed: int) -> None:
+        """Move the miss from the time of its report to the time of its failure."""
+        self.reported = self.missed
+        self.missed = failed
+        self.started = min(self.started, failed)
+        self.run = msgspec.structs.replace(self.run, since=failed)
 
     @property
     def scope(self) -> tuple[str, str, str]:

@@ -17,12 +17,11 @@ from finality.features.actions.known_actions import actions_in
 from finality.features.alerts.alert_state import short_name
 from finality.features.alerts.checkpoints import position_of
 from finality.features.alerts.outbox.grouping import absent_link, overlaps
-from finality.features.alerts.outbox.miss_records import Miss, miss_of
+from finality.features.alerts.outbox.miss_records import RETENTION_MS, Miss, miss_of
 from finality.features.alerts.outbox.state_machine import Outbox
 from finality.features.alerts.problem import ENDINGS, Problem
 from finality.features.alerts.rules.close_or_reroute_misses import ManagedMisses
 from finality.features.alerts.rules.describe_problem import describe_upstream, is_repeat, problem_of, remarks_on
-from finality.features.alerts.rules.failure_times import FailureTimes, InputSince, undated_failure
 from finality.features.alerts.rules.log_cursor import LogCursor
 from finality.features.alerts.rules.misses_awaiting_actions import certain_misses, pending_deadline
 from finality.features.alerts.rules.series_run_queries import (
@@ -71,7 +70,7 @@ class Problems:
 
     `is_history` returns whether a run that ended and arrived at the given times (ms) is too old. `delayed_until`
     returns the earliest time at which a job's end could have been collected. `downstream` returns the contracts that
-    depend on a series, and `applied` all that are in force. `on_entry` is called for each new entry.
+    depend on a series, and `applied` all that are in force. `on_entry` is called for each run that changes.
     """
 
     def __init__(
@@ -84,7 +83,6 @@ class Problems:
         downstream: Callable[[str, str], list[str]] = lambda tenant, series: [],
         clock: Clock | None = None,
         job_of_request: Callable[[str], str] = lambda request: "",
-        input_since: InputSince = lambda partition, since: (),
         on_entry: Callable[[Row], None] = lambda row: None,
         applied: Callable[[], Sequence[Contract]] = tuple,
     ) -> None:
@@ -97,7 +95,6 @@ class Problems:
         self._contract_of = contract_of
         self._is_history = is_history
         self._clock = clock or SystemClock()
-        self._failure_times = FailureTimes(input_since, self._clock)
         self._uncounted: dict[str, int] = {}  # until when each failed rerun waits
         self._jobs, self._alerting, self._facts = jobs, alerting, SeriesFacts(jobs)
         self._registry = alerting.registry
@@ -125,7 +122,6 @@ class Problems:
         for row in filter(None, (*again.values(), *filter(self._cursor.is_new, rows))):
             run = row.run
             with self._failed.guard(run.job):
-                self._on_entry(row)
                 self._take(row, run)
             if run.job in self._failed:
                 retries[run.job] = row.partition
@@ -168,9 +164,10 @@ class Problems:
         outbox, now = self._alerting.outbox, self._alerting.now()
         if run.is_rerun:
             return
+        self._on_entry(row)
         for job in run.reruns if run.outcome else ():  # The original job alerts for its chain.
             outbox.repaired(job, 0, now, recovered_at=success_time(row, run))
-        if _repeats_result(run, outbox):
+        if _repeats_result(run, outbox, now):
             return
         if run.miss and self._registry.dismissal(run):
             self._managed.review_soon()
@@ -212,7 +209,6 @@ class Problems:
         outbox.succeeded((tenant, "", run.contract[0]), "", ended - 1, now, recovered_at=ended)
         if outbox.misses.find("failing", scope := (tenant, run.group, "")):
             started = arrival_bound(row, run, recovery_time(run))
-            self._date_failures(outbox.misses.find("failing", scope), started)
             self._await_unread_entries(outbox.misses.find("failing", scope), run.member.key, started)
             outbox.succeeded(scope, run.member.key, started, now, partial(_is_recovery, run), ended)
         if failing := outbox.misses.find("failing", scope):
@@ -230,14 +226,6 @@ class Problems:
         names = {miss.series for miss in outbox.misses.find("failing slot", (tenant, run.contract[0]))}
         others = sorted(names - {"", run.group})
         return [name for name in others if not self._jobs.ask(latest_real_runs, tenant, name, LATEST, {}, 1)]
-
-    def _date_failures(self, failing: Collection[Miss], started: int) -> None:
-        """Look up the exact times of the failures that were reported after a successful run had started."""
-        for miss in [miss for miss in failing if miss.is_undated and started < miss.missed]:
-            if row := self._jobs.job(miss.run.job):
-                missed = self._failure_times.corrected(row, miss.missed)
-                with self._alerting.outbox.misses.editing(miss):
-                    miss.missed = missed
 
     def _await_unread_entries(self, failing: Collection[Miss], member: str, started: int) -> None:
         """Delay the recovery of misses whose jobs have unread entries, because such an entry can change the time of a
@@ -313,10 +301,9 @@ class Problems:
         slot = run.slot_ns if run.slot and run.reason == "NEVER_BEGAN" else 0
         limit = missed_limit(run) or pending_deadline(run, contract)
         miss.missed = arrival_bound(row, run, slot or limit or miss.missed * 10**6)
-        if failure := undated_failure(run):
-            miss.is_undated = True
-            if self._facts.has_recovered(tenant, run, int(failure.start or 0) // 10**6):  # The time can matter.
-                miss.missed = self._failure_times.corrected(row, miss.missed)
+        known = self._alerting.outbox.misses.latest("subject", run.job)
+        if known is not None and known.missed < known.reported == miss.missed:
+            miss.backdate(known.missed)
         miss.slot = run.slot_ns // 10**6
         miss.needs_scheduler = needs_scheduler(run)
         miss.started = min(run.began // 10**6, miss.missed) if run.group else 0
@@ -387,15 +374,17 @@ def _time_in_batches(row: Row, run: Run, now: int) -> int:
     return next((age for age in ages if 0 <= age <= _MAX_BATCHES_MS), 0)
 
 
-def _repeats_result(run: Run, outbox: Outbox) -> bool:
+def _repeats_result(run: Run, outbox: Outbox, now: int) -> bool:
     """Whether an entry is about an attempt that left the result unchanged. The outbox already has that result."""
     if run.carried_miss == "":
-        return True
+        return run.earlier is None or not run.earlier.is_from_input
     had_outcome = run.is_repeating and not run.is_overdue
     if (failure := run.standing_failure) is None or not (failure.was_miss or had_outcome):
         return False
     known = outbox.misses.latest("subject", run.job)
-    return known is None or not known.is_settling
+    if known is None:  # Unless its record can have expired, no earlier entry has shown this miss to the outbox.
+        return failure.was_miss or max(failure.missed_ns, run.time_ns) // 10**6 < now - RETENTION_MS
+    return not known.is_settling
 
 
 def _add_error(job: str, run: Run, outbox: Outbox) -> None:

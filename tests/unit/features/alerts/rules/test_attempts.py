@@ -16,13 +16,11 @@ from finality.core.hashing import encode
 from finality.core.records import COMMAND
 from finality.core.results.job_filter import JobFilter
 from finality.features.actions.known_actions import ACTIONS, LOADED, KnownAction, KnownActions
-from finality.features.objectives.run_categories import ContractRuns
 from finality.index.jobs_by_key import first_jobs
-from finality.index.report_queries import PeriodJobs
 from finality.index.runs import Run
 from finality.index.time_limits import missed_limit
-from finality.site.contract_changes import ContractHistory
 from support.across_runs.dependent_runs import MINUTE, SECOND
+from support.across_runs.run_counts import seen
 from support.across_runs.watched_site import DAY, HOUR, MIDNIGHT
 
 BY_SERIES = {"alerts": {"groupBy": "series"}}
@@ -35,17 +33,6 @@ def attempt(site, run, number=2):
     site.event(started | {"phase": "RUNNING", "at": str(site.time)})
     site.wait(10 * SECOND)
     return started
-
-
-def counted(site):
-    inputs = SimpleNamespace(facts=SimpleNamespace(excuse=lambda run: None), contracts=ContractHistory({}))
-    with site.jobs.snapshot(10) as base:
-        runs = ContractRuns(PeriodJobs(base, (MIDNIGHT, MIDNIGHT + DAY)), ("default", "db"), inputs)
-        return sorted(run.category for run in (*runs.others(), *runs.plain()))
-
-
-def seen(site):
-    return site.sent(), site.series("db").status, counted(site)
 
 
 def test_a_cancelled_compensation_leaves_the_failure(watched):

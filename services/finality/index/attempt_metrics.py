@@ -1,0 +1,71 @@
+"""Encodes the result of an earlier attempt as metrics of its run, and decodes it from the run's entries (ADR 63).
+
+The value of a metric is a number, so the texts are part of the names. The state machine amends an outcome for a new
+name but not for a new value, so each name also has a version. The highest version counts.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping
+from typing import NamedTuple
+
+from finality.core.event import ENDED, MAX_TIME
+from finality.index.miss_definition import MISS_CAUSES
+
+__all__ = ["FAILED_AT", "AttemptResult", "decode_result", "encode_result", "failed_at", "is_attempt_metric"]
+
+FAILED_AT = "finality.failed_at"  # the time, in ms, of a failure whose entry has no end
+_PREFIX = "finality.attempt."
+_NO_MISS = "OK"
+_CAUSES = "|".join((*MISS_CAUSES, _NO_MISS))
+_RESULT = re.compile(rf"finality\.attempt\.([0-9]{{1,7}})\.v([0-9]{{1,9}})\.({'|'.join(sorted(ENDED))})\.({_CAUSES})")
+_MAX_NAME = 128  # Entries omit metrics with longer names.
+_MAX_UNMET = 3
+
+
+class AttemptResult(NamedTuple):
+    """How an attempt ended. `cause` is "" unless it is a miss, and `unmet` has the actual value of each requirement."""
+
+    attempt: int
+    phase: str
+    cause: str
+    time_ns: int
+    unmet: dict[str, str]
+
+
+def encode_result(result: AttemptResult, version: int) -> dict[str, str]:
+    """Return the metrics that describe a result."""
+    prefix = f"{_PREFIX}{result.attempt}.v{version}."
+    metrics = {f"{prefix}{result.phase}.{result.cause or _NO_MISS}": str(max(result.time_ns, 0) // 10**6)}
+    for item in sorted(result.unmet, key=lambda item: (item != "phase", item))[:_MAX_UNMET]:
+        metrics[f"{prefix}unmet.{item}={result.unmet[item]}"[:_MAX_NAME]] = "1"
+    return metrics
+
+
+def decode_result(metrics: Mapping[str, str]) -> tuple[AttemptResult | None, int]:
+    """Return the latest result among a run's metrics and its version, or (None, 0)."""
+    matches = [match for match in map(_RESULT.fullmatch, metrics) if match]
+    if not matches:
+        return None, 0
+    latest = max(matches, key=lambda match: (int(match[2]), match[0]))
+    attempt, version, phase, cause = latest.groups()
+    prefix = f"{_PREFIX}{attempt}.v{version}.unmet."
+    items = [name.removeprefix(prefix).partition("=") for name in sorted(metrics) if name.startswith(prefix)]
+    unmet = {item: actual for item, _, actual in items}
+    result = AttemptResult(int(attempt), phase, "" if cause == _NO_MISS else cause, _ns(metrics[latest[0]]), unmet)
+    return result, int(version)
+
+
+def failed_at(metrics: Mapping[str, str]) -> int:
+    """Return the metric `FAILED_AT` in ns, or 0 if the run does not have it."""
+    return _ns(metrics.get(FAILED_AT, ""))
+
+
+def is_attempt_metric(name: str) -> bool:
+    """Whether the validator writes this metric to describe an earlier attempt."""
+    return name == FAILED_AT or name.startswith(_PREFIX)
+
+
+def _ns(milliseconds: str) -> int:
+    return min(int(milliseconds) * 10**6, MAX_TIME) if milliseconds.isdigit() else 0
