@@ -9,6 +9,7 @@ from operator import attrgetter
 from typing import Literal, Protocol
 
 import msgspec
+from msgspec.structs import replace
 
 from finality.core.event import ENDED
 from finality.core.job_key import parse_job_key
@@ -106,6 +107,13 @@ class Run(msgspec.Struct, gc=False):
     def standing_failure(self) -> EarlierResult | None:
         """The earlier result that makes this run a miss, unless its latest attempt has cleared that."""
         return self.earlier if self.carried_miss and self.earlier is not None and self.earlier.cause else None
+
+    @property
+    def as_failed(self) -> Run:
+        """The run with the ending of its standing failure, which is what notifications and reports describe."""
+        if (failure := self.standing_failure) is None:
+            return self
+        return replace(self, phase=failure.phase, reason=failure.reason, delta=failure.delta, actual=failure.actual)
 
     @property
     def judged_attempts(self) -> int | None:

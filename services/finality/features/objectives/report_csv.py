@@ -100,7 +100,7 @@ def run_url(link: str, job: str) -> str:
 
 def unmet_text(row: Row) -> str:
     """The requirements that a run did not meet."""
-    run = row.run
+    run = row.run.as_failed
     if run.reason == "NEVER_BEGAN":
         return "no run started for its slot"
     actual = {item: _BELOW_MILLISECONDS.sub("", run.actual.get(item, "?")) for item in run.delta}

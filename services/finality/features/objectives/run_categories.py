@@ -58,8 +58,8 @@ class CountedRun:
 
         For a run without a contract, a cancelled rerun does not replace the failed outcome.
         """
-        if self.category == "without_contract" and (failure := self.run.standing_failure) and failure.outcome:
-            return failure.outcome
+        if self.category == "without_contract" and (failure := self.run.standing_failure) and self.run.outcome:
+            return failure.outcome or failure.cause
         return "SATISFIED" if self.category == "repaired" else self.run.outcome or OPEN
 
     @property

@@ -9,6 +9,8 @@ from finality.core.errors import IntegrityFault, Retry
 from finality.core.hashing import encode
 from finality.features.alerts.earlier_attempts import reports as reports_module
 from finality.features.alerts.earlier_attempts import watch
+from finality.features.objectives.report_csv import unmet_text
+from finality.features.objectives.run_categories import CountedRun
 from finality.index.attempt_metrics import decode_result
 from finality.index.earlier_attempt_results import apply_earlier_result
 from finality.index.runs import decode_run, merge_entries
@@ -86,6 +88,7 @@ def test_each_kind_of_miss_counts(watched, order, terms, ending, cause, actual):
     failure = deliver(site, *(reports[at] for at in order)).standing_failure
     assert seen(site) == ([cause], "failing", ["missed"])
     assert {item: failure.actual[item] for item in failure.delta} == actual
+    assert unmet_text(site.jobs.job(reports[0]["job"])).endswith(f"got {''.join(actual.values())}")
 
 
 def test_an_attempt_that_took_too_long_has_missed_at_its_limit(watched):
@@ -122,7 +125,9 @@ def test_without_a_contract_only_a_failure_counts(watched, order, phase, miss):
     reports = attempts(site, {"phase": phase}, CANCELLED)
     site.send_events(reports[at] for at in order)
     site.wait(10 * MINUTE)
-    assert deliver(site, reports[2]).miss == miss
+    run = deliver(site, reports[2])
+    assert run.miss == miss
+    assert CountedRun([(site.jobs.job(run.job), run)], 0, "without_contract").outcome == (miss or "CANCELLED")
 
 
 @pytest.mark.parametrize("order", list(permutations(range(3))))

@@ -124,5 +124,5 @@ def _result(number: int, ended: Run, job: Job, retried: int, is_complete: bool) 
         cause = cause if unmet else ""
     if not cause and ended.outcome != "SATISFIED":
         return None
-    time = missed_limit(ended) or ended.ended or retried
+    time = min(filter(None, (missed_limit(ended), ended.ended, retried)), default=0)
     return AttemptResult(number, ended.phase, cause, time, {item: ended.actual[item] for item in sorted(unmet)})

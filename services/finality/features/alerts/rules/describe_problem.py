@@ -29,7 +29,7 @@ __all__ = ["describe_upstream", "is_repeat", "problem_of", "remarks_on"]
 
 def problem_of(cause: str, row: Row, text: str = "", rules: AlertRules | None = None) -> Problem:
     """Describe a job's problem from its latest entry. `rules` are the alert rules of its contract."""
-    run = _as_failed(row.run)
+    run = row.run.as_failed
     rules = rules or AlertRules()
     chain = f", chain {row.chain.hex()[:16]}…" if row.chain is not None else ""
     return Problem(
@@ -60,15 +60,6 @@ def problem_of(cause: str, row: Row, text: str = "", rules: AlertRules | None = 
     )
 
 
-def _as_failed(run: Run) -> Run:
-    """Return the run as of its failed attempt, which is what notifications describe if no later attempt has repaired
-    it.
-    """
-    if (failure := run.standing_failure) is None:
-        return run
-    return replace(run, phase=failure.phase, reason=failure.reason, delta=failure.delta, actual=failure.actual)
-
-
 def is_repeat(run: Run) -> bool:
     """Whether an entry brings no new outcome."""
     return (run.kind, run.class_) == ("amendment", "evidence") or not run.outcome
@@ -78,7 +69,7 @@ def describe_upstream(upstream: Upstream, since: int) -> BrokenJob:
     """Describe the upstream run behind a miss, or its absence. `since` is the time of that miss in ms."""
     if upstream.row is None:
         return BrokenJob("", {}, {}, since, 0, series=upstream.series, what="had not run")
-    run = _as_failed(upstream.row.run)
+    run = upstream.row.run.as_failed
     what = what_happened(run) if run.miss or run.phase in ("FAILED", "SKIPPED", "CANCELLED") else UNFINISHED
     job = described(problem_of(run.miss, upstream.row))
     job = replace(job, since=since, series=upstream.series, message=error_line(run.message), what=what)
