@@ -121,6 +121,7 @@ STORIES = {
     "101000375.13": "a late run fails after its unnamed slot has recovered",
     "101000392.6": "a miss changes its cause while its update is retried",
     "101000413.18": "a run is closed two seconds after its start",
+    "101000423.2": "an interval counts from a run that was reported after its slot was missed",
 }
 STORY_SEEDS = 5
 SAVED = Path(__file__).with_name("saved")

@@ -269,10 +269,21 @@ class Company:
         tenant, contract, slot, suffix = missed.groups()
         time = datetime.fromisoformat(slot).timestamp()
         slotted = [run for run in self.runs if run.has_slot]
-        if not self.period:  # In a story, an interval that has a run has no slot.
-            slotted = [run for run in slotted if not (run.terms.is_rolling and run.started_by("scheduler"))]
+        if not self.period:  # In a story, an interval that has a run has no slot, unless the run was reported late.
+            slotted = [run for run in slotted if not (run.terms.is_rolling and _is_reported_in_time(run))]
         slotted.sort(key=lambda run: bool(run.started_by("scheduler")))  # Of two in a minute, the empty one is meant.
         near = [run for run in slotted if 0 <= run.due - time < 60]  # The key has no seconds.
         near += [run for run in slotted if abs(run.due - time) < self.period / 2]  # An interval's slot can drift.
+        near += [run for run in slotted if not self.period and _is_early_for(run, time)]
         owed = (run for run in near if not (suffix and series) or run.series.name == series)
         return next((run for run in owed if (run.series.tenant, run.terms.name) == (tenant, contract)), None)
+
+
+def _is_reported_in_time(run):
+    reports = [report for attempt in run.started_by("scheduler") for report in attempt.reports]
+    return any(report.at + report.delay <= run.due + run.terms.grace for report in reports)
+
+
+def _is_early_for(run, minute):
+    """A run of an interval starts up to a grace period before its slot, which can then be in the next minute."""
+    return run.terms.is_rolling and run.started_by("scheduler") and 0 < minute - run.due <= run.terms.grace

@@ -31,6 +31,13 @@ class Intervals(Timetable):
             heappush(self._runs_ahead, run.at)
             self.series = run.series or self.series
 
+    def fill_late(self, run: Run, slot: int) -> None:
+        """Record a run that was reported after its slot. The next interval counts from the run, not from the slot."""
+        self.began(run)
+        is_its_run = slot - self.grace <= run.at < slot < self.schedule.due_after(run.at - run.at % 10**9)
+        if self.since == slot and is_its_run and not run.is_unscheduled:
+            self._restart(run.at)
+
     def slot_of(self, run: Run) -> int | None:
         """Return the run's start in place of a slot, if it restarts the interval."""
         return None if run.is_unscheduled or self._expect.success_every else run.at

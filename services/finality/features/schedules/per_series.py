@@ -115,7 +115,9 @@ class PerSeries(Timetable):
         """Assign a late-reported run to a slot of its series that was not judged, so that it fills no later one."""
         self.began(run._replace(slot=slot))
         owed = self._owed.get(run.owner.key)
-        (self._whole if owed is None else owed.timetable).fill_late(run, slot)
+        timetable = self._whole if owed is None else owed.timetable
+        timetable.fill_late(run, slot)
+        self._wake_at = min(self._wake_at, timetable.wake_time())
 
     def filled_by(self, run: Run) -> int | None:
         """Return the slot that `began` assigned to a run in its series' timetable, or None."""

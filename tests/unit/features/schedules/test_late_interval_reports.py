@@ -1,0 +1,24 @@
+"""An interval counts from the start of the last run, even if that run was reported after its slot was missed."""
+
+import pytest
+
+from support.across_runs.dependent_runs import MINUTE, run
+from support.across_runs.watched_site import MIDNIGHT
+
+
+@pytest.mark.parametrize("per", ["contract", "series"])
+@pytest.mark.parametrize("restarts", [False, True])
+@pytest.mark.parametrize(("started", "next_slot"), [(55, 115), (65, 125), (2, 121)])
+def test_the_next_slot_follows_the_late_run(watched, per, restarts, started, next_slot):
+    site = watched(db={"expect": {"every": "1h", "grace": "10m", "per": per}})
+    site.wait(MINUTE)
+    site.run("db")
+    site.until(MIDNIGHT + 80 * MINUTE)
+    start = MIDNIGHT + started * MINUTE
+    site.send_events(run("db", "late", start, start + MINUTE))
+    site.wait(MINUTE)
+    if restarts:
+        site.restart_schedules()
+    site.until(MIDNIGHT + (next_slot + 11) * MINUTE)
+    slots = [int(entry["slot"]) for entry in site.said.values() if entry.get("reason") == "NEVER_BEGAN"]
+    assert [(slot - MIDNIGHT) // MINUTE for slot in slots] == [61, next_slot]
