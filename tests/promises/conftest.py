@@ -35,6 +35,7 @@ DAYS = (
     *(101_000_067, 101_000_078, 101_000_098, 101_000_100),  # The judge can misread these outages and failovers.
     101_000_330,  # a failover loses a failure and the request for its rerun, which fails too
     101_000_396,  # the root lies behind a series that has never run
+    101_000_432,  # a make-up run succeeds after the late run of its slot has failed
 )
 STORIES = {
     "500041.14": "a rerun with more labels than the limit allows",

@@ -140,7 +140,8 @@ def _row_of(key: str, latest: Sequence[Any], miss: Any, success: Any) -> MemberR
 def current_members(base: Database, series: int) -> list[MemberRow]:
     """The members that make up the status of a series, newest first.
 
-    Of two that overlap, the newer one counts, unless the older has a missed slot that still needs its scheduler.
+    Of two that overlap, the newer one counts. The older counts too if it has missed since the newer one started, or if
+    it has a missed slot that still needs its scheduler.
     """
     return _counting(base, series, _members(base, series))
 
@@ -161,7 +162,9 @@ def _counting(base: Database, series: int, rows: list[MemberRow]) -> list[Member
             kept.add(row)
         elif row.missed is not None and all(other.state in _HEALTHY for other in newer):
             peers = (other for other in rows if row.member.overlaps(other.member))
-            if slot := _awaiting_scheduler(base, series, row, peers):
+            if all(other.at < row.missed for other in newer):
+                kept.add(row)
+            elif slot := _awaiting_scheduler(base, series, row, peers):
                 kept.add(slot)
     return kept.rows
 

@@ -211,6 +211,9 @@ class Problems:
             started = arrival_bound(row, run, recovery_time(run))
             self._await_unread_entries(outbox.misses.find("failing", scope), run.member.key, started)
             outbox.succeeded(scope, run.member.key, started, now, partial(_is_recovery, run), ended)
+        if run.reruns and run.slot:
+            started = arrival_bound(row, run, recovery_time(run, run.slot))
+            outbox.succeeded(scope, run.member.key, started, now, lambda miss: miss.slot == run.slot_ns // 10**6, ended)
         if failing := outbox.misses.find("failing", scope):
             aged = self._jobs.health(tenant, run.group).aged
             outbox.end([miss for miss in failing if miss.member in aged], "aged", now)

@@ -40,13 +40,14 @@ def arrival_bound(row: Row, run: Run, time_ns: int) -> int:
     return (int(run.stored or 0) // 10**6 or arrived) if is_future else time_ns // 10**6
 
 
-def recovery_time(run: Run) -> int:
+def recovery_time(run: Run, slot: str = "") -> int:
     """Return the time before which a success recovers misses, in ns. A rerun of an old slot recovers no later one.
 
+    For another miss of the rerun's own `slot`, such as a run that was reported late, the rerun counts from its start.
     A first attempt without a start time may have been running since its creation, so that time counts (ADR 75).
     """
     created = run.created if (run.attempts or 1) == 1 else ""
-    return int((run.reruns and run.slot) or run.start or created or run.ended or 0)
+    return int((run.reruns and run.slot != slot and run.slot) or run.start or created or run.ended or 0)
 
 
 def success_time(row: Row, run: Run) -> int:
@@ -92,7 +93,7 @@ class SeriesFacts:
             success_time(row, run)
             for row, run in good
             if run.job == subject.job
-            or arrival_bound(row, run, recovery_time(run) if subject.group else run.ended or 0) > missed
+            or arrival_bound(row, run, recovery_time(run, subject.slot) if subject.group else run.ended or 0) > missed
         ]
 
     def missed_slot(self, tenant: str, subject: Run, contract: Contract | None) -> str:
