@@ -25,13 +25,18 @@ _MAX_UNMET = 3
 
 
 class AttemptResult(NamedTuple):
-    """How an attempt ended. `cause` is "" unless it is a miss, and `unmet` has the actual value of each requirement."""
+    """How an attempt ended.
+
+    `cause` is "" unless it is a miss, and `unmet` has the actual value of each requirement. `has_message` means that
+    the event with these metrics also has the attempt's error message.
+    """
 
     attempt: int
     phase: str
     cause: str
     time_ns: int
     unmet: dict[str, str]
+    has_message: bool = False
 
 
 def encode_result(result: AttemptResult, version: int) -> dict[str, str]:
@@ -40,6 +45,8 @@ def encode_result(result: AttemptResult, version: int) -> dict[str, str]:
     metrics = {f"{prefix}{result.phase}.{result.cause or _NO_MISS}": str(max(result.time_ns, 0) // 10**6)}
     for item in sorted(result.unmet, key=lambda item: (item != "phase", item))[:_MAX_UNMET]:
         metrics[f"{prefix}unmet.{item}={result.unmet[item]}"[:_MAX_NAME]] = "1"
+    if result.has_message:
+        metrics[f"{prefix}message"] = "1"
     return metrics
 
 
@@ -50,10 +57,17 @@ def decode_result(metrics: Mapping[str, str]) -> tuple[AttemptResult | None, int
         return None, 0
     latest = max(matches, key=lambda match: (int(match[2]), match[0]))
     attempt, version, phase, cause = latest.groups()
-    prefix = f"{_PREFIX}{attempt}.v{version}.unmet."
-    items = [name.removeprefix(prefix).partition("=") for name in sorted(metrics) if name.startswith(prefix)]
-    unmet = {item: actual for item, _, actual in items}
-    result = AttemptResult(int(attempt), phase, "" if cause == _NO_MISS else cause, _ns(metrics[latest[0]]), unmet)
+    prefix = f"{_PREFIX}{attempt}.v{version}."
+    names = sorted(name.removeprefix(prefix) for name in metrics if name.startswith(prefix))
+    items = [name.removeprefix("unmet.").partition("=") for name in names if name.startswith("unmet.")]
+    result = AttemptResult(
+        attempt=int(attempt),
+        phase=phase,
+        cause="" if cause == _NO_MISS else cause,
+        time_ns=_ns(metrics[latest[0]]),
+        unmet={item: actual for item, _, actual in items},
+        has_message="message" in names,
+    )
     return result, int(version)
 
 

@@ -48,7 +48,6 @@ class EarlierResult(msgspec.Struct, frozen=True, omit_defaults=True, gc=False):
     `cause` is the cause under which the result alerts or would have alerted, and `missed_ns` is the time of that miss.
     If the run had exceeded a time limit, `limit_ns` is that limit, and a success after it is a recovery.
     `was_miss` is false for a failure that was still waiting for its outcome or for an action.
-    `is_from_input` means that no entry had the result, and that the validator has found it in the input log.
     """
 
     cause: str
@@ -58,7 +57,7 @@ class EarlierResult(msgspec.Struct, frozen=True, omit_defaults=True, gc=False):
     attempts: int
     reruns: int
     limit_ns: int = 0
-    is_from_input: bool = False
+    input_version: int = 0
     outcome: str = ""
     phase: str = ""
     reason: str = ""
@@ -74,6 +73,16 @@ class EarlierResult(msgspec.Struct, frozen=True, omit_defaults=True, gc=False):
         if self.was_miss or self.outcome == "SATISFIED":
             return _DECIDED
         return _FAILED if self.cause else _CANCELLED
+
+    @property
+    def is_from_input(self) -> bool:
+        """Whether no entry had this result, and the validator has found it in the input log."""
+        return self.input_version > 0
+
+    @property
+    def clears_misses(self) -> bool:
+        """Whether it is a success, or a correction that has withdrawn a miss."""
+        return self.outcome == "SATISFIED" or (self.is_from_input and not self.cause)
 
     @property
     def ended_attempt(self) -> int:
@@ -101,7 +110,7 @@ def inherit_result(run: Run, earlier: Run) -> bool:
         if run.earlier not in (None, found):
             return False
         before = (run.earlier, run.earlier_message)
-        run.earlier_message = _first_message(run, earlier, found) if found.cause else ""
+        run.earlier_message = _first_message(run, earlier, found)
         run.earlier = found
         return before != (run.earlier, run.earlier_message)
     if result is None or (run.earlier is not None and run.earlier.weight >= result.weight):
@@ -182,7 +191,7 @@ def _result_from_input(run: Run) -> EarlierResult | None:
     """Return the result of an earlier attempt that the validator has added to the run's metrics."""
     if run.kind != "amendment" or (run.attempts or 1) == 1:
         return None
-    result, _ = decode_result(run.metrics)
+    result, version = decode_result(run.metrics)
     if result is None:
         return None
     return EarlierResult(
@@ -192,7 +201,7 @@ def _result_from_input(run: Run) -> EarlierResult | None:
         time_ns=result.time_ns,
         attempts=result.attempt,
         reruns=0,
-        is_from_input=True,
+        input_version=version,
         phase=result.phase,
         end=str(result.time_ns),
         delta=dict.fromkeys(result.unmet, "UNKNOWN" if result.cause == "UNPROVEN" else "UNMET"),
@@ -209,6 +218,9 @@ def _supersedes(result: EarlierResult | None, found: EarlierResult) -> bool:
 
 def _first_message(run: Run, earlier: Run, found: EarlierResult) -> str:
     """Return the message of the first entry with a result from the input log, which is that attempt's error."""
+    result, _ = decode_result(run.metrics)
+    if result is None or not result.has_message:
+        return ""
     if earlier.earlier == found:
         return earlier.earlier_message
     if _result_from_input(earlier) == found:
@@ -218,7 +230,9 @@ def _first_message(run: Run, earlier: Run, found: EarlierResult) -> str:
 
 def _carry(run: Run, earlier: EarlierResult) -> None:
     run.carried_miss = earlier.cause
-    run.message = run.earlier_message or run.message
+    is_cancelled = run.phase == "CANCELLED" and earlier.phase in ENDED  # Its message does not explain the miss.
+    if run.earlier_message or is_cancelled:
+        run.message = run.earlier_message
 
 
 def _is_decided(run: Run) -> bool:

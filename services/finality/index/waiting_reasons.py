@@ -41,9 +41,11 @@ def waits_for(run: Run) -> str:
 def standing_miss(run: Run) -> str:
     """A sentence about an earlier attempt's miss that the outcome of the latest attempt does not show, or ""."""
     failure = run.standing_failure
-    if failure is None or not run.outcome or run.is_repeating:
+    if failure is None or not run.outcome or (run.is_repeating and run.outcome != "CANCELLED"):
         return ""
-    what = "failed" if failure.phase == "FAILED" else "missed the contract"
+    values = ", ".join(f"{item} was {failure.actual.get(item, 'unknown')}" for item in failure.delta)
+    details = f" ({values})" if values else ""
+    what = "failed" if failure.phase == "FAILED" else f"missed the contract{details}"
     return f"an earlier attempt {what} and no later one has succeeded, so the run still counts as a miss ({run.miss})"
 
 

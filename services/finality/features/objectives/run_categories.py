@@ -245,6 +245,8 @@ def _category_of(entries: list[Run]) -> str:
     misses = [run for run in entries if run.miss and not _lacks_lost_report(run, is_in_gap)]
     if last.outcome == "SATISFIED":
         return "repaired" if misses or last.reruns else "met"
+    if last.outcome and not last.miss and last.earlier is not None and last.earlier.clears_misses:
+        return "cancelled"
     if any(run.outcome or run is last for run in misses):  # Only a success undoes a miss, not a cancelled rerun.
         return "missed"
     return "not_judged" if last.miss else "cancelled" if last.outcome else "open"

@@ -14,6 +14,7 @@ from finality.features.objectives.run_categories import CountedRun
 from finality.index.attempt_metrics import decode_result
 from finality.index.earlier_attempt_results import apply_earlier_result
 from finality.index.runs import decode_run, merge_entries
+from finality.index.waiting_reasons import standing_miss_of
 from support.across_runs.dependent_runs import MINUTE, SECOND
 from support.across_runs.run_counts import seen
 from support.across_runs.watched_site import DAY
@@ -84,10 +85,11 @@ def test_a_failure_keeps_its_own_error(watched, order, style, settle):
 )
 def test_each_kind_of_miss_counts(watched, order, terms, ending, cause, actual):
     site = watched(db=BY_SERIES | terms)
-    reports = attempts(site, ending, CANCELLED)
+    reports = attempts(site, ending, CANCELLED | {"message": "stopped by hand"})
     failure = deliver(site, *(reports[at] for at in order)).standing_failure
     assert seen(site) == ([cause], "failing", ["missed"])
     assert {item: failure.actual[item] for item in failure.delta} == actual
+    assert "stopped by hand" not in summary(site)
     assert unmet_text(site.jobs.job(reports[0]["job"])).endswith(f"got {''.join(actual.values())}")
 
 
@@ -139,7 +141,7 @@ def test_the_last_success_or_miss_of_several_attempts_counts(watched, order, set
     deliver(site, *(endings[at] for at in order))
     if second == SUCCEEDED:
         assert site.sent() + site.sent() in ([], ["VIOLATED", "recovered"])
-        assert site.series("db").status == "ok"
+        assert seen(site) == NO_MISS
     else:
         assert seen(site) == MISSED
 
@@ -151,7 +153,7 @@ def test_a_later_report_can_withdraw_the_miss(watched, later):
     deliver(site, *retry, ending)
     assert site.sent() == ["VIOLATED"]
     deliver(site, ending | {"at": str(int(ending["at"]) + SECOND)} | later)
-    assert (site.sent(), site.series("db").status) == (["recovered"], "ok")
+    assert seen(site) == (["recovered"], "ok", ["cancelled"])
 
 
 @pytest.mark.parametrize("style", ["numbers", "times", "revisions"])
@@ -160,6 +162,7 @@ def test_a_miss_that_is_found_during_a_third_attempt_alerts_and_leaves_that_atte
     failure, *retries, success = attempts(site, FAILED, CANCELLED, SUCCEEDED, style=style)
     deliver(site, *retries, failure)
     assert seen(site) == MISSED
+    assert standing_miss_of(site.jobs.job(failure["job"])) == "VIOLATED"
     run = deliver(site, success)
     assert (run.outcome, run.message, site.sent()) == ("SATISFIED", "", ["recovered"])
 
@@ -251,3 +254,36 @@ def test_the_result_is_sent_once_and_is_the_same_when_entries_are_read_backwards
 @pytest.mark.parametrize("name", ["x.v1.FAILED.VIOLATED", "1.v1.RUNNING.VIOLATED", "1.v1.FAILED.SATISFIED", ""])
 def test_a_malformed_metric_is_ignored(name):
     assert decode_result({f"finality.attempt.{name}": "5"}) == (None, 0)
+
+
+@pytest.mark.parametrize("ending", [FAILED, EMPTY, SUCCEEDED])
+def test_a_correction_after_the_cancellation_repairs_a_certified_miss(watched, ending):
+    site = watched(db=BY_SERIES | ROWS)
+    first, *retry = attempts(site, ending, CANCELLED)
+    deliver(site, first, *retry)
+    assert len(site.sent()) == 1
+    deliver(site, first | SUCCEEDED | {"at": str(int(first["at"]) + 7 * SECOND), "metrics": {"rows": "5"}})
+    assert seen(site) == (["recovered"], "ok", ["cancelled"])
+    assert summary(site).startswith("Recovered after 7 s")
+
+
+def test_an_error_in_a_second_report_is_added(watched):
+    site = watched(db=BY_SERIES)
+    first, *retry = attempts(site, FAILED, CANCELLED | {"message": "stopped by hand"})
+    assert deliver(site, *retry, first | {"message": ""}).message == ""
+    assert deliver(site, first).message == "disk full"
+
+
+def test_the_error_of_a_later_attempt_replaces_the_one_that_was_found_first(watched):
+    site = watched(db=BY_SERIES)
+    first, second, third = attempts(site, FAILED, FAILED | {"message": "bad row"}, CANCELLED)[::2]
+    assert deliver(site, third, first).message == "disk full"
+    assert deliver(site, second).message == "bad row"
+
+
+@pytest.mark.parametrize(("own", "shown"), [("", "disk full"), ("stopped by hand", "")])
+def test_a_cancellation_without_a_time_never_lends_its_message_to_the_failure(watched, own, shown):
+    site = watched(db=BY_SERIES)
+    failure, *retry = attempts(site, FAILED, CANCELLED | {"at": "", "message": own})
+    run = deliver(site, *retry, failure)
+    assert (run.miss, run.message, run.end) == ("VIOLATED", shown, "")

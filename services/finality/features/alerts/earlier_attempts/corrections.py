@@ -15,18 +15,14 @@ from finality.index.series_members import is_placeholder_key
 
 __all__ = ["correction", "may_hide_result", "reported_end", "reporting_job", "uncertified_failure"]
 
-_MAX_CORRECTIONS = 8  # Each takes up to four of a job's 64 metrics.
+_MAX_CORRECTIONS = 8  # Each takes up to five of a job's 64 metrics.
 
 
 def may_hide_result(run: Run) -> bool:
     """Whether a run's retry was cancelled, and a report that has no entry could decide how the run counts."""
-    attempts = run.attempts or 1
-    if run.outcome != "CANCELLED" or attempts == 1 or not run.stored:
+    if run.outcome != "CANCELLED" or (run.attempts or 1) == 1 or not run.stored:
         return False
-    if run.reruns or run.is_rerun or is_placeholder_key(run.job):
-        return False
-    failure = run.standing_failure
-    return failure is None or not failure.was_miss or failure.attempts < attempts - 1 or failure.phase == "CANCELLED"
+    return not (run.reruns or run.is_rerun or is_placeholder_key(run.job))
 
 
 def uncertified_failure(run: Run) -> EarlierResult | None:
@@ -63,12 +59,14 @@ def correction(run: Run, reports: Reports, contract: Contract | None, findings_a
     event: dict[str, Any] = {"job": run.job, "at": str(run.appeared)}
     if contract is not None and may_hide_result(run):
         result, message = last_result(run, reports, contract, findings_at)
+        message_fields = _with_message(message, reports)
+        result = result and result._replace(has_message=bool(message_fields))
         known, version = decode_result(run.metrics)
         if result is None and known is not None and _was_cancelled(known, run, reports):
-            result = known._replace(phase="CANCELLED", cause="", unmet={})
+            result = known._replace(phase="CANCELLED", cause="", unmet={}, has_message=False)
         if result is not None and _is_news(result, run, known):
             event["metrics"] = encode_result(result, max(len(reports.events), version + 1))
-            return event | _with_message(message, reports)
+            return event | message_fields
     failure = uncertified_failure(run)
     end_ms = reported_end(run, reports) // 10**6
     if failure is not None and 0 < end_ms < failure.missed_ns // 10**6 and FAILED_AT not in run.metrics:
@@ -90,13 +88,15 @@ def _is_news(result: AttemptResult, run: Run, known: AttemptResult | None) -> bo
     if failure is None or failure.outcome == "CANCELLED":
         is_outdated = earlier is not None and earlier.outcome == "SATISFIED" and result.attempt < earlier.ended_attempt
         return bool(result.cause) and not is_outdated
-    if failure.was_miss:
-        return result.attempt > failure.ended_attempt
-    return result.attempt > failure.attempts or not result.cause or result.phase != failure.phase
+    if result.attempt > failure.ended_attempt:
+        return True
+    if failure.was_miss:  # The reports cannot refute a timer.
+        return result.attempt == failure.ended_attempt and not result.cause and failure.cause != "EXPIRED"
+    return not result.cause or result.phase != failure.phase or (result.has_message and not run.earlier_message)
 
 
 def _with_message(message: str, reports: Reports) -> dict[str, Any]:
-    """Return the fields with which an event makes `message` the run's message.
+    """Return the fields with which an event makes `message` the run's message, or {} if it cannot.
 
     An entry shows only the message of the event with the highest order key, so the event must follow the latest report.
     It repeats that report's status, which has no effect on the phase, because a further attempt outranks both.
@@ -105,13 +105,16 @@ def _with_message(message: str, reports: Reports) -> dict[str, Any]:
         return {}
     last = max(reports.events, key=order_of)
     fields: dict[str, Any] = {"message": message, "attempt": last.attempt}
-    step = int(last.message > message)  # Of two messages with the same order key, the greater text is shown.
+    # Of two messages with the same order key, the greater text is shown.
+    step = reports.corrections + 1 if reports.corrections or last.message > message else 0
     if last.revision:
         fields |= {"revision": _plus(last.revision, step), "revision_epoch": last.revision_epoch}
-    elif last.at:
+    elif last.at or last.end:
         fields |= {name: getattr(last, name) for name in ("phase", "deleted", "reason", "word", "created", "start")}
-        fields["at"] = _plus(last.at, step)
+        fields["at"] = _plus(last.at or last.end, step)
         fields["end"] = (last.end or last.at) if last.phase in ENDED or last.deleted else ""
+    elif last.message or not last.attempt:
+        return {}
     return {name: value for name, value in fields.items() if value}
 
 

@@ -52,8 +52,8 @@ def last_result(
         if contract.terms is not None:
             job.more().findings = Findings(items=findings_at(_as_run(job, run), contract, retried))
         if found := _result(number, _as_run(job, run), job, retried, is_complete):
-            result = found
             message = message_of(job) if found.cause else ""
+            result = found
     return result, message
 
 
@@ -121,7 +121,8 @@ def _result(number: int, ended: Run, job: Job, retried: int, is_complete: bool) 
         unmet = set(ended.delta)
     if not is_complete:
         unmet &= {"phase"}
-        cause = cause if unmet else ""
+        if not unmet:
+            return None
     if not cause and ended.outcome != "SATISFIED":
         return None
     time = min(filter(None, (missed_limit(ended), ended.ended, retried)), default=0)

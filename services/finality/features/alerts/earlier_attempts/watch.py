@@ -70,7 +70,7 @@ class _Watch:
     since: int  # No event of the run was stored before this time.
     until: int
     offset: int = -1  # of the last record that was read for it
-    sent: dict[str, Any] | None = None
+    sent: dict[str, str] | None = None  # the metrics of its last correction
 
 
 class EarlierAttempts:
@@ -206,7 +206,7 @@ class EarlierAttempts:
         for key, row in rows.items():
             job = row.run.job
             with self._failed.guard(job):
-                if (event := self._correction(row, reports[key])) and event != watches[job].sent:
+                if (event := self._correction(row, reports[key])) and event["metrics"] != watches[job].sent:
                     events[job] = event
             if job in self._failed:
                 self._due.setdefault(job, watches[job])
@@ -214,7 +214,7 @@ class EarlierAttempts:
         if events:
             self._site.send(list(events.values()))
         for job, event in events.items():
-            watches[job].sent = event
+            watches[job].sent = event["metrics"]
 
     def _correction(self, row: Row, reports: Reports) -> dict[str, Any] | None:
         site = self._site

@@ -87,7 +87,7 @@ def remarks_on(run: Run, streak: int, downstream: list[str], successor: str) -> 
         f"the job may have been renamed, because the new series {successor} runs in its slots" if successor else "",
         f"{lost} may have been lost while Finality could not receive reports" * (GAP_IN_REPORTS in run.marks),
         f"at least {streak} runs in a row missed the contract" if streak > 1 else "",
-        what_to_send(run.miss, run.delta, run.actual),
+        "" if run.standing_failure else what_to_send(run.miss, run.delta, run.actual),
         run.message.partition(". ")[2] if run.reason == "NEVER_BEGAN" else "",
         f"affects downstream: {', '.join(downstream[:3])}{more}" if downstream else "",
     )
