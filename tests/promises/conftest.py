@@ -123,6 +123,7 @@ STORIES = {
     "101000392.6": "a miss changes its cause while its update is retried",
     "101000413.18": "a run is closed two seconds after its start",
     "101000423.2": "an interval counts from a run that was reported after its slot was missed",
+    "101000451.3": "a root that had not run, and a script that has no key when the story ends",
 }
 STORY_SEEDS = 5
 SAVED = Path(__file__).with_name("saved")

@@ -262,6 +262,8 @@ class Company:
 
         The key of a missed slot names the contract and the time. If each series must fill it, it also has a suffix.
         """
+        if not key:  # An absent upstream run has no key, and neither has a script that has not reported yet.
+            return None
         missed = re.fullmatch(r"(\w+)/\w+/(?:expected/\w+/|\w+/\w+/expected:)(.+)@([^~]+)(~\w+)?", key)
         if missed is None:
             users = [run for run in self.runs if any(attempt.key == key for attempt in run.attempts)]
