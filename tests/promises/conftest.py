@@ -124,6 +124,8 @@ STORIES = {
     "101000413.18": "a run is closed two seconds after its start",
     "101000423.2": "an interval counts from a run that was reported after its slot was missed",
     "101000451.3": "a root that had not run, and a script that has no key when the story ends",
+    "101000455.19": "an excused alert returns before its ending is sent",
+    "101000461.7": "the budget of a routed dependant joins a silenced incident",
 }
 STORY_SEEDS = 5
 SAVED = Path(__file__).with_name("saved")

@@ -112,7 +112,7 @@ def _described(
         is_update=has_news and message.open and message.reminders > 0,
         is_incident=digest.is_incident,
         profile=with_texts_of(digest.lead, profile) if _has_lead(alert) else profile,
-        dismissal="" if message.open else max(runs, key=lambda miss: miss.ended).dismissal,
+        dismissal="" if message.open else max(runs, key=lambda miss: (miss.why == news.why, miss.ended)).dismissal,
         failing_ms=None if message.open else _failing_ms(runs, news.opened),
     )
 

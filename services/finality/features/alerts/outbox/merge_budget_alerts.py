@@ -39,12 +39,13 @@ def merge_budget(
         if name not in other.covered
     }
     alert.covered = tuple(sorted({*alert.covered, *reached, *others}))
-    if not reached or not _is_in_open_alert(anchor, alerts):
+    routed = tuple(name for name in reached if not cause.route or name in cause.route or name in cause.receipts)
+    if not routed or not _is_in_open_alert(anchor, alerts):
         return None
     if any(one.cause == "BUDGET" and one.contract == cause.contract for one in mentioned):
         return None  # An alert mentions each budget once, whichever miss represents it.
     links = tuple(dict.fromkeys((cause.subject, anchor.subject)))
-    miss = replace(cause, cause="BUDGET", earlier_cause="", run=alert.worst[0], links=links, route=reached)
+    miss = replace(cause, cause="BUDGET", earlier_cause="", run=alert.worst[0], links=links, route=routed)
     # The record is created as ended, so that it does not keep the incident open.
     return replace(miss, key=alert.id, joined=0, replaced=0, below=0, why="repaired", has_dependants=False)
 

@@ -116,7 +116,8 @@ def backlog_of(alert: StoredAlert, misses: Sequence[Miss], name: str, silenced: 
     own = [miss for miss in misses if name in miss.receipts]
     told, waiting = alert.told.get(name), [miss for miss in own if miss.receipts[name].is_waiting]
     if not waiting:
-        return Backlog(is_silenced=all(miss.key in silenced for miss in [one for one in own if not one.why] or own))
+        runs = [miss for miss in own if miss.cause != "BUDGET"] or own
+        return Backlog(is_silenced=all(miss.key in silenced for miss in [one for one in runs if not one.why] or runs))
     covers = max(miss.sequence for miss in waiting)
     if told is not None and told.open:
         # A further miss of a series that is known to fail is merged without a message, so it introduces no incident.

@@ -371,6 +371,7 @@ class Outbox:
             self.adopt(ident, (), now)
         if not alert.is_open:
             alert.open(alert_id(alert, miss.run.job, miss.fingerprint), now, self._quiet)
+            self._keep_unsent_ending(ident, alert)
             alert.has_misses, alert.remind = True, 0
             self._open.update(ident, alert)
             self.delivered([ident])
@@ -388,6 +389,16 @@ class Outbox:
         miss.joined = (is_waiting and miss.joined) or now
         self._renumber(miss, now)
         self._touch(miss)
+
+    def _keep_unsent_ending(self, ident: str, alert: StoredAlert) -> None:
+        """Keep the unrecovered misses of an alert that has returned before any receiver heard of its ending.
+
+        To its receivers it is still the same alert, so it must not end as recovered.
+        """
+        if alert.told and all(told.open for told in alert.told.values()):
+            for miss in grouping.deciding_misses(self.misses.find("alert", (ident, alert.turn - 2))):
+                with self.misses.editing(miss):
+                    miss.turn = alert.turn
 
     def _revise(self, known: Miss, miss: Miss, now: int) -> None:
         """Update a miss from a later entry. A run stays one miss in one alert, whatever its later entries contain."""
