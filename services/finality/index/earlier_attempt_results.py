@@ -106,7 +106,7 @@ def inherit_result(run: Run, earlier: Run) -> bool:
         return False
     result, message = _latest_result(earlier)
     found = _result_from_input(run)
-    if found is not None and not _supersedes(result, found):
+    if found is not None and not _supersedes(result, found, run):
         if run.earlier not in (None, found):
             return False
         before = (run.earlier, run.earlier_message)
@@ -209,11 +209,16 @@ def _result_from_input(run: Run) -> EarlierResult | None:
     )
 
 
-def _supersedes(result: EarlierResult | None, found: EarlierResult) -> bool:
+def _supersedes(result: EarlierResult | None, found: EarlierResult, run: Run) -> bool:
     """Whether an entry's result is the success or the miss of a later attempt than the one from the input log."""
     if result is None or result.weight < _DECIDED or result.outcome == "CANCELLED":
         return False
-    return result.ended_attempt > found.attempts
+    return result.ended_attempt > found.attempts and not _has_since_ended(run, result)
+
+
+def _has_since_ended(run: Run, overdue: EarlierResult) -> bool:
+    """Whether an entry has the ending of an attempt that a timer found overdue. Its own times then decide."""
+    return overdue.phase not in ENDED and run.phase in ENDED and not _is_later_attempt(run, overdue)
 
 
 def _first_message(run: Run, earlier: Run, found: EarlierResult) -> str:
@@ -245,7 +250,9 @@ def _is_decided(run: Run) -> bool:
 def _latest_result(run: Run) -> tuple[EarlierResult | None, str]:
     """The result that counts after this entry, and its error message."""
     own = _own_result(run)
-    if own is None or (run.earlier is not None and run.earlier.weight > own.weight):
+    earlier = run.earlier
+    is_withdrawn = earlier is not None and run.outcome == "CANCELLED" and _has_since_ended(run, earlier)
+    if own is None or (earlier is not None and earlier.weight > own.weight and not is_withdrawn):
         return run.earlier, run.earlier_message
     return own, run.message if own.cause else ""
 
@@ -305,6 +312,8 @@ def _is_later_attempt(run: Run, earlier: EarlierResult) -> bool:
     """
     if run.kind != "amendment" and run.created and 0 < earlier.time_ns < run.created_ns - DAY:
         return False
+    if earlier.reruns and earlier.phase not in ENDED and run.outcome == "CANCELLED":
+        return True  # The result of an overdue rerun also stands for the miss that caused the rerun.
     ended = earlier.missed_ns if earlier.outcome else min(earlier.missed_ns, earlier.time_ns)
     has_restarted = earlier.phase in ENDED and run.start != earlier.start and run.start_ns > ended
     return (run.attempts or 1) > earlier.ended_attempt or len(run.reruns) > earlier.reruns or has_restarted

@@ -155,8 +155,13 @@ def _counting(base: Database, series: int, rows: list[MemberRow]) -> list[Member
     if len(rows) <= 1:
         return rows
     aged, kept = _aged(base, series, rows), _Overlaps()
+    good = _Overlaps([row for row in rows if row.met is not None and row.key not in aged])
     for row in rows:
         if row.key in aged:
+            continue
+        # A make-up run that is cancelled or hangs can start after the success that has recovered its slot.
+        has_recovered = row.missed is not None and any(row.missed <= (one.met or 0) < row.at for one in good.of(row))
+        if has_recovered and not _awaiting_scheduler(base, series, row, good.of(row)):
             continue
         if not (newer := list(kept.of(row))):
             kept.add(row)

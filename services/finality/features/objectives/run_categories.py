@@ -20,6 +20,7 @@ from finality.features.objectives.objective_history import version_of
 from finality.features.objectives.report_inputs import ReportInputs
 from finality.features.objectives.unlisted_reruns import unlisted_reruns
 from finality.features.schedules.calendar.compiled import schedule_of
+from finality.features.schedules.intervals import timetable_of
 from finality.features.schedules.validation_and_slots import fault_of, slots
 from finality.index.job_query import OPEN
 from finality.index.past_entries import period_time
@@ -115,14 +116,30 @@ class ContractRuns:
             late = run.late = self._late.get(run.run.job)
             if self._place[1] == BUILT_IN:
                 run.category = "without_contract"
-            elif late is not None and _repairs(late, run):
+            elif late is not None and self._repairs(late, run):
                 run.category = "repaired"
-            elif run.category == "missed" and late and late.category == "not_judged" and _was_punctual(late, run):
+            elif run.category == "missed" and late and late.category == "not_judged" and self._was_punctual(late, run):
                 run.category = "not_judged"
             elif run.category == "missed":
                 run.excuse = self._facts.excuse(run.run) or (self._facts.excuse(late.run) if late else None)
                 run.category = "excused" if run.excuse else "missed"
             yield run
+
+    def _repairs(self, late: CountedRun, missed: CountedRun) -> bool:
+        """Whether a late run repairs its missed slot. It does if only its report was late, or if it was repaired.
+
+        A first-time success that started after the grace period remains a miss.
+        """
+        return late.category == "repaired" or (late.category == "met" and self._was_punctual(late, missed))
+
+    def _was_punctual(self, late: CountedRun, missed: CountedRun) -> bool:
+        first_start = late.run.appeared if (late.run.attempts or 1) > 1 else late.run.began  # A retry moves `began`.
+        slot = missed.entries[0][1]
+        closed = slot.ended or 0
+        contract = version_of(self._changes, slot.contract[1])
+        if slot.reruns and contract is not None and contract.expect is not None and not fault_of(contract.expect)[0]:
+            closed = timetable_of(contract, slot.slot_ns).closes_at(slot.slot_ns)  # The end is the make-up run's.
+        return first_start <= closed
 
     def _own_runs(self, job: JobEntries) -> list[CountedRun]:
         """Return a job's runs under this contract. Runs that have used one key can have different contracts."""
@@ -245,8 +262,9 @@ def _category_of(entries: list[Run]) -> str:
     misses = [run for run in entries if run.miss and not _lacks_lost_report(run, is_in_gap)]
     if last.outcome == "SATISFIED":
         return "repaired" if misses or last.reruns else "met"
-    if last.outcome and not last.miss and last.earlier is not None and last.earlier.clears_misses:
-        return "cancelled"
+    earlier = last.earlier
+    if last.outcome and not last.miss and earlier is not None and not (earlier.cause and earlier.phase in ENDED):
+        return "cancelled"  # A success, or an ending within the time limit, has undone any earlier miss.
     if any(run.outcome or run is last for run in misses):  # Only a success undoes a miss, not a cancelled rerun.
         return "missed"
     return "not_judged" if last.miss else "cancelled" if last.outcome else "open"
@@ -271,16 +289,3 @@ def _has_same_owner(missed: Run, run: Run) -> bool:
     return "~" not in missed.job.rpartition("@")[2] or (
         run.group == missed.group and run.member.overlaps(missed.member)
     )
-
-
-def _repairs(late: CountedRun, missed: CountedRun) -> bool:
-    """Whether a late run repairs its missed slot. It does if only its report was late, or if it was itself repaired.
-
-    A first-time success that started after the grace period remains a miss.
-    """
-    return late.category == "repaired" or (late.category == "met" and _was_punctual(late, missed))
-
-
-def _was_punctual(late: CountedRun, missed: CountedRun) -> bool:
-    first_start = late.run.appeared if (late.run.attempts or 1) > 1 else late.run.began  # A retry moves `began`.
-    return first_start <= (missed.entries[0][1].ended or 0)

@@ -10,6 +10,8 @@ from finality.features.schedules.timetable import AT_ONCE, Run, Timetable
 
 __all__ = ["Intervals", "timetable_of"]
 
+_MINUTE = 60 * 10**9
+
 
 class Intervals(Timetable):
     """A timetable with a rolling interval. Runs fill no slots; each run and each miss restarts the interval.
@@ -37,6 +39,8 @@ class Intervals(Timetable):
         is_its_run = slot - self.grace <= run.at < slot < self.schedule.due_after(run.at - run.at % 10**9)
         if self.since == slot and is_its_run and not run.is_unscheduled:
             self._restart(run.at)
+            next_minute = slot - slot % _MINUTE + _MINUTE  # Two slots in one minute would get the same job key.
+            self._restart(self.since + max(0, next_minute - self._end))
 
     def slot_of(self, run: Run) -> int | None:
         """Return the run's start in place of a slot, if it restarts the interval."""

@@ -287,3 +287,46 @@ def test_a_cancellation_without_a_time_never_lends_its_message_to_the_failure(wa
     failure, *retry = attempts(site, FAILED, CANCELLED | {"at": "", "message": own})
     run = deliver(site, *retry, failure)
     assert (run.miss, run.message, run.end) == ("VIOLATED", shown, "")
+
+
+LIMITS = [{"limits": {"runTime": "5m"}}, {"deadline": "5m"}]
+
+
+@pytest.mark.parametrize("limit", LIMITS)
+@pytest.mark.parametrize("order", [(0, 1, None, 2), (1, 0, None, 2), (1, None, 2, 0)])
+def test_a_retry_that_only_seemed_overdue_does_not_hide_the_failure(watched, limit, order):
+    site = watched(db=BY_SERIES | limit | {"settle": "1m"})
+    reports = attempts(site, FAILED, CANCELLED)
+    for at in order:
+        site.send_events([] if at is None else [reports[at]])
+        site.wait(10 * MINUTE if at is None else 10 * SECOND)
+    deliver(site)
+    sent, *views = seen(site)
+    assert ("VIOLATED" in sent or "recovered" not in sent, views) == (True, ["failing", ["missed"]])
+    assert sum(b"finality.attempt." in value for _, _, value in site.log) == 1
+
+
+@pytest.mark.parametrize("limit", LIMITS)
+@pytest.mark.parametrize("is_retried", [False, True])
+def test_a_late_ending_within_the_limit_withdraws_the_overdue_miss(watched, limit, is_retried):
+    site = watched(db=BY_SERIES | limit)
+    (ending,) = attempts(site, SUCCEEDED if is_retried else CANCELLED)
+    site.wait(10 * MINUTE)
+    assert site.sent() == ["EXPIRED"]
+    if is_retried:
+        site.end({"job": ending["job"], "attempt": 2, "start": str(site.time)}, "CANCELLED")
+    deliver(site, ending)
+    assert seen(site) == (["recovered"], "ok", ["cancelled"])
+    site.end({"job": ending["job"], "attempt": 3, "start": str(site.time)}, "CANCELLED")
+    assert seen(site) == NO_MISS
+
+
+def test_a_rerun_that_only_seemed_overdue_does_not_hide_the_failure(watched):
+    rerun = {"compensations": [{"on": "VIOLATED", "action": "again", "budget": 1, "expires": "5m"}]}
+    site = watched(db=BY_SERIES | LIMITS[0] | rerun)
+    request = site.parts[0].fold.state.requests.last(site.run("db", "FAILED").job).id
+    started = site.start("db", repairs=request)
+    site.wait(10 * MINUTE)
+    site.event(started | CANCELLED)
+    deliver(site)
+    assert seen(site) == (["EXPIRED"], "failing", ["missed"])

@@ -2,7 +2,7 @@
 
 import pytest
 
-from support.across_runs.dependent_runs import MINUTE, run
+from support.across_runs.dependent_runs import MINUTE, SECOND, run
 from support.across_runs.watched_site import MIDNIGHT
 
 
@@ -22,3 +22,11 @@ def test_the_next_slot_follows_the_late_run(watched, per, restarts, started, nex
     site.until(MIDNIGHT + (next_slot + 11) * MINUTE)
     slots = [int(entry["slot"]) for entry in site.said.values() if entry.get("reason") == "NEVER_BEGAN"]
     assert [(slot - MIDNIGHT) // MINUTE for slot in slots] == [61, next_slot]
+
+
+def test_two_slots_never_share_a_minute(watched):
+    site = watched(db={"expect": {"every": "1m", "grace": "20s"}})
+    site.until(MIDNIGHT + 90 * SECOND)
+    site.send_events(run("db", "late", MIDNIGHT + 50 * SECOND, MIDNIGHT + 55 * SECOND))
+    site.until(MIDNIGHT + 150 * SECOND)
+    assert len(site.missed()) == 2

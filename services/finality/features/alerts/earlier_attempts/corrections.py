@@ -82,16 +82,18 @@ def _was_cancelled(result: AttemptResult, run: Run, reports: Reports) -> bool:
 
 def _is_news(result: AttemptResult, run: Run, known: AttemptResult | None) -> bool:
     earlier = run.earlier
+    if known is not None and encode_result(result, 0) == encode_result(known, 0):
+        return False
     if known is not None and earlier is not None and earlier.is_from_input:
-        return result.attempt >= known.attempt and encode_result(result, 0) != encode_result(known, 0)
+        return result.attempt >= known.attempt
     failure = run.standing_failure
     if failure is None or failure.outcome == "CANCELLED":
         is_outdated = earlier is not None and earlier.outcome == "SATISFIED" and result.attempt < earlier.ended_attempt
         return bool(result.cause) and not is_outdated
     if result.attempt > failure.ended_attempt:
         return True
-    if failure.was_miss:  # The reports cannot refute a timer.
-        return result.attempt == failure.ended_attempt and not result.cause and failure.cause != "EXPIRED"
+    if failure.was_miss:
+        return result.attempt == failure.ended_attempt and not result.cause
     return not result.cause or result.phase != failure.phase or (result.has_message and not run.earlier_message)
 
 

@@ -48,6 +48,8 @@ def last_result(
         _merge(job, events, run)
         if job.phase not in ENDED or not any(event.phase in ENDED for event in events):
             continue
+        if run.miss == "EXPIRED" and run.judged_attempts == number and NO_TIME in (job.begun, job.end):
+            continue  # Only its times can show that an overdue attempt had ended in time.
         retried = min((start for later, start in starts.items() if later > number), default=run.ended or 0)
         if contract.terms is not None:
             job.more().findings = Findings(items=findings_at(_as_run(job, run), contract, retried))

@@ -52,8 +52,8 @@ def recovery_time(run: Run, slot: str = "") -> int:
 
 def success_time(row: Row, run: Run) -> int:
     """Return when a run that met its contract ended, in ms, or 0 for any other run."""
-    if run.earlier is not None and run.earlier.is_from_input and not run.earlier.cause:
-        return arrival_bound(row, run, run.earlier.time_ns)
+    if run.earlier is not None and run.earlier.clears_misses and not run.miss:
+        return arrival_bound(row, run, run.earlier.missed_ns)
     return arrival_bound(row, run, run.ended or 0) if run.outcome == "SATISFIED" else 0
 
 

@@ -1,9 +1,13 @@
 """A slot's run is reported so late that a make-up run has started too."""
 
+from unittest.mock import patch
+
 import pytest
 
 from finality.core.event import ORDER_LABEL
-from support.across_runs.dependent_runs import MINUTE, run
+from finality.features.objectives import run_categories
+from support.across_runs.dependent_runs import MINUTE, contract, run
+from support.across_runs.run_counts import seen
 from support.across_runs.watched_site import HOUR, MIDNIGHT
 
 SLOT = MIDNIGHT + 2 * HOUR
@@ -30,3 +34,18 @@ def test_a_make_up_run_recovers_the_late_run_if_it_started_after_its_miss(
         site.send_events(events)
         site.wait(MINUTE)
     assert (site.sent() + site.sent(), site.series("db").status) == (["VIOLATED", *ending], status)
+
+
+@pytest.mark.parametrize("phase", ["CANCELLED", "RUNNING"])
+@pytest.mark.parametrize(("started_minutes", "category"), [(1, "repaired"), (7, "missed")])
+def test_a_late_success_counts_whatever_becomes_of_the_make_up_run(watched, phase, started_minutes, category):
+    site = watched(db=TERMS)
+    site.until(SLOT + 10 * MINUTE)
+    request = site.parts[0].fold.state.requests.last(site.entries[0]["job"]).id
+    make_up = site.start("db", labels={ORDER_LABEL: request}, repairs=request)
+    site.send_events(run("db", "late", SLOT + started_minutes * MINUTE, SLOT + 8 * MINUTE, slot=str(SLOT)))
+    site.wait(MINUTE)
+    site.event(make_up | {"phase": phase, "at": str(site.time)})
+    site.wait(2 * HOUR)
+    with patch.object(run_categories, "version_of", return_value=contract("db", TERMS)):
+        assert seen(site) == (["VIOLATED", "recovered"], "ok", [category])
