@@ -17,7 +17,7 @@ from finality.features.across_runs.kafka_access import InputLink
 from finality.features.across_runs.open_upstream_watch import SilentRuns
 from finality.features.actions.request_history import ORDERS
 from finality.features.alerts.audit_notifications import ChangeSender
-from finality.features.alerts.earlier_attempts.failure_time import correct_failure_time
+from finality.features.alerts.earlier_attempts.recorded_misses import correct_failure_time, withdraw_miss
 from finality.features.alerts.earlier_attempts.watch import AttemptSite, EarlierAttempts
 from finality.features.alerts.rules.approvals import Approvals
 from finality.features.alerts.rules.budgets import Budgets
@@ -110,6 +110,7 @@ class ActiveTasks:
             contract_of_version=SplitLabels(site).contract,
             findings_at=self.evidence.findings_at,
             on_failure_time=partial(correct_failure_time, jobs, alerting),
+            on_no_miss=partial(withdraw_miss, alerting),
             memory_ns=int(site.genesis.parameters.memory),
         )
         self._attempts = EarlierAttempts(attempt_site, clock)

@@ -10,7 +10,7 @@ from finality.api.http.series_responses import series_page
 from finality.core.contracts.contract_set import ContractSet
 from finality.core.names import Names
 from finality.core.records import KIND, Record
-from finality.features.alerts.earlier_attempts.failure_time import correct_failure_time
+from finality.features.alerts.earlier_attempts.recorded_misses import correct_failure_time, withdraw_miss
 from finality.features.alerts.earlier_attempts.watch import AttemptSite, EarlierAttempts
 from finality.features.alerts.rules.budgets import Budgets
 from finality.features.alerts.rules.misses_from_entries import Problems
@@ -58,6 +58,7 @@ class WatchedSite(IndexedSite):
             contract_of_version={one.version: one for one in self._contracts}.get,
             findings_at=self.sender.findings_at,
             on_failure_time=partial(correct_failure_time, self.jobs, alerting),
+            on_no_miss=partial(withdraw_miss, alerting),
             memory_ns=7 * DAY,
         )
         self.attempts = EarlierAttempts(attempt_site, self)

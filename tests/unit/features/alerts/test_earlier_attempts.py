@@ -293,16 +293,19 @@ LIMITS = [{"limits": {"runTime": "5m"}}, {"deadline": "5m"}]
 
 
 @pytest.mark.parametrize("limit", LIMITS)
-@pytest.mark.parametrize("order", [(0, 1, None, 2), (1, 0, None, 2), (1, None, 2, 0)])
+@pytest.mark.parametrize("order", [(0, 1, None, 2), (1, 0, None, 2), (1, None, 2, None, 0)])
 def test_a_retry_that_only_seemed_overdue_does_not_hide_the_failure(watched, limit, order):
     site = watched(db=BY_SERIES | limit | {"settle": "1m"})
     reports = attempts(site, FAILED, CANCELLED)
+    sent = []
     for at in order:
         site.send_events([] if at is None else [reports[at]])
+        site.problems.step()
+        sent += site.sent()
         site.wait(10 * MINUTE if at is None else 10 * SECOND)
     deliver(site)
-    sent, *views = seen(site)
-    assert ("VIOLATED" in sent or "recovered" not in sent, views) == (True, ["failing", ["missed"]])
+    assert sent == (["EXPIRED", "recovered"] if order[-1] == 0 else ["EXPIRED"])
+    assert seen(site)[1:] == ("failing", ["missed"])
     assert sum(b"finality.attempt." in value for _, _, value in site.log) == 1
 
 

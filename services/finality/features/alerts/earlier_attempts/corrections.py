@@ -13,7 +13,7 @@ from finality.index.earlier_attempt_results import EarlierResult
 from finality.index.runs import Run
 from finality.index.series_members import is_placeholder_key
 
-__all__ = ["correction", "may_hide_result", "reported_end", "reporting_job", "uncertified_failure"]
+__all__ = ["awaits_check", "correction", "may_hide_result", "reported_end", "reporting_job", "uncertified_failure"]
 
 _MAX_CORRECTIONS = 8  # Each takes up to five of a job's 64 metrics.
 
@@ -23,6 +23,11 @@ def may_hide_result(run: Run) -> bool:
     if run.outcome != "CANCELLED" or (run.attempts or 1) == 1 or not run.stored:
         return False
     return not (run.reruns or run.is_rerun or is_placeholder_key(run.job))
+
+
+def awaits_check(run: Run) -> bool:
+    """Whether a cancelled retry shows no miss, but its alert must not end until its reports have confirmed that."""
+    return may_hide_result(run) and not run.miss and not (run.earlier is not None and run.earlier.clears_misses)
 
 
 def uncertified_failure(run: Run) -> EarlierResult | None:

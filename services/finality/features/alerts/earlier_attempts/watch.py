@@ -17,6 +17,7 @@ from finality.core.interfaces import Clock, RecordReader
 from finality.core.records import Record
 from finality.features.across_runs.input_follower import InputFollower, events_of
 from finality.features.alerts.earlier_attempts.corrections import (
+    awaits_check,
     correction,
     may_hide_result,
     reported_end,
@@ -25,6 +26,7 @@ from finality.features.alerts.earlier_attempts.corrections import (
 )
 from finality.features.alerts.earlier_attempts.judge import FindingsAt
 from finality.features.alerts.earlier_attempts.reports import Reports
+from finality.index.attempt_metrics import FAILED_AT
 from finality.index.job_query import Cursor, JobQuery
 from finality.index.read_index import IndexReader, Row
 from finality.index.series_members import DAY
@@ -51,8 +53,8 @@ class _Input(Protocol):
 class AttemptSite:
     """What `EarlierAttempts` needs from the validator.
 
-    `on_failure_time` gets a run and the time of its failure. The state machine accepts reports about a finished job for
-    `memory_ns`.
+    `on_failure_time` gets a run and the time of its failure, and `on_no_miss` a run that hides no miss. The state
+    machine accepts reports about a finished job for `memory_ns`.
     """
 
     jobs: IndexReader
@@ -61,6 +63,7 @@ class AttemptSite:
     contract_of_version: Callable[[str], Contract | None]
     findings_at: FindingsAt
     on_failure_time: Callable[[Row, int], None]
+    on_no_miss: Callable[[Row], None]
     memory_ns: int
 
 
@@ -222,11 +225,15 @@ class EarlierAttempts:
         latest = site.jobs.job(run.job)
         if latest is None or latest.number != row.number:
             return None  # The new entry leads to another check.
-        if end := reported_end(run, reports):
-            site.on_failure_time(row, end)
         version = run.contract[1]
         contract = site.contract_of_version(version) if version else default_contract(run.tenant, 0)
-        return correction(run, reports, contract, site.findings_at)
+        event = correction(run, reports, contract, site.findings_at)
+        is_same_result = event is None or FAILED_AT in event["metrics"]
+        if is_same_result and (end := reported_end(run, reports)):
+            site.on_failure_time(row, end)
+        elif event is None and awaits_check(run):
+            site.on_no_miss(row)
+        return event
 
 
 def _tenant_of(job: str) -> str:

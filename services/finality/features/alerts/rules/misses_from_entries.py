@@ -16,6 +16,7 @@ from finality.core.jobs.entry_flags import GAP_IN_REPORTS, HISTORY, is_history
 from finality.features.actions.known_actions import actions_in
 from finality.features.alerts.alert_state import short_name
 from finality.features.alerts.checkpoints import position_of
+from finality.features.alerts.earlier_attempts.corrections import awaits_check
 from finality.features.alerts.outbox.grouping import absent_link, overlaps
 from finality.features.alerts.outbox.miss_records import RETENTION_MS, Miss, miss_of
 from finality.features.alerts.outbox.state_machine import Outbox
@@ -182,9 +183,9 @@ class Problems:
             outbox.add(self._miss(row, chain), now, is_repeat(run))
             if run.uncounted:  # A failover has lost its request, so the original run will never get this error.
                 _add_error(self._job_of_request(run.labels.get(ORDER_LABEL, "")), run, outbox)
-        elif run.outcome and not run.miss:
+        elif run.outcome and not run.miss and not awaits_check(run):
             outbox.repaired(run.job, position_of(row.epoch or 0, row.number), now, run.attempts, success_time(row, run))
-        elif not run.miss:
+        elif not run.outcome and not run.miss:
             outbox.settling(run.job, position_of(row.epoch or 0, row.number))
             _add_error(run.job, run, outbox)
         if not run.miss:

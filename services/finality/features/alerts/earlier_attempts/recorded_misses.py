@@ -1,15 +1,16 @@
-"""Moves a recorded miss from the time of its report to the time of its failure.
+"""Applies the check of a run's reports to its miss in the outbox, in the cases in which no entry follows.
 
-The outbox is told directly, because a run whose rerun still hangs gets no entry that could carry that time.
+A run whose rerun still hangs gets no entry for the time of its failure, and a check that finds nothing writes nothing.
 """
 
 from __future__ import annotations
 
+from finality.features.alerts.checkpoints import position_of
 from finality.features.alerts.rules.series_run_queries import SeriesFacts
 from finality.features.alerts.service import Alerting
 from finality.index.read_index import IndexReader, Row
 
-__all__ = ["correct_failure_time"]
+__all__ = ["correct_failure_time", "withdraw_miss"]
 
 
 def correct_failure_time(jobs: IndexReader, alerting: Alerting, row: Row, failed_ns: int) -> None:
@@ -25,3 +26,10 @@ def correct_failure_time(jobs: IndexReader, alerting: Alerting, row: Row, failed
             miss.backdate(failed)
         if recovered_at:
             outbox.end([miss], "recovered", alerting.now(), recovered_at)
+
+
+def withdraw_miss(alerting: Alerting, row: Row) -> None:
+    """End the miss of a cancelled retry, if it has one, because no earlier attempt has failed either."""
+    entry = position_of(row.epoch or 0, row.number)
+    with alerting.lock:
+        alerting.outbox.repaired(row.run.job, entry, alerting.now(), row.run.attempts)
