@@ -32,6 +32,7 @@ from finality.index.series_members import DAY, is_placeholder_key
 __all__ = ["COUNTS_AS", "ContractRuns", "CountedRun"]
 
 COUNTS_AS = {"met": "met", "repaired": "met", "missed": "missed", "excused": "missed"}
+_SECOND = 10**9
 _LATEST_REPORT = 32 * DAY  # The validator gives no ending a slot that is older than this.
 
 
@@ -164,6 +165,8 @@ class ContractRuns:
                 self._find_run_of_interval(missed)
             if missed.job not in self._late:
                 self._find_open_run(missed)
+            if missed.job not in self._late:
+                self._find_run_within_interval(missed)
 
     @cached_property
     def _open_without_slot(self) -> list[tuple[int, int, CountedRun]]:
@@ -220,6 +223,27 @@ class ContractRuns:
             if is_earlier_run or (has_other_cause and int(late.run.stored or 0) <= closed):  # It did not fill the slot.
                 continue
             if job.id not in self.merged and _has_same_owner(missed, late.run):
+                self.merged.add(job.id)
+                self._late[missed.job] = late
+                return
+
+    def _find_run_within_interval(self, missed: Run) -> None:
+        """Find a run that would have prevented the miss of an interval if it had been reported in time."""
+        contract = version_of(self._changes, missed.contract[1])
+        expect = contract.expect if contract is not None else None
+        if expect is None or fault_of(expect)[0] or not (schedule := schedule_of(expect)).is_rolling:
+            return
+        earliest = missed.slot_ns - schedule.interval + _SECOND  # An interval starts at a whole second.
+        closed = missed.slot_ns + schedule.grace
+        for job in self._jobs.between(self._place, (earliest, closed + 1)):
+            late = _runs_of(job)[-1]
+            run = late.run
+            if expect.success_every:
+                counts = run.outcome == "SATISFIED" and (run.ended or 0) <= closed
+            else:
+                counts = run.appeared >= earliest and run.labels.get(TRIGGER, "scheduled") == "scheduled"
+            was_unknown = run.time_ns > closed and not is_placeholder_key(run.job)
+            if counts and was_unknown and job.id not in self.merged and _has_same_owner(missed, run):
                 self.merged.add(job.id)
                 self._late[missed.job] = late
                 return

@@ -228,7 +228,7 @@ class ContractSchedule:
         timetable = period.timetable
         waiting = tuple(row for row in self._record.gap_slots if self.periods.of_slot(row.slot * _MS) is period)
         row = slot_filled_late(timetable, waiting, run)
-        if row is None and timetable.schedule.is_rolling and (missed := self._missed_after(run, timetable.grace)):
+        if row is None and timetable.schedule.is_rolling and (missed := self._missed_after(run)):
             timetable.fill_late(run, missed)
             self.is_changed = True
             return None
@@ -239,9 +239,9 @@ class ContractSchedule:
         self._remove_unjudged(row)
         return None if timetable.schedule.is_rolling else slot
 
-    def _missed_after(self, run: Run, grace: int) -> int:
-        """Return the missed slot for which a run started early, or 0."""
-        return max((slot for slot in self._record.missed_by(run) if run.at < slot <= run.at + grace), default=0)
+    def _missed_after(self, run: Run) -> int:
+        """Return the first slot that was missed after a run's time, or 0."""
+        return min((slot for slot in self._record.missed_by(run) if run.at < slot), default=0)
 
     def _decide(self, period: Period, complete_until: int, ticks: Completeness, blind_until: int) -> int:
         timetable = period.timetable

@@ -36,8 +36,8 @@ class Intervals(Timetable):
     def fill_late(self, run: Run, slot: int) -> None:
         """Record a run that was reported after its slot. The next interval counts from the run, not from the slot."""
         self.began(run)
-        is_its_run = slot - self.grace <= run.at < slot < self.schedule.due_after(run.at - run.at % 10**9)
-        if self.since == slot and is_its_run and not run.is_unscheduled:
+        is_its_run = run.at < slot < self.schedule.due_after(run.at - run.at % 10**9)
+        if self.since == slot and is_its_run and (self._expect.success_every or not run.is_unscheduled):
             self._restart(run.at)
             next_minute = slot - slot % _MINUTE + _MINUTE  # Two slots in one minute would get the same job key.
             self._restart(self.since + max(0, next_minute - self._end))
