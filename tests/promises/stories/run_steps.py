@@ -46,6 +46,9 @@ def run(player, contract, is_twin=False, member="", upstream="succeeded", has_ga
         return False
     if job.is_retired and contract.schedule and contract.schedule.next_slot(player.now - 1) == player.now:
         yield player.now + 1  # A series that returns exactly at a slot would owe that slot, which was just skipped.
+    closed = max((one.due + one.terms.grace for one in job.runs if one.has_slot and not one.attempts), default=0)
+    if job.series.channel != "canonical" and player.now <= closed:
+        yield closed + EDGE_S  # The script would fill the last slot of a schedule that was just removed.
     job.start_now(fate, **details)
     yield player.now + 2
     return True
