@@ -36,6 +36,7 @@ DAYS = (
     101_000_330,  # a failover loses a failure and the request for its rerun, which fails too
     101_000_396,  # the root lies behind a series that has never run
     101_000_432,  # a make-up run succeeds after the late run of its slot has failed
+    101_000_469,  # an upstream miss joins an alert that has had five updates
 )
 STORIES = {
     "500041.14": "a rerun with more labels than the limit allows",
@@ -126,6 +127,7 @@ STORIES = {
     "101000451.3": "a root that had not run, and a script that has no key when the story ends",
     "101000455.19": "an excused alert returns before its ending is sent",
     "101000461.7": "the budget of a routed dependant joins a silenced incident",
+    "101000470.13": "a script is started by hand just after its schedule was removed",
 }
 STORY_SEEDS = 5
 SAVED = Path(__file__).with_name("saved")

@@ -17,12 +17,22 @@ from msgspec.structs import replace
 from finality.features.alerts.alert_state import DeliveryState, StoredAlert
 from finality.features.alerts.receivers.interface import Rhythm
 
-__all__ = ["GATHER_MS", "GIVEN_UP_MS", "Backlog", "condition_backlog", "is_repeat", "next_message", "update_at"]
+__all__ = [
+    "GATHER_MS",
+    "GIVEN_UP_MS",
+    "UPDATE_MS",
+    "Backlog",
+    "condition_backlog",
+    "is_repeat",
+    "next_message",
+    "update_at",
+]
 
 GATHER_MS = 3_000  # An opening waits this long, in case related misses follow.
 GIVEN_UP_MS = 3 * 86_400_000
 _HOUR_MS = 3_600_000
-_SERIES_MS, _DEPENDANT_MS = 20_000, 60_000  # An update waits this long for further misses.
+UPDATE_MS = 20_000  # An update waits this long for further misses.
+_DEPENDANT_MS = 60_000
 _PROMPT_UPDATES = 5
 _FIRST_REPEAT_MS = 60_000
 _LATE_MS = 120_000  # Alertmanager notifies no one of an alert that ends within its `group_wait`.
@@ -47,7 +57,7 @@ def update_at(told: DeliveryState, joined: int, is_dependant: bool) -> int:
     """
     is_hourly = is_dependant or len(told.updates) >= _PROMPT_UPDATES
     earliest = told.updates[-1] + _HOUR_MS if told.updates and is_hourly else 0
-    return max(joined + (_DEPENDANT_MS if is_dependant else _SERIES_MS), earliest)
+    return max(joined + (_DEPENDANT_MS if is_dependant else UPDATE_MS), earliest)
 
 
 def condition_backlog(alert: StoredAlert, name: str, is_wanted: bool, is_silenced: bool, renewed: int) -> Backlog:

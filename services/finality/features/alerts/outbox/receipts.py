@@ -8,7 +8,7 @@ from typing import NamedTuple
 
 from finality.features.alerts.alert_state import UNFINISHED, BrokenJob, DeliveryState, StoredAlert
 from finality.features.alerts.outbox.miss_records import Miss, Receipt
-from finality.features.alerts.outbox.next_message import GATHER_MS, GIVEN_UP_MS, Backlog, update_at
+from finality.features.alerts.outbox.next_message import GATHER_MS, GIVEN_UP_MS, UPDATE_MS, Backlog, update_at
 from finality.features.alerts.receiver_matching import mismatch
 from finality.options import ReceiverOptions
 
@@ -127,7 +127,11 @@ def backlog_of(alert: StoredAlert, misses: Sequence[Miss], name: str, silenced: 
         incidents = {miss.incident for miss in named}
         roots = {_root(miss.upstream) for miss in heard if miss.upstream}
         roots |= {(miss.run.job, is_open) for miss in heard for is_open in (True, False)}
-        times = (update_at(told, miss.joined, miss.incident in incidents and _follows(miss, roots)) for miss in waiting)
+        times = [update_at(told, miss.joined, miss.incident in incidents and _follows(miss, roots)) for miss in waiting]
+        # The limit on updates must not hide the first miss of an upstream contract that the receiver has not heard of.
+        known = {alert.contract, *(miss.contract for miss in heard)}
+        causes = [miss for miss in waiting if miss.has_dependants and not miss.upstream and miss.contract not in known]
+        times += [miss.joined + UPDATE_MS for miss in causes if not alert.is_summary]
         return Backlog(min(times), covers, first=min(miss.sequence for miss in waiting))
     first = min(
         waiting, key=lambda miss: (miss.cause == "BUDGET", miss.cause == "UNPROVEN", bool(miss.upstream), miss.sequence)
