@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 from dataclasses import MISSING, dataclass, field, fields
 from datetime import datetime
 
@@ -39,6 +40,7 @@ class Story:
     quiet: str = ""
     forgets_soon: bool = False  # The site remembers a job for a day, and its index keeps one for a week.
     mirror: str = ""  # the kind of a further receiver
+    description: str = ""  # why it was saved
 
     @property
     def begin(self):
@@ -57,6 +59,14 @@ class Story:
         if not 1 <= len(designs) <= 3 or any(step.contract not in range(len(designs)) for step in steps):
             raise ValueError("a story needs one to three designs, and each step the number of one")
         return cls(**document | {"designs": designs, "steps": steps})
+
+    def file_text(self):
+        """Its JSON form with one line for the description, for the settings, and for each design and step."""
+        document = self.document()
+        lists = {name: ",\n  ".join(map(json.dumps, document.pop(name))) for name in ("designs", "steps")}
+        lines = [f'"description": {json.dumps(document.pop("description", ""))}', json.dumps(document)[1:-1]]
+        lines += [f'"{name}": [\n  {items}]' for name, items in lists.items()]
+        return "{" + ",\n ".join(lines) + "}\n"
 
     def text(self):
         settings = {name: value for name, value in changed_fields(self).items() if name not in ("designs", "steps")}
