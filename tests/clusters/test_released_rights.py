@@ -1,6 +1,6 @@
 """Separate services with the Kafka ACLs of release 5c6b0b2b, each under its own user.
 
-Release 1.0.0 (53d7e4ed) granted today's ACLs, which `test_rights.py` covers.
+Releases 1.0.0 and 1.1.0 granted today's ACLs, which `test_rights.py` covers.
 """
 
 from __future__ import annotations

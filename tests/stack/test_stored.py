@@ -39,7 +39,6 @@ NEW, LAST = f"{RUNS}/new", f"{RUNS}/last"
 PAYMENT = "acme/payments/default/job/20"  # The sample's topic holds the jobs 0 to 19.
 EXCUSED = "acme/canonical/etl/other/11"
 REDACTED = "acme/canonical/etl/mail/11"
-PAUSE_END = "2027-12-31T04:26:33Z"  # The series `mail` of sample 53d7e4ed is paused until then.
 DAY_S = 86_400
 SETTINGS = '\n[topics.allow]\nacme = ["payments.*"]\n[index]\nretention_days = 36500\n'
 LISTS = {  # file of the sample: the key of its records, and the command that printed it
@@ -52,8 +51,19 @@ LISTS = {  # file of the sample: the key of its records, and the command that pr
     "audit.json": ("changes", "audit"),
     "alerts.json": ("alerts", "alerts list"),
     "receipts.json": ("notifications", "alerts why acme/canonical/etl/report/11"),
-    "report.json": ("contracts", "report --since 2026-11-30T04:27:32Z --until 2026-12-30T04:27:32Z"),
+    "report.json": ("contracts", "report {managed.period}"),
 }
+
+
+class Managed(NamedTuple):
+    """The period and the runs of a sample's report, and the times of its operator's changes."""
+
+    period: str
+    runs: int
+    paused: str
+    pause_end: str
+    retired: str
+    excused: str
 
 
 class Sample(NamedTuple):
@@ -63,6 +73,27 @@ class Sample(NamedTuple):
     lists: tuple[str, ...]
     events: list[dict[str, Any]]
     outcomes: dict[str, tuple[str, str]]
+    managed: Managed | None = None
+
+
+def sample_of_version_4(minute: str, managed: Managed) -> Sample:
+    """These samples hold the same series. The new events happen in the given minute."""
+    events = [
+        {"job": NEW, "phase": "RUNNING", "at": f"{minute}:00Z"},
+        {"job": NEW, "phase": "SUCCEEDED", "at": f"{minute}:10Z"},
+        {"job": f"{RUNS}/open-1", "phase": "SUCCEEDED", "at": f"{minute}:20Z"},
+        {"job": f"{RUNS}/mail", "series": "mail", "phase": "SUCCEEDED", "at": f"{minute}:20Z"},
+        {"job": f"{RUNS}/report", "series": "report", "phase": "FAILED", "at": f"{minute}:20Z"},
+        {"job": f"{RUNS}/minute", "series": "minutely", "phase": "SUCCEEDED", "at": f"{minute}:20Z"},
+    ]
+    outcomes = {
+        NEW: ("default", "SATISFIED"),
+        f"{RUNS}/open-1": ("default", "SATISFIED"),  # This job is open in the sample.
+        f"{RUNS}/mail": ("mail", "SATISFIED"),  # The contract of a paused series still applies.
+        f"{RUNS}/report": ("report", "VIOLATED"),  # This contract has a running rollout.
+        f"{RUNS}/minute": ("default", "SATISFIED"),  # The contract of this series was removed.
+    }
+    return Sample(4, tuple(LISTS), events, outcomes, managed)
 
 
 SAMPLES = {
@@ -118,24 +149,27 @@ SAMPLES = {
             f"{RUNS}/minute": ("default", "SATISFIED"),
         },
     ),
-    "53d7e4ed": Sample(
-        4,
-        tuple(LISTS),
-        [
-            {"job": NEW, "phase": "RUNNING", "at": "2026-12-30T04:30:00Z"},
-            {"job": NEW, "phase": "SUCCEEDED", "at": "2026-12-30T04:30:10Z"},
-            {"job": f"{RUNS}/open-1", "phase": "SUCCEEDED", "at": "2026-12-30T04:30:20Z"},
-            {"job": f"{RUNS}/mail", "series": "mail", "phase": "SUCCEEDED", "at": "2026-12-30T04:30:20Z"},
-            {"job": f"{RUNS}/report", "series": "report", "phase": "FAILED", "at": "2026-12-30T04:30:20Z"},
-            {"job": f"{RUNS}/minute", "series": "minutely", "phase": "SUCCEEDED", "at": "2026-12-30T04:30:20Z"},
-        ],
-        {
-            NEW: ("default", "SATISFIED"),
-            f"{RUNS}/open-1": ("default", "SATISFIED"),  # This job is open in the sample.
-            f"{RUNS}/mail": ("mail", "SATISFIED"),  # The contract of a paused series still applies.
-            f"{RUNS}/report": ("report", "VIOLATED"),  # This contract has a running rollout.
-            f"{RUNS}/minute": ("default", "SATISFIED"),  # The contract of this series was removed.
-        },
+    "53d7e4ed": sample_of_version_4(
+        "2026-12-30T04:30",
+        Managed(
+            period="--since 2026-11-30T04:27:32Z --until 2026-12-30T04:27:32Z",
+            runs=75,
+            paused="2026-12-30T04:26:33Z",
+            pause_end="2027-12-31T04:26:33Z",
+            retired="2026-12-30T04:26:36Z",
+            excused="2026-12-30T04:26:40Z",
+        ),
+    ),
+    "13ee16f7": sample_of_version_4(
+        "2027-01-01T17:43",
+        Managed(
+            period="--since 2026-12-02T17:40:59Z --until 2027-01-01T17:40:59Z",
+            runs=77,
+            paused="2027-01-01T17:39:51Z",
+            pause_end="2028-01-02T17:39:51Z",
+            retired="2027-01-01T17:39:56Z",
+            excused="2027-01-01T17:40:04Z",
+        ),
     ),
 }
 
@@ -193,7 +227,7 @@ def without_expired(changes: list[dict[str, Any]]) -> list[dict[str, Any]]:
     return [row for row in changes if row["kind"] not in is_note or is_retained(row["at"])]
 
 
-def comparable(name: str, document: dict[str, Any]) -> dict[str, Any]:
+def comparable(name: str, document: dict[str, Any], sample: Sample) -> dict[str, Any]:
     """Remove the parts of a command's output that depend on when the command runs, and return the rest."""
     if name == "audit.json":
         document["changes"] = without_expired(document["changes"])
@@ -204,14 +238,14 @@ def comparable(name: str, document: dict[str, Any]) -> dict[str, Any]:
         # A new report has its own time and a later position in the log. `verify --report` checks the stored ones.
         for key in ("made", "positions", "checksum"):
             del document[key]
-        if not is_retained(PAUSE_END):
+        if sample.managed and not is_retained(sample.managed.pause_end):
             for contract in document["contracts"]:
                 del contract["pauses"]
     return document
 
 
 def remove_added_words(alerts: list[dict[str, Any]]) -> None:
-    """Since the release, each run has gained `error` and `miss`, and one title has gained the value that missed.
+    """Since release 1.0.0, each run has gained `error` and `miss`, and one title has gained the value that missed.
 
     Another title called two slots without any run "2 runs", which has been corrected.
     """
@@ -259,9 +293,10 @@ def check_stored_answers(folder: Path, stored: Path, sample: Sample) -> None:
     assert {path.name for path in stored.glob("*.json")} == set(sample.lists)
     for name in sample.lists:
         rows, command = LISTS[name]
-        old = comparable(name, json.loads((stored / name).read_text()))
-        new = comparable(name, ask(folder, *command.split(), "--json").document)
-        if name == "alerts.json":
+        old = comparable(name, json.loads((stored / name).read_text()), sample)
+        words = command.format(managed=sample.managed).split()
+        new = comparable(name, ask(folder, *words, "--json").document, sample)
+        if (stored.name, name) == ("53d7e4ed", "alerts.json"):
             remove_added_words(new[rows])
         assert old[rows], name
         assert len(new[rows]) == len(old[rows]), name
@@ -272,18 +307,18 @@ def check_stored_answers(folder: Path, stored: Path, sample: Sample) -> None:
     assert ask(folder, "verify", "--against", "dr", "--json").document["ok"]
 
 
-def check_stored_report(folder: Path, stored: Path) -> None:
+def check_stored_report(folder: Path, stored: Path, managed: Managed) -> None:
     """The stored report agrees with the certified log, and with the notes that its other parts come from."""
     found = ask(folder, "verify", "--report", str(stored / "report.json"), "--json").document
     assert found["ok"], found
-    assert found["runs"] == 75
+    assert found["runs"] == managed.runs
     changed = {part["part"] for part in found["uncertified"] if part["changed"]}
-    if not is_retained(PAUSE_END):
+    if not is_retained(managed.pause_end):
         changed.discard("pauses")
     assert changed == set()
 
 
-def check_stored_series(folder: Path) -> None:
+def check_stored_series(folder: Path, managed: Managed) -> None:
     """The series keep their details, sharing, retirement and pause. The sample's files only list these as changes."""
     load = ask(folder, "series", "show", "load", "--json").document
     assert load["owner"] == "données"
@@ -292,18 +327,18 @@ def check_stored_series(folder: Path) -> None:
     assert load["shared_with"] == ["globex"]
 
     settle = ask(folder, "series", "show", "settle", "--json").document
-    retirement = {"at": "2026-12-30T04:26:36Z", "by": "operator", "reason": "replaced", "until": ""}
+    retirement = {"at": managed.retired, "by": "operator", "reason": "replaced", "until": ""}
     assert settle["retired"].items() >= retirement.items()
 
-    if seconds_until(PAUSE_END) > DAY_S:
+    if seconds_until(managed.pause_end) > DAY_S:
         mail = ask(folder, "series", "show", "mail", "--json").document
-        pause = {"at": "2026-12-30T04:26:33Z", "by": "operator", "reason": "migration", "until": PAUSE_END}
+        pause = {"at": managed.paused, "by": "operator", "reason": "migration", "until": managed.pause_end}
         assert mail["paused"].items() >= pause.items()
 
 
-def check_stored_excuse_and_redaction(folder: Path) -> None:
+def check_stored_excuse_and_redaction(folder: Path, managed: Managed) -> None:
     excused = ask(folder, "jobs", "show", EXCUSED, "--json").document
-    excuse = {"at": "2026-12-30T04:26:40Z", "by": "operator", "job": EXCUSED, "reason": "planned work"}
+    excuse = {"at": managed.excused, "by": "operator", "job": EXCUSED, "reason": "planned work"}
     assert excused["excuse"].items() >= excuse.items()
 
     redacted = ask(folder, "jobs", "show", REDACTED, "--json").document
@@ -335,10 +370,10 @@ def test_a_released_store_opens_whole_and_goes_on(version: str, outside_data: Pa
     try:
         stack.run("up", "--timeout", str(SECONDS))
         check_stored_answers(tmp_path, stored, sample)
-        if version == "53d7e4ed":
-            check_stored_report(tmp_path, stored)
-            check_stored_series(tmp_path)
-            check_stored_excuse_and_redaction(tmp_path)
+        if sample.managed:
+            check_stored_report(tmp_path, stored, sample.managed)
+            check_stored_series(tmp_path, sample.managed)
+            check_stored_excuse_and_redaction(tmp_path, sample.managed)
         if has_source := "sources.json" in sample.lists:
             with (stack.stacks / "current.toml").open("a") as config:
                 config.write(SETTINGS)
@@ -384,7 +419,7 @@ def test_a_released_store_opens_whole_and_goes_on(version: str, outside_data: Pa
         stack.run("down", "--delete")
 
 
-@pytest.mark.parametrize("version", ["5c6b0b2b", "53d7e4ed"])
+@pytest.mark.parametrize("version", ["5c6b0b2b", "53d7e4ed", "13ee16f7"])
 def test_a_released_archive_verifies(version: str, outside_data: Path, tmp_path: Path) -> None:
     with tarfile.open(outside_data / "stored" / version / "archive.tgz") as packed:
         packed.extractall(tmp_path, filter="data")

@@ -15,7 +15,7 @@ from support.engine.project import SERVICES, Project, running
 from support.released_source import unpack_source
 
 pytestmark = pytest.mark.chaos
-RELEASES = ("2a43e19", "53d7e4ed")  # the first release, which CI covers, and the latest one before this version
+RELEASES = ("2a43e19", "13ee16f7")  # the first release, which CI covers, and the latest one before this version
 OLD_IMAGE = "finality:old"
 OLD_CONFIG = "tests/support/engine/released.yaml"
 WITHOUT_PAGE = "tests/support/engine/without_page.yaml"
@@ -40,7 +40,7 @@ class Release(NamedTuple):
 
 TRAITS = {
     "2a43e19": Release("0.1.0.dev0", has_health_endpoint=False, has_known_crash=True),
-    "53d7e4ed": Release("1.0.0", has_health_endpoint=True, has_known_crash=False),
+    "13ee16f7": Release("1.1.0", has_health_endpoint=True, has_known_crash=False),
 }
 
 

@@ -14,7 +14,7 @@ from support.runner.suites import suite_groups
 __all__ = ["first_seed", "release_parts"]
 
 MINUTES = 58
-LAST_RELEASE = "53d7e4ed"
+LAST_RELEASE = "13ee16f7"
 SIMULATOR_SEEDS, PROMISE_SEEDS = (5, 1_000), (10, 30)  # the number of parts, and the seeds in each
 PLANTED_PARTS = 4
 _SIMULATOR_BUG = "tests/simulation/test_simulation.py::test_every_slip_is_noticed"
