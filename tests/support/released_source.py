@@ -15,9 +15,9 @@ from support.tree import ROOT
 __all__ = ["start_released", "unpack_source"]
 
 
-def unpack_source(commit: str, folder: Path) -> Path:
-    """Write the source of a commit below the folder, and return its root."""
-    words = ["git", "archive", commit, "services", "deploy"]  # The package links to a file in `deploy`.
+def unpack_source(commit: str, folder: Path, *more: str) -> Path:
+    """Write the source of a commit, and `more` of its paths, below the folder, and return its root."""
+    words = ["git", "archive", commit, "services", "deploy", *more]  # The package links to a file in `deploy`.
     with tarfile.open(fileobj=io.BytesIO(subprocess.check_output(words, cwd=ROOT))) as archive:
         archive.extractall(folder / commit, filter="data")
     return folder / commit
