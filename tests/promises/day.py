@@ -19,6 +19,7 @@ from promises.receivers import Notification, read_messages
 
 _RETRY_S = 5
 _PATIENCE_S = 900
+_REPORT_PATHS = ("events/", "ping/", "lineage")
 
 
 class Installation(Protocol):
@@ -66,6 +67,7 @@ class Day:
         self.tokens = {}
         self.current_fault = None
         self.requests = set()  # the method and path of each write that the API accepted
+        self.operated_at = -inf  # the time of the last write that was not a job's report
         self.phases = set()  # those of the canonical events
 
     def connect(self):
@@ -96,7 +98,7 @@ class Day:
         body = document if isinstance(document, bytes) else b"" if document is None else json.dumps(document).encode()
         status, answer = self.finality.request(method, f"/api/v1/{path}", self.tokens[tenant], body)
         if method != "GET" and 200 <= status < 300:
-            self.requests.add((method, f"/api/v1/{path.partition('?')[0]}"))
+            self.note_write(method, path)
         is_moving = self.current_fault is not None and self.current_fault.kind in faults.TAKEOVERS
         assert status < 300 or status in (429, 503) or is_moving, f"{method} {path} returned {status}: {answer}"
         return answer if 200 <= status < 300 else None
@@ -124,8 +126,13 @@ class Day:
         """A command calls the same operation as the route with its name does."""
         code, output = self.finality.command(*words)
         if code == 0:
-            self.requests.add(("POST", f"/api/v1/operations/{words[0]}/{words[1]}"))
+            self.note_write("POST", f"operations/{words[0]}/{words[1]}")
         return code, output
+
+    def note_write(self, method, path):
+        self.requests.add((method, f"/api/v1/{path.partition('?')[0]}"))
+        if not path.startswith(_REPORT_PATHS):
+            self.operated_at = self.finality.now()
 
     def write(self, name, document):
         (self._folder / name).write_text(json.dumps(document))

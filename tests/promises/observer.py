@@ -14,7 +14,7 @@ from promises.model import TENANTS, iso
 from promises.receivers import Message, Notification
 
 POLL_S = 15
-_HISTORY_S = 5 * 86_400  # A report starts this long before the company does, so that it includes the imports.
+HISTORY_S = 5 * 86_400  # A report starts this long before the company does, so that it includes the imports.
 _TENANT_LISTS = {"jobs?limit=1000": "jobs", "series": "series", "job-alerts": "", "expected": ""}
 
 
@@ -64,6 +64,7 @@ class Seen:
     counted: list[Counted] = field(default_factory=list)
     figures: list[dict] = field(default_factory=list)  # the last report's row for each contract
     receipts: dict[str, list[dict]] = field(default_factory=dict)  # of each job that was last shown as a miss
+    quiet_minutes: list = field(default_factory=list)  # Only a story has them.
     until: float = 0.0
 
 
@@ -121,7 +122,7 @@ class Observer:
         self._note([*jobs, *({"key": key, "outcome": "", "state": "gone", "phase": "", "marks": ()} for key in gone)])
 
     def _report_path(self, until):
-        return f"report?since={iso(self._day.company.begin - _HISTORY_S)}&until={iso(until)}"
+        return f"report?since={iso(self._day.company.begin - HISTORY_S)}&until={iso(until)}"
 
     def _counted(self, until):
         text = yield from self._day.call("GET", f"{self._report_path(until)}&format=runs-csv", "*")

@@ -74,7 +74,11 @@ def _play(case, profile, is_verbose, measure, index_url, tells_all):
     result["runs"] = len(judge.truth)
     result["misses"] = len(judge.misses)
     result["notifications"] = len(day.seen.notifications)
-    result["violations"] = [{"kind": kind_of(judge, one), "story": describe(judge, one)} for one in judge.violations()]
+    saved = f"\n  The saved story's description: {case.description}" if is_story and case.description else ""
+    result["violations"] = [
+        {"kind": kind_of(judge, one), "story": describe(judge, one) + saved} for one in judge.violations()
+    ]
+    result["quiet_minutes"] = len(day.seen.quiet_minutes)
     result["used"] = _used(day)
     if tells_all:
         result["timeline"] = describe_all(judge)

@@ -10,7 +10,8 @@ from support.tree import ROOT
 
 
 def python(*words):
-    variables = os.environ | {"PYTHONPATH": str(ROOT / "tests"), "PYTHONHASHSEED": "0"}
+    paths = filter(None, (str(ROOT / "tests"), os.environ.get("PYTHONPATH")))
+    variables = os.environ | {"PYTHONPATH": os.pathsep.join(paths), "PYTHONHASHSEED": "0"}
     return subprocess.run([sys.executable, *map(str, words)], env=variables, capture_output=True, check=False)
 
 
@@ -22,5 +23,5 @@ def play(folder, *words):
     assert file.exists(), done.stderr.decode()
     results = json.loads(file.read_text())
     assert done.returncode == any(result["violations"] for result in results)
-    assert re.fullmatch(rb"\d+ runs, \d+ true misses, violations:( P\d=\d+){8}", done.stdout.splitlines()[-1])
+    assert re.fullmatch(rb"\d+ runs, \d+ true misses, violations:( P\d=\d+){9}", done.stdout.splitlines()[-1])
     return results

@@ -1,4 +1,4 @@
-"""Plays days and stories of the simulated company in virtual time, and judges the eight promises.
+"""Plays days and stories of the simulated company in virtual time, and judges the nine promises.
 
 This is `make promises`. Each seed stands for one day and twenty stories.
 """
@@ -109,7 +109,7 @@ def print_summary(results):
     broken = Counter(kind[0] for kind in kinds.elements())
     runs = sum(result["runs"] for result in results)
     misses = sum(result["misses"] for result in results)
-    print(f"{runs} runs, {misses} true misses, violations: " + " ".join(f"P{n}={broken[n]}" for n in "12345678"))
+    print(f"{runs} runs, {misses} true misses, violations: " + " ".join(f"P{n}={broken[n]}" for n in "123456789"))
 
 
 def main():

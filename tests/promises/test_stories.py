@@ -48,7 +48,7 @@ def test_the_command_shrinks_a_story_with_a_planted_bug(tmp_path):
     done = python("-c", program, "--story", tmp_path / "story.json", "--processes", 1)
     (saved,) = [line for line in done.stdout.decode().splitlines() if line.startswith("{")]
     assert Story.of(json.loads(saved)) == replace(story, designs=(Design(),), steps=(*steps[:2], steps[3]))
-    assert done.stdout.splitlines()[-1].endswith(b"P3=0 P4=1 P5=0 P6=0 P7=0 P8=0")
+    assert done.stdout.splitlines()[-1].endswith(b"P3=0 P4=1 P5=0 P6=0 P7=0 P8=0 P9=0")
 
 
 @pytest.mark.parametrize(

@@ -17,6 +17,7 @@ from promises.stories import alert_steps, contract_steps, run_steps, series_step
 from promises.stories.design import TEAM_LABEL, WITHIN_S, ZONE
 from promises.stories.fates import EDGE_S, USUAL, USUAL_S, Fate, build_further_attempt
 from promises.stories.jobs import DOUBT_S, Contract
+from promises.stories.quiet_minutes import QuietMinutes
 
 STEPS = {
     step.__name__: step
@@ -59,6 +60,7 @@ class Player(Day):
         self.is_shared = False
         self.silence_ids = []
         self._follow_ups_due = 0.0
+        self._quiet_minutes = QuietMinutes(self)
         designs = list(story.designs)
         link = story.link if len(designs) > 1 else ""
         if link:
@@ -86,6 +88,7 @@ class Player(Day):
         yield from self.wait_for_site()
         yield self.now + _TAIL_S
         yield from self.observer.finish()
+        self._quiet_minutes.read()
         self._note_doubts()
 
     def plan_rerun(self, run, started_by, ending):
@@ -112,7 +115,7 @@ class Player(Day):
         status, answer = self.finality.request(method, f"/api/v1/{path}", self.tokens["*"], body)
         assert status < 500 or status == 503, f"{method} {path} returned {status}: {answer}"
         if 200 <= status < 300:
-            self.requests.add((method, f"/api/v1/{path}"))
+            self.note_write(method, path)
         return 200 <= status < 300
 
     def wait_for(self, is_ready, patience_s, every_s=1):
@@ -175,7 +178,7 @@ class Player(Day):
         yield from self._import_history()
         yield self.now + DOUBT_S
         yield from self.wait_for(lambda: self.seen.heartbeats, 60)
-        for activity in (self.observer.watch(), self._run_scheduler()):
+        for activity in (self.observer.watch(), self._quiet_minutes.watch(), self._run_scheduler()):
             self.finality.spawn(activity)
         if self.story.link == "after-shared" and len(self.contracts) > 1:
             yield from series_steps.share(self, self.contracts[0])

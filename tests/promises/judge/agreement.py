@@ -1,0 +1,163 @@
+"""Promise 9: after a quiet minute, all views give one answer.
+
+These checks compare the views with each other. They never decide what a run's verdict should be.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from functools import wraps
+
+from promises.judge.case import Violation
+from promises.terms import seconds
+from promises.views import TROUBLED, status_run
+
+_LISTED_RUNS = 30
+_EDGE_S = 600  # A budget and a report may date one run this differently, so at the window's start it may be in either.
+_REASONS = ("silenced", "below_threshold", "history", "failed", "no_receiver")
+
+
+def _once(check):
+    """A disagreement that lasts for several quiet minutes is one violation."""
+
+    @wraps(check)
+    def first_of_each(case):
+        first = {}
+        for violation in check(case):
+            first.setdefault((violation.symptom, violation.detail.partition(" ")[0]), violation)
+        return first.values()
+
+    return first_of_each
+
+
+@_once
+def status_agrees_with_alerts(case):
+    """A series is failing or late while an alert calls it failing, and otherwise only for a stated reason."""
+    for views, series in _quiet_series(case):
+        status = series["status"]
+        run = case.run_of(status_run(series)["key"], views.at)
+        is_firing = bool(views.firing(series["tenant"], series["name"]))
+        if is_firing and status not in TROUBLED:
+            yield Violation(9, f"{status} beside a firing alert", run, views.at, series["name"])
+        elif status in TROUBLED and not is_firing and not _needs_no_alert(views, series, run):
+            yield Violation(9, f"{status} without an alert", run, views.at, series["name"])
+
+
+@_once
+def status_agrees_with_report(case):
+    """The run that makes a series failing or late is a miss in the report.
+
+    After a gap, the promises let a run alert as UNPROVEN while the report calls it not judged.
+    """
+    for views, series in _quiet_series(case):
+        job = status_run(series)
+        run = case.run_of(job["key"], views.at)
+        rows = [row for row in views.report if job["key"] in row.keys]
+        if series["status"] in TROUBLED and rows and not _is_waiting(job, run):
+            row = max(rows, key=lambda row: row.at)
+            if row.verdict != "missed" and row.is_judged:
+                symptom = f"{series['status']} for a run that counts as {row.verdict}"
+                yield Violation(9, symptom, run, views.at, job["key"])
+
+
+@_once
+def success_rate_agrees_with_report(case):
+    """A series lists each of its last 30 runs once, and its success rate counts them as the report does."""
+    for views, routine in case.seen.quiet_minutes:
+        for series in views.series:
+            if (recent := routine.get((series["tenant"], series["name"]))) is not None:
+                yield from _compare_success_rate(case, views, series, _keys_of(recent))
+
+
+@_once
+def budget_agrees_with_report(case):
+    """A budget counts the runs of its window as the report does."""
+    for views, routine in case.seen.quiet_minutes:
+        for budget in views.objectives:
+            place = (budget["tenant"], budget["contract"])
+            own = [run.place for run in case.company.runs if run.terms.place == place]
+            if own and all(series in routine for series in own):
+                yield from _compare_budget(views, budget, _keys_of(routine[own[0]]))
+
+
+def _quiet_series(case):
+    """A routine run can recover a miss, so the status is compared only in a minute without any run."""
+    for views, routine in case.seen.quiet_minutes:
+        for series in views.series:
+            if routine.get((series["tenant"], series["name"])) == []:
+                yield views, series
+
+
+def _keys_of(runs):
+    return {attempt.key for run in runs for attempt in run.attempts}
+
+
+def _needs_no_alert(views, series, run):
+    job = status_run(series)
+    receipts = views.receipts[job["key"]]
+    if _is_waiting(job, run) or (receipts and all(receipt["state"] in _REASONS for receipt in receipts)):
+        return True
+    if run is None:
+        return False
+    is_closed = any(one.kind in ("closed alert", "removal") and one.at <= views.at for one in run.dismissals)
+    has_left_alert = not run.series.is_recurring and any(receipt["alert"] for receipt in receipts)
+    return is_closed or has_left_alert
+
+
+def _is_waiting(job, run):
+    """Whether it is a failure that has no outcome yet, because a retry or an action may follow."""
+    has_action = run is not None and bool(run.terms.action)
+    return not job["outcome"] and (job["state"] == "failed" or (job["state"] == "missed" and has_action))
+
+
+def _compare_success_rate(case, views, series, recent):
+    name = series["name"]
+    rows = [row for row in views.report if _is_of(case, row, series) and row.keys[0] not in recent]
+    rows.sort(key=lambda row: -row.at)
+    unlisted = list(rows)
+    verdicts = Counter()
+    for listed in series["runs"]:
+        key = listed["key"]
+        if key in recent:
+            verdicts["met"] += listed["state"] == "succeeded"
+        elif row := next((row for row in unlisted if key in row.keys), None):
+            unlisted.remove(row)
+            verdicts[row.verdict] += 1
+        else:
+            symptom = "run listed twice" if any(key in row.keys for row in rows) else "listed run not in the report"
+            yield Violation(9, symptom, case.run_of(key, views.at), views.at, key)
+            return
+    unlisted = [row for row in unlisted if views.at - row.at < case.company.retention]
+    if unlisted and len(series["runs"]) < _LISTED_RUNS:
+        row = unlisted[0]
+        yield Violation(9, "reported run not listed", case.run_of(row.keys[0], row.at), views.at, row.keys[0])
+        return
+    judged = verdicts["met"] + verdicts["missed"]
+    rate = series["success_rate"]
+    if (None if rate is None else round(rate, 4)) != (round(verdicts["met"] / judged, 4) if judged else None):
+        detail = f"{name} has {rate}, but the report has {verdicts['met']} met and {verdicts['missed']} missed"
+        yield Violation(9, "success rate differs from the report", None, views.at, detail)
+
+
+def _is_of(case, row, series):
+    return row.tenant == series["tenant"] and case.seen.series.get(row.keys[0]) == series["name"]
+
+
+def _compare_budget(views, budget, recent):
+    since = views.at - seconds(budget["over"])
+    rows = [row for row in views.report if (row.tenant, row.contract) == (budget["tenant"], budget["contract"])]
+    rows = [row for row in rows if row.keys[0] not in recent]
+    least = Counter(row.verdict for row in rows if row.at >= since + _EDGE_S)
+    most = Counter(row.verdict for row in rows if row.at >= since - _EDGE_S) + Counter(met=len(recent))
+    for verdict in ("missed", "met"):
+        if not least[verdict] <= budget[verdict] <= most[verdict]:
+            detail = f"{budget['contract']} has {budget[verdict]} {verdict}, but the report has {least[verdict]}"
+            yield Violation(9, "budget differs from the report", None, views.at, detail)
+
+
+CHECKS = (
+    status_agrees_with_alerts,
+    status_agrees_with_report,
+    success_rate_agrees_with_report,
+    budget_agrees_with_report,
+)
