@@ -149,10 +149,15 @@ def suggested_contracts(reports):
 def with_validator(reports, documents):
     """The reports, and the events with which the validator gives runs their slots."""
     schedules = RecordedSchedules([compile_contract(encode(document)) for document in documents])
+    started = {}
+    for time, event in _events(reports):
+        schedules.take(event, encode_event(event))
+        if event.phase not in ("", "PENDING"):
+            started.setdefault(event.job, time)
     added = [
-        Report(time + VALIDATOR_DELAY_S, "canonical", value)
-        for time, event in _events(reports)
-        for value in schedules.take(event, encode_event(event))[1:]
+        Report(started[event["job"]] + VALIDATOR_DELAY_S, "canonical", encode(event))
+        for event in schedules.events()
+        if event["job"] in started
     ]
     return sorted([*reports, *added], key=lambda report: report.time)
 

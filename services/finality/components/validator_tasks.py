@@ -38,7 +38,7 @@ from finality.features.rollouts.commands import send
 from finality.features.rollouts.controller import RolloutController, RolloutSite
 from finality.features.rollouts.rollout_state import Ledger
 from finality.features.schedules.checker import ScheduleChecker
-from finality.features.schedules.known_runs import has_scheduled_run, known_runs, with_stored_start
+from finality.features.schedules.known_runs import has_scheduled_run, known_runs, runs_between, with_stored_start
 from finality.features.schedules.slot_pauses_and_labels import SeriesSlots
 from finality.features.self_monitoring.monitor_liveness import PRESENCES
 from finality.features.series.retirement_and_excuse_expiry import end_retirements, expire_excuses
@@ -138,6 +138,7 @@ class ActiveTasks:
             self._collectors.held_by,
             partial(has_scheduled_run, jobs),
             partial(with_stored_start, jobs),
+            partial(runs_between, jobs),
         )
         self._budgets = Budgets(jobs, alerting, clock, self._problems.problem, self._now, self._problems.is_history)
         probes = Probes(options.probes, pool, options.probe_proxy, options.ca_file)

@@ -15,7 +15,7 @@ from finality.features.alerts.earlier_attempts.watch import AttemptSite, Earlier
 from finality.features.alerts.rules.budgets import Budgets
 from finality.features.alerts.rules.misses_from_entries import Problems
 from finality.features.schedules import checker, input_runs
-from finality.features.schedules.known_runs import has_scheduled_run, known_runs, with_stored_start
+from finality.features.schedules.known_runs import has_scheduled_run, known_runs, runs_between, with_stored_start
 from finality.features.schedules.slot_pauses_and_labels import SeriesSlots
 from finality.features.series.overview import Overview, Selection
 from finality.features.series.retirement_and_excuse_expiry import end_retirements
@@ -84,6 +84,7 @@ class WatchedSite(IndexedSite):
             series=SeriesSlots(self.jobs, self.registry),
             has_scheduled_run=partial(has_scheduled_run, self.jobs),
             with_start=partial(with_stored_start, self.jobs),
+            runs_between=partial(runs_between, self.jobs),
         )
         self.schedules.watch(self._contracts)
 

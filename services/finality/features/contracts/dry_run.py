@@ -87,7 +87,7 @@ class Rehearsal:
         return [*elsewhere, *near_misses(self._contracts, unselected), *self._endings.warnings()]
 
     def fold(self, event: Event) -> None:
-        """Fold one event, with what the validator would add to it."""
+        """Fold one event. `finish` adds what the validator would send."""
         if date := event.at or event.end or event.start:
             self._last_date = int(date)
             if self._recorded_until < self._last_date <= self._now:  # A date in the future comes from a wrong clock.
@@ -95,14 +95,15 @@ class Rehearsal:
         if not (event.at or event.end) and (event.metrics or event.labels):  # Ingest orders such values by arrival.
             arrival = max(self._last_date, self._fold.state.log_time) + self._position
             event = msgspec.structs.replace(event, stored=str(min(arrival, MAX_TIME)))
-        for value in self.schedules.take(event, encode_event(event)):
-            self._step(EVENT, value)
+        value = encode_event(event)
+        self.schedules.take(event, value)
+        self._step(EVENT, value)
 
     def finish(self, working: Callable[[], None] = lambda: None) -> None:
         """Decide the remaining outcomes after the last event. `working` is called often, and may raise to cancel."""
-        for missed in self.schedules.missed():
+        for added in self.schedules.events():
             working()
-            self._step(EVENT, msgspec.json.encode(missed))
+            self._step(EVENT, msgspec.json.encode(added))
         self._take(self._fold.let_end(self._recorded_until))
         for record in self.terms.evidence():
             working()

@@ -59,6 +59,7 @@ class ScheduleChecker:
     - `held_by`: see `WakeQueue`.
     - `has_scheduled_run`: returns whether the index has a scheduled run of a contract in a series.
     - `with_start`: completes a run whose start lies before the input that has been read.
+    - `runs_between`: returns the stored runs of a period that can compete with a run for its slots.
 
     Slots after the time that `known_until` returns are not decided yet.
     """
@@ -76,14 +77,18 @@ class ScheduleChecker:
         held_by: Callable[[Contract], Hashable] = lambda contract: None,
         has_scheduled_run: Callable[[Contract, SelectorIndex, str], bool] = lambda contract, others, series: False,
         with_start: Callable[[Run], Run] = lambda run: run,
+        runs_between: Callable[[Contract, Run, tuple[int, int]], Iterable[Run]] = lambda contract, run, period: (),
     ) -> None:
         self._site = site
         self._clock = clock
         self._known_until = known_until
-        self._shared = Surroundings(notes, clock, known_runs, not_judged, has_job, series, has_scheduled_run)
+        self._shared = Surroundings(
+            notes, clock, known_runs, not_judged, has_job, series, has_scheduled_run, runs_between
+        )
         self._with_start = with_start
         self._unmatched: deque[tuple[Begun, bool]] = deque()  # The flag marks a run of a replaced version.
         self._schedules: dict[str, ContractSchedule] = {}  # by checkpoint ID
+        self._matched: set[str] = set()  # These schedules have taken runs, and have not sent their evidence.
         self._unsaved: set[str] = set()
         self._retired: set[str] = set()
         self._closing: set[str] = set()  # A replaced version of these contracts selects other runs, and has open slots.
@@ -318,14 +323,21 @@ class ScheduleChecker:
             (tenant, name, run), is_former = self._unmatched[0]
             ident = timetable_id(tenant, name)
             if ident in self._schedules and (not is_former or ident in self._closing):
+                rivals: list[Run] = []
                 with self._failed.guard(ident, resolves=False):
                     run = self._with_start(run)
+                    rivals = self._schedules[ident].stored_rivals(run)
                 with self._working_on(ident) as schedule:
                     if is_former:
                         schedule.take_former(run)
                     else:
-                        found += schedule.take(run)
+                        found += schedule.take(run, rivals)
+                        self._matched.add(ident)
             self._unmatched.popleft()
+        for ident in sorted(self._matched & self._schedules.keys()):
+            with self._working_on(ident) as schedule:
+                schedule.send_evidence()
+        self._matched.clear()
         return found
 
     def _decide(self, runs: InputRuns) -> int:

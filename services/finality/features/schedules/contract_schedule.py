@@ -19,13 +19,19 @@ from finality.features.schedules.contract_versions import ContractVersions, Plac
 from finality.features.schedules.expected_runs import Decided, timetable_id
 from finality.features.schedules.missed_run_events import is_selected, missed_run, under_version
 from finality.features.schedules.observed_starts import ObservedStarts
-from finality.features.schedules.outage_slots import GapSlot, NotJudged, ends_earlier_slot, gap_over, slot_filled_late
+from finality.features.schedules.outage_slots import (
+    GapSlot,
+    NotJudged,
+    ends_earlier_slot,
+    gap_over,
+    interval_filled_late,
+)
 from finality.features.schedules.per_series import MOST_OWNERS, PerSeries, owners_of
 from finality.features.schedules.recent_missed_slots import SlotRecord
 from finality.features.schedules.schedule_version_periods import Period, Periods
+from finality.features.schedules.slot_evidence import evidence_for, is_late_report
 from finality.features.schedules.slot_pauses_and_labels import SeriesSlots
-from finality.features.schedules.started_runs import evidence_for
-from finality.features.schedules.timetable import Owner, Run, Timetable
+from finality.features.schedules.timetable import Owner, Placed, Run, Timetable
 from finality.features.schedules.unjudged_slots import record_unjudged
 from finality.features.schedules.unscheduled_triggers import ScheduledSeries
 from finality.index.slot_recovery import NEEDS_SCHEDULER
@@ -55,6 +61,7 @@ class Surroundings:
     has_job: Callable[[str], object]
     series: SeriesSlots | None
     has_scheduled_run: Callable[[Contract, SelectorIndex, str], bool]
+    runs_between: Callable[[Contract, Run, tuple[int, int]], Iterable[Run]]
     versions: ContractVersions = field(default_factory=ContractVersions)
     unsent: list[dict[str, Any]] = field(default_factory=list)
     unjudged: int = 0
@@ -77,6 +84,7 @@ class ContractSchedule:
         self._starts = ObservedStarts(note.observed_starts if note else {})
         self._noted_upto = 0
         self._unscheduled: tuple[Run, ...] = ()  # the latest runs that can fill no slot
+        self._taken: dict[Timetable, tuple[Period, dict[str, Run]]] = {}  # the runs that `send_evidence` has yet to see
         self._scheduled = ScheduledSeries(self._has_scheduled_run)
 
     @property
@@ -100,9 +108,14 @@ class ContractSchedule:
             if not is_selected(timetable.contract, note.owner, self._selectors):
                 timetable.retire(note.owner)
 
-    def take(self, run: Run) -> bool:
-        """Match a run to a slot, and queue an event with its slot or finish time if needed. Return True if it fills a
-        slot.
+    def stored_rivals(self, run: Run) -> list[Run]:
+        """Return the stored runs that may have filled the decided slots of a run. Raises `Retry` for a busy index."""
+        timetable = self.periods.of_run(run).timetable_of(run)
+        period = timetable.unknown_period(run)
+        return list(self._shared.runs_between(timetable.contract, run, period)) if period else []
+
+    def take(self, run: Run, rivals: Iterable[Run] = ()) -> bool:
+        """Match a run to a slot, and return True if it fills one. `rivals` is the result of `stored_rivals`.
 
         A run that fills no slot of the schedule in force may be an early run for the first slot of a later schedule.
         """
@@ -118,22 +131,33 @@ class ContractSchedule:
             for period in self.periods.open()
             if period is not own and (period.since > own.since or period.timetable.schedule.is_rolling)
         ]
-        filled = self._fill(run, [own, *others])
-        if (contract := self.periods.contract_at(run.seen)) is not None and contract.expect is not None:
-            unjudged = self._record.unjudged_for(run) if run.is_ending and filled is None else {}
-            empty = {*self._record.missed_by(run), *unjudged}
-            if evidence := evidence_for(own.timetable, run, filled, empty, contract, own.since):
-                self._shared.unsent.append(evidence)
-                if row := unjudged.get(int(evidence.get("slot", 0))):
-                    self._remove_unjudged(row)
-        return filled is not None
+        filled = self._fill(run, [own, *others], [self._scheduled.classify(rival) for rival in rivals])
+        period = filled or own
+        runs = self._taken.setdefault(period.timetable_of(run), (period, {}))[1]
+        if not run.is_repeat or run.is_cancelled or run.job in runs:
+            runs[run.job] = run
+        return filled is not None and not run.is_repeat
 
     def take_former(self, run: Run) -> None:
         """Match a run that only a replaced contract version selects to that version's remaining slots."""
         run = self._starts.track(run)
         own = self.periods.of_run(run)
         if own.until != NEVER:
-            self._fill(self._scheduled.classify(run), [own])
+            self._fill(self._scheduled.classify(run), [own], [])
+            own.timetable_of(run).moved()
+
+    def send_evidence(self) -> None:
+        """Queue the slots and finish times of the runs that were taken, and of those that they have displaced.
+
+        Calling this once for many runs keeps their order of arrival from affecting what they are sent.
+        """
+        for timetable, (period, runs) in self._taken.items():
+            changes = [timetable.placed(run) for run in runs.values()]
+            others = [placed for placed in timetable.moved() if placed.run.job not in runs]
+            changes += [placed for placed in others if period.timetable_of(placed.run) is timetable]
+            for placed in changes:
+                self._send_evidence(period, timetable, placed)
+        self._taken = {}
 
     def decide(self, complete_until: int, ticks: Completeness, blind_until: int) -> int:
         """Report the slots that have stayed empty up to `complete_until`, and return their number."""
@@ -203,45 +227,60 @@ class ContractSchedule:
     def _has_scheduled_run(self, series: str) -> bool:
         return self._shared.has_scheduled_run(self.periods.latest.contract or self.contract, self._selectors, series)
 
-    def _fill(self, run: Run, periods: list[Period]) -> int | None:
-        """Match a run to a slot in the first of `periods` that has one for it, and return that slot.
+    def _fill(self, run: Run, periods: list[Period], rivals: list[Run]) -> Period | None:
+        """Match a run to a slot in the first of `periods` that has one for it, and return that period.
 
         The run also restarts the rolling interval of every period that has one.
         """
         filled = None
-        is_placed = False
         for period in periods:
-            timetable = period.timetable
-            if is_placed and not timetable.schedule.is_rolling:
-                continue
             if period.is_open and period.counts_successes != run.is_success:
                 continue  # After such an edit, the old and the new version each read the run in their own way.
-            slot = self._fill_in(period, period.with_former_grace(run))
-            if slot is not None and slot <= period.until:
-                filled = slot
-            taken = timetable.filled_by(run)
-            is_placed |= filled is not None or (taken is not None and taken <= period.until)
+            if period.timetable.schedule.is_rolling:
+                self._restart_interval(period, run)
+            elif filled is None and self._fills(period, period.with_former_grace(run), rivals):
+                filled = period
         return filled
 
-    def _fill_in(self, period: Period, run: Run) -> int | None:
-        """Match a run to a slot of one period. A late report can also fill a slot that was recorded as not judged."""
-        timetable = period.timetable
-        waiting = tuple(row for row in self._record.gap_slots if self.periods.of_slot(row.slot * _MS) is period)
-        row = slot_filled_late(timetable, waiting, run)
-        if row is None and timetable.schedule.is_rolling and (missed := self._missed_after(run)):
-            timetable.fill_late(run, missed)
-            self.is_changed = True
-            return None
-        if row is None:
-            return None if ends_earlier_slot(timetable, waiting, run) else timetable.began(run)
-        slot = row.slot * _MS
-        timetable.fill_late(run, slot)
-        self._remove_unjudged(row)
-        return None if timetable.schedule.is_rolling else slot
+    def _fills(self, period: Period, run: Run, rivals: list[Run]) -> bool:
+        if isinstance(period.timetable, PerSeries):
+            period.timetable.enrol(run)
+        timetable = period.timetable_of(run)
+        timetable.recall(rival for rival in rivals if period.timetable_of(rival) is timetable)
+        follows_gap = ends_earlier_slot(timetable, self._unjudged_in(period, run), run)
+        period.timetable.began(run._replace(follows_gap=True) if follows_gap else run)
+        return period.has_slot(timetable.filled_by(run) or 0)
 
-    def _missed_after(self, run: Run) -> int:
-        """Return the first slot that was missed after a run's time, or 0."""
-        return min((slot for slot in self._record.missed_by(run) if run.at < slot), default=0)
+    def _restart_interval(self, period: Period, run: Run) -> None:
+        """Restart a rolling interval. A late report can also end one that was recorded as missed or not judged."""
+        timetable = period.timetable
+        timetable.began(run)
+        waiting = self._unjudged_in(period, run)
+        unjudged = interval_filled_late(timetable, waiting, run)
+        if slot := unjudged or min((slot for slot in self._record.missed_by(run) if run.at < slot), default=0):
+            timetable.count_from(run, slot)
+            self.is_changed = True
+        if unjudged:
+            self._remove_unjudged(waiting[unjudged])
+
+    def _unjudged_in(self, period: Period, run: Run) -> dict[int, GapSlot]:
+        rows = self._record.unjudged_for(run)
+        return {slot: row for slot, row in rows.items() if self.periods.of_slot(slot) is period}
+
+    def _send_evidence(self, period: Period, timetable: Timetable, placed: Placed) -> None:
+        run, slot, is_overdue = placed
+        unjudged = None if timetable.schedule.is_rolling else self._record.unjudged_for(run).get(slot)
+        if unjudged is not None:
+            self._remove_unjudged(unjudged)
+        elif is_overdue and slot <= timetable.resumed_at and slot not in self._record.missed_by(run):
+            placed = Placed(run)  # Its slot may have had another run, and would make a healthy one late.
+        contract = self.periods.contract_at(run.seen)
+        if contract is None or contract.expect is None:
+            return
+        if evidence := evidence_for(timetable, placed, contract, period.since):
+            self._shared.unsent.append(evidence)
+            if "slot" in evidence and is_late_report(timetable, placed) and not is_overdue:
+                timetable.pin(run, slot)
 
     def _decide(self, period: Period, complete_until: int, ticks: Completeness, blind_until: int) -> int:
         timetable = period.timetable

@@ -1,18 +1,14 @@
 """Evaluates `expect` on a recording, as the validator does on the input log.
 
 A contract's slots are checked from its first recorded run to the last event of the recording. The records may come in
-any order, so nothing is decided before the end. A run with another cause than the schedule is placed only then, when it
-is known whether its series has scheduled runs.
+any order, so no run is given a slot before the end.
 """
 
 from __future__ import annotations
 
-from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from itertools import islice
 from typing import Any
-
-from msgspec.json import encode
 
 from finality.core.contracts.contract import Contract
 from finality.core.event import Event, is_time
@@ -22,8 +18,9 @@ from finality.features.schedules.expected_runs import moment
 from finality.features.schedules.missed_run_events import NO_START_ADVICE, missed_run, needs_start
 from finality.features.schedules.per_series import MOST_OWNERS, PerSeries, timetable_for
 from finality.features.schedules.pruned_history import PrunedHistory
-from finality.features.schedules.started_runs import Begun, BegunRuns, evidence_for, selectors_of
-from finality.features.schedules.timetable import Owner, Run, Timetable
+from finality.features.schedules.slot_evidence import evidence_for
+from finality.features.schedules.started_runs import BegunRuns, selectors_of
+from finality.features.schedules.timetable import Owner, Placed, Run, Timetable
 from finality.features.schedules.unscheduled_triggers import ScheduledSeries
 from finality.features.schedules.validation_and_slots import fault_of, schedule_warnings
 from finality.features.schedules.zone_hint import zone_hint
@@ -49,12 +46,8 @@ class RecordedSchedules:
             if one.expect is not None and not fault_of(one.expect)[0] and example_job(one) is not None
         }
         self._runs = BegunRuns()
-        self._first: dict[tuple[str, str], int] = {}
+        self._started: dict[tuple[str, str], dict[str, Run]] = {place: {} for place in self._timetables}
         self._last = 0
-        self._strays: dict[tuple[str, str], dict[str, int]] = {}  # the starts of runs that filled no slot
-        self._scheduled = {place: ScheduledSeries() for place in self._timetables}
-        self._with_other_cause: list[Begun] = []
-        self._series: dict[tuple[str, str], set[str]] = defaultdict(set)
         self._pruned = PrunedHistory()
         self.notes: list[str] = []
         for one in contracts:
@@ -63,55 +56,37 @@ class RecordedSchedules:
             elif one.expect is not None:
                 self.notes.append(f"{one.name}: 'expect' was not checked, because no job name fits the selector")
 
-    def take(self, event: Event, value: bytes) -> list[bytes]:
-        """Record an event, and return the encoded events to evaluate: `value` itself, and any that the validator would
-        add.
-        """
+    def take(self, event: Event, value: bytes) -> None:
+        """Record an event. `value` is its encoding."""
         if not self._timetables:
-            return [value]
+            return
         self._last = max([self._last, *[int(text) for text in (event.at, event.start, event.end) if is_time(text)]])
         begun = self._runs.take(value, self._selectors, 0, _NEVER)
         self._pruned.take(event)
-        if begun is None or begun[:2] not in self._timetables or begun.run.at <= 0:
-            return [value]
-        self._series[begun[:2]].add(begun.run.series)
-        run = self._scheduled[begun[:2]].classify(begun.run)
-        if run.has_other_cause and not run.is_unscheduled:
-            self._with_other_cause.append(begun)
-            return [value]
-        after = self._place(begun[:2], run)
-        return [value, *([encode(after)] if after else [])]
+        if begun is not None and begun[:2] in self._timetables and begun.run.at > 0:
+            self._started[begun[:2]][begun.run.job] = begun.run
 
-    def _place(self, place: tuple[str, str], run: Run) -> dict[str, Any] | None:
-        """Let a run fill its slot, and return the event that the validator would add."""
-        timetable = self._timetables[place]
-        slot = timetable.began(run)
-        if not run.is_unscheduled or timetable.schedule.field == "successEvery":
-            first = run.at if slot is None else slot
-            self._first[place] = min(self._first.get(place, first), first)
-        if slot is None and not (run.is_unscheduled or run.is_ending or run.is_repeat):
-            self._strays.setdefault(place, {}).setdefault(run.job, run.at)
-        return evidence_for(timetable, run, slot)
-
-    def missed(self) -> Iterator[dict[str, Any]]:
-        """Yield the events that remain to be evaluated, such as one for each run that never started.
+    def events(self) -> Iterator[dict[str, Any]]:
+        """Yield the events that the validator would add, such as one for each run that never started.
 
         Call it once, after the last recorded event.
         """
-        for begun in self._with_other_cause:
-            if after := self._place(begun[:2], self._scheduled[begun[:2]].classify(begun.run)):
-                yield after
         for place, timetable in self._timetables.items():
-            if place not in self._first:
+            placed = _placed(timetable, list(self._started[place].values()))
+            yield from filter(None, (evidence_for(timetable, one, timetable.contract) for one in placed))
+            counts_all = timetable.schedule.field == "successEvery"
+            counted_runs = [one for one in placed if counts_all or not one.run.is_unscheduled]
+            if not counted_runs:
                 self.notes.append(f"{place[1]}: 'expect' was not checked, because the recording has no scheduled run")
                 continue
-            timetable.start_at(self._first[place])
+            timetable.start_at(min(run.at if is_overdue else slot or run.at for run, slot, is_overdue in counted_runs))
             slots = list(islice(self._missed_slots(place), MOST_MISSED + 1))
             if len(slots) > MOST_MISSED:
                 self.notes.append(f"{place[1]}: only the first {MOST_MISSED:,} missed runs are counted")
             if slots and needs_start(timetable):
                 self.notes.append(f"{place[1]}: its runs have no start time; {NO_START_ADVICE}")
-            strays = [] if timetable.schedule.is_rolling else list(self._strays.get(place, {}).values())
+            without_slot = [run.at for run, slot, _ in counted_runs if not slot and not run.is_ending]
+            strays = [] if timetable.schedule.is_rolling else without_slot
             if hint := zone_hint([slot for slot, _ in slots], strays, timetable.schedule.zone.key):
                 self.notes.append(f"{place[1]}: {hint}")
             if isinstance(timetable, PerSeries) and timetable.is_full:
@@ -122,7 +97,8 @@ class RecordedSchedules:
     def _missed_slots(self, place: tuple[str, str]) -> Iterator[tuple[int, Owner | None]]:
         """Yield a contract's empty slots. Those whose run the source system may have deleted get a warning instead."""
         timetable = self._timetables[place]
-        periods = {series: self._pruned.periods(place[0], series) for series in sorted(self._series[place])}
+        names = sorted({run.series for run in self._started[place].values()})
+        periods = {series: self._pruned.periods(place[0], series) for series in names}
         of_all = [period for own in periods.values() for period in own]
         unjudged: dict[str, tuple[int, int, int]] = {}
         for slot, owner in self._empty_slots(timetable):
@@ -139,3 +115,14 @@ class RecordedSchedules:
     def _empty_slots(self, timetable: Timetable) -> Iterator[tuple[int, Owner | None]]:
         while timetable.wake_time() <= self._last:
             yield from timetable.misses(self._last)
+
+
+def _placed(timetable: Timetable, runs: list[Run]) -> list[Placed]:
+    """Match all runs of a contract to their slots."""
+    scheduled = ScheduledSeries()
+    for run in runs:
+        scheduled.classify(run)
+    runs = sorted(map(scheduled.classify, runs), key=lambda run: (run.at, run.job))
+    for run in runs:
+        timetable.began(run)
+    return [timetable.of(run).placed(run) for run in runs]

@@ -6,7 +6,7 @@ from heapq import heappop, heappush
 
 from finality.core.contracts.contract import Contract
 from finality.features.schedules.calendar.compiled import schedule_of
-from finality.features.schedules.timetable import AT_ONCE, Run, Timetable
+from finality.features.schedules.timetable import AT_ONCE, Placed, Run, Timetable
 
 __all__ = ["Intervals", "timetable_of"]
 
@@ -33,18 +33,21 @@ class Intervals(Timetable):
             heappush(self._runs_ahead, run.at)
             self.series = run.series or self.series
 
-    def fill_late(self, run: Run, slot: int) -> None:
-        """Record a run that was reported after its slot. The next interval counts from the run, not from the slot."""
-        self.began(run)
+    def count_from(self, run: Run, slot: int) -> None:
+        """Count the next interval from a run that was reported after its slot, and not from the slot."""
         is_its_run = run.at < slot < self.schedule.due_after(run.at - run.at % 10**9)
         if self.since == slot and is_its_run and (self._expect.success_every or not run.is_unscheduled):
             self._restart(run.at)
             next_minute = slot - slot % _MINUTE + _MINUTE  # Two slots in one minute would get the same job key.
             self._restart(self.since + max(0, next_minute - self._end))
 
-    def slot_of(self, run: Run) -> int | None:
-        """Return the run's start in place of a slot, if it restarts the interval."""
-        return None if run.is_unscheduled or self._expect.success_every else run.at
+    def placed(self, run: Run) -> Placed:
+        """Give a cancelled run its start in place of a slot, if it restarts the interval."""
+        restarts = not (run.is_unscheduled or self._expect.success_every)
+        return Placed(run, run.at if restarts and run.is_cancelled else 0)
+
+    def filled_by(self, run: Run) -> None:
+        """No run fills a slot."""
 
     def closes_at(self, slot: int) -> int:
         """Return when an interval that ended at `slot` counts as missed, which is after the grace period.
@@ -73,7 +76,7 @@ class Intervals(Timetable):
             if self._end + self.grace > log_time:
                 self.upto = max(self.upto, log_time - self.grace)
                 break
-            if self._end > self._resumed_at:
+            if self._end > self.resumed_at:
                 (self.unjudged if 0 < self.since <= blind_until else missed).append(self._end)
             self.upto = max(self.upto, self._end)
             self._restart(self._end)

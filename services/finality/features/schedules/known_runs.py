@@ -6,9 +6,10 @@ from collections.abc import Iterator
 
 from finality.core.contracts.contract import Contract
 from finality.core.contracts.selector_index import SelectorIndex
-from finality.core.event import TRIGGER, UNSCHEDULED
+from finality.core.event import ENDED, TRIGGER, UNSCHEDULED
 from finality.core.job_key import parse_job_key
 from finality.features.schedules.per_series import MOST_OWNERS
+from finality.features.schedules.started_runs import is_rerun
 from finality.features.schedules.timetable import Run
 from finality.index.find_runs import RunQuery
 from finality.index.job_query import JobQuery
@@ -17,7 +18,7 @@ from finality.index.runs import Run as StoredRun
 from finality.index.search_text import searchable
 from finality.index.series_members import DAY, is_placeholder_key, member_of
 
-__all__ = ["has_scheduled_run", "known_runs", "series_of_earlier_run", "with_stored_start"]
+__all__ = ["has_scheduled_run", "known_runs", "runs_between", "series_of_earlier_run", "with_stored_start"]
 
 _MOST_RUNS = 20_000
 _MOST_MATCHES = 200
@@ -56,6 +57,28 @@ def with_stored_start(jobs: IndexReader, run: Run) -> Run:
     if start := _first_start(stored):
         return run._replace(at=start, is_ending=False, created=0) if start < run.at else run
     return run._replace(open_since=_open_since(stored, run))
+
+
+def runs_between(jobs: IndexReader, contract: Contract, run: Run, period: tuple[int, int]) -> Iterator[Run]:
+    """Yield the stored runs that started in a period, and that can compete with `run` for a slot."""
+    series = run.series if contract.expect is not None and contract.expect.per == "series" else ""
+    for row in jobs.runs(RunQuery(contract.tenant, MOST_OWNERS, series, "" if series else contract.name, *period)):
+        stored = row.run
+        start = _first_start(stored)
+        has_run = start or stored.phase in ENDED or stored.phase == "RUNNING"
+        if not has_run or stored.contract[0] != contract.name or is_placeholder_key(stored.job):
+            continue
+        trigger = stored.labels.get(TRIGGER, "")
+        yield Run(
+            *(stored.job, start or stored.began, stored.slot_ns, trigger == "scheduled", stored.series),
+            is_unscheduled=trigger in UNSCHEDULED or is_rerun(stored.labels),
+            is_ending=not start and stored.phase in ENDED,
+            is_cancelled=stored.phase == "CANCELLED",
+            name=stored.name,
+            labels=member_of(stored.job, stored.labels, contract.split_by).labels,
+            seen=run.seen,
+            has_other_cause=trigger not in ("", "scheduled", *UNSCHEDULED),
+        )
 
 
 def _open_since(stored: StoredRun, run: Run) -> int:

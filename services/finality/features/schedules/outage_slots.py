@@ -8,14 +8,14 @@ from typing import Any, NamedTuple
 
 from finality.core.contracts.contract import Contract
 from finality.core.log.ticks import Completeness, Gap
+from finality.features.schedules.slot_assignment import SKEW
 from finality.features.schedules.timetable import Run, Timetable
 from finality.features.schedules.validation_and_slots import slots
 
-__all__ = ["MAX_GAP_SLOTS", "GapSlot", "NotJudged", "ends_earlier_slot", "gap_over", "slot_filled_late"]
+__all__ = ["MAX_GAP_SLOTS", "GapSlot", "NotJudged", "ends_earlier_slot", "gap_over", "interval_filled_late"]
 
 MAX_GAP_SLOTS = 1_000  # The maximum number of one contract's slots that a late report can still fill.
 _MIN_PACES = 3
-_SKEW = 5 * 10**9  # A short run can seem to end this long before its slot.
 
 
 class GapSlot(NamedTuple):
@@ -49,19 +49,14 @@ def gap_over(timetable: Timetable, slot: int, ticks: Completeness, earlier: Call
     return ticks.gap_within(slot - schedule.interval + soonest, closes)
 
 
-def slot_filled_late(timetable: Timetable, waiting: tuple[GapSlot, ...], run: Run) -> GapSlot | None:
-    """Return the unjudged slot in `waiting` that a late-reported run was on time for, or None."""
-    schedule = timetable.schedule
-    for row in () if run.is_unscheduled else waiting:
-        slot = row.slot * 10**6
-        earliest = slot - schedule.interval + timetable.grace if schedule.is_rolling else slot - timetable.grace
-        is_near = earliest <= run.at <= timetable.closes_at(slot) and row.owner in ("", run.owner.suffix)
-        if is_near and (schedule.is_rolling or timetable.own_slot(run) == slot):
-            return None if run.at < slot and ends_earlier_slot(timetable, waiting, run) else row
-    return None
+def interval_filled_late(timetable: Timetable, waiting: Iterable[int], run: Run) -> int:
+    """Return the first of the unjudged ends of rolling intervals that a late-reported run was on time for, or 0."""
+    reach = timetable.schedule.interval - timetable.grace
+    near = (slot for slot in waiting if slot - reach <= run.at <= timetable.closes_at(slot))
+    return 0 if run.is_unscheduled else next(near, 0)
 
 
-def ends_earlier_slot(timetable: Timetable, waiting: tuple[GapSlot, ...], run: Run) -> bool:
+def ends_earlier_slot(timetable: Timetable, waiting: Iterable[int], run: Run) -> bool:
     """Whether a run that reported only its end falls between an unjudged slot and the next slot.
 
     Such a run proves no punctual start for the first slot, and must not count as an early run for the second.
@@ -69,7 +64,5 @@ def ends_earlier_slot(timetable: Timetable, waiting: tuple[GapSlot, ...], run: R
     expect = timetable.contract.expect
     if not run.is_ending or run.slot or expect is None or expect.reports == "end" or timetable.schedule.is_rolling:
         return False
-    earlier = [
-        row.slot * 10**6 for row in waiting if row.slot * 10**6 <= run.at and row.owner in ("", run.owner.suffix)
-    ]
-    return bool(earlier) and run.at + _SKEW < next(slots(expect, max(earlier)), 0)
+    earlier = [slot for slot in waiting if slot <= run.at]
+    return bool(earlier) and run.at + SKEW < next(slots(expect, max(earlier)), 0)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from bisect import bisect_right, insort
-from collections.abc import Container, Iterable
+from collections.abc import Iterable
 from itertools import islice
 from typing import NamedTuple
 
@@ -91,18 +91,26 @@ class PerSeries(Timetable):
         if (owed := self._owed.get(owner.key)) is not None:
             insort(owed.starts, slot)
 
+    def of(self, run: Run) -> Timetable:
+        """Return the timetable of a run's series, or that of the whole contract if the series is not expected."""
+        owed = self._owed.get(run.owner.key)
+        timetable = self._whole if owed is None else owed.timetable
+        timetable.span = self.span
+        return timetable
+
     def began(self, run: Run) -> int | None:
         """Record a run's start in its series' timetable, and return the slot that it fills, or None."""
         self.enrol(run)
-        slot = self._whole.began(run)
+        timetable = self.of(run)
+        if timetable is not self._whole:
+            self._whole.span = self.span
+            self._whole.began(run)
         if not run.is_unscheduled:
             self._note_start(run)
-        if (owed := self._owed.get(run.owner.key)) is None:
-            return slot
-        if not run.is_unscheduled:
-            insort(owed.starts, run.at)
-        slot = owed.timetable.began(run)
-        self._wake_at = min(self._wake_at, owed.timetable.wake_time())
+            if (owed := self._owed.get(run.owner.key)) is not None:
+                insort(owed.starts, run.at)
+        slot = timetable.began(run)
+        self._wake_at = min(self._wake_at, timetable.wake_time())
         return slot
 
     def use(self, contract: Contract) -> None:
@@ -111,30 +119,11 @@ class PerSeries(Timetable):
         for timetable in (self._whole, *(owed.timetable for owed in self._owed.values())):
             timetable.use(contract)
 
-    def fill_late(self, run: Run, slot: int) -> None:
-        """Assign a late-reported run to a slot of its series that was not judged, so that it fills no later one."""
-        self.began(run._replace(slot=slot))
-        owed = self._owed.get(run.owner.key)
-        timetable = self._whole if owed is None else owed.timetable
-        timetable.fill_late(run, slot)
+    def count_from(self, run: Run, slot: int) -> None:
+        """Count the next interval of a run's series from that run, which was reported after its slot."""
+        timetable = self.of(run)
+        timetable.count_from(run, slot)
         self._wake_at = min(self._wake_at, timetable.wake_time())
-
-    def filled_by(self, run: Run) -> int | None:
-        """Return the slot that `began` assigned to a run in its series' timetable, or None."""
-        owed = self._owed.get(run.owner.key)
-        return (self._whole if owed is None else owed.timetable).filled_by(run)
-
-    def slot_of(self, run: Run) -> int | None:
-        """Return the slot that a run has filled in its series' timetable, even if that was before a restart,
-        or None.
-        """
-        owed = self._owed.get(run.owner.key)
-        return (self._whole if owed is None else owed.timetable).slot_of(run)
-
-    def overdue_slot(self, run: Run, missed: Container[int] = ()) -> int | None:
-        """Under `reports: end`, return the empty slot of the run's series for which the run ended too late, or None."""
-        owed = self._owed.get(run.owner.key)
-        return (self._whole if owed is None else owed.timetable).overdue_slot(run, missed)
 
     def closes_at(self, slot: int) -> int:
         """Return the time at which an empty slot counts as missed."""
@@ -160,6 +149,7 @@ class PerSeries(Timetable):
         if self._wake_at <= log_time:
             count = max(1, min(10, AT_ONCE // (1 + len(self._owed))))
             log_time = min(log_time, self.closes_at(self._nth_slot(self.upto, count)))
+        self._whole.moved()  # This lets it forget the runs that have a timetable of their own.
         first = min((owed.starts[0] for owed in self._owed.values()), default=NEVER)
         found = [miss for miss in self._whole.misses(log_time, blind_until) if miss[0] < first]
         timetables = [self._whole, *(owed.timetable for owed in self._owed.values())]

@@ -46,6 +46,11 @@ class Period:
         expect = self.timetable.contract.expect
         return expect is not None and bool(expect.success_every)
 
+    def timetable_of(self, run: Run) -> Timetable:
+        """Return the timetable of a run's series, limited to the slots of this period."""
+        self.timetable.span = (self.since, self.until)
+        return self.timetable.of(run)
+
     def has_slot(self, slot: int) -> bool:
         """Whether a slot lies in this period."""
         return self.since < slot <= self.until

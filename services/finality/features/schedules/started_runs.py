@@ -10,7 +10,7 @@ after the event arrived is ignored. The validator and dry runs share this module
 from __future__ import annotations
 
 import re
-from collections.abc import Container, Mapping
+from collections.abc import Mapping
 from itertools import islice
 from typing import Any, NamedTuple
 
@@ -18,17 +18,16 @@ import msgspec
 from msgspec.structs import replace
 
 from finality.core.contracts.contract import Contract
-from finality.core.contracts.schedule_fields import FINISH_METRIC
 from finality.core.contracts.selector_index import SelectorIndex
 from finality.core.errors import Rejected
 from finality.core.event import ENDED, ORDER_LABEL, TRIGGER, UNSCHEDULED, is_time
 from finality.core.job_key import JobKey, parse_job_key
 from finality.core.jobs.describing.description import MAX_TEXT
 from finality.features.schedules.compressed_run_store import PackedRuns
-from finality.features.schedules.timetable import Run, Timetable
+from finality.features.schedules.run_facts import Run
 from finality.index.series_members import is_placeholder_key, member_of
 
-__all__ = ["Begun", "BegunRuns", "evidence_for", "selectors_of"]
+__all__ = ["Begun", "BegunRuns", "is_rerun", "selectors_of"]
 
 _WAITING = ("", "PENDING", "PAUSED", "UNKNOWN")
 _KEPT = 100_000  # open jobs of contracts with a schedule, and as many that have ended
@@ -85,6 +84,8 @@ class _Known(msgspec.Struct, array_like=True, gc=False):
     has_trigger: bool = False
     has_begun: bool = False
     has_start_time: bool = False
+    at: int = 0
+    reported: int = 0
 
 
 _said = msgspec.json.Decoder(_Said)
@@ -142,14 +143,17 @@ class BegunRuns:
         if contract.expect.success_every:
             at = known.success
         else:
-            at = 0 if _REQUEST_ID.fullmatch(known.labels.get(ORDER_LABEL, "")) else known.start or known.end
+            at = 0 if is_rerun(known.labels) else known.start or known.end
         if not at or is_placeholder_key(said.job):
             return None
         labels = member_of(said.job, known.labels, contract.split_by).labels if contract.split_by else ()
         if not known.end and any(name not in known.labels for name, _ in labels) and contract.expect.per == "series":
             return None  # A later event may still say whose run this is.
+        is_repeat = known.has_begun and at == known.at
+        known.at = at
+        known.reported = known.reported if is_repeat else now
         run = Run(
-            *(said.job, at, known.slot, known.is_scheduled, known.series, known.is_unscheduled, known.has_begun),
+            *(said.job, at, known.slot, known.is_scheduled, known.series, known.is_unscheduled, is_repeat),
             is_ending=not known.start,
             is_cancelled=known.is_cancelled,
             name=known.name,
@@ -160,6 +164,7 @@ class BegunRuns:
             is_success=bool(contract.expect.success_every),
             has_start_time=known.has_start_time,
             end=known.end,
+            reported=known.reported,
         )
         known.has_begun = True
         return Begun(contract.tenant, contract.name, run)
@@ -199,7 +204,8 @@ def _merge(known: _Known, said: _Said, arrived: int, now: int) -> bool:
     def first(*times: str) -> int:
         return next((int(text) for text in times if text and int(text) <= now + _DAY), arrived)
 
-    known.slot = max(known.slot, int(said.slot or 0))
+    if said.phase or said.start or not known.has_begun:  # Otherwise the slot is one that the checker itself has sent.
+        known.slot = max(known.slot, int(said.slot or 0))
     known.is_scheduled |= said.labels.get(TRIGGER) == "scheduled"
     known.is_unscheduled |= said.labels.get(TRIGGER) in UNSCHEDULED
     known.has_trigger |= bool(said.labels.get(TRIGGER))
@@ -230,48 +236,9 @@ def _earliest_start(known: _Known, at: int) -> int:
     return earliest if known.created and known.lacks_start and not known.is_cancelled and earliest < at else 0
 
 
-def evidence_for(
-    timetable: Timetable,
-    run: Run,
-    slot: int | None,
-    missed: Container[int] = (),
-    contract: Contract | None = None,
-    since: int = 0,
-) -> dict[str, Any] | None:
-    """Build the event that gives a run the slot or the finish time that its contract needs, or return None.
-
-    `slot` is the slot that the run fills. A cancelled run gets its slot under any contract, because the slot makes it a
-    miss. So does a run that was on time for a slot in `missed` but reported too late, so that reports count the two as
-    one.
-
-    `contract` is the run's version, if that is not the timetable's. `since` is when the timetable's schedule was
-    applied. A finish time from before that does not apply to a later run.
-    """
-    contract = contract or timetable.contract
-    found: dict[str, Any] = {}
-    filled = slot
-    reported_late = None if slot else _missed_in_time(timetable, run, missed)
-    slot = slot or reported_late or timetable.overdue_slot(run, missed)
-    if contract.finish_by and not run.is_repeat:
-        own = run.slot or (slot if slot and run.is_ending else 0)
-        finish = 0 if run.is_unscheduled else timetable.schedule.finish_time(run.at, own)
-        if finish <= since <= run.at:
-            finish = 0
-        found["metrics"] = {FINISH_METRIC: str(finish // 10**9)}
-    if run.is_cancelled:
-        slot = timetable.slot_of(run) or filled or reported_late
-    elif run.is_ending and slot is not None and slot > run.at:
-        slot = None  # A deadline from a slot after the end is always met, whatever start is reported later.
-    if slot is not None and not run.slot and (run.is_cancelled or reported_late or contract.deadline is not None):
-        found["slot"] = str(slot)
-    return {"job": run.job, **found} if found else None
-
-
-def _missed_in_time(timetable: Timetable, run: Run, missed: Container[int]) -> int | None:
-    if not missed or run.is_unscheduled or timetable.schedule.is_rolling or timetable.filled_by(run):
-        return None
-    slot = timetable.own_slot(run)
-    return slot if slot in missed and slot <= run.at <= timetable.closes_at(slot) else None
+def is_rerun(labels: Mapping[str, str]) -> bool:
+    """Whether one of Finality's own actions started the job with these labels."""
+    return bool(_REQUEST_ID.fullmatch(labels.get(ORDER_LABEL, "")))
 
 
 def selectors_of(contracts: list[Contract]) -> dict[str, SelectorIndex]:

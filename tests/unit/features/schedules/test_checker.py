@@ -10,7 +10,8 @@ import pytest
 from finality.core.contracts.contract import Contract
 from finality.core.records import EVENT, TICK
 from finality.features.collectors.collector_lag import CollectorLag
-from finality.features.schedules import checker, contract_schedule, timetable, validation_and_slots
+from finality.features.schedules import checker, contract_schedule
+from finality.features.schedules.calendar.compiled import Schedule
 from finality.features.schedules.expected_runs import decided_in, outlook
 from finality.features.schedules.timetable import Run, Timetable
 from finality.options import CollectorOptions
@@ -89,14 +90,16 @@ def test_a_run_with_a_far_date_counts_for_the_time_of_its_arrival(site: Site) ->
 
 
 def test_no_far_date_makes_a_timetable_list_every_slot(monkeypatch: pytest.MonkeyPatch) -> None:
+    slots = Schedule.slots
+
     def few_slots(*arguments: Any) -> Iterator[int]:
-        for number, slot in enumerate(validation_and_slots.slots(*arguments)):
+        for number, slot in enumerate(slots(*arguments)):
             assert number < 2_000
             yield slot
 
-    monkeypatch.setattr(timetable, "slots", few_slots)
+    monkeypatch.setattr(Schedule, "slots", few_slots)
     table = Timetable(expecting("*/5 * * * *"), START)
-    assert table.began(Run("far", YEAR_2099)) == YEAR_2099 - 10 * MINUTE
+    assert table.began(Run("far", YEAR_2099)) == YEAR_2099
     assert table.began(Run("named", YEAR_2099, YEAR_2099)) == YEAR_2099
     assert table.began(Run("ancient", 1)) is None
     missed = table.decide(YEAR_2099) + table.decide(YEAR_2099)

@@ -6,7 +6,7 @@ import pytest
 
 from finality.core.log.ticks import Completeness
 from finality.features.schedules.intervals import timetable_of
-from finality.features.schedules.outage_slots import GapSlot, ends_earlier_slot, gap_over, slot_filled_late
+from finality.features.schedules.outage_slots import ends_earlier_slot, gap_over
 from finality.features.schedules.timetable import Run
 from support.across_runs.dependent_runs import contract
 from support.across_runs.watched_site import DAY, HOUR, MIDNIGHT, MINUTE
@@ -26,7 +26,7 @@ def test_a_punctual_run_takes_its_slot_from_an_earlier_ending_whose_start_was_lo
     table = timetable_of(contract("hourly", {"expect": {"cron": "0 * * * *"}}), MIDNIGHT)
     assert table.began(Run("before", MIDNIGHT + HOUR + end, is_ending=True)) == MIDNIGHT + HOUR
     punctual = Run("punctual", MIDNIGHT + HOUR + 2 * MINUTE)
-    assert (table.began(punctual), table.slot_of(punctual)) == (slot, slot)
+    assert (table.began(punctual), table.filled_by(punctual)) == (slot, slot)
     assert table.decide(MIDNIGHT + 2 * HOUR) == []
 
 
@@ -37,6 +37,7 @@ def test_a_punctual_run_takes_its_slot_from_an_earlier_ending_whose_start_was_lo
 def test_an_ending_whose_start_fell_into_a_gap_does_not_hide_the_next_missed_slot(end, is_ending, is_earlier):
     table = timetable_of(contract("hourly", {"expect": {"cron": "0 * * * *"}}), MIDNIGHT)
     run = Run("slow", MIDNIGHT + end, is_ending=is_ending)
-    assert ends_earlier_slot(table, (GapSlot(MIDNIGHT // 10**6),), run) == is_earlier
-    both = (GapSlot((MIDNIGHT + HOUR) // 10**6), GapSlot(MIDNIGHT // 10**6))
-    assert slot_filled_late(table, both, run) == (both[0] if end < HOUR and not is_earlier else None)
+    assert ends_earlier_slot(table, [MIDNIGHT], run) == is_earlier
+    table.decide(MIDNIGHT + 90 * MINUTE)
+    slot = table.began(run._replace(follows_gap=ends_earlier_slot(table, [MIDNIGHT + HOUR, MIDNIGHT], run)))
+    assert (slot == MIDNIGHT + HOUR) == (end < HOUR and not is_earlier)

@@ -1,0 +1,80 @@
+"""What a schedule knows about a run, and whose run it is."""
+
+from __future__ import annotations
+
+from hashlib import sha256
+from typing import NamedTuple
+
+from finality.core.hashing import encode
+
+__all__ = ["Owner", "Run"]
+
+
+class Owner(NamedTuple):
+    """What must run in each slot under `per: series`: a series with its values of the `splitBy` labels.
+
+    `name` is a job name of that series, which the placeholder of a missed run needs in order to be selected.
+    """
+
+    series: str = ""
+    labels: tuple[tuple[str, str], ...] = ()
+    name: str = ""
+
+    @property
+    def key(self) -> tuple[str, tuple[tuple[str, str], ...]]:
+        """The series (or else the job name) and the `splitBy` labels, which together identify what must run."""
+        return self.series or self.name, self.labels
+
+    @property
+    def suffix(self) -> str:
+        """A short hash of the series and labels, which is appended to the job keys of their missed slots."""
+        return sha256(encode(self.key)).hexdigest()[:12]
+
+
+class Run(NamedTuple):
+    """A job that has started.
+
+    - `at`: when it started, in ns UTC.
+    - `slot`: the slot that it specifies itself, or 0.
+    - `is_scheduled`: its scheduler started it for that slot.
+    - `series`: its series, if it has one.
+    - `is_unscheduled`: it is a manual run or a backfill.
+    - `is_repeat`: an earlier event already gave it the same `at`.
+    - `is_ending`: no start was reported, so `at` is its end.
+    - `labels`: its values of the `splitBy` labels.
+    - `seen`: when its first event was stored.
+    - `has_other_cause`: its trigger is another cause, such as a push; see `unscheduled_triggers.py`.
+    - `created`: for a run without a reported start, the time after which it started, or 0.
+    - `is_success`: its contract has `successEvery`, so `at` is the time of its success.
+    - `has_start_time`: one of its events has the field `start`.
+    - `end`: when it ended, or 0.
+    - `open_since`: for a run without a reported start, since when the job index has it as open, or 0.
+    - `reported`: when the event that gave it `at` was stored.
+    - `follows_gap`: it reported only its end, and may have started for a slot that was not judged.
+    """
+
+    job: str
+    at: int
+    slot: int = 0
+    is_scheduled: bool = False
+    series: str = ""
+    is_unscheduled: bool = False
+    is_repeat: bool = False
+    is_ending: bool = False
+    is_cancelled: bool = False
+    name: str = ""
+    labels: tuple[tuple[str, str], ...] = ()
+    seen: int = 0
+    has_other_cause: bool = False
+    created: int = 0
+    is_success: bool = False
+    has_start_time: bool = False
+    end: int = 0
+    open_since: int = 0
+    reported: int = 0
+    follows_gap: bool = False
+
+    @property
+    def owner(self) -> Owner:
+        """The run's series and `splitBy` labels, which select its timetable under `per: series`."""
+        return Owner(self.series, self.labels, self.name)

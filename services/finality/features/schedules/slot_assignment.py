@@ -1,0 +1,123 @@
+"""The rule for which run fills which slot. The live check, late reports and dry runs all use it. Times are ns UTC.
+
+`claim_of` lists the slots that a run can fill, best first, from the run and its contract alone. `assign` gives each run
+the first of them that no run before it has taken. Neither depends on the time or the order of the reports.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from enum import IntEnum
+from typing import NamedTuple
+
+from finality.core.contracts.contract import Contract
+from finality.features.schedules.calendar.compiled import Schedule
+from finality.features.schedules.calendar.days_off import NEVER
+from finality.features.schedules.run_facts import Run
+
+__all__ = ["SKEW", "Claim", "Rank", "assign", "claim_of", "closing_time", "slots_for"]
+
+SKEW = 5 * 10**9  # A short run can seem to end this long before its slot.
+_DAY = 86_400 * 10**9
+_MAX_OLDER = 100  # A run can fill one of this many slots before it, however long the grace period is.
+
+
+class Rank(IntEnum):
+    """Which runs choose first. Runs of one rank choose in the order of their starts."""
+
+    NAMES_SLOT = 0
+    STARTED = 1
+    ENDED_EARLY = 2  # It reported no start, and may be the previous slot's run.
+    ENDED_LATE = 3  # Under `reports: end`, its time limits count from the slot, but the slot is still missed.
+
+
+class Claim(NamedTuple):
+    """A run with the slots that it can fill, best first. A smaller claim chooses before a greater one."""
+
+    rank: Rank
+    at: int
+    job: str
+    slots: tuple[int, ...]
+
+
+def assign(claims: Iterable[Claim], filled: Mapping[int, Claim]) -> dict[int, Claim]:
+    """Add claims to an assignment, and return the slots that get another run. `filled` is not changed.
+
+    A claim takes a slot from a greater one, which then chooses again. The result is therefore the same as if all runs
+    had been sorted first.
+    """
+    changes: dict[int, Claim] = {}
+    waiting = list(claims)
+    while waiting:
+        claim = waiting.pop()
+        for slot in claim.slots:
+            holder = changes.get(slot) or filled.get(slot)
+            if holder is None or claim < holder:
+                changes[slot] = claim
+                waiting += [holder] if holder else []
+                break
+    return changes
+
+
+def claim_of(contract: Contract, schedule: Schedule, run: Run) -> Claim:
+    """Return the slots that a run can fill. One without a start tries those at its creation first."""
+    by_ending = _reports_end(contract)
+    starts = [run.created, run.at] if run.created and not by_ending else [run.at]
+    if run.slot:
+        is_on_time = any(run.slot - schedule.grace <= at <= closing_time(contract, schedule, run.slot) for at in starts)
+        near = slots_for(schedule, run.slot) if is_on_time else []
+        # A scheduler's own times may differ a little from those in the contract.
+        named = tuple(slot for slot in near[:1] if slot == run.slot or run.is_scheduled)
+        return Claim(Rank.NAMES_SLOT, starts[0], run.job, named)
+    if run.is_ending and by_ending:
+        longest = max(schedule.grace, contract.deadline or 2 * _DAY * bool(contract.finish_by))
+        before = _around(schedule, run.at, longest)[0]
+        if awaiting := tuple(slot for slot in before if run.at <= closing_time(contract, schedule, slot)):
+            return Claim(Rank.STARTED, run.at, run.job, awaiting)
+        return Claim(Rank.ENDED_LATE, run.at, run.job, tuple(_around(schedule, run.at, 32 * _DAY, 1)[0]))
+    found = [slot for at in starts for slot in slots_for(schedule, at, run.is_ending and at == run.at)]
+    slots = tuple(dict.fromkeys(slot for slot in found if slot <= run.at or not run.follows_gap))
+    is_early_ending = run.is_ending and bool(slots) and run.at < slots[0]
+    return Claim(Rank.ENDED_EARLY if is_early_ending else Rank.STARTED, starts[0], run.job, slots)
+
+
+def slots_for(schedule: Schedule, at: int, is_ending: bool = False) -> list[int]:
+    """Return the slots for which a run at this time is on time or allowably early, best first.
+
+    Runs are late far more often than early. The next slot therefore comes before one that is still in its grace period
+    only in the last quarter of the time between them.
+    """
+    before, following = _around(schedule, at, schedule.grace)
+    interval = following - before[0] if before else NEVER
+    if following - at > min(schedule.grace, interval // 2):
+        return before
+    is_nearest = following - at <= (SKEW if is_ending else interval // 4)
+    return [following, *before] if is_nearest else [*before[:1], following, *before[1:]]
+
+
+def closing_time(contract: Contract, schedule: Schedule, slot: int) -> int:
+    """When an empty slot counts as missed. Under `reports: end`, it waits until its run would have had to end."""
+    if not _reports_end(contract):
+        return slot + schedule.grace
+    finish = schedule.finish_time(slot, slot) if contract.finish_by else 0
+    return max(slot + schedule.grace, slot + (contract.deadline or 0), finish)
+
+
+def _reports_end(contract: Contract) -> bool:
+    return contract.expect is not None and contract.expect.reports == "end"
+
+
+def _around(schedule: Schedule, at: int, reach: int, count: int = _MAX_OLDER) -> tuple[list[int], int]:
+    """Return the latest `count` slots within `reach` up to a time, newest first, and the next slot."""
+    span = count * 60 * 10**9  # A frequent schedule is searched only near the run.
+    while True:
+        before = []
+        following = NEVER
+        for slot in schedule.slots(at - min(span, reach) - 1):
+            if slot > at:
+                following = slot
+                break
+            before.append(slot)
+        if len(before) >= count or span >= reach:
+            return before[::-1][:count], following
+        span *= 16

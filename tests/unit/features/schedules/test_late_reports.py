@@ -1,0 +1,103 @@
+"""A run that was on time for a missed slot is sent that slot, however late it is reported."""
+
+from random import Random
+
+import pytest
+
+from support.across_runs.dependent_runs import MINUTE, SECOND, run
+from support.across_runs.watched_site import HOUR, MIDNIGHT
+
+
+def punctual(ident, start, **fields):
+    return run("db", ident, start, start + 4 * SECOND, **fields)
+
+
+def slots_of(site, events):
+    site.wait(10 * SECOND)
+    return [site.jobs.job(job).run.slot_ns for job in dict.fromkeys(event["job"] for event in events)]
+
+
+@pytest.mark.parametrize(("count", "grace"), [(15, "20s"), (15, "5m"), (500, "20s")])
+@pytest.mark.parametrize("restarts", [False, True])
+def test_each_run_from_a_spool_gets_its_own_slot(watched, count, grace, restarts):
+    site = watched(db={"expect": {"cron": "* * * * *", "grace": grace}})
+    slots = [MIDNIGHT + minute * MINUTE for minute in range(1, count + 1)]
+    site.until(slots[-1] + 6 * MINUTE)
+    if restarts:
+        site.restart_schedules()
+    dice = Random(count)
+    events = [event for slot in slots for event in punctual(slot, slot + dice.randint(-10, 15) * SECOND)]
+
+    site.send_events(dice.sample(events, len(events)))
+
+    assert slots_of(site, events) == slots
+
+
+@pytest.mark.parametrize("restarts", [False, True])
+@pytest.mark.parametrize("second_start", [-5, 30])
+def test_only_one_run_gets_a_missed_slot(watched, restarts, second_start):
+    site = watched(db={"expect": {"cron": "0 * * * *", "grace": "10m"}})
+    slot = MIDNIGHT + HOUR
+    first = punctual("first", slot + 10 * SECOND)
+    second = punctual("second", slot + second_start * SECOND)
+    site.until(slot + 20 * MINUTE)
+    site.send_events(first)
+    site.wait(MINUTE)
+    if restarts:
+        site.restart_schedules()
+
+    site.send_events(second)
+
+    assert slots_of(site, [*first, *second]) == [slot, 0]
+
+
+@pytest.mark.parametrize("restarts", [False, True])
+def test_a_late_report_gets_an_older_slot_if_another_run_has_filled_its_nearest(watched, restarts):
+    site = watched(db={"expect": {"cron": "0 * * * *", "grace": "90m"}})
+    site.until(MIDNIGHT + 2 * HOUR)
+    site.run("db")
+    site.until(MIDNIGHT + 4 * HOUR)
+    if restarts:
+        site.restart_schedules()
+    delayed = punctual("delayed", MIDNIGHT + 2 * HOUR + 5 * MINUTE)
+
+    site.send_events(delayed)
+
+    assert slots_of(site, delayed) == [MIDNIGHT + HOUR]
+
+
+def test_a_late_report_takes_no_later_slot(watched):
+    site = watched(db={"expect": {"cron": "*/10 * * * *", "grace": "8m"}})
+    site.until(MIDNIGHT + 19 * MINUTE)
+    events = punctual("slow", MIDNIGHT + 16 * MINUTE)
+
+    site.send_events(events)
+    site.until(MIDNIGHT + 29 * MINUTE)
+
+    assert slots_of(site, events) == [MIDNIGHT + 10 * MINUTE]
+    assert len(site.missed()) == 2
+
+
+@pytest.mark.parametrize("restarts", [False, True])
+def test_each_series_gets_its_own_missed_slot(watched, restarts):
+    site = watched(db={"selector": {"series": "db.*"}, "expect": {"cron": "0 * * * *", "per": "series"}})
+    for name in "ab":
+        site.run("db", series=f"db.{name}")
+    site.until(MIDNIGHT + HOUR + 20 * MINUTE)
+    if restarts:
+        site.restart_schedules()
+    events = [event for name in "ab" for event in punctual(name, MIDNIGHT + HOUR, series=f"db.{name}")]
+
+    site.send_events(events)
+
+    assert slots_of(site, events) == [MIDNIGHT + HOUR] * 2
+
+
+def test_a_run_that_started_after_the_grace_period_gets_no_slot(watched):
+    site = watched(db={"expect": {"cron": "0 * * * *", "grace": "10m"}})
+    site.until(MIDNIGHT + HOUR + 20 * MINUTE)
+    events = punctual("late", MIDNIGHT + HOUR + 11 * MINUTE)
+
+    site.send_events(events)
+
+    assert slots_of(site, events) == [0]
