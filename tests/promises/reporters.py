@@ -94,7 +94,7 @@ def import_history(day, runs):
         Random(day.company.seed).shuffle(reports)
         tenant = runs[0].series.tenant
         path = "events/canonical" + "?history=true" * (tenant == MARKS_IMPORTS)
-        yield from day.call("POST", path, tenant, [_event(*row) for row in reports])
+        yield from day.call("POST", path, tenant, [canonical_event(*row) for row in reports])
     for _, _, report in reports:
         report.delivered = day.finality.now()
 
@@ -151,7 +151,7 @@ def _report(day, run, attempt, report):
 def _send(day, run, attempt, report):
     series, status, ident = run.series, _status(attempt, report), _ident(run, attempt)
     if series.channel == "topic":
-        event = _event(run, attempt, report)
+        event = canonical_event(run, attempt, report)
         record = event | event["metrics"] | {"id": ident, "status": status, "order": event["labels"].get(_ORDER)}
         fastavro.schemaless_writer(value := io.BytesIO(), SCHEMA, record)
         return day.finality.produce(b"\0" + day.schema_id.to_bytes(4) + value.getvalue())
@@ -169,7 +169,7 @@ def _send(day, run, attempt, report):
             body["run"]["facets"] = {"errorMessage": {"message": attempt.output, "programmingLanguage": "python"}}
     else:
         path = "events/canonical"
-        body = _event(run, attempt, report)
+        body = canonical_event(run, attempt, report)
         day.phases.add(body["phase"])
     return day.request("POST", path, series.tenant, body) is not None
 
@@ -178,7 +178,7 @@ def _status(attempt, report):
     return attempt.ending if report.kind == "end" else report.kind
 
 
-def _event(run, attempt, report):
+def canonical_event(run, attempt, report):
     status = _status(attempt, report)
     event = {"job": attempt.key, "series": run.series.name, "phase": _EVENT_PHASES.get(status, status)}
     event |= {"at": iso(report.at), "attempt": 1, "labels": dict(run.labels), "metrics": {}, **attempt.details}

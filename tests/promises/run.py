@@ -30,6 +30,12 @@ def parse_arguments():
     parser.add_argument("--shrink", type=int, default=3, help="The most stories to shrink. Each takes minutes.")
     parser.add_argument("--database", default="", help="An empty PostgreSQL database for the index of one story.")
     parser.add_argument("--profile", choices=("faults", "no-faults", "calm"), default="faults")
+    parser.add_argument(
+        "--replay",
+        choices=("some", "all", "order", "restart", "none"),
+        default="some",
+        help="Replay one story in eight in disorder and with a restart, or every story in both ways or in one.",
+    )
     parser.add_argument("--json", type=Path, help="Also write all results to this file.")
     parser.add_argument("--processes", type=int, default=os.cpu_count())
     parser.add_argument("--verbose", action="store_true", help="Print the log of the services.")
@@ -118,7 +124,7 @@ def main():
         os.execve(sys.executable, [sys.executable, *sys.orig_argv[1:]], os.environ | {"PYTHONHASHSEED": "0"})
     from promises.playing import Stage, kinds_in  # It imports the whole product.
 
-    stage = Stage(chosen.processes, chosen.profile, chosen.verbose, index_url=chosen.database)
+    stage = Stage(chosen.processes, chosen.profile, chosen.verbose, index_url=chosen.database, replays=chosen.replay)
     cases = cases_of(chosen)
     results = play(stage, cases)
     if chosen.json:

@@ -40,6 +40,7 @@ class Story:
     quiet: str = ""
     forgets_soon: bool = False  # The site remembers a job for a day, and its index keeps one for a week.
     mirror: str = ""  # the kind of a further receiver
+    is_replayed: bool = False  # It always gets the checks of order and restart.
     description: str = ""  # why it was saved
 
     @property

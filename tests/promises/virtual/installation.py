@@ -34,6 +34,7 @@ from promises.plan import draw_company, end_some_hung_runs
 from promises.receivers import system_receiver
 from promises.reporters import TOPIC
 from promises.stories.player import Player, prepare
+from promises.stories.replay import Replay, company_of
 from promises.virtual.kafka import PARTITIONS
 from promises.virtual.lazy_routes import analyse_routes_lazily
 from promises.virtual.site import Site
@@ -71,6 +72,16 @@ def play_story(story, is_verbose=False, index_url=""):
         installation.serve = player.serve
         installation.run(player.play())
     return player
+
+
+def play_tape(tape, restart, is_verbose=False):
+    """Like `play_day`, for the tape of a story. `restart` may be None."""
+    analyse_routes_lazily()
+    with _installation(company_of(tape), Setup(skips_idle_time=True), is_verbose) as installation:
+        replay = Replay(tape, restart, installation)
+        installation.serve = replay.serve
+        installation.run(replay.play())
+    return replay
 
 
 @contextmanager
@@ -199,6 +210,18 @@ class VirtualInstallation:
         self.world.skip(ceil(seconds * SECOND))
         for service in self._active.named("reconciler"):
             self._stop(service)
+
+    def delete_index(self):
+        """Restart the services that use the job index without its file, so that they rebuild it from the log."""
+        site = self._active
+        for name in ("validator", "executor", "api"):
+            self._stop(*site.named(name))
+        files = list(self.folder.glob(f"{site.name}.sqlite*"))
+        assert files, "The site has no index file."
+        assert not site.has_open_index, "A service would go on using the deleted file."
+        for file in files:
+            file.unlink()
+        self._round_at = self.world.now
 
     def begin_fault(self, fault):
         site = self._active

@@ -77,6 +77,10 @@ class Site:
         components = ("indexer",) if installation.setup.index_url else ()
         self.services += [self._component(name, self._shared) for name in (*components, "validator", "executor", "api")]
 
+    @property
+    def has_open_index(self):
+        return self._shared.has_index
+
     def named(self, name):
         return [service for service in self.services if name in (service.name, "serve")]
 

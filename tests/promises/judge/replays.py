@@ -1,0 +1,73 @@
+"""Promise 9: neither the order of the reports nor a restart changes the final verdicts or the standing misses.
+
+These checks compare two plays of one tape. They never decide which of two answers is right.
+"""
+
+from __future__ import annotations
+
+from typing import NamedTuple
+
+from promises.model import TENANTS
+from promises.views import TROUBLED
+
+
+class Difference(NamedTuple):
+    """`subject` is a job's key without its tenant, or the name of a series."""
+
+    symptom: str
+    tenant: str
+    subject: str
+    usual: str
+    other: str
+
+
+def order_changes_nothing(views):
+    """The first tenant got the reports in order, and the second one got the same reports in disorder."""
+    in_order, disordered = TENANTS
+    return _differences(_answers(views, in_order), _answers(views, disordered), "the order", disordered)
+
+
+def restart_changes_nothing(views, restarted, kind):
+    found = []
+    for tenant in TENANTS:
+        found += _differences(_answers(views, tenant), _answers(restarted, tenant), f"a {kind}", tenant)
+    return found
+
+
+def _answers(views, tenant):
+    """The verdict of each run, and what stands in each series. A slot and its late run are known by the run's key."""
+    rows = [row for row in views.report if row.tenant == tenant and row.verdict != "neither"]
+    verdicts = {}
+    for row in rows:
+        verdicts.setdefault(row.keys[-1].partition("/")[2], []).append(row.verdict)
+    names = {series["name"] for series in views.series if series["tenant"] == tenant and series["status"] in TROUBLED}
+    alerts = {name: views.firing(tenant, name) for alert in views.alerts for name in alert["affected"]}
+    return {
+        "verdict": {key: " and ".join(sorted(own)) for key, own in verdicts.items()},
+        "status": {name.removeprefix(f"{tenant}/"): "failing or late" for name in names},
+        "alert": {name: _standing(own) for name, own in alerts.items() if own},
+    }
+
+
+def _standing(alerts):
+    """An incident counts the misses of several series together, and what joins it depends on the order of arrival."""
+    is_alone = all(alert["series"] and alert["affected_count"] == 1 for alert in alerts)
+    return f"firing for {sum(alert['jobs'] for alert in alerts)} runs" if is_alone else "firing"
+
+
+def _differences(usual, other, cause, tenant):
+    """A different verdict explains a different status or alert, so only the first kind of difference is returned."""
+    for view, absent in (("verdict", "neither"), ("status", "not failing"), ("alert", "not firing")):
+        found = []
+        for subject in sorted(usual[view].keys() | other[view].keys()):
+            answers = [one[view].get(subject, absent) for one in (usual, other)]
+            if not _is_same(*answers):
+                found.append(Difference(f"{view} depends on {cause}", tenant, subject, *answers))
+        if found:
+            return found
+    return []
+
+
+def _is_same(first, second):
+    is_incident = "firing" in (first, second)
+    return first == second or (is_incident and first.startswith("firing") and second.startswith("firing"))
