@@ -25,7 +25,7 @@ from promises.stories import replay
 from promises.virtual.installation import VirtualInstallation as Site
 request, delete_index = Site.request, Site.delete_index
 def lossy(site, method, path, token, body):
-    is_report = path.endswith("events/canonical")
+    is_report = path.endswith("events/canonical") and body.startswith(b"{{")
     return (202, b"") if is_report and {is_lost} else request(site, method, path, token, body)
 Site.request = lossy
 Site.delete_index = lambda site: (delete_index(site), setattr(site, "is_rebuilt", True))
@@ -111,7 +111,7 @@ def test_a_different_answer_is_found(changes, view):
 @pytest.mark.parametrize(
     ("is_lost", "restart", "cause"),
     [
-        ("site.now() - datetime.fromisoformat(dict(json.loads(body))['at']).timestamp() > 5", "", "the order"),
+        ("site.now() - datetime.fromisoformat(json.loads(body)['at']).timestamp() > 5", "", "the order"),
         ("site.sites['primary'].named('validator')[0].is_held", "stopped validator", "a stopped validator"),
         ("hasattr(site, 'is_rebuilt')", "rebuilt index", "a rebuilt index"),
     ],
