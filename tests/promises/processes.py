@@ -25,3 +25,10 @@ def play(folder, *words):
     assert done.returncode == any(result["violations"] for result in results)
     assert re.fullmatch(rb"\d+ runs, \d+ true misses, violations:( P\d=\d+){9}", done.stdout.splitlines()[-1])
     return results
+
+
+def play_scenes(*words):
+    """For each case of `promises.scenes`, what its views have said wrongly."""
+    done = python("-m", "promises.scenes", *words)
+    assert done.stdout, done.stderr.decode()
+    return json.loads(done.stdout)

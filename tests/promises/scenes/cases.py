@@ -1,0 +1,143 @@
+"""Each case plays its reports, and returns the answer that "One answer" in the specification requires."""
+
+from __future__ import annotations
+
+from functools import partial
+
+_HOURLY = {"cron": "0 * * * *", "grace": "20s"}
+_RERUN = [{"on": "VIOLATED", "action": "rerun", "expires": "1m"}]
+_SCHEDULED = {"trigger": "scheduled"}
+_WEEK = 7 * 86_400
+
+
+def answer(status, met=0, missed=0, neither=0):
+    """All views follow from the status and the verdicts."""
+    is_firing = status != "ok"
+    return {
+        "status": status,
+        "is_firing": is_firing,
+        "is_open_at_receiver": is_firing,
+        "listed_runs": met + missed + neither,
+        "success_rate": met / (met + missed),
+        "budget": {"met": met, "missed": missed},
+        "report": {"met": met, "missed": missed, "neither": neither},
+    }
+
+
+def many_punctual_runs_reported_late(team):
+    team.apply_contract(expect={"cron": "0-17 * * * *", "grace": "20s"})
+    slots = [team.hour + 60 * minute for minute in range(18)]
+    team.wait_until(slots[14] + 40)
+    for number, slot in enumerate(slots):
+        team.wait_until(slot + 5)
+        team.report(number, "SUCCEEDED", start=slot + 1, end=slot + 5)
+    return answer("ok", met=18)
+
+
+def late_start_withdraws_a_recovery(team, stops_validator=False):
+    """The success looks like a recovery until its start arrives, which is from before the failure."""
+    team.apply_contract()
+    start = team.now
+    team.wait(5)
+    team.finish("first", "FAILED")
+    if stops_validator:
+        team.stop_validator()
+    team.report("second", "SUCCEEDED", end=team.now)
+    team.wait(40)
+    team.report("second", "RUNNING", start=start)
+    team.wait(20)
+    team.start_validator()
+    return answer("failing", met=1, missed=1)
+
+
+def recovery_gets_a_cancelled_retry(team, stops_validator=False, settle="none", retry_after_s=40):
+    team.apply_contract(settle=settle)
+    team.finish("first", "FAILED", wait_s=60)
+    if stops_validator:
+        team.stop_validator()
+    team.finish("second", "SUCCEEDED", wait_s=retry_after_s, attempt=1)
+    team.finish("second", "CANCELLED", attempt=2)
+    team.start_validator()
+    return answer("ok", met=1, missed=1)
+
+
+def cancelled_run_after_a_failure(team):
+    team.apply_contract()
+    team.finish("first", "FAILED")
+    team.finish("second", "CANCELLED")
+    return answer("failing", missed=1, neither=1)
+
+
+def old_backfill_after_a_missed_slot(team):
+    _miss_a_slot(team)
+    team.finish("backfill", "SUCCEEDED", slot=team.hour - _WEEK, labels={"trigger": "backfill"})
+    return answer("late", met=1, missed=1)
+
+
+def rerun_fails_after_a_recovery(team):
+    team.apply_contract()
+    job = team.finish("first", "FAILED")
+    team.finish("second", "SUCCEEDED")
+    code, output = team.site.command("jobs", "rerun", job, "--action", "rerun")
+    assert code == 0, output
+    team.finish("rerun", "FAILED", labels=team.await_rerun())
+    return answer("ok", met=1, missed=1)
+
+
+def success_reported_late(team, start_s=1, names_slot=False):
+    _miss_a_slot(team)
+    slot = {"slot": team.hour, "labels": _SCHEDULED} if names_slot else {}
+    team.report("own", "SUCCEEDED", start=team.hour + start_s, end=team.hour + 10, **slot)
+    return answer("ok", met=1)
+
+
+def failure_whose_start_is_reported_late(team):
+    _miss_a_slot(team)
+    team.report("own", "FAILED", end=team.now)
+    team.wait(30)
+    team.report("own", "RUNNING", start=team.hour + 1)
+    return answer("failing", missed=1)
+
+
+def success_that_started_after_its_grace_period(team):
+    _miss_a_slot(team)
+    team.finish("own", "SUCCEEDED", slot=team.hour, labels=_SCHEDULED)
+    return answer("ok", missed=1)
+
+
+def make_up_run_fails_after_a_late_success(team, after_s=5):
+    team.apply_contract(expect=_HOURLY, compensations=_RERUN)
+    team.wait_until(team.hour + 20)
+    labels = team.await_rerun()
+    start = team.now
+    team.report("make-up", "RUNNING", start=start, labels=labels)
+    team.wait(5)
+    team.report("own", "SUCCEEDED", start=team.hour + 1, end=team.hour + 10, slot=team.hour, labels=_SCHEDULED)
+    team.wait(after_s)
+    team.report("make-up", "FAILED", start=start, end=team.now, labels=labels)
+    return answer("ok", met=1)
+
+
+def _miss_a_slot(team):
+    team.apply_contract(expect=_HOURLY)
+    team.wait_until(team.hour + 90)
+
+
+CASES = {
+    "many-punctual-runs-reported-late": many_punctual_runs_reported_late,
+    "late-start-withdraws-a-recovery": late_start_withdraws_a_recovery,
+    "late-start-while-validator-is-stopped": partial(late_start_withdraws_a_recovery, stops_validator=True),
+    "recovery-gets-a-cancelled-retry": recovery_gets_a_cancelled_retry,
+    "cancelled-retry-while-validator-is-stopped": partial(recovery_gets_a_cancelled_retry, stops_validator=True),
+    "cancelled-retry-before-success-settles": partial(recovery_gets_a_cancelled_retry, settle="30s", retry_after_s=3),
+    "cancelled-run-after-a-failure": cancelled_run_after_a_failure,
+    "old-backfill-after-a-missed-slot": old_backfill_after_a_missed_slot,
+    "rerun-fails-after-a-recovery": rerun_fails_after_a_recovery,
+    "success-reported-late": success_reported_late,
+    "early-success-reported-late": partial(success_reported_late, start_s=-5),
+    "early-success-reported-late-with-its-slot": partial(success_reported_late, start_s=-5, names_slot=True),
+    "failure-whose-start-is-reported-late": failure_whose_start_is_reported_late,
+    "success-that-started-after-its-grace-period": success_that_started_after_its_grace_period,
+    "make-up-run-fails-after-a-late-success": make_up_run_fails_after_a_late_success,
+    "make-up-run-fails-just-after-a-late-success": partial(make_up_run_fails_after_a_late_success, after_s=0.5),
+}
