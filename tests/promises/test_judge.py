@@ -7,9 +7,11 @@ from math import inf
 import pytest
 
 from promises.judge import Judge, results
-from promises.model import Dismissal, Fault, Report, Silence
+from promises.model import TENANTS, Attempt, Dismissal, Fault, Report, Silence
+from promises.plan import GOOD
 from promises.processes import python
 from promises.receivers import Message, Notification, Receiver
+from promises.terms import Terms
 
 
 @pytest.fixture(scope="module")
@@ -80,6 +82,37 @@ def test_a_dependant_may_be_not_judged_only_while_its_upstream_run_is_silent_sin
     assert dependency.accepted() == ["missed", "not_judged"]
     dependency.report_later("RUNNING")
     assert dependency.accepted() == ["missed"]
+
+
+def test_a_miss_must_be_shown_and_sent_although_a_retry_repairs_it_within_a_minute(calm_day):
+    company, seen = copy.deepcopy(calm_day)
+    miss = next(one for one in Judge(company, seen).misses if one.reason == "failed" and not one.run.terms.action)
+    retry = Attempt(miss.known + miss.wait + 5, 1, "succeeded", GOOD, "person")
+    for report in retry.reports:
+        report.delivered = report.at
+    miss.run.attempts.append(retry)
+    show_everything_as("SATISFIED", "succeeded")(company, seen)
+    seen.notifications.clear()
+    symptoms = {one.symptom for one in Judge(company, seen).violations() if one.run is miss.run}
+    assert symptoms >= {"never shown", "never heard"}
+
+
+def test_silences_that_cover_no_miss_allow_no_later_recovery(calm_day):
+    company, seen = copy.deepcopy(calm_day)
+    for series in company.series:
+        series.terms.is_grouped_by_series = False  # Only a contract's alert is held against flapping.
+    dues = [alert.due for alert in Judge(company, seen).alerts.on_misses]
+    company.silences += [Silence(tenant, company.begin, inf, series="another.series") for tenant in TENANTS]
+    assert [alert.due for alert in Judge(company, seen).alerts.on_misses] == dues
+
+
+def test_a_run_without_a_time_limit_is_no_miss_while_it_hangs(calm_day):
+    company, seen = copy.deepcopy(calm_day)
+    miss = next(one for one in Judge(company, seen).misses if one.attempt and one.attempt.ending == "hung")
+    miss.run.version = Terms(*miss.run.terms.place)
+    del miss.run.attempts[1:]
+    found = {(one.symptom, one.run) for one in Judge(company, seen).violations()}
+    assert ("healthy run reported", miss.run) in found
 
 
 def show_everything_as(outcome, state):

@@ -9,11 +9,13 @@ from dataclasses import dataclass, replace
 from math import inf
 from typing import NamedTuple
 
+from promises.exemptions import exempt
 from promises.model import Attempt, Run
 
-_MARGIN_S = 5  # On a day, a run that ends this close to a limit may be judged either way.
 _LOG_LAG_S = 10  # A run that an operator closes has no end, and misses at log time, which is this far behind at most.
 _OVERDUE_START_S = 60  # A start that is already overdue on arrival waits this long for its ending.
+_SILENT_S = 30 * 86_400  # An open run that reports nothing for this long is closed.
+_ABOUT_OTHER_RUNS = ("sharing-changes", "other-run-in-gap")  # These doubts do not excuse what the run itself did.
 
 
 @dataclass(eq=False)
@@ -63,7 +65,7 @@ def is_punctual(run):
 
 
 def note_undated_upstream_failures(runs):
-    """A failed run whose start was lost may be newer than the upstream run that started before its end (ADR 76)."""
+    """A failed run whose start was lost may be newer than the upstream run that started before its end."""
     for failed in runs:
         last = failed.attempts[-1] if failed.attempts else None
         if last is None or last.ending != "failed" or is_delivered([last]) or last.arrival("end") == inf:
@@ -73,7 +75,7 @@ def note_undated_upstream_failures(runs):
             if upstream in (None, failed) or upstream.place != failed.place or not (upstream.attempts and run.attempts):
                 continue
             if upstream.attempts[0].start < last.end <= run.attempts[-1].start and truth_of(run).verdict != "missed":
-                run.doubt = "a failure without a start may be its newest upstream run"
+                run.doubt = "undated-upstream-failure"
 
 
 def truth_of(run):
@@ -81,13 +83,18 @@ def truth_of(run):
     own = _own_result(run)
     truth = _with_compensations(run, own)
     if own.verdict == "met" and truth.verdict == "missed" and _is_reported_after_grace(run):
-        # The make-up run belongs to the job of the slot. Its failure does not undo the success of the run itself.
-        truth = Truth("met", tuple(replace(miss, is_certain=False) for miss in truth.misses))
+        truth = own  # The failure of a make-up run does not undo the success of the slot's own run.
     for attempt in run.started_by("operator", "person"):
         truth = _with_further_attempt(run, truth, attempt)
-    if run.doubt:
-        return Truth("undecided", tuple(replace(miss, is_certain=False) for miss in truth.misses) or _doubt(run).misses)
+    has_missed_itself = truth.reason not in ("", "upstream", "follow-up", "not shared")
+    if run.doubt and not (has_missed_itself and run.doubt in _ABOUT_OTHER_RUNS):
+        return undecided(truth, run.doubt) if truth.misses else _doubt(run, run.doubt)
     return truth
+
+
+def undecided(truth, exemption):
+    """The misses may be reported, but do not have to be."""
+    return Truth("undecided", tuple(replace(miss, is_certain=not exempt(exemption)) for miss in truth.misses))
 
 
 def _is_reported_after_grace(run):
@@ -95,19 +102,19 @@ def _is_reported_after_grace(run):
     return run.has_slot and min(report.arrived for report in first.reports) > run.due + run.terms.grace
 
 
-def _doubt(run, verdict="undecided", repair=None):
+def _doubt(run, exemption, verdict="undecided", repair=None):
     """The run may be reported as a miss from the time at which it was due."""
     ends = [attempt.end for attempt in run.attempts if attempt.ending != "hung"]
     known = max([run.due + (run.terms.grace or 0), *ends])
-    miss = Miss(run, "", run.due, known, run.terms.settle + run.terms.action_wait, is_certain=False, repair=repair)
-    return Truth(verdict, (miss,))
+    wait = run.terms.settle + run.terms.action_wait
+    return Truth(verdict, (Miss(run, "", run.due, known, wait, is_certain=not exempt(exemption), repair=repair),))
 
 
 def _own_result(run):
     terms = run.terms
     own = run.started_by("scheduler")
     if not own and not run.has_slot:
-        return _doubt(run)
+        return Truth("neither")
     if not own:
         return Truth("missed", (Miss(run, "never started", run.due, run.due + terms.grace, terms.settle),))
     truth = _result(run, own[-1], run.due if run.has_slot else own[0].start)
@@ -115,7 +122,7 @@ def _own_result(run):
         return truth
     if run.upstream is not None and (broken := _by_upstream(run, own[-1])):
         return broken
-    return truth if is_punctual(run) else _doubt(run, "met", own[-1])
+    return truth if is_punctual(run) else _doubt(run, "late-report", "met", own[-1])
 
 
 def _by_upstream(run, attempt):
@@ -124,11 +131,11 @@ def _by_upstream(run, attempt):
     last = run.upstream.attempts[-1] if run.upstream.attempts else None
     was_open = last is not None and (last.ending == "hung" or attempt.start <= last.end)
     if upstream.verdict == "undecided" and not (was_open and is_delivered([last])):
-        return _doubt(run)
+        return _doubt(run, run.upstream.doubt or "lost-report")
     if upstream.verdict in ("healthy", "met") and not was_open:
         return None
     if not is_delivered([attempt]):
-        return _doubt(run)
+        return _doubt(run, "lost-report")
     evidence = [miss.known for miss in upstream.misses if miss.is_certain]
     if last is not None and last.ending != "hung" and attempt.start <= last.end:
         evidence = [min([*evidence, last.arrival("end")])]
@@ -146,7 +153,7 @@ def _with_compensations(run, truth):
         earlier = truth.misses[-1]
         if result.verdict == "healthy":
             verdict = "met" if is_delivered([rerun]) else "undecided"
-            return Truth(verdict, (replace(earlier, is_certain=False, repair=rerun),))
+            return Truth(verdict, (replace(earlier, is_certain=not exempt("action-wait"), repair=rerun),))
         if rerun.ending in ("killed", "hung") and truth.verdict == "missed":
             limit = _limit(run, rerun, rerun.start)[0]
             known = rerun.arrival("end") if rerun.ending == "killed" else limit if limit < inf else rerun.start
@@ -154,8 +161,8 @@ def _with_compensations(run, truth):
         elif result.verdict == "missed":
             (again,) = result.misses
             truth = Truth("missed", (replace(again, at=min(earlier.at, again.at), failed_again=again.at),))
-        else:
-            truth = _doubt(run)
+        elif not is_delivered([rerun]):
+            truth = _doubt(run, "lost-report")
     if truth.verdict != "missed":
         return truth
     (miss,) = truth.misses
@@ -175,14 +182,15 @@ def _with_further_attempt(run, truth, attempt):
     if result.verdict == "healthy" and is_delivered([attempt]):
         repaired = tuple(replace(miss, repair=miss.repair or attempt) for miss in truth.misses)
         return Truth("healthy" if truth.verdict == "healthy" else "met", repaired)
-    if is_left_open or (attempt.ending == "killed" and truth.verdict == "missed"):
+    is_in_time = attempt.end <= _limit(run, attempt, attempt.start)[0]
+    if is_left_open or (attempt.ending == "killed" and (truth.verdict == "missed" or is_in_time)):
         return truth
     number = max((miss.number for miss in truth.misses), default=0)
     is_new_cause = attempt.started_by == "person" or not standing
     number += is_new_cause or any(dismissal.at < attempt.start for dismissal in run.dismissals)
-    miss = result.misses[0] if result.misses else _doubt(run).misses[0]
-    is_still_standing = attempt.ending == "hung" and truth.verdict == "missed"  # It stays one miss.
-    is_certain = result.verdict == "missed" and is_new_cause and not is_still_standing
+    miss = result.misses[0] if result.misses else _doubt(run, "lost-report").misses[0]
+    is_still_standing = exempt("hung-retry", attempt.ending == "hung" and truth.verdict == "missed")
+    is_certain = result.verdict == "missed" and not exempt("failed-rerun", not is_new_cause) and not is_still_standing
     further = replace(miss, at=max(miss.at, attempt.start), is_certain=is_certain, number=number)
     is_missed = result.verdict == "missed" or (truth.verdict == "missed" and result.verdict != "healthy")
     return Truth("missed" if is_missed else "undecided", (*truth.misses, further))
@@ -201,15 +209,13 @@ def _result(run, attempt, origin):
     limit, name = _limit(run, attempt, origin)
     started = attempt.arrival("start")
     ended = attempt.arrival("end")
-    timer = limit if started < limit else started + _OVERDUE_START_S
+    timer = started + _OVERDUE_START_S if exempt("overdue-start", started >= limit) else limit
     timer = max(timer, run.timer_held_until)
     if attempt.ending == "hung":
         reason = f"hung beyond {name}" if limit < run.closed_at else "closed while open"
         known = min(timer, run.closed_at)
         closed = max(attempt.start, run.closed_at - _LOG_LAG_S)
-        return _missed(run, attempt, reason, min(limit, closed), known) if known < inf else _doubt(run)
-    if attempt.intent is None and abs(attempt.end - limit) < _MARGIN_S:
-        return _doubt(run)
+        return _missed(run, attempt, reason, min(limit, closed), known) if known < inf else _still_open(run, attempt)
     is_late = attempt.end > limit
     is_cancelled = attempt.ending == "killed" and run.series.channel != "exec"  # A script's signal is a failure.
     is_skipped = attempt.ending == "skipped"
@@ -217,7 +223,9 @@ def _result(run, attempt, origin):
         broken = attempt.intent.breaks if attempt.intent else terms.metric_fault(attempt.metrics)
         reason = f"ended beyond {name}" if is_late else broken
     elif (is_cancelled and not run.has_slot and not is_late) or (is_skipped and not terms.name):
-        return Truth("neither") if is_delivered([attempt]) and is_punctual(run) else _doubt(run)
+        if not is_delivered([attempt]):
+            return _doubt(run, "lost-report")
+        return Truth("neither") if is_punctual(run) else _doubt(run, "late-report")
     else:
         reason = attempt.ending
     if not reason:
@@ -227,11 +235,22 @@ def _result(run, attempt, origin):
     # A lost start hides how long the run took and whether it filled a slot, but not that it failed.
     needs_start = is_cancelled or reason.startswith("ended beyond")
     if ended == inf or (needs_start and not is_delivered([attempt])):
-        return _doubt(run)
+        return _doubt(run, "lost-report")
     known = max(report.arrived for report in attempt.reports if report.arrived < inf)
     wait = terms.settle + (attempt.intent.wait if attempt.intent else 0)
     return _missed(run, attempt, reason, min(attempt.end, limit), known, wait)
 
 
+def _still_open(run, attempt):
+    """The result of an attempt that hangs, and for which no timer runs."""
+    if not is_delivered([attempt]):
+        return _doubt(run, "lost-report")
+    if not is_punctual(run):
+        return _doubt(run, "late-report")
+    closed = attempt.start + _SILENT_S
+    return undecided(_missed(run, attempt, "", closed, closed), "silent-run")
+
+
 def _missed(run, attempt, reason, at, known, wait=0.0):
-    return Truth("missed", (Miss(run, reason, at, max(known, run.released_at), wait, attempt),))
+    known = run.released_at if exempt("quarantine", known < run.released_at) else known
+    return Truth("missed", (Miss(run, reason, at, known, wait, attempt),))

@@ -6,6 +6,7 @@ from dataclasses import dataclass, field
 from functools import cache
 from math import inf
 
+from promises.exemptions import exempt
 from promises.judge.case import MINUTE, SKEW_S
 from promises.receivers import MISSES, Notification
 from promises.terms import seconds
@@ -125,7 +126,12 @@ class Alerts:
                 if self._recovers(other, attempt, miss):
                     times.append(self._settled(other, attempt, miss))
         if self._leaves_after_quiet(miss):
-            times.append(case.after(case.due(miss, MINUTE), self._quiet))
+            sent = max([case.due(miss, MINUTE), *(case.after(at, MINUTE) for at in self._held_until(miss))])
+            times.append(case.after(sent, self._quiet))
+        if miss.attempt is not None and miss.attempt.started_by == "operator":
+            earlier = [one for one in case.misses_of[miss.run] if one.number == miss.number and one.at < miss.at]
+            if earlier and self.over_by(earlier[0]) < miss.at:
+                return self.over_by(earlier[0])  # A rerun that fails after the recovery does not make the miss stand.
         return max(min(times, default=inf), case.due(miss, 0))
 
     def _leaves_after_quiet(self, miss):
@@ -135,9 +141,19 @@ class Alerts:
         versions = [run.terms, *(terms for _, terms, _ in company.changes if terms.place == run.terms.place)]
         days = {other.due // 86_400 for other in self._case.runs_at[run.place]}
         is_one_off = not run.series.is_recurring and len(days) < 3 and all(one.grace is None for one in versions)
-        is_delayed = company.silences or any(one.since > -inf or one.until < inf for one in company.receivers)
         is_grouped = not any(terms.is_grouped_by_series for terms in versions)
-        return miss.is_certain and run.series.is_named and is_one_off and is_grouped and not is_delayed
+        return miss.is_certain and run.series.is_named and is_one_off and is_grouped
+
+    def _held_until(self, miss):
+        """When each silence and each change of a receiver that may have kept the miss from somebody was over."""
+        case = self._case
+        times = []
+        due = case.due(miss, 2 * MINUTE)
+        for silence in sorted(case.company.silences, key=lambda silence: silence.begin):
+            if silence.may_cover(miss.run) and silence.begin <= due and miss.at <= silence.end:
+                times.append(silence.end)
+                due = max(due, case.after(silence.end, MINUTE))
+        return times + [one.since for one in case.company.receivers if one.since > miss.at - SKEW_S]
 
     def _is_sure_success(self, run):
         case = self._case
@@ -210,9 +226,10 @@ class Alerts:
         case = self._case
         alert.last = max(alert.members, key=self.over_by)
         over = self.over_by(alert.last)
-        if any(member.run.place in self._linked for member in alert.members):
+        if exempt("wait-for-dependants", any(member.run.place in self._linked for member in alert.members)):
             over = case.after(over, _DEPENDANTS_S)
-        if self._may_flap(alert) or not all(member.run.series.is_named for member in alert.members):
+        is_unnamed = exempt("run-without-series", not all(member.run.series.is_named for member in alert.members))
+        if is_unnamed or exempt("flapping", self._may_flap(alert)):
             latest = max(case.due(member, MINUTE) for member in alert.members)
             over = max(over, latest + self._quiet)
         closings = [one.at for one in case.company.handlings if (one.kind, one.alert) == ("close", alert.id)]
@@ -221,22 +238,34 @@ class Alerts:
 
     def _may_flap(self, alert):
         """A contract's alert that has returned within the quiet period stays open for another one."""
-        company = self._case.company
         if all(self._is_by_series(member.run) for member in alert.members):
             return False
         current = [one.at for one in alert.members if self.over_by(one) >= alert.opening.at - 3 * MINUTE]
         since = min([alert.opening.at, *current]) - self._quiet - MINUTE
         if any(one.id == alert.id and one is not alert and since < one.ended <= alert.opening.at for one in self.all):
             return True
-        if self._has_returned_unseen(alert):
-            return True
-        # An earlier period of the alert may have been silenced, or may have gone to a receiver that was removed.
-        may_be_unseen = company.silences or any(one.until < inf or one.since > -inf for one in company.receivers)
+        return self._has_returned_unseen(alert) or self._has_returned_unheard(alert, since)
+
+    def _has_returned_unheard(self, alert, since):
+        """Whether a miss of its contract that was kept from this receiver was over before another one opened it."""
+        case = self._case
         places = {member.run.terms.place for member in alert.members}
-        earlier = [
-            miss for miss in self._case.possible if miss.run.terms.place in places and miss.at < alert.opening.at
-        ]
-        return bool(may_be_unseen) and len(earlier) > 1
+        returns = [case.due(one, SKEW_S) for one in alert.members if one.at < alert.opening.at]
+        settings = [one for one in case.company.receivers if one.name == alert.receiver]
+        for miss in case.possible:
+            if miss.run.terms.place not in places or self.over_by(miss) <= since:
+                continue
+            due = case.due(miss, MINUTE)
+            silences = [one for one in case.company.silences if one.begin <= due and miss.at <= one.end]
+            is_new = any(miss.at - SKEW_S < one.since <= alert.opening.at for one in settings)
+            is_unheard = is_new or any(silence.may_cover(miss.run) for silence in silences)
+            if is_unheard and any(miss.known < at and not self._stands(miss, at) for at in returns):
+                return True
+        return False
+
+    def _stands(self, miss, at):
+        case = self._case
+        return miss.is_certain and case.is_failing(miss, at) and not case.is_dismissed(miss, at)
 
     def _has_returned_unseen(self, alert):
         """Whether all its misses recovered and a new one came while the receiver was down and could get no ending."""

@@ -7,9 +7,10 @@ from dataclasses import replace
 from math import inf
 from typing import NamedTuple
 
+from promises.exemptions import exempt
 from promises.model import Run
 from promises.receivers import MISSES
-from promises.truth import Miss, Truth, note_undated_upstream_failures, truth_of
+from promises.truth import Miss, note_undated_upstream_failures, truth_of, undecided
 
 MINUTE = 60
 SKEW_S = 5  # The times of the company and of Finality may differ by this much for one event.
@@ -89,7 +90,8 @@ class Case:
         due = start + seconds
         for fault in self.company.faults:
             is_source = fault.kind == "source" and miss is not None and _waits_for_source(miss)
-            if (fault.stops_site or is_source or fault.target == receiver) and fault.begin < due and start < fault.end:
+            is_down = exempt("outage", fault.stops_site or fault.target == receiver)
+            if (is_down or exempt("source-behind", is_source)) and fault.begin < due and start < fault.end:
                 due += fault.end - max(fault.begin, start)
         return due
 
@@ -101,7 +103,8 @@ class Case:
         periods = [row[2:] for row in self.seen.not_judged if row[:2] == terms.place]
         is_listed = any(first - MINUTE < run.due < last + MINUTE for first, last in periods)
         closed = run.due + terms.grace + SKEW_S  # A gap begins at the last sign of life, a little before its fault.
-        return is_listed and bool(self.gaps(run.due - (terms.period if terms.is_rolling else 0), closed))
+        gaps = self.gaps(run.due - (terms.period if terms.is_rolling else 0), closed)
+        return exempt("unjudged-slot", is_listed and bool(gaps))
 
     def dismissals(self, miss):
         """What operators did that ends the need for attention. It does not cover an attempt that started later."""
@@ -130,7 +133,7 @@ class Case:
         """An open run misses `runTime` only if the log still has it as RUNNING when its timer is due (ADR 64)."""
         if not any(self._has_left_running_first(miss) for miss in truth.misses):
             return truth
-        return Truth("undecided", tuple(replace(miss, is_certain=False) for miss in truth.misses))
+        return undecided(truth, "run-time-in-log-time")
 
     def _with_executor(self, truth):
         """Only the executor knows that an action starts no rerun. While it is stopped, the contract's wait applies."""
@@ -138,7 +141,7 @@ class Case:
         for miss in truth.misses:
             terms = miss.run.terms
             faults = self.faults(miss.known, miss.known + _ANSWER_S * terms.budget) if terms.action == "ticket" else ()
-            is_stopped = miss.run.actions and any(fault.target == "executor" for fault in faults)
+            is_stopped = exempt("action-wait", miss.run.actions and any(one.target == "executor" for one in faults))
             misses.append(replace(miss, wait=miss.wait + terms.action_wait) if is_stopped else miss)
         return truth._replace(misses=tuple(misses))
 
@@ -176,12 +179,12 @@ class Case:
 
 
 def _looked_good(miss):
-    """Only its start shows that it missed its deadline, and that came after its successful end had settled (ADR 76)."""
+    """Only its start shows that it missed its deadline, and that came after its successful end had settled."""
     attempt = miss.attempt
     if not miss.reason.startswith("ended beyond") or miss.run.terms.deadline == inf:
         return False
     first = miss.run.attempts[0].reports[0]
-    return attempt.arrival("end") + miss.run.terms.settle < first.arrived
+    return exempt("late-start-of-late-run", attempt.arrival("end") + miss.run.terms.settle < first.arrived)
 
 
 def _waits_for_source(miss):

@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 from math import inf
 
+from promises.exemptions import exempt
 from promises.judge.case import MINUTE, SKEW_S, Violation
 from promises.judge.messages import subject_of
 from promises.judge.results import overdue
@@ -19,7 +20,8 @@ _AGING_S = 7 * _DAY_S
 def misses_reach_receivers(case):
     """3. Every miss reaches each matching receiver a minute after it is shown, unless there is a true reason."""
     for miss in case.misses:
-        if miss.run.trigger == "import" or case.is_not_judged(miss.run) or not case.alerts.reaches_threshold(miss):
+        is_below = exempt("below-threshold", not case.alerts.reaches_threshold(miss))
+        if miss.run.trigger == "import" or case.is_not_judged(miss.run) or is_below:
             continue
         for receiver in case.company.receivers:
             due = _due_at(case, miss, receiver) if case.alerts.wants(receiver, miss) else inf
@@ -54,7 +56,7 @@ def one_opening(case):
         runs = case.named(one)
         if (earlier := first_sent.setdefault((one.receiver, one.id), one)) is not one:
             faults = {(fault.kind, fault.target) for fault in case.faults(earlier.at - MINUTE, one.at)}
-            if not faults & {("failover", ""), ("lost-response", one.receiver)}:
+            if not exempt("repeated-message", faults & {("failover", ""), ("lost-response", one.receiver)}):
                 yield Violation(4, "notification repeated", next(iter(runs), None), one.at, one.id)
         elif one.data.get("why") == "closed":  # If only a dependant was dismissed, its root still needs an alert.
             closed = [cause for cause, first in opened.items() if first.data["alert"] == one.data["alert"]]
@@ -64,22 +66,23 @@ def one_opening(case):
         elif one.type == "opened" and runs and one.data["cause"] not in ("AT_RISK", "APPROVAL", "DRIFT"):
             causes = [_cause_of(case, run, one) for run in runs]
             opened = {cause: first for cause, first in opened.items() if not _is_lost(case, first, cause[1], one.at)}
-            if all(cause in opened for cause in causes) and not _follows_warning(case, opened[causes[0]], one):
+            is_first_of_misses = causes[0] in opened and _follows_warning(case, opened[causes[0]], one)
+            if all(cause in opened for cause in causes) and not exempt("miss-after-warning", is_first_of_misses):
                 first = opened[causes[0]]
                 about = "one run" if runs[0] in case.named(first) else "a dependant"
                 about = "a budget" if "BUDGET" in (one.data["cause"], first.data["cause"]) else about
                 if one.data["cause"] != "BUDGET" or not _was_silenced_unconfirmed(case, first):
                     yield Violation(4, f"second opening for {about}", runs[0], one.at, one.receiver)
-            is_first_of_misses = causes[0] in opened and _follows_warning(case, opened[causes[0]], one)
             opened = dict.fromkeys(causes, one) | opened | ({causes[0]: one} if is_first_of_misses else {})
 
 
 def _was_silenced_unconfirmed(case, opening):
-    """Whether every response to an opening was lost until a silence stopped its retries (ADR 76)."""
+    """Whether every response to an opening was lost until a silence stopped its retries."""
     last = max(one.at for one in case.seen.notifications if (one.receiver, one.id) == (opening.receiver, opening.id))
     faults = [one for one in case.company.faults if (one.kind, one.target) == ("lost-response", opening.receiver)]
     is_unconfirmed = any(fault.begin <= opening.at and last <= fault.end for fault in faults)
-    return is_unconfirmed and any(abs(silence.begin - last) < MINUTE for silence in case.company.silences)
+    is_silenced = any(abs(silence.begin - last) < MINUTE for silence in case.company.silences)
+    return exempt("silenced-doubtful-opening", is_unconfirmed and is_silenced)
 
 
 def endings_are_due(case):
@@ -96,7 +99,7 @@ def notices_end(case):
     """4. The notice about unjudged slots ends after the quiet period, which counts from its last slot."""
     unjudged = [miss for miss in case.possible if case.is_not_judged(miss.run)]
     for alert in case.alerts.all:
-        if alert.cause != "NOT_JUDGED" or case.company.silences:
+        if alert.cause != "NOT_JUDGED":
             continue
         gaps = case.gaps(-inf, min(alert.ended, case.seen.until))
         last = max([alert.opening.at, *(gap.end + 3 * MINUTE for gap in gaps), *(miss.known for miss in unjudged)])
@@ -110,7 +113,7 @@ def endings_are_true(case):
     """4. No recovery is sent while an affected recurring series is still failing, and no other ending is invented."""
     for alert in case.alerts.on_misses:
         failing = [miss for miss in _affected(case, alert) if case.is_failing(miss, alert.ended)] if alert.why else []
-        failing = [miss for miss in failing if miss.run.series.is_recurring]
+        failing = [miss for miss in failing if not exempt("one-off-series", not miss.run.series.is_recurring)]
         failing = [miss for miss in failing if not _has_only_slot_recovered(case, miss, alert)]
         if alert.why == "aged":
             failing = [miss for miss in failing if alert.ended - miss.at < _AGING_S and _is_recurring(case, miss)]
@@ -131,19 +134,20 @@ def _has_only_slot_recovered(case, miss, alert):
     if not is_undecided or is_named or not miss.run.started_by("scheduler"):
         return False
     slot = replace(miss, run=replace(miss.run, attempts=[]), at=miss.run.due, failed_again=-inf)
-    return not case.is_failing(slot, alert.ended)
+    return exempt("late-run-of-slot", not case.is_failing(slot, alert.ended))
 
 
 def _has_own_alert(case, miss, closed):
     """Whether the receiver still has the miss in another alert. Unlike a recovery, a closing then misleads no one."""
     others = [one for one in case.alerts.on_misses if one.receiver == closed.receiver and one is not closed]
-    return any(one.opening.at < closed.ended <= one.ended and miss in one.members for one in others)
+    still_open = [one for one in others if one.opening.at < closed.ended <= one.ended]
+    return exempt("closed-beside-alert", any(miss in one.members for one in still_open))
 
 
 def _is_still_unannounced(case, miss, closed):
     """Whether a silence has covered the miss from its start. The third promise requires its alert afterwards."""
     silences = [one for one in case.company.silences if one.begin <= miss.at and closed.ended <= one.end]
-    return any(silence.covers(miss.run) for silence in silences)
+    return exempt("closed-in-silence", any(silence.covers(miss.run) for silence in silences))
 
 
 def _due_at(case, miss, receiver):
@@ -157,19 +161,17 @@ def _due_at(case, miss, receiver):
             due = max(due, case.after(silence.end, MINUTE, miss, receiver.name))
             first_due = -inf
     is_delayed = due > first_due or receiver.since > miss.at - SKEW_S
-    if is_delayed and not (miss.run.series.is_recurring and case.is_failing(miss, due)):
+    if exempt("held-miss", is_delayed and not (miss.run.series.is_recurring and case.is_failing(miss, due))):
         return inf
-    is_repaired = miss.repair is not None and miss.repair.start < case.due(miss, MINUTE)
-    return inf if is_repaired or case.is_dismissed(miss, due) else due
+    return inf if exempt("dismissed-miss", case.is_dismissed(miss, due)) else due
 
 
 def _heard_at(case, miss, receiver):
     """When the receiver heard of the miss, of its root, or of its series in an alert that was rightly still open."""
     incident = (miss.run, case.root(miss.run))
-    if (upstream := miss.run.upstream) in case.reported and not is_punctual(upstream):
-        incident += (upstream,)  # Its report came so late that it was rightly taken for a miss.
-    elif upstream in case.reported and upstream.attempts and upstream.attempts[-1].ending == "failed":
-        incident += (upstream,)  # It is the true root, even if the report of its failure was lost.
+    if (upstream := miss.run.upstream) in case.reported:
+        has_failed = bool(upstream.attempts) and upstream.attempts[-1].ending == "failed"
+        incident += (upstream,) if exempt("uncertain-root", has_failed or not is_punctual(upstream)) else ()
     times = []
     known = miss.known
     if miss.run.started_by("action") and not miss.number:  # It may have been overdue before its reruns ended.
@@ -187,7 +189,7 @@ def _heard_at(case, miss, receiver):
             is_counted = message.at > miss.known and _counts_unnamed_runs(case, message)
             is_ongoing = is_ongoing or (is_counted and any(one.member == miss.run.member for one in named))
             is_burst = alert.is_summary and message.at < case.due(miss, 2 * MINUTE, receiver)
-            if is_named or (is_open and (is_ongoing or is_burst)):
+            if is_named or exempt("further-miss", is_open and (is_ongoing or is_burst)):
                 times.append(message.at)
     return min(times, default=inf)
 
@@ -201,10 +203,11 @@ def _counts_unnamed_runs(case, message):
 
 
 def _is_lost(case, opening, run, at):
-    """A failover has lost both the opening and a report behind it, so the new site cannot derive its ID (ADR 76)."""
+    """A failover has lost both the opening and a report behind it, so the new site cannot derive its ID."""
     lost = [report.delivered for attempt in run.attempts for report in attempt.reports if report.is_lost]
     failovers = [fault for fault in case.faults(opening.at, opening.at) if fault.kind == "failover"]
-    return any(time < opening.at for time in lost) and any(fault.end <= at for fault in failovers)
+    is_lost = any(time < opening.at for time in lost) and any(fault.end <= at for fault in failovers)
+    return exempt("opening-lost-in-failover", is_lost)
 
 
 def _follows_warning(case, first, second):

@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from fnmatch import fnmatchcase
 
+from promises.exemptions import exempt
 from promises.judge.case import MINUTE, SKEW_S, Violation
 from promises.receivers import MISSES
 from promises.terms import seconds
@@ -38,13 +39,13 @@ def series_are_right(case):
 
 
 def _series_names(case, run):
-    """A slot may be listed under its job's name if no report had linked that name to a series by then (ADR 76)."""
+    """A slot may be listed under its job's name if no report had linked that name to a series by then."""
     name = run.terms.spec.get("selector", {}).get("job")
     if not name or not run.has_slot:
         return {run.series.name}
     attempts = [attempt for one in case.runs_at[run.place] if one.trigger != "import" for attempt in one.attempts]
     is_known = any(report.arrived <= run.due + run.terms.grace for attempt in attempts for report in attempt.reports)
-    return {run.series.name} if is_known else {run.series.name, name}
+    return {run.series.name, name} if exempt("slot-before-first-run", not is_known) else {run.series.name}
 
 
 def owners_are_right(case):
@@ -127,7 +128,7 @@ def updates_have_news(case):
         if message.type != "resolved" and not message.data["count"]:
             yield Violation(4, "message about no run", None, message.at, message.data["summary"])
     for alert in case.alerts.on_misses:
-        known = set() if _was_opening_in_doubt(case, alert) else _facts(case, alert.opening)
+        known = set() if exempt("doubtful-opening", _was_opening_in_doubt(case, alert)) else _facts(case, alert.opening)
         for before, message in zip(alert.messages, alert.messages[1:], strict=False):
             run = subject_of(case, message)
             known -= _renewed_budgets(case, alert, message)

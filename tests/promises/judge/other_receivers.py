@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from math import inf
 
+from promises.exemptions import exempt
 from promises.judge.case import MINUTE, SKEW_S, Violation
 from promises.judge.messages import ERROR_ID, ROOT_IS_OK, subject_of
 
@@ -17,12 +18,13 @@ def openings_are_mirrored(case):
             opening = alert.opening
             run = subject_of(case, opening)
             since, until = _around(case, opening.at, receiver)
-            if run is None or alert.is_summary or until > case.seen.until or _is_disturbed(case, since, until):
+            is_disturbed = _is_disturbed(case, receiver, since, until)
+            if run is None or alert.is_summary or until > case.seen.until or is_disturbed:
                 continue
-            if any(since <= dismissal.at <= opening.at + SKEW_S for dismissal in run.dismissals):
+            if exempt("dismissed-miss", any(since <= one.at <= opening.at + SKEW_S for one in run.dismissals)):
                 continue  # An operator dismissed the miss while the openings were on their way.
             missed = min((miss.at for miss in case.misses_until(run, opening.at)[-1:]), default=since)
-            if _is_disturbed(case, missed, until):  # The webhook was down, and then a silence held back its opening.
+            if _is_disturbed(case, receiver, missed, until):  # A silence then held back the webhook's opening.
                 since = min(since, missed)
             words = [
                 run.series.name if run.series.is_named else "",
@@ -49,7 +51,7 @@ def endings_are_mirrored(case):
     for receiver, messages, alerts in _mirrors(case):
         for alert in alerts:
             since, until = _around(case, alert.ended, receiver)
-            if alert.last is None or until > case.seen.until or _is_disturbed(case, since, until):
+            if alert.last is None or until > case.seen.until or _is_disturbed(case, receiver, since, until):
                 continue
             endings = [message for message in messages if since <= message.at <= until and not message.is_open]
             if not endings and receiver.kind != "alertmanager":
@@ -64,14 +66,14 @@ def nothing_else_is_sent(case):
         sent = [one for one in case.seen.notifications if one.receiver == receiver.mirrors]
         is_excess = len(messages) > len(sent) if receiver.kind not in _PROGRAMS else bool(messages) and not sent
         is_recent = any(message.at > case.seen.until - MINUTE for message in messages)
-        if is_excess and not is_recent and not _is_disturbed(case, -inf, inf):
+        if is_excess and not is_recent and not _is_disturbed(case, receiver, -inf, inf):
             yield Violation(4, f"further messages to {receiver.kind}", None, messages[-1].at, messages[-1].text[:200])
 
 
 def _compare_open_alerts(case, receiver, messages, alerts):
     until = case.seen.until
     times = [alert.opening.at for alert in alerts] + [alert.ended for alert in alerts]
-    if any(until - 3 * MINUTE < at < inf for at in times) or _is_disturbed(case, until - 3 * MINUTE, until):
+    if any(until - 3 * MINUTE < at < inf for at in times) or _is_disturbed(case, receiver, until - 3 * MINUTE, until):
         return
     latest = {message.alert: message for message in messages}
     is_kept = receiver.kind == "pagerduty"  # Alertmanager forgets an alert that is not sent again.
@@ -96,9 +98,9 @@ def _around(case, at, receiver):
     return since, case.after(at, MINUTE, receiver=receiver.name)
 
 
-def _is_disturbed(case, since, until):
+def _is_disturbed(case, receiver, since, until):
     """While the webhook itself is down, it is no measure for the other receiver."""
-    return any(fault.kind in ("receiver-503", "lost-response") for fault in case.faults(since, until))
+    return exempt("webhook-down", any(fault.target == receiver.mirrors for fault in case.faults(since, until)))
 
 
 CHECKS = (openings_are_mirrored, endings_are_mirrored, nothing_else_is_sent)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from math import inf
 
+from promises.exemptions import exempt
 from promises.judge.case import MINUTE, Violation
 
 _KEPT_S = 7 * 86_400  # A receipt is kept for this long after its miss is over.
@@ -45,7 +46,7 @@ def _is_true(case, miss, receipt):
         case "no_receiver":
             present = [one for one in company.receivers if one.since < run.due and one.until == inf]
             return not any(case.alerts.wants(receiver, miss) for receiver in present)
-    return case.seen.until - miss.at > _KEPT_S or bool(run.dismissals)
+    return exempt("old-receipt", case.seen.until - miss.at > _KEPT_S or bool(run.dismissals))
 
 
 CHECKS = (receipts_are_true,)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from math import inf
 
+from promises.exemptions import exempt
 from promises.judge.case import SKEW_S, Violation
 from promises.receivers import MISSES
 from promises.terms import seconds
@@ -20,11 +21,13 @@ def healthy_runs_are_not_reported(case):
     for run, at in case.reported.items():
         truth = case.truth[run]
         is_early = at < min((miss.at for miss in truth.misses), default=inf) - SKEW_S
-        is_clear = not truth.misses or (is_punctual(run) and is_delivered(run.attempts))
-        is_clear = is_clear and not _is_unproven_until_its_start(case, run)
+        is_unclear = exempt("late-report", not is_punctual(run)) or exempt(
+            "lost-report", not is_delivered(run.attempts)
+        )
+        is_clear = not (truth.misses and is_unclear) and not _is_unproven_until_its_start(case, run)
         if run.trigger == "import" and run in alerted:
             yield Violation(5, "alert for history", run, at)
-        elif is_early and is_clear and not _has_expired_in_gap(case, run) and not _is_unproven_by_loss(case, run):
+        elif is_early and is_clear and not _is_marked_after_gap(case, run):
             yield Violation(5, "healthy run reported", run, at)
     first_seen = {key: history[0].at for key, history in case.seen.jobs.items()}
     about_jobs = [one for one in case.seen.notifications if one.data["cause"] != "SYSTEM"]
@@ -51,7 +54,8 @@ def warnings_have_a_reason(case):
             for run in case.named(message):
                 is_requested = alert.cause == "DRIFT" or _asks_for_forecasts(case, run)
                 is_healthy = case.truth[run].verdict == "healthy" and is_delivered(run.attempts)
-                is_groundless = is_healthy and not (alert.cause == "AT_RISK" and _may_be_late(case, run, message.at))
+                is_forecast = exempt("forecast", alert.cause == "AT_RISK" and _may_be_late(case, run, message.at))
+                is_groundless = is_healthy and not is_forecast
                 if not is_requested or is_groundless:
                     yield Violation(5, f"groundless {alert.cause}", run, message.at, alert.receiver)
 
@@ -71,8 +75,8 @@ def budget_alerts_have_a_reason(case):
 
 
 def _counts(case, miss, at):
-    """A run that reports late can rightly be taken for a miss before its true one (ADR 59)."""
-    return miss.at <= at or (not is_punctual(miss.run) and case.reported.get(miss.run, inf) <= at)
+    """A run that reports late can rightly be taken for a miss before its true one."""
+    return miss.at <= at or exempt("late-report", not is_punctual(miss.run) and case.reported.get(miss.run, inf) <= at)
 
 
 def _burns(terms, misses):
@@ -150,6 +154,10 @@ def _may_be_late(case, run, at):
     return is_slow or is_limit_tighter or any(case.misses_of[other] for other in others if other is not run)
 
 
+def _is_marked_after_gap(case, run):
+    return exempt("open-in-gap", _has_expired_in_gap(case, run) or _is_unproven_by_loss(case, run))
+
+
 def _has_expired_in_gap(case, run):
     """A run that was open while no report could arrive, or whose report a failover lost, may expire if marked."""
     wrong = [shown for shown in case.shown(run) if shown.is_miss]
@@ -164,12 +172,13 @@ def _has_expired_in_gap(case, run):
 
 
 def _is_unproven_until_its_start(case, run):
-    """Its start came only after its ending had settled, so promise 1 required UNPROVEN until then (ADR 76)."""
+    """Its start came only after its ending had settled, so promise 1 required UNPROVEN until then."""
     if not any(one.arrival("end") + run.terms.settle < one.arrival("start") < inf for one in run.attempts):
         return False
     sent = [job for one in case.seen.notifications for job in one.jobs if case.run_of(job["job"], one.at) is run]
     shown = [one for one in case.shown(run) if one.is_miss]
-    return all(job.get("what") == "is unproven" for job in sent) and all(one.outcome == "UNPROVEN" for one in shown)
+    is_unproven = all(job.get("what") == "is unproven" for job in sent)
+    return exempt("late-start-of-healthy-run", is_unproven and all(one.outcome == "UNPROVEN" for one in shown))
 
 
 def _is_unproven_by_loss(case, run):

@@ -6,6 +6,7 @@ from collections import Counter, defaultdict
 from itertools import zip_longest
 from math import inf
 
+from promises.exemptions import exempt
 from promises.judge.case import MINUTE, SKEW_S, Violation
 from promises.observer import POLL_S
 from promises.receivers import MISSES
@@ -26,9 +27,8 @@ def misses_are_noticed(case):
     """2. Every miss is shown within a minute after the contract's waiting times."""
     for miss in case.misses:
         due = case.due(miss, MINUTE + POLL_S)
-        is_repaired = miss.repair is not None and miss.repair.start < due
-        is_withdrawn = miss.attempt is None and case.is_dismissed(miss, due)
-        if due >= case.seen.until or is_repaired or is_withdrawn or case.is_not_judged(miss.run):
+        is_withdrawn = exempt("withdrawn-slot", miss.attempt is None and case.is_dismissed(miss, due))
+        if due >= case.seen.until or is_withdrawn or case.is_not_judged(miss.run):
             continue
         if (first := _first_shown(case, miss)) > due:
             yield from overdue(case, Violation(2, "shown late" if first < inf else "never shown", miss.run, due))
@@ -47,8 +47,7 @@ def runs_are_counted(case):
     rows = _rows_by_run(case, case.seen.counted)
     for run, truth in case.truth.items():
         is_known = truth.verdict == "missed" or (truth.verdict != "undecided" and is_delivered(run.attempts))
-        is_kept = case.seen.until - run.due < case.company.retention
-        if not is_known or not is_kept or not _is_settled(case, run) or case.is_not_judged(run):
+        if not is_known or _is_beyond_retention(case, run) or not _is_settled(case, run) or case.is_not_judged(run):
             continue
         counted = [_counts_as(row) for row in rows[run] if _counts_as(row) != "neither"]
         if counted not in _right_counts(case, run):
@@ -60,7 +59,7 @@ def past_misses_stay(case):
     """8. A miss stays in the period in which it was first counted."""
     later = _rows_by_run(case, case.seen.past_later)
     for run, rows in _rows_by_run(case, case.seen.past).items():
-        if run is None or later[run] or case.seen.until - run.due >= case.company.retention:
+        if run is None or later[run] or _is_beyond_retention(case, run):
             continue
         if any(miss.is_certain for miss in case.misses_of[run]) and any(row.counts_as == "missed" for row in rows):
             yield Violation(8, "past miss disappeared", run, case.misses_of[run][0].at)
@@ -100,8 +99,12 @@ def _first_shown(case, miss):
     return min(times, default=inf)
 
 
+def _is_beyond_retention(case, run):
+    return exempt("beyond-retention", case.seen.until - run.due >= case.company.retention)
+
+
 def _is_settled(case, run):
-    wait = _CLOSING_S + (run.terms.action_wait if run.actions else 0)  # The outcome waits even for a ticket.
+    wait = _CLOSING_S + (run.terms.action_wait if exempt("action-wait", run.actions) else 0)
     ends = [case.after(max(attempt.end, run.released_at), wait) for attempt in run.attempts]
     dues = [case.due(miss, MINUTE) for miss in case.truth[run].misses]
     return max([run.due, *ends, *dues]) < case.seen.until
@@ -128,15 +131,15 @@ def _right_counts(case, run):
     has_contract = run.terms.name and not run.predates_contract
     word = ("missed" if verdict == "missed" else "met") + ("" if has_contract else " without a contract")
     right = [[]] if verdict == "neither" else [[word]]
-    if verdict == "neither" and run.attempts[-1].ending == "skipped":
-        right.append(["missed without a contract"])  # Its row has the outcome VIOLATED, although it is no miss.
+    if verdict == "neither" and run.attempts and run.attempts[-1].ending == "skipped":
+        right = [["missed without a contract"]]  # It is no miss, but it is listed with its outcome, which is VIOLATED.
     if run.trigger == "late" and run.names_slot:  # It counts as part of the slot that it missed, if that is counted.
         slots = [other for other in case.runs_at[run.place] if other.has_slot and other.due == run.due]
         is_counted = any(case.run_of(row.job) in slots for row in case.seen.counted)
         right = [[]] if is_counted else right
     if verdict == "missed" and not run.attempts and case.is_dismissed(case.misses_of[run][0], case.seen.until):
         is_withdrawn = case.is_dismissed(case.misses_of[run][0], case.due(case.misses_of[run][0], MINUTE))
-        right += [[]] if is_withdrawn and not case.shown(run) else []
+        right += [[]] if exempt("withdrawn-slot", is_withdrawn and not case.shown(run)) else []
     if _is_upstream_unknowable(case, run):
         right.append(["not_judged"])
     return right
@@ -148,7 +151,7 @@ def _is_upstream_unknowable(case, run):
     if upstream is None or case.truth[run].reason not in ("", "upstream"):
         return False
     if not is_delivered(upstream.attempts) or case.is_not_judged(upstream):
-        return True
+        return exempt("lost-report")
     return _is_silent_since_gap(case, upstream, run) or _is_upstream_unknowable(case, upstream)
 
 
@@ -159,7 +162,7 @@ def _is_silent_since_gap(case, upstream, dependant):
     attempt = upstream.attempts[-1]
     started = dependant.attempts[-1].start
     is_settled = any(report.kind == "end" or report.at > started for report in attempt.reports)
-    return not is_settled and bool(case.gaps(attempt.start, case.seen.until))
+    return exempt("silent-upstream", not is_settled and bool(case.gaps(attempt.start, case.seen.until)))
 
 
 CHECKS = (satisfied_is_true, misses_are_noticed, runs_are_counted, past_misses_stay, figures_are_true)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from promises.exemptions import exempt
 from promises.judge.case import MINUTE, Violation
 
 # What the group of a system alert must contain to be about a fault of this kind, or of this service.
@@ -40,7 +41,8 @@ def tenants_are_isolated(case):
 def _breaks_promises(case, fault, due):
     """A site works until a failover destroys it. A receiver that is down matters once there is something to send."""
     if fault.kind == "receiver-503":
-        return any(name == fault.target and fault.begin <= at < due - MINUTE for at, name in case.seen.refusals)
+        requests = [at for at, name in case.seen.refusals if name == fault.target and fault.begin <= at < due - MINUTE]
+        return not exempt("idle-receiver-down", not requests)
     return fault.kind == "source" or (fault.stops_site and fault.kind != "failover")
 
 

@@ -21,7 +21,7 @@ def apply(player, contract, through="dashboard"):
     yield from store(player, contract, contract.design, None, through, "application")
     for run in _runs(contract) if contract.design.has_many_labels and contract.design.selector == "narrow" else ():
         if not run.terms.name and any(report.at > player.now - DOUBT_S for report in run.attempts[-1].reports):
-            run.doubt = "it was open when the contract was applied, and ingest only then kept the label that selects it"
+            run.doubt = "label-dropped-at-limit"
     if player.now - contract.removed_at < _REMOVAL_S:
         for run in _runs(contract):
             run.dismissals = [
@@ -53,8 +53,6 @@ def remove(player, contract):
         is_shown = player.is_shown_as_miss(run)
         if run.terms.name:
             run.dismissals.append(Dismissal(player.now, "removal", is_certain=is_shown))
-        if not run.attempts and not is_shown and not player.shown(run) and run.due > player.jumped_at:
-            run.doubt = run.doubt or "its contract was removed before its slot was judged"
     player.company.changes.append((player.now, contract.terms, "removal"))
     contract.terms = None
     contract.schedule = None

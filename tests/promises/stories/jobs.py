@@ -101,7 +101,7 @@ class Job:
         for run in [run for run in self.runs[-3:] if not run.attempts]:
             is_matched_by_time = run.terms.is_rolling or (schedule is not None and schedule.is_rolling)
             if is_matched_by_time and self.next_slot - _ROLLING_LEAD_S < run.due + run.terms.grace:
-                run.doubt = "the first run under the new schedule starts within its grace period"
+                run.doubt = "first-run-after-edit"
 
     def tick(self):
         """Start the next scheduled run, if its time has come."""
@@ -210,7 +210,6 @@ class Job:
             self.start(Fate("absent", reruns=fate.reruns), slot, slot)
             own_slot = fixed_slot if design.names_slot else None
             run = self.start(Fate(), own_slot or created, created, own_slot, trigger="late")
-            run.doubt = "a late run that names no slot" if design.limit == "finishBy" else ""
         else:
             due = slot if fixed_slot or fate.ending == "absent" else created
             run = self.start(fate, due, created, fixed_slot)

@@ -218,11 +218,13 @@ class Player(Day):
             since = run.due - (WITHIN_S if last.intent.breaks == "upstream" else 0)
             gaps = [fault for fault in self.company.faults if fault.stops_intake and fault.end > since]
             if run.series.channel == "ping" and any(report.arrived > report.at + 0.5 for report in reports):
-                run.doubt = "a ping has no time of its own, and this one was delayed or lost"
+                run.doubt = "delayed-ping"
             if last.intent.breaks in ("follow-up", "upstream") and any(gap.begin < last.end + 60 for gap in gaps):
-                run.doubt = "the report of the other run may have been lost"
+                run.doubt = "other-run-in-gap"
             if last.ending == "hung" and last.start < self.seen.until - 30 * _DAY and len(run.attempts) > 1:
-                run.doubt = "a run that is silent for 30 days is closed"
-            dates = {datetime.fromtimestamp(at, zone).date() for at in ((run.upstream or run).due, last.end)}
-            if run.upstream and self.story.link == "after-today" and len(dates) > 1:
-                run.doubt = "midnight passed while it or its upstream run was open"
+                run.doubt = "silent-run"
+            midnight = datetime.fromtimestamp(last.start, zone).replace(hour=0, minute=0, second=0, microsecond=0)
+            before = run.upstream.attempts[-1] if run.upstream and self.story.link == "after-today" else None
+            if before and before.ending != "hung" and before.end < midnight.timestamp():
+                run.upstream = None  # That run belongs to the day on which it ended.
+                last.intent = last.intent._replace(breaks="upstream")

@@ -69,7 +69,7 @@ def share(player, contract):
     player.is_shared = yield from _change(player, upstream.jobs[0], "share", tenants=[dependant.tenant])
     for run in dependant.jobs[0].runs:
         if run.attempts[-1].intent.breaks == "not shared":
-            run.doubt = "its upstream series was shared later"
+            run.doubt = "sharing-changes"
     return player.is_shared
 
 
@@ -83,7 +83,7 @@ def unshare(player, contract):
     player.observer.look()
     for run in dependant.jobs[0].runs:
         if (shown := player.shown(run)) is None or not shown.outcome:
-            run.doubt = "its upstream series stopped being shared before it had an outcome"
+            run.doubt = "sharing-changes"
     yield player.now + DOUBT_S
     return True
 
@@ -150,8 +150,6 @@ def _withdraw_slots(player, job, kind):
             job.runs.remove(run)
             player.company.runs.remove(run)
             continue
-        if left > -DOUBT_S:
-            run.doubt = "its series was switched off as its grace period ended"
         is_certain = player.is_shown_as_miss(run) and not run.attempts
         run.dismissals.append(Dismissal(player.now, kind, is_certain))
 

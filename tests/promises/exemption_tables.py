@@ -1,0 +1,40 @@
+"""Writes the tables of the judge's exemptions into the manual: `python -m promises.exemption_tables`."""
+
+from __future__ import annotations
+
+import re
+
+from promises.exemptions import EXEMPTIONS
+from support.tree import ROOT
+
+PAGE = ROOT / "docs/internals/PROMISES.md"
+_TABLES = {
+    "quote": ("Case", "The sentence that allows it"),
+    "stories": ("Case", "One story", "Another story with the same input"),
+    "fault": ("Case", "Why it is not fixed"),
+}
+
+
+def with_tables(page):
+    """Return the page with a new table after each of its markers."""
+    for ground in _TABLES:
+        marker = f"<!-- Generated from the exemptions with `{ground}` in tests/promises/exemptions.toml. -->\n\n"
+        before, found, after = page.partition(marker)
+        if not found:
+            raise LookupError(f"{PAGE.name} lacks the line {marker.strip()}")
+        page = before + marker + _table(ground) + re.sub(r"\A(\|.*\n)*", "", after)
+    return page
+
+
+def _table(ground):
+    heads = ("Name", *_TABLES[ground])
+    rows = [heads, ["---"] * len(heads)]
+    for name, exemption in EXEMPTIONS.items():
+        if value := getattr(exemption, ground):
+            case = exemption.case + ("" if exemption.is_played else " The company does not play this case.")
+            rows.append((f"`{name}`", case, *(value if ground == "stories" else [value])))
+    return "".join(f"| {' | '.join(row)} |\n" for row in rows)
+
+
+if __name__ == "__main__":
+    PAGE.write_text(with_tables(PAGE.read_text("utf-8")), "utf-8")
