@@ -39,8 +39,8 @@ class WatchedSite(IndexedSite):
         self._stored = []  # the time of each input record
         self.tick(MIDNIGHT)
         sender = SimpleNamespace(send=self.send_events, close=list)
-        monkeypatch.setattr(input_runs, "offsets_at", lambda *_: {0: len(self.log)})
-        monkeypatch.setattr(input_runs, "start_offsets", lambda *_: {0: 0})
+        monkeypatch.setattr(input_runs, "offsets_at", self._offsets_at)
+        monkeypatch.setattr(input_runs, "start_offsets", lambda *_: {0: -1 if self._rereads else 0})
         monkeypatch.setattr(checker, "OwnEvents", lambda _: sender)
         self.start_validator()
         self.use_receivers()
@@ -73,8 +73,9 @@ class WatchedSite(IndexedSite):
         self.problems.begin(1)
         self.budgets = Budgets(self.jobs, alerting, self, self.problems.problem, self.wall_ns, self.problems.is_history)
 
-    def restart_schedules(self, with_index=False):
-        """The new validator reads no earlier input."""
+    def restart_schedules(self, with_index=False, rereads=False):
+        """The new validator reads no earlier input, unless it `rereads` as much as a real one does."""
+        self._rereads = rereads
         stored = {"known_runs": partial(known_runs, self.jobs)} if with_index else {}
         self.schedules = checker.ScheduleChecker(
             self,
@@ -162,6 +163,9 @@ class WatchedSite(IndexedSite):
     def fold(self, partition, kind, value):
         super().fold(partition, kind, value)
         self._stored.append(self.time)
+
+    def _offsets_at(self, settings, topic, partitions, time_ms):
+        return {0: bisect_left(self._stored, time_ms * 10**6) if self._rereads else len(self.log)}
 
     def _poll(self, positions, limit, timeout_s):
         rows = list(enumerate(self.log[positions[0] :], positions[0]))

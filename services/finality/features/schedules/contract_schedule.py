@@ -29,7 +29,7 @@ from finality.features.schedules.outage_slots import (
 from finality.features.schedules.per_series import MOST_OWNERS, PerSeries, owners_of
 from finality.features.schedules.recent_missed_slots import SlotRecord
 from finality.features.schedules.schedule_version_periods import Period, Periods
-from finality.features.schedules.slot_evidence import evidence_for, is_late_report
+from finality.features.schedules.slot_evidence import evidence_for
 from finality.features.schedules.slot_pauses_and_labels import SeriesSlots
 from finality.features.schedules.timetable import Owner, Placed, Run, Timetable
 from finality.features.schedules.unjudged_slots import record_unjudged
@@ -83,6 +83,7 @@ class ContractSchedule:
         self._record = SlotRecord(timetable_id(*place), note)
         self._starts = ObservedStarts(note.observed_starts if note else {})
         self._noted_upto = 0
+        self._started = now
         self._unscheduled: tuple[Run, ...] = ()  # the latest runs that can fill no slot
         self._taken: dict[Timetable, tuple[Period, dict[str, Run]]] = {}  # the runs that `send_evidence` has yet to see
         self._scheduled = ScheduledSeries(self._has_scheduled_run)
@@ -123,7 +124,7 @@ class ContractSchedule:
         if 0 < run.open_since < min(run.at, first.since - first.timetable.grace):  # It is older than the schedule.
             run = run._replace(at=run.open_since, is_ending=False)
         run = self._scheduled.classify(self._starts.track(run))
-        if run.is_unscheduled:
+        if run.is_unscheduled and not run.is_success:
             self._unscheduled = (*self._unscheduled[1 - _MAX_UNSCHEDULED :], run)
         own = self.periods.of_run(run)
         others = [
@@ -255,6 +256,8 @@ class ContractSchedule:
         """Restart a rolling interval. A late report can also end one that was recorded as missed or not judged."""
         timetable = period.timetable
         timetable.began(run)
+        if run.lacks_success:
+            return
         waiting = self._unjudged_in(period, run)
         unjudged = interval_filled_late(timetable, waiting, run)
         if slot := unjudged or min((slot for slot in self._record.missed_by(run) if run.at < slot), default=0):
@@ -268,18 +271,21 @@ class ContractSchedule:
         return {slot: row for slot, row in rows.items() if self.periods.of_slot(slot) is period}
 
     def _send_evidence(self, period: Period, timetable: Timetable, placed: Placed) -> None:
-        run, slot, is_overdue = placed
+        run, slot, is_overdue, _ = placed
         unjudged = None if timetable.schedule.is_rolling else self._record.unjudged_for(run).get(slot)
         if unjudged is not None:
             self._remove_unjudged(unjudged)
         elif is_overdue and slot <= timetable.resumed_at and slot not in self._record.missed_by(run):
             placed = Placed(run)  # Its slot may have had another run, and would make a healthy one late.
+        if placed.slot and not timetable.schedule.is_rolling and (closes := timetable.closes_at(slot)) <= run.reported:
+            # The last validator may have reported the slot as missed, and stopped before it stored its checkpoint.
+            placed = placed._replace(is_reported_late=slot <= timetable.upto or closes <= self._started)
         contract = self.periods.contract_at(run.seen)
         if contract is None or contract.expect is None:
             return
         if evidence := evidence_for(timetable, placed, contract, period.since):
             self._shared.unsent.append(evidence)
-            if "slot" in evidence and is_late_report(timetable, placed) and not is_overdue:
+            if "slot" in evidence and placed.is_reported_late and not is_overdue:
                 timetable.pin(run, slot)
 
     def _decide(self, period: Period, complete_until: int, ticks: Completeness, blind_until: int) -> int:

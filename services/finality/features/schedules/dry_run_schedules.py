@@ -46,7 +46,7 @@ class RecordedSchedules:
             if one.expect is not None and not fault_of(one.expect)[0] and example_job(one) is not None
         }
         self._runs = BegunRuns()
-        self._started: dict[tuple[str, str], dict[str, Run]] = {place: {} for place in self._timetables}
+        self._started: dict[tuple[str, str], dict[tuple[str, bool], Run]] = {place: {} for place in self._timetables}
         self._last = 0
         self._pruned = PrunedHistory()
         self.notes: list[str] = []
@@ -64,7 +64,7 @@ class RecordedSchedules:
         begun = self._runs.take(value, self._selectors, 0, _NEVER)
         self._pruned.take(event)
         if begun is not None and begun[:2] in self._timetables and begun.run.at > 0:
-            self._started[begun[:2]][begun.run.job] = begun.run
+            self._started[begun[:2]][begun.run.job, begun.run.lacks_success] = begun.run
 
     def events(self) -> Iterator[dict[str, Any]]:
         """Yield the events that the validator would add, such as one for each run that never started.
@@ -79,13 +79,13 @@ class RecordedSchedules:
             if not counted_runs:
                 self.notes.append(f"{place[1]}: 'expect' was not checked, because the recording has no scheduled run")
                 continue
-            timetable.start_at(min(run.at if is_overdue else slot or run.at for run, slot, is_overdue in counted_runs))
+            timetable.start_at(min(one.slot if one.slot and not one.is_overdue else one.run.at for one in counted_runs))
             slots = list(islice(self._missed_slots(place), MOST_MISSED + 1))
             if len(slots) > MOST_MISSED:
                 self.notes.append(f"{place[1]}: only the first {MOST_MISSED:,} missed runs are counted")
             if slots and needs_start(timetable):
                 self.notes.append(f"{place[1]}: its runs have no start time; {NO_START_ADVICE}")
-            without_slot = [run.at for run, slot, _ in counted_runs if not slot and not run.is_ending]
+            without_slot = [one.run.at for one in counted_runs if not one.slot and not one.run.is_ending]
             strays = [] if timetable.schedule.is_rolling else without_slot
             if hint := zone_hint([slot for slot, _ in slots], strays, timetable.schedule.zone.key):
                 self.notes.append(f"{place[1]}: {hint}")

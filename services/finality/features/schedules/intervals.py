@@ -30,8 +30,9 @@ class Intervals(Timetable):
     def began(self, run: Run) -> None:
         """Record the start of a run, or its success under `successEvery`, so that it restarts the interval."""
         if run.at > self.since and (self._expect.success_every or not run.is_unscheduled):
-            heappush(self._runs_ahead, run.at)
             self.series = run.series or self.series
+            if not run.lacks_success:
+                heappush(self._runs_ahead, run.at)
 
     def count_from(self, run: Run, slot: int) -> None:
         """Count the next interval from a run that was reported after its slot, and not from the slot."""

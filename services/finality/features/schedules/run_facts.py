@@ -45,7 +45,8 @@ class Run(NamedTuple):
     - `seen`: when its first event was stored.
     - `has_other_cause`: its trigger is another cause, such as a push; see `unscheduled_triggers.py`.
     - `created`: for a run without a reported start, the time after which it started, or 0.
-    - `is_success`: its contract has `successEvery`, so `at` is the time of its success.
+    - `is_success`: its contract has `successEvery`, so `at` is the time of its success, if it has one.
+    - `lacks_success`: under `successEvery`, it has not succeeded, and only shows that its series is in use.
     - `has_start_time`: one of its events has the field `start`.
     - `end`: when it ended, or 0.
     - `open_since`: for a run without a reported start, since when the job index has it as open, or 0.
@@ -73,6 +74,7 @@ class Run(NamedTuple):
     open_since: int = 0
     reported: int = 0
     follows_gap: bool = False
+    lacks_success: bool = False
 
     @property
     def owner(self) -> Owner:

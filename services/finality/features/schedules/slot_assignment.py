@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 from enum import IntEnum
+from functools import lru_cache
 from typing import NamedTuple
 
 from finality.core.contracts.contract import Contract
@@ -19,7 +20,7 @@ __all__ = ["SKEW", "Claim", "Rank", "assign", "claim_of", "closing_time", "slots
 
 SKEW = 5 * 10**9  # A short run can seem to end this long before its slot.
 _DAY = 86_400 * 10**9
-_MAX_OLDER = 100  # A run can fill one of this many slots before it, however long the grace period is.
+_MAX_OLDER = 50  # A run can fill one of this many slots before it, however long the grace period is.
 
 
 class Rank(IntEnum):
@@ -65,7 +66,7 @@ def claim_of(contract: Contract, schedule: Schedule, run: Run) -> Claim:
     starts = [run.created, run.at] if run.created and not by_ending else [run.at]
     if run.slot:
         is_on_time = any(run.slot - schedule.grace <= at <= closing_time(contract, schedule, run.slot) for at in starts)
-        near = slots_for(schedule, run.slot) if is_on_time else []
+        near = slots_for(schedule, run.slot) if is_on_time else ()
         # A scheduler's own times may differ a little from those in the contract.
         named = tuple(slot for slot in near[:1] if slot == run.slot or run.is_scheduled)
         return Claim(Rank.NAMES_SLOT, starts[0], run.job, named)
@@ -74,14 +75,14 @@ def claim_of(contract: Contract, schedule: Schedule, run: Run) -> Claim:
         before = _around(schedule, run.at, longest)[0]
         if awaiting := tuple(slot for slot in before if run.at <= closing_time(contract, schedule, slot)):
             return Claim(Rank.STARTED, run.at, run.job, awaiting)
-        return Claim(Rank.ENDED_LATE, run.at, run.job, tuple(_around(schedule, run.at, 32 * _DAY, 1)[0]))
+        return Claim(Rank.ENDED_LATE, run.at, run.job, _around(schedule, run.at, 32 * _DAY, 1)[0])
     found = [slot for at in starts for slot in slots_for(schedule, at, run.is_ending and at == run.at)]
     slots = tuple(dict.fromkeys(slot for slot in found if slot <= run.at or not run.follows_gap))
     is_early_ending = run.is_ending and bool(slots) and run.at < slots[0]
     return Claim(Rank.ENDED_EARLY if is_early_ending else Rank.STARTED, starts[0], run.job, slots)
 
 
-def slots_for(schedule: Schedule, at: int, is_ending: bool = False) -> list[int]:
+def slots_for(schedule: Schedule, at: int, is_ending: bool = False) -> tuple[int, ...]:
     """Return the slots for which a run at this time is on time or allowably early, best first.
 
     Runs are late far more often than early. The next slot therefore comes before one that is still in its grace period
@@ -92,7 +93,7 @@ def slots_for(schedule: Schedule, at: int, is_ending: bool = False) -> list[int]
     if following - at > min(schedule.grace, interval // 2):
         return before
     is_nearest = following - at <= (SKEW if is_ending else interval // 4)
-    return [following, *before] if is_nearest else [*before[:1], following, *before[1:]]
+    return (following, *before) if is_nearest else (*before[:1], following, *before[1:])
 
 
 def closing_time(contract: Contract, schedule: Schedule, slot: int) -> int:
@@ -107,9 +108,10 @@ def _reports_end(contract: Contract) -> bool:
     return contract.expect is not None and contract.expect.reports == "end"
 
 
-def _around(schedule: Schedule, at: int, reach: int, count: int = _MAX_OLDER) -> tuple[list[int], int]:
+@lru_cache(256)
+def _around(schedule: Schedule, at: int, reach: int, count: int = _MAX_OLDER) -> tuple[tuple[int, ...], int]:
     """Return the latest `count` slots within `reach` up to a time, newest first, and the next slot."""
-    span = count * 60 * 10**9  # A frequent schedule is searched only near the run.
+    span = count * 120 * 10**9  # A frequent schedule is searched only near the run.
     while True:
         before = []
         following = NEVER
@@ -119,5 +121,5 @@ def _around(schedule: Schedule, at: int, reach: int, count: int = _MAX_OLDER) ->
                 break
             before.append(slot)
         if len(before) >= count or span >= reach:
-            return before[::-1][:count], following
-        span *= 16
+            return tuple(before[::-1][:count]), following
+        span *= count // max(1, len(before)) + 1

@@ -11,7 +11,7 @@ from finality.core.contracts.contract import Contract
 from finality.core.contracts.schedule_fields import FINISH_METRIC
 from finality.features.schedules.timetable import Placed, Timetable
 
-__all__ = ["evidence_for", "is_late_report"]
+__all__ = ["evidence_for"]
 
 
 def evidence_for(timetable: Timetable, placed: Placed, contract: Contract, since: int = 0) -> dict[str, Any] | None:
@@ -27,24 +27,21 @@ def evidence_for(timetable: Timetable, placed: Placed, contract: Contract, since
     return {"job": placed.run.job, **found} if found else None
 
 
-def is_late_report(timetable: Timetable, placed: Placed) -> bool:
-    """Whether a run fills a slot that was decided without it, and is therefore missed or not judged."""
-    is_decided = 0 < placed.slot <= timetable.upto and not timetable.schedule.is_rolling
-    return is_decided and timetable.closes_at(placed.slot) <= placed.run.reported
-
-
 def _needs_slot(timetable: Timetable, placed: Placed, contract: Contract) -> bool:
     """A slot joins a late run to its placeholder, makes a cancelled run a miss, and starts a deadline."""
-    run, slot, is_overdue = placed
-    if is_overdue or is_late_report(timetable, placed):
+    run = placed.run
+    if placed.is_overdue or placed.is_reported_late:
         return True
     if run.slot or run.is_cancelled:
         return not run.slot
     # A deadline from a slot after the end is always met, whatever start is reported later.
-    return contract.deadline is not None and slot > timetable.upto and not (run.is_ending and slot > run.at)
+    ends_before = run.is_ending and run.at < placed.slot
+    return contract.deadline is not None and placed.slot > timetable.upto and not ends_before
 
 
 def _finish_time(timetable: Timetable, placed: Placed, since: int) -> int:
+    """Return when a run must have ended, or 0. One that fills no slot and starts after that time has none."""
     run = placed.run
     finish = 0 if run.is_unscheduled else timetable.schedule.finish_time(run.at, run.slot or placed.slot)
-    return 0 if finish <= since <= run.at else finish
+    is_extra = not placed.slot and finish < run.at
+    return 0 if is_extra or finish <= since <= run.at else finish

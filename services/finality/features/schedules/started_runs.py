@@ -3,8 +3,8 @@
 A job belongs to the contract that selects it, and is selected again when its name or series arrives, as in the fold. It
 has started once an event reports that it runs or ran; one that only waits in a queue, or is suspended, has not. A
 manual run, a backfill or a rerun never fills a slot, and `unscheduled_triggers.py` decides about other triggers. Under
-`successEvery`, only the event that reports the target phase counts, whatever started the run. A date more than a day
-after the event arrived is ignored. The validator and dry runs share this module.
+`successEvery`, only the event that reports the target phase restarts the interval, whatever started the run. A date
+more than a day after the event arrived is ignored. The validator and dry runs share this module.
 """
 
 from __future__ import annotations
@@ -141,7 +141,7 @@ class BegunRuns:
         if contract is None or contract.expect is None or not is_news:
             return None
         if contract.expect.success_every:
-            at = known.success
+            at = known.success or known.start or known.end
         else:
             at = 0 if is_rerun(known.labels) else known.start or known.end
         if not at or is_placeholder_key(said.job):
@@ -165,6 +165,7 @@ class BegunRuns:
             has_start_time=known.has_start_time,
             end=known.end,
             reported=known.reported,
+            lacks_success=bool(contract.expect.success_every) and not known.success,
         )
         known.has_begun = True
         return Begun(contract.tenant, contract.name, run)

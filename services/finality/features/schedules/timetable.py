@@ -25,11 +25,16 @@ AT_ONCE = 1_000  # slots that one call decides
 
 
 class Placed(NamedTuple):
-    """A run with its slot, or 0. `is_overdue` means that it ended too late for that slot, which is still missed."""
+    """A run with its slot, or 0.
+
+    `is_overdue` means that it ended too late for that slot, which is still missed. `is_reported_late` means that the
+    slot may have been decided without it.
+    """
 
     run: Run
     slot: int = 0
     is_overdue: bool = False
+    is_reported_late: bool = False
 
 
 class Timetable:
@@ -101,14 +106,16 @@ class Timetable:
 
     def unknown_period(self, run: Run) -> tuple[int, int] | None:
         """Return the period whose stored runs `recall` needs before `began` can place this run, or None."""
-        if run.is_unscheduled or self.schedule.is_rolling or self._is_fresh(run):
+        earliest = run.slot or run.created or run.at
+        if run.is_unscheduled or self.schedule.is_rolling or (earliest - self.grace > self.upto and not run.is_ending):
             return None
         slots = self._claim(run).slots
         known = self._runs.get(run.job)
         if not slots or min(slots) > self.upto or (known and known[1].slots == slots):
             return None
-        if max(slots) <= self.upto and run.reported < self.closes_at(min(slots)) and not run.is_cancelled:
-            return None  # It is only being read again.
+        is_read_again = max(slots) <= self.upto and run.reported < self.closes_at(min(slots))
+        if is_read_again and not (run.is_cancelled or self.contract.finish_by):
+            return None  # It will be sent nothing.
         return min(slots) - self.grace, self.closes_at(max(slots))
 
     def pin(self, run: Run, slot: int) -> None:
@@ -123,8 +130,8 @@ class Timetable:
 
     def filled_by(self, run: Run) -> int | None:
         """The slot that a run fills."""
-        _, slot, is_overdue = self.placed(run)
-        return slot if slot and not is_overdue else None
+        placed = self.placed(run)
+        return placed.slot if placed.slot and not placed.is_overdue else None
 
     def moved(self) -> list[Placed]:
         """Return the runs whose slots have changed since the last call, and forget the oldest runs."""
@@ -193,11 +200,6 @@ class Timetable:
     def _note_start(self, run: Run) -> None:
         self.is_changed |= self.lacks_starts != run.is_ending
         self.lacks_starts = run.is_ending
-
-    def _is_fresh(self, run: Run) -> bool:
-        """Whether a run's times show, without computing its slots, that none of them has been decided."""
-        is_plain = not (run.slot or run.created or run.is_ending)
-        return is_plain and run.at - self.grace > self.upto
 
     def _claim(self, run: Run) -> Claim:
         claim = claim_of(self.contract, self.schedule, run)

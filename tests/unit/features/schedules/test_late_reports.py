@@ -4,6 +4,7 @@ from random import Random
 
 import pytest
 
+from finality.features.schedules.expected_runs import TIMETABLES
 from support.across_runs.dependent_runs import MINUTE, SECOND, run
 from support.across_runs.watched_site import HOUR, MIDNIGHT
 
@@ -17,7 +18,9 @@ def slots_of(site, events):
     return [site.jobs.job(job).run.slot_ns for job in dict.fromkeys(event["job"] for event in events)]
 
 
-@pytest.mark.parametrize(("count", "grace"), [(15, "20s"), (15, "5m"), (500, "20s")])
+@pytest.mark.parametrize(
+    ("count", "grace"), [(15, "20s"), (15, "5m"), pytest.param(500, "20s", marks=pytest.mark.slow)]
+)
 @pytest.mark.parametrize("restarts", [False, True])
 def test_each_run_from_a_spool_gets_its_own_slot(watched, count, grace, restarts):
     site = watched(db={"expect": {"cron": "* * * * *", "grace": grace}})
@@ -91,6 +94,21 @@ def test_each_series_gets_its_own_missed_slot(watched, restarts):
     site.send_events(events)
 
     assert slots_of(site, events) == [MIDNIGHT + HOUR] * 2
+
+
+def test_a_run_gets_a_missed_slot_that_the_checkpoint_does_not_have(watched):
+    site = watched(db={"expect": {"cron": "0 * * * *", "grace": "10m"}})
+    site.wait(MINUTE)
+    notes = site.case.kept.notes
+    before_the_miss = TIMETABLES.get(notes, "default/db", site.time)
+    site.until(MIDNIGHT + HOUR + 20 * MINUTE)
+    TIMETABLES.put(notes, "default/db", before_the_miss, site.time)
+    events = punctual("late", MIDNIGHT + HOUR)
+    site.send_events(events)
+
+    site.restart_schedules(rereads=True)
+
+    assert (slots_of(site, events), len(site.missed())) == ([MIDNIGHT + HOUR], 1)
 
 
 def test_a_run_that_started_after_the_grace_period_gets_no_slot(watched):

@@ -1,0 +1,120 @@
+"""One missing run leaves exactly its own slot empty, and the order of the reports changes no run's slot."""
+
+from itertools import chain
+from random import Random
+
+import pytest
+
+from finality.features.schedules.timetable import Run, Timetable
+from support.across_runs.dependent_runs import MINUTE, SECOND, contract, dry_run, run
+from support.across_runs.watched_site import HOUR, MIDNIGHT
+
+COUNT = 16
+
+
+def punctual_history(seed):
+    """Draw a schedule, its slots, one of them to stay empty, and the starts for the others."""
+    dice = Random(seed)
+    minutes = dice.choice((1, 2, 5, 15, 60))
+    interval = minutes * 60
+    grace = dice.choice((interval // 3, interval * 2 // 3, interval, 2 * interval, 7 * interval))
+    expect = {"cron": "0 * * * *" if minutes == 60 else f"*/{minutes} * * * *", "grace": f"{grace}s"}
+    slots = [MIDNIGHT + number * interval * SECOND for number in range(1, COUNT + 9)]
+    empty = dice.choice(slots[1:COUNT])
+    earliest = dice.choice((0, -interval // 4 + 1))
+    latest = dice.choice((0, 1, min(grace, interval * 7 // 10)))
+    starts = {slot: slot + dice.randint(earliest, latest) * SECOND for slot in slots if slot != empty}
+    return expect, empty, starts
+
+
+def events_of(starts):
+    return [event for slot, start in starts.items() for event in run("db", slot, start, start + SECOND)]
+
+
+def missed_slots(said):
+    return [int(entry["slot"]) for entry in said.values() if entry.get("reason") == "NEVER_BEGAN"]
+
+
+def test_a_timetable_misses_exactly_the_slot_whose_run_was_removed():
+    for seed in range(300):
+        expect, empty, starts = punctual_history(seed)
+        table = Timetable(contract("db", {"expect": expect}), MIDNIGHT)
+        runs = {slot: Run(str(slot), start) for slot, start in starts.items()}
+        for one in Random(seed).sample(list(runs.values()), len(runs)):
+            table.began(one)
+        assert [table.filled_by(one) for one in runs.values()] == list(runs), seed
+        assert table.decide(table.closes_at(max(runs))) == [empty], seed
+
+
+@pytest.mark.parametrize("seed", range(10))
+def test_a_dry_run_misses_exactly_that_slot(tmp_path, seed):
+    expect, empty, starts = punctual_history(seed)
+    events = events_of(starts)
+    Random(seed).shuffle(events)
+
+    said = dry_run([contract("db", {"expect": expect, "deadline": "2h"})], events, tmp_path).said
+
+    assert missed_slots(said) == [empty]
+    assert sorted(int(entry["slot"]) for entry in said.values()) == sorted([*starts, empty])
+
+
+@pytest.mark.parametrize("seed", range(10, 20))
+def test_the_validator_misses_exactly_that_slot_although_it_restarts(watched, seed):
+    expect, empty, starts = punctual_history(seed)
+    site = watched(db={"expect": expect})
+    restarts = Random(seed).sample(list(starts), 3)
+    for slot, start in starts.items():
+        site.until(start)
+        site.send_events(events_of({slot: start}))
+        if slot in restarts:
+            site.restart_schedules(rereads=True)
+    site.wait(7 * SECOND)
+
+    assert missed_slots(site.said) == [empty]
+
+
+def test_any_runs_get_the_same_slots_in_any_order():
+    for seed in range(60):
+        dice = Random(seed)
+        expect = {"cron": "*/10 * * * *", "grace": dice.choice(("3m", "8m", "35m"))}
+        terms = contract("db", {"expect": expect | dice.choice(({}, {"reports": "end"})), "deadline": "25m"})
+        stories = []
+        for number in range(12):
+            start = MIDNIGHT + dice.randrange(100) * MINUTE
+            named = dice.choice((0, 0, 0, start - start % (10 * MINUTE)))
+            ending = Run(str(number), start + dice.randrange(20) * MINUTE, named, is_ending=True)
+            stories.append(dice.choice(([ending], [ending, Run(str(number), start, named)])))
+        reports = [report for story in stories for report in story]
+        results = set()
+        for order in (stories, stories[::-1], [dice.sample(reports, len(reports))], [reports, reports[::-1]]):
+            table = Timetable(terms, MIDNIGHT)
+            for report in chain.from_iterable(order):
+                table.began(report)
+            results.add((*(table.placed(story[0]).slot for story in stories), *table.decide(MIDNIGHT + 3 * HOUR)))
+        assert len(results) == 1, seed
+
+
+@pytest.mark.parametrize(
+    ("grace", "starts", "slots"),
+    [
+        ("25m", (10, 30, 31), (10, 30, 20)),
+        ("25m", (10, 11, 30), (10, None, 30)),
+        ("25m", (19, 20), (20, 10)),
+        ("10m", (17, 20.1), (10, 20)),
+        ("10m", (10, 16), (10, 20)),
+        ("10m", (10, 14), (10, None)),
+    ],
+)
+def test_a_run_prefers_its_nearest_slot_but_is_rather_late_than_very_early(grace, starts, slots):
+    table = Timetable(contract("db", {"expect": {"cron": "*/10 * * * *", "grace": grace}}), MIDNIGHT)
+    found = [table.began(Run(str(start), MIDNIGHT + round(start * MINUTE))) for start in starts]
+    assert found == [slot and MIDNIGHT + slot * MINUTE for slot in slots]
+
+
+def test_a_run_that_names_a_slot_displaces_one_that_does_not():
+    table = Timetable(contract("db", {"expect": {"cron": "*/10 * * * *", "grace": "25m"}}), MIDNIGHT)
+    unnamed = Run("unnamed", MIDNIGHT + 21 * MINUTE)
+    named = Run("named", MIDNIGHT + 32 * MINUTE, MIDNIGHT + 20 * MINUTE)
+    table.began(unnamed)
+    table.began(named)
+    assert (table.filled_by(unnamed), table.filled_by(named)) == (MIDNIGHT + 10 * MINUTE, named.slot)
