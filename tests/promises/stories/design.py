@@ -11,6 +11,7 @@ STAGES = ("Extracted", "Loaded")
 TEAM_LABEL = {"team": "data"}
 FIXED_SCHEDULES = ("cron", "calendar", "anchored", "daily")
 ROLLING_SCHEDULES = ("every", "successEvery")
+LONGEST_SHORT_GRACE_S = 25
 _TERMS_OF_CHANNEL = {"exec": ("metrics", "predicate"), "ping": ()}
 _TERMS = {
     "metrics": {"targetState": {"metrics": {"quality": ">= 0.9"}}},
@@ -46,7 +47,8 @@ class Design:
 
     schedule: str = ""
     period_minutes: int = 1  # A daily job runs within this time after its schedule was chosen.
-    grace_s: int = 20
+    grace_s: int = 20  # It may exceed the period if the slots are fixed and frequent.
+    fails_at_first: bool = False  # Under `successEvery`, its first series starts without any success.
     dialect: str = ""
     is_local: bool = False  # The schedule has a time zone and a holiday.
     has_pause: bool = False
@@ -74,6 +76,10 @@ class Design:
         """Whether a further attempt is judged like the first, and changes nothing for other runs."""
         is_cumulative = self.limit in ("latency", "finishBy") or {"retries", "relative", "strict"} & set(self.terms)
         return not is_cumulative and self.schedule != "successEvery" and not self.reports_end
+
+    @property
+    def has_long_grace(self):
+        return self.grace_s > LONGEST_SHORT_GRACE_S
 
     @property
     def allowed_s(self):
@@ -147,10 +153,17 @@ class Design:
     def _fitted_to_schedule(self, is_at_clock_change):
         design = self
         if design.has_twins:
-            schedule = design.schedule if design.schedule in ("", "daily") else "cron"
+            kept = ("", "daily", "successEvery") if design.fails_at_first else ("", "daily")
+            schedule = design.schedule if design.schedule in kept else "cron"
             design = replace(design, schedule=schedule, selector="series", is_split=False)
+        if design.schedule not in ("cron", "calendar", "anchored") or design.reports_end:
+            design = replace(design, grace_s=min(design.grace_s, LONGEST_SHORT_GRACE_S))
+        if design.fails_at_first:
+            design = replace(design, is_new=True)
         if design.limit == "finishBy" and design.schedule != "daily":
             design = replace(design, limit="deadline")
+        if design.has_long_grace and design.limit == "deadline":  # Finality refuses a grace period beyond the deadline.
+            design = replace(design, limit="runTime")
         if design.schedule != "cron":
             design = replace(design, dialect="")
         if design.schedule not in ("cron", "calendar"):

@@ -2,7 +2,8 @@
 
 Each story uses only some groups of steps. A rare sequence is then likely in a few stories, and one bug does not
 hide other bugs in all of them. A third of the stories also focus on one combination of features, which would otherwise
-be rare. A person usually reacts to the latest miss, so such steps tend to follow one.
+be rare, and a further fifth focus on how runs fill slots. A person usually reacts to the latest miss, so such steps
+tend to follow one.
 """
 
 from __future__ import annotations
@@ -49,11 +50,15 @@ _FAULT_GROUPS = {"restarts", "receiver outages", "jumps"}
 
 
 class _Focus(NamedTuple):
-    """Choices for the first contract, and the groups of steps and the fates that are then more frequent."""
+    """Choices for the first contract, and the groups of steps and the fates that are then more frequent.
+
+    `step` is one of `slot_steps.py`, which then follows many runs of that contract.
+    """
 
     choices: dict
     groups: tuple[str, ...] = ()
     fates: tuple[str, ...] = ()
+    step: str = ""
 
 
 _SCHEDULED = {"schedule": "cron", "selector": "series", "reports_end": False, "has_pause": False}
@@ -65,6 +70,19 @@ _FOCUSES = (
     _Focus(_SCHEDULED, ("edits",), ("absent",)),
     _Focus({"objective": "6h", "schedule": ""}, ("silences", "restarts", "receiver outages")),
     _Focus({"channel": "canonical", "selector": "series"}, ("excuses", "jumps")),
+)
+_LONG_GRACE = _SCHEDULED | {"period_minutes": 1}
+_INTERVAL = _SCHEDULED | {"has_twins": False, "period_minutes": 4}
+_NO_SUCCESS = _SCHEDULED | {"schedule": "successEvery", "fails_at_first": True}
+_SLOT_FOCUSES = (
+    _Focus(_LONG_GRACE | {"grace_s": 90}, fates=("absent",), step="extra_run"),
+    _Focus(_LONG_GRACE | {"grace_s": 150, "limit": "runTime", "names_slot": False}, fates=("absent", "edge")),
+    _Focus(_NO_SUCCESS | {"has_twins": False}),
+    _Focus(_NO_SUCCESS | {"has_twins": True}),
+    _Focus(_SCHEDULED, fates=("absent",), step="extra_run"),
+    _Focus(_SCHEDULED | {"schedule": "daily", "limit": "finishBy"}, fates=("healthy",), step="extra_run"),
+    _Focus(_INTERVAL | {"schedule": "every"}, ("restarts",), step="restart_in_interval"),
+    _Focus(_INTERVAL | {"schedule": "successEvery"}, ("restarts",), step="restart_in_interval"),
 )
 
 
@@ -79,6 +97,9 @@ class _Author:
         self._dice = Random(f"{seed}/story")
         self._is_calm = profile == "calm"
         self._focus = self._dice.choice(_FOCUSES) if self._chance(0.35) and not self._is_calm else _NO_FOCUS
+        slot_dice = Random(f"{seed}/slots")  # Dice of its own leave the other stories as they are if this list grows.
+        if slot_dice.random() < 0.2 and not self._is_calm:
+            self._focus = slot_dice.choice(_SLOT_FOCUSES)
         self._groups = {name for name, share in _GROUPS.items() if self._chance(share)} | {*self._focus.groups}
         self._groups &= {"calm": _CALM_GROUPS, "no-faults": _GROUPS.keys() - _FAULT_GROUPS}.get(profile, self._groups)
         self._designs = []
@@ -88,12 +109,13 @@ class _Author:
 
     def story(self):
         dice = self._dice
-        count = dice.choice((1, 1, 2, 2, 3))
+        count = min(dice.choice((1, 1, 2, 2, 3)), 2 if self._focus.choices.get("has_twins") else 3)
         self._designs = [self._design(may_have_twins=count < 3 and number == 0) for number in range(count)]
         self._designs[0] = replace(self._designs[0], **self._focus.choices)
         start = self._start() if self._focus is _NO_FOCUS else "ordinary"
         designs = tuple(self._designs)
-        has_link = count > 1 and not self._is_calm and self._chance(0.4)
+        may_link = count > 1 and not self._is_calm and self._focus not in _SLOT_FOCUSES  # A link removes the schedule.
+        has_link = may_link and self._chance(0.4)
         self._link = dice.choice(("after", "after", "after-today", "after-shared", "followedBy")) if has_link else ""
         while self._seconds < _SECONDS and len(self._steps) < _MOST_STEPS:
             is_focused = self._focus is not _NO_FOCUS and self._chance(0.5)
@@ -170,11 +192,19 @@ class _Author:
             self._add_run(contract, member="host" if self._designs[contract].is_split else "staging")
         if self._chance(0.7 if is_troubled or "edits" in self._focus.groups else 0.3):
             self._add_one_of(contract, _REACTIONS if is_troubled else ("further attempts", "edits"))
+        if contract == 0 and self._focus.step and self._chance(0.5):
+            self._add_slot_step(contract)
         if self._chance(0.4):
             self._add_one_of(self._dice.randrange(len(self._designs)), _OTHERS)
         if not self._is_scheduled(contract) or self._chance(0.2):
             seconds = self._dice.choice((10, 10, 10, 20, 45, 80))
             self._add("wait", contract, seconds, seconds=seconds)
+
+    def _add_slot_step(self, contract):
+        if self._focus.step == "extra_run":
+            self._add("extra_run", contract, 20, ending=self._dice.choice(("", "", "failed", "killed")))
+        elif "restarts" in self._groups:
+            self._add("restart_in_interval", contract, 200)
 
     def _add_one_of(self, contract, groups):
         if groups := [group for group in groups if group in self._groups]:
@@ -227,7 +257,7 @@ class _Author:
         terms = [term for term in design.terms if term != "skipped"] + ["time"] * (3 if design.limit else 0)
         terms += ["missing metric"] if "metrics" in terms else []
         terms += ["relative minimum"] if "relative" in terms else []
-        terms += ["grace", "grace", "early"] if design.schedule else []
+        terms += (["behind"] * 3 if design.has_long_grace else ["grace", "grace", "early"]) if design.schedule else []
         terms += ["follow-up"] * 3 if (self._link, contract) == ("followedBy", 0) else []
         weights = {
             "healthy": 2 if self._is_scheduled(contract) else 5,
@@ -241,7 +271,7 @@ class _Author:
         (kind,) = dice.choices(list(weights), list(weights.values()))
         if kind == "edge":
             term = dice.choice(terms)
-            return {"term": term, "is_outside": term != "early" and self._chance(0.5)}
+            return {"term": term, "is_outside": term not in ("early", "behind") and self._chance(0.5)}
         if kind == "hung":
             afterwards = dice.choice(("succeeded", "failed", *OPEN_PHASES)) if self._chance(0.6) else ""
             return {"ending": "hung", "afterwards": afterwards}
@@ -269,8 +299,9 @@ class _Author:
             {"schedule": ""} if design.schedule else self._schedule(),
         ]
         if design.schedule:
-            options += [self._schedule(), {"grace_s": 45 - design.grace_s}, {"has_pause": not design.has_pause}]
-            options += [{"period_minutes": 3 - design.period_minutes}] * 3
+            grace_s = (240 if design.has_long_grace else 45) - design.grace_s
+            options += [self._schedule(), {"grace_s": grace_s}, {"has_pause": not design.has_pause}]
+            options += [{"period_minutes": abs(3 - design.period_minutes)}] * 3
         changes = dice.choice(options)
         if design.period_minutes > 1 and self._chance(0.6):  # The edit then falls just after a minute without a slot.
             self._add("wait", contract, 60, seconds=60)

@@ -13,6 +13,8 @@ EDGE_S = 2  # how far inside or outside a limit or a grace period a run is
 USUAL_S = 8
 USUAL = {"quality": 0.95, "errors": 0, "rows": 500}
 EVIDENCE_S = 15  # The validator reports on other runs within this time.
+BEHIND_S = 10  # how long after the next slot a run starts that is behind
+START_TERMS = ("grace", "early", "behind")
 _LATE_END_S = 80
 # For each term: the metrics that just meet it, and those that just break it. None leaves a metric out.
 _METRICS = {
@@ -29,7 +31,8 @@ _TRACEBACK = 'Traceback (most recent call last):\n  File "job.py", line 7, in lo
 class Fate:
     """term: the one that it just meets or, if `is_outside`, just breaks.
 
-    It is time, grace, early, stages, retries, strict, follow-up, or one of the keys of `_METRICS`.
+    It is time, grace, early, behind, stages, retries, strict, follow-up, or one of the keys of `_METRICS`. A run that
+    is behind starts within its grace period, but after the run of the next slot.
     """
 
     ending: str = "succeeded"  # as in `Attempt`, or absent for a run that never starts
@@ -50,7 +53,7 @@ class Fate:
         if fate.ending != "succeeded" and fate.term != "time":
             fate = replace(fate, term="")
         needed = {"missing metric": "metrics", "relative minimum": "relative"}.get(fate.term, fate.term)
-        possible = {*design.terms, "grace", "early", "follow-up", *(["time"] if design.limit else [])}
+        possible = {*design.terms, *_start_terms(design), "follow-up", *(["time"] if design.limit else [])}
         if needed not in possible or (fate.term == "time" and fate.ending in ("hung", "absent")):
             fate = replace(fate, term="")
         if design.channel != "canonical":
@@ -66,14 +69,21 @@ class Fate:
 
     @property
     def breaks(self):
-        return self.term if self.is_outside and self.term not in ("", "time", "grace", "early") else ""
+        return self.term if self.is_outside and self.term not in ("", "time", *START_TERMS) else ""
+
+
+def _start_terms(design):
+    """At the edge of a long grace period, a run is nearer to another slot."""
+    if not design.has_long_grace:
+        return ("grace", "early")
+    return ("behind",) if design.grace_s > 60 * design.period_minutes + BEHIND_S else ()
 
 
 def build_attempts(company, run, design, fate, created, slot):
     """Give the run its own attempts. It appears at `created`. `slot` is the fixed time that it is for, or None."""
     if fate.ending == "absent":
         return
-    start = created + (4 if fate.is_queued and fate.term not in ("grace", "early") else 0)
+    start = created + (4 if fate.is_queued and fate.term not in START_TERMS else 0)
     first_start = start
     retries = MOST_RETRIES + fate.is_outside if fate.term == "retries" else int(fate.is_retried)
     for _ in range(retries):

@@ -9,7 +9,7 @@ from math import floor, inf
 from promises import reporters
 from promises.model import Run, Series
 from promises.stories.design import TEAM_LABEL, WITHIN_S, ZONE, Design
-from promises.stories.fates import EDGE_S, USUAL, Fate, build_attempts
+from promises.stories.fates import BEHIND_S, EDGE_S, START_TERMS, USUAL, Fate, build_attempts
 from promises.stories.schedule import Schedule
 from promises.terms import Terms
 
@@ -94,6 +94,10 @@ class Job:
         self._is_enrolled = False
         if schedule is None:
             self.next_slot = inf
+        elif self._fails_at_first():
+            self._healthy_until = -inf
+            self.next_slot = floor(now) + schedule.period
+            self.fates.append(Fate("failed"))
         elif schedule.is_rolling:  # A run at once makes the interval's start certain.
             self.next_slot = self._healthy_until = now + DOUBT_S + _ROLLING_LEAD_S
         else:
@@ -159,6 +163,12 @@ class Job:
             reporters.start(player, run, attempt)
         return run
 
+    def _fails_at_first(self):
+        """Whether its first interval begins now, with the first application of its contract."""
+        design = self.contract.design
+        is_first = self is self.contract.jobs[0] and not self.runs and not design.revision
+        return design.fails_at_first and design.schedule == "successEvery" and is_first
+
     def _fitted(self, fate, is_scheduled=True, **details):
         design = self.contract.design
         terms = self.contract.terms
@@ -166,7 +176,7 @@ class Job:
             return replace(fate.fitted(Design(channel=design.channel)), term="")
         fate = fate.fitted(design)
         is_impossible = (
-            (fate.term in ("grace", "early") and not is_scheduled)
+            (fate.term in START_TERMS and not is_scheduled)
             or (fate.term == "follow-up" and "followedBy" not in terms.spec)
             or (fate.term.startswith("relative") and (details or not self._has_baseline()))
         )
@@ -210,6 +220,9 @@ class Job:
             self.start(Fate("absent", reruns=fate.reruns), slot, slot)
             own_slot = fixed_slot if design.names_slot else None
             run = self.start(Fate(), own_slot or created, created, own_slot, trigger="late")
+        elif fate.term == "behind":  # The next slot must be taken, or this run would fill that one.
+            self._healthy_until = slot + schedule.period
+            run = self.start(fate, slot, slot + schedule.period + BEHIND_S, slot)
         else:
             due = slot if fixed_slot or fate.ending == "absent" else created
             run = self.start(fate, due, created, fixed_slot)
@@ -224,4 +237,5 @@ class Job:
             self.next_slot = floor(run.attempts[-1].end) + schedule.period
         else:  # The interval passes without a success.
             self.fates.appendleft(Fate("absent"))
-            self.next_slot = slot
+            is_enrolment = design.has_twins and len(self.runs) == 1  # Its own interval counts from its first run.
+            self.next_slot = floor(run.attempts[0].start) + schedule.period if is_enrolment else slot

@@ -13,7 +13,7 @@ from promises.day import Day
 from promises.model import TENANTS, Attempt, Company, Intent, Run
 from promises.receivers import Receiver, system_receiver, usual_receivers
 from promises.reporters import import_history
-from promises.stories import alert_steps, contract_steps, run_steps, series_steps, site_steps
+from promises.stories import alert_steps, contract_steps, run_steps, series_steps, site_steps, slot_steps
 from promises.stories.design import TEAM_LABEL, WITHIN_S, ZONE
 from promises.stories.fates import EDGE_S, USUAL, USUAL_S, Fate, build_further_attempt
 from promises.stories.jobs import DOUBT_S, Contract
@@ -21,7 +21,7 @@ from promises.stories.quiet_minutes import QuietMinutes
 
 STEPS = {
     step.__name__: step
-    for module in (alert_steps, contract_steps, run_steps, series_steps, site_steps)
+    for module in (alert_steps, contract_steps, run_steps, series_steps, site_steps, slot_steps)
     for step in module.STEPS
 }
 _DAY = 86_400
