@@ -1,0 +1,12 @@
+"""The previous release and today's code continue each other's alerts and job index on a virtual site."""
+
+from promises.releases.turns import take_turn, unpack_release
+from support.runner.release_parts import LAST_RELEASE
+
+
+def test_an_upgrade_opens_no_alert_and_a_rollback_loses_no_run(tmp_path):
+    release = unpack_release(LAST_RELEASE, tmp_path)
+    take_turn("open_alerts", "before_upgrade", tmp_path, release)
+    take_turn("open_alerts", "after_upgrade", tmp_path)
+    take_turn("open_alerts", "after_rollback", tmp_path, release)
+    take_turn("open_alerts", "after_second_upgrade", tmp_path)
