@@ -12,6 +12,7 @@ from finality.features.objectives.documents import ComplianceReport
 from promises.model import iso
 from promises.releases.stored_site import SECOND
 
+SETTINGS = {"memory_days": 1, "digest_every": 5}  # The site soon forgets a key, so that it can be used again.
 _DAY_S = 86_400
 _SCHEDULE = {"cron": "*/10 * * * *", "grace": "30s"}
 _RERUN = [{"on": "VIOLATED", "action": "rerun", "expires": "5m"}]

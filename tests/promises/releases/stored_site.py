@@ -27,13 +27,16 @@ _STOPPED_S = 20
 
 
 class StoredSite(Teams):
-    """`memo` is kept from one turn to the next. The receivers in `unanswered` take requests but lose the responses."""
+    """`settings` are fields of `Setup`, which a module of turns may give as `SETTINGS`.
 
-    def __init__(self, folder):
+    `memo` is kept from one turn to the next. The receivers in `unanswered` take requests but lose the responses.
+    """
+
+    def __init__(self, folder, settings):
         self._file = folder / "site.pickle"
         self.memo = {}
         self.unanswered = set()
-        setup = Setup([*usual_receivers(), system_receiver()], memory_days=1, digest_every=5, skips_idle_time=True)
+        setup = Setup([*usual_receivers(), system_receiver()], skips_idle_time=True, **settings)
         if self._file.exists():
             self._resume(folder, setup, pickle.loads(self._file.read_bytes()))
         else:
@@ -115,9 +118,9 @@ def _main(module, function, folder, root):
     assert Path(finality.__file__).is_relative_to(root), f"{finality.__file__} is not the code in {root}"
     load_product()
     analyse_routes_lazily()
-    turn = getattr(importlib.import_module(f"promises.releases.{module}"), function)
-    site = StoredSite(Path(folder))
-    turn(site)
+    turns = importlib.import_module(f"promises.releases.{module}")
+    site = StoredSite(Path(folder), getattr(turns, "SETTINGS", {}))
+    getattr(turns, function)(site)
     site.store()
 
 
