@@ -46,7 +46,8 @@ def test_the_key_of_a_missed_slot_belongs_to_the_run_that_was_due_in_its_minute(
     assert [company.run_of(key) for key in keys] == runs
 
 
-def test_only_the_virtual_installation_and_the_tests_import_the_product():
-    files = [path for path in (ROOT / "tests" / "promises").rglob("*.py") if path.parent.name != "virtual"]
+def test_the_company_and_the_judge_do_not_import_the_product():
+    files = (ROOT / "tests" / "promises").rglob("*.py")
+    files = [path for path in files if path.parent.name not in ("virtual", "releases")]
     files = [path for path in files if not path.name.startswith("test_")]
     assert [path.name for path in files if any(name.startswith("finality") for name in imports(tree_of(path)))] == []
