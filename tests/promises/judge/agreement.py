@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections import Counter
 from functools import wraps
 
+from promises.exemptions import exempt
 from promises.judge.case import Violation
 from promises.terms import seconds
 from promises.views import TROUBLED, status_run
@@ -55,7 +56,7 @@ def status_agrees_with_report(case):
         rows = [row for row in views.report if job["key"] in row.keys]
         if series["status"] in TROUBLED and rows and not _is_waiting(job, run):
             row = max(rows, key=lambda row: row.at)
-            if row.verdict != "missed" and row.is_judged:
+            if row.verdict != "missed" and not exempt("open-in-gap", not row.is_judged):
                 symptom = f"{series['status']} for a run that counts as {row.verdict}"
                 yield Violation(9, symptom, run, views.at, job["key"])
 
@@ -101,13 +102,14 @@ def _needs_no_alert(views, series, run):
         return False
     is_closed = any(one.kind in ("closed alert", "removal") and one.at <= views.at for one in run.dismissals)
     has_left_alert = not run.series.is_recurring and any(receipt["alert"] for receipt in receipts)
-    return is_closed or has_left_alert
+    return exempt("old-receipt", is_closed) or exempt("one-off-series", has_left_alert)
 
 
 def _is_waiting(job, run):
     """Whether it is a failure that has no outcome yet, because a retry or an action may follow."""
     has_action = run is not None and bool(run.terms.action)
-    return not job["outcome"] and (job["state"] == "failed" or (job["state"] == "missed" and has_action))
+    is_failure = job["state"] == "failed" or (job["state"] == "missed" and has_action)
+    return exempt("waiting-failure", not job["outcome"] and is_failure)
 
 
 def _compare_success_rate(case, views, series, recent):

@@ -170,6 +170,7 @@ THREADS = {
     "tests/systems/managed/token_provider.py": "tokens are issued while the test waits",
     "tests/systems/temporal/temporal_worker.py": "Temporal's SDK is asynchronous",
     "tests/bench/bench_api.py": "many ask at once",
+    "tests/bench/bench_verdicts.py": "two builds are measured at once",
     "tests/bench/bench_whole.py": "eight clients post events at once",
     "tests/bench/traffic.py": "eight clients send at once",
     "tests/bench/bench_traffic.py": "two builds get their traffic at once",
