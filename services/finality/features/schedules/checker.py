@@ -327,12 +327,12 @@ class ScheduleChecker:
                 with self._failed.guard(ident, resolves=False):
                     run = self._with_start(run)
                     rivals = self._schedules[ident].stored_rivals(run)
-                with self._working_on(ident) as schedule:
+                self._matched.add(ident)
+                with self._guard(ident):
                     if is_former:
-                        schedule.take_former(run)
+                        self._schedules[ident].take_former(run)
                     else:
-                        found += schedule.take(run, rivals)
-                        self._matched.add(ident)
+                        found += self._schedules[ident].take(run, rivals)
             self._unmatched.popleft()
         for ident in sorted(self._matched & self._schedules.keys()):
             with self._working_on(ident) as schedule:

@@ -6,6 +6,7 @@ the first of them that no run before it has taken. Neither depends on the time o
 
 from __future__ import annotations
 
+from bisect import bisect_left, bisect_right
 from collections.abc import Iterable, Mapping
 from enum import IntEnum
 from functools import lru_cache
@@ -19,6 +20,7 @@ from finality.features.schedules.run_facts import Run
 __all__ = ["SKEW", "Claim", "Rank", "assign", "claim_of", "closing_time", "slots_for"]
 
 SKEW = 5 * 10**9  # A short run can seem to end this long before its slot.
+_MINUTE = 60 * 10**9
 _DAY = 86_400 * 10**9
 _MAX_OLDER = 50  # A run can fill one of this many slots before it, however long the grace period is.
 
@@ -108,18 +110,26 @@ def _reports_end(contract: Contract) -> bool:
     return contract.expect is not None and contract.expect.reports == "end"
 
 
-@lru_cache(256)
 def _around(schedule: Schedule, at: int, reach: int, count: int = _MAX_OLDER) -> tuple[tuple[int, ...], int]:
     """Return the latest `count` slots within `reach` up to a time, newest first, and the next slot."""
-    span = count * 120 * 10**9  # A frequent schedule is searched only near the run.
+    span = count * 2 * _MINUTE  # A frequent schedule is searched only near the run.
     while True:
-        before = []
-        following = NEVER
-        for slot in schedule.slots(at - min(span, reach) - 1):
-            if slot > at:
-                following = slot
-                break
-            before.append(slot)
-        if len(before) >= count or span >= reach:
-            return tuple(before[::-1][:count]), following
-        span *= count // max(1, len(before)) + 1
+        back = min(span, reach)
+        width = max(back, _MINUTE)
+        block = _block(schedule, at - at % width, width)
+        end = bisect_right(block, at)
+        first = max(bisect_left(block, at - back), end - count)
+        if end - first == count or span >= reach:
+            return block[first:end][::-1], block[end]
+        span *= count // max(1, end - first) + 1
+
+
+@lru_cache(1_024)
+def _block(schedule: Schedule, middle: int, width: int) -> tuple[int, ...]:
+    """Return the slots within `width` of a time, and then the next one or `NEVER`. Runs near that time share them."""
+    found = []
+    for slot in schedule.slots(middle - width - 1):
+        found.append(slot)
+        if slot >= middle + width:
+            return tuple(found)
+    return (*found, NEVER)

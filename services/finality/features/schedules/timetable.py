@@ -83,11 +83,12 @@ class Timetable:
         if run.is_unscheduled:
             return None
         self._note_start(run)
+        before = None
         if run.job in self._runs:
+            before = self.filled_by(run)
             known = self._runs[run.job][0]
             at = run.at if known.is_ending else min(run.at, known.at)
             run = run._replace(at=at, slot=run.slot or known.slot, is_ending=run.is_ending and known.is_ending)
-        before = self.filled_by(run)
         self._place(run, self._claim(run))
         slot = self.filled_by(run)
         if slot is not None:
@@ -130,8 +131,8 @@ class Timetable:
 
     def filled_by(self, run: Run) -> int | None:
         """The slot that a run fills."""
-        placed = self.placed(run)
-        return placed.slot if placed.slot and not placed.is_overdue else None
+        known = self._runs.get(run.job)
+        return None if known is None or known[1].rank == Rank.ENDED_LATE else self._slot_of(known[1]) or None
 
     def moved(self) -> list[Placed]:
         """Return the runs whose slots have changed since the last call, and forget the oldest runs."""
@@ -202,11 +203,17 @@ class Timetable:
         self.lacks_starts = run.is_ending
 
     def _claim(self, run: Run) -> Claim:
-        claim = claim_of(self.contract, self.schedule, run)
-        return claim._replace(slots=tuple(slot for slot in claim.slots if self.span[0] < slot <= self.span[1]))
+        after, until = self.span
+        if max(run.at, run.slot, run.created) + self.grace <= after:  # An imported run needs no search of the calendar.
+            return Claim(Rank.STARTED, run.at, run.job, ())
+        rank, at, job, slots = claim_of(self.contract, self.schedule, run)
+        return Claim(rank, at, job, tuple([slot for slot in slots if after < slot <= until]))
 
     def _slot_of(self, claim: Claim) -> int:
-        return next((slot for slot in claim.slots if self._filled.get(slot) == claim), 0)
+        for slot in claim.slots:
+            if self._filled.get(slot) == claim:
+                return slot
+        return 0
 
     def _placed(self, run: Run, claim: Claim) -> Placed:
         slot = self._slot_of(claim)
@@ -216,7 +223,7 @@ class Timetable:
         """Add or replace a run's claim, and note each run whose slot changes."""
         former = self._runs[run.job][1] if run.job in self._runs else None
         self._runs[run.job] = (run, claim)
-        if claim == former:
+        if claim == former or (former is None and not claim.slots):
             return
         again = []
         if former is not None and (freed := self._slot_of(former)):

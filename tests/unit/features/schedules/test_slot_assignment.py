@@ -118,3 +118,27 @@ def test_a_run_that_names_a_slot_displaces_one_that_does_not():
     table.began(unnamed)
     table.began(named)
     assert (table.filled_by(unnamed), table.filled_by(named)) == (MIDNIGHT + 10 * MINUTE, named.slot)
+
+
+def searches_for(monkeypatch, expect, upto, starts):
+    """The number of searches of the calendar that placing these runs takes."""
+    table = Timetable(contract("db", {"expect": expect}), upto)
+    searches = []
+    search = table.schedule.slots
+    monkeypatch.setattr(table.schedule, "slots", lambda after: searches.append(after) or search(after))
+    for start in starts:
+        one = Run(str(start), start)
+        table.unknown_period(one)
+        table.began(one)
+    return len(searches)
+
+
+def test_runs_from_before_the_schedule_need_no_search_of_the_calendar(monkeypatch):
+    starts = [MIDNIGHT - days * 1_440 * MINUTE for days in range(1, 50)]
+    assert searches_for(monkeypatch, {"cron": "0 3 1 6 *"}, MIDNIGHT, starts) == 0
+
+
+@pytest.mark.parametrize("direction", [1, -1])
+def test_runs_within_one_grace_period_share_a_search(monkeypatch, direction):
+    starts = [MIDNIGHT + minutes * MINUTE for minutes in range(600)][::direction]
+    assert searches_for(monkeypatch, {"cron": "* * * * *", "grace": "1h"}, 0, starts) <= 10
