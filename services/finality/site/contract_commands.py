@@ -15,7 +15,7 @@ from finality.site.audit.control_tail import ControlTail, GivenCommand
 from finality.site.contract_changes import ContractChange, ContractHistory
 from finality.site.open_site import OpenSite
 
-__all__ = ["ContractChange", "ContractHistory", "contract_history", "last_commands"]
+__all__ = ["ContractChange", "ContractHistory", "contract_history", "contract_of", "last_commands"]
 
 _SITES = 8  # The number of sites whose progress is cached.
 
@@ -48,12 +48,12 @@ class _Progress:
         for given in commands:
             if given.is_forced:  # After a forced failover, the contracts that still apply are sent again.
                 self.last = {}
-            if place := _contract_of(given.command):
+            if place := contract_of(given.command):
                 self.last[place] = given.command
                 self.all.append((place, given))
 
 
-def _contract_of(command: CommandRecord) -> tuple[str, str] | None:
+def contract_of(command: CommandRecord) -> tuple[str, str] | None:
     """Return the tenant and name of the contract that a command applies or removes, or None for another command.
 
     Only the name is parsed, because most documents have been superseded.

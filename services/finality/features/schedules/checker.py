@@ -47,6 +47,7 @@ _MINUTE = 60 * 10**9
 _HOUR = 60 * _MINUTE
 # While the contracts stay the same, their stored checkpoints are compared with them this often.
 _REVIEW_NS = 5 * _MINUTE
+_CHANGE_WAIT_NS = _MINUTE // 2  # A command that changes nothing may never reach `watch`.
 
 
 class ScheduleChecker:
@@ -105,6 +106,7 @@ class ScheduleChecker:
         self._reviewed_gap = (0, 0)
 
         self._watched: tuple[list[Contract], tuple[int, int] | None] = ([], None)
+        self._changing: dict[Place, tuple[tuple[int, int], int]] = {}  # a command, and until when to wait for it
         self._review_at = 0
         self._invalid: set[str] = set()  # the versions whose schedules cannot be evaluated here
         self._failed = SetAside("the schedule of contract", clock)
@@ -164,6 +166,7 @@ class ScheduleChecker:
                 raise
             self._open_input()
             return found
+        self._await_changes(runs.changes)
         self._unmatched.extend((begun, True) for begun in runs.former_runs)
         found += self._match_runs()
         if (gaps := runs.ticks.gaps) and gaps[-1] != self._reviewed_gap:
@@ -340,6 +343,19 @@ class ScheduleChecker:
         self._matched.clear()
         return found
 
+    def _await_changes(self, changes: dict[Place, tuple[int, int]]) -> None:
+        """Hold back the slots of the contracts that the input log has changed, until `watch` has those changes.
+
+        The fold already uses the new version, so a placeholder for the old one could become a miss without a contract.
+        """
+        if (known := self._watched[1]) is None:
+            return
+        now = self._clock.monotonic_ns()
+        for place, command in changes.items():
+            earlier, until = self._changing.get(place, (command, now + _CHANGE_WAIT_NS))
+            self._changing[place] = (max(earlier, command), until)
+        self._changing = {place: row for place, row in self._changing.items() if row[0] > known and row[1] > now}
+
     def _decide(self, runs: InputRuns) -> int:
         found = 0
         self._due.extend(self._queue.due(runs.log_time))
@@ -350,6 +366,8 @@ class ScheduleChecker:
             if ident not in self._schedules or self._is_rereading(self._schedules[ident].place):
                 continue  # The end of the pass wakes it again.
             with self._working_on(ident, resolves=True) as schedule:
+                if schedule.place in self._changing:
+                    continue  # It stays due.
                 complete_until = self._complete_until(schedule.contract, runs.log_time)
                 found += schedule.decide(complete_until, runs.ticks, runs.blind_until)
             if ident in self._closing and not schedule.periods.former_selection():

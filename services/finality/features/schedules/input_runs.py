@@ -7,11 +7,14 @@ from collections.abc import Callable, Iterable, Mapping
 from finality.core.batch_size import Portion
 from finality.core.contracts.selector_index import SelectorIndex
 from finality.core.interfaces import RecordReader
+from finality.core.log.commands import decode_command
 from finality.core.log.packs import single_records
 from finality.core.log.ticks import Completeness
-from finality.core.records import EVENT, GENESIS, KIND, TICK, Record
+from finality.core.records import COMMAND, EVENT, GENESIS, KIND, TICK, Record
+from finality.features.schedules.contract_versions import Place
 from finality.features.schedules.started_runs import Begun, BegunRuns
 from finality.kafka.client.read_to_end import offsets_at, start_offsets
+from finality.site.contract_commands import contract_of
 from finality.site.open_site import OpenSite
 
 __all__ = ["Begun", "InputRuns", "read_runs"]
@@ -28,6 +31,7 @@ class InputRuns:
     - `blind_until`: input from before this time (ns UTC) may be missing, or 0. It is final once `log_time` is known.
     - `contracts_at`: replaces `contracts` if they depend on when an event was stored.
     - `former`: a second selection, by replaced versions. Each step leaves the runs that it finds in `former_runs`.
+    - `changes`: the contracts that the last step saw applied or removed, each with the command's epoch and number.
     """
 
     def __init__(self, reader: RecordReader, partitions: int, at_head: Iterable[int] = ()) -> None:
@@ -35,6 +39,7 @@ class InputRuns:
         self.contracts_at: Callable[[int], Mapping[str, SelectorIndex]] = lambda stored: self.contracts
         self.former: Mapping[str, SelectorIndex] = {}
         self.former_runs: list[Begun] = []
+        self.changes: dict[Place, tuple[int, int]] = {}
         self.blind_until = 0
         self._at_head = set(at_head)
         self._reader = reader
@@ -55,6 +60,7 @@ class InputRuns:
         """
         found = []
         self.former_runs = []
+        self.changes = {}
         records = self._reader.poll(self._portion.count, 0)
         self._portion.learn(records)
         for record in single_records(records):
@@ -66,6 +72,8 @@ class InputRuns:
             elif kind == EVENT:
                 begun = self._event(record)
                 found += [begun] if begun is not None else []
+            elif kind == COMMAND:
+                self._command(record)
         return found
 
     def close(self) -> None:
@@ -87,6 +95,11 @@ class InputRuns:
         if record.partition in self._at_head and (at := self.ticks.times[record.partition]):
             self._at_head.remove(record.partition)
             self.blind_until = max(self.blind_until, at)
+
+    def _command(self, record: Record) -> None:
+        command = decode_command(record.value or b"")
+        if command is not None and (place := contract_of(command)):
+            self.changes[place] = max((command.epoch, command.number), self.changes.get(place, (0, 0)))
 
     def _event(self, record: Record) -> Begun | None:
         stored = record.timestamp * 10**6

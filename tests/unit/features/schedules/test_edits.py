@@ -1,8 +1,10 @@
 """Each slot and each run belongs to one version of its contract, whenever the validator learns of an edit."""
 
+import json
+
 import pytest
 
-from finality.core.records import EVENT
+from finality.core.records import COMMAND, EVENT
 from finality.features.schedules.checker import ScheduleChecker
 from finality.site.contract_changes import ContractChange, ContractHistory
 from support.contract_documents import contract
@@ -206,3 +208,38 @@ def test_an_early_run_keeps_the_grace_of_its_time_through_several_edits(operator
     operator.apply(version(grace="2m"))
     operator.until(140)
     assert operator.missed() == missed
+
+
+def change_unseen(site, **command):
+    """Store a command in the input log just as the grace period of the slot at minute 60 ends."""
+    operator = Operator(site, "running")
+    operator.apply(version())
+    operator.until(69)
+    site.append(COMMAND, {"epoch": 1, "number": 2, **command})
+    operator.until(70)
+    return operator
+
+
+def test_no_placeholder_follows_a_removal_that_only_the_input_log_has_shown(site):
+    operator = change_unseen(site, op="contract-delete", tenant="default", name="hourly")
+    operator.apply(None)
+    operator.until(75)
+    assert operator.missed() == []
+
+
+def test_a_placeholder_waits_for_an_edit_so_that_the_new_version_selects_it(site):
+    renamed = version(job="renamed")
+    operator = change_unseen(site, op="contract", document=json.loads(renamed.document))
+    operator.apply(renamed)
+    assert operator.missed() == [60]
+    assert {row["name"] for row in site.sent} == {"renamed"}
+
+
+def test_a_command_that_changes_nothing_delays_a_miss_by_less_than_a_minute(site):
+    operator = change_unseen(site, op="contract", document=json.loads(version().document), if_version="other")
+    operator.until(71)
+    assert operator.missed() == [60]
+
+
+def test_a_change_of_another_contract_delays_no_miss(site):
+    assert change_unseen(site, op="contract-delete", tenant="default", name="other").missed() == [60]
