@@ -38,7 +38,6 @@ from finality.features.rollouts.commands import send
 from finality.features.rollouts.controller import RolloutController, RolloutSite
 from finality.features.rollouts.rollout_state import Ledger
 from finality.features.schedules.checker import ScheduleChecker
-from finality.features.schedules.known_runs import has_scheduled_run, known_runs, runs_between, with_stored_start
 from finality.features.schedules.slot_pauses_and_labels import SeriesSlots
 from finality.features.self_monitoring.monitor_liveness import PRESENCES
 from finality.features.series.retirement_and_excuse_expiry import end_retirements, expire_excuses
@@ -131,14 +130,10 @@ class ActiveTasks:
             notes,
             clock,
             known_until,
-            partial(known_runs, jobs),
-            lambda slot: alerting.broken(notice_of(slot, registry)),
-            jobs.job,
-            SeriesSlots(jobs, registry),
             self._collectors.held_by,
-            partial(has_scheduled_run, jobs),
-            partial(with_stored_start, jobs),
-            partial(runs_between, jobs),
+            lambda slot: alerting.broken(notice_of(slot, registry)),
+            jobs,
+            SeriesSlots(jobs, registry),
         )
         self._budgets = Budgets(jobs, alerting, clock, self._problems.problem, self._now, self._problems.is_history)
         probes = Probes(options.probes, pool, options.probe_proxy, options.ca_file)

@@ -15,7 +15,6 @@ from finality.features.alerts.earlier_attempts.watch import AttemptSite, Earlier
 from finality.features.alerts.rules.budgets import Budgets
 from finality.features.alerts.rules.misses_from_entries import Problems
 from finality.features.schedules import checker, input_runs
-from finality.features.schedules.known_runs import has_scheduled_run, known_runs, runs_between, with_stored_start
 from finality.features.schedules.slot_pauses_and_labels import SeriesSlots
 from finality.features.series.overview import Overview, Selection
 from finality.features.series.retirement_and_excuse_expiry import end_retirements
@@ -73,20 +72,11 @@ class WatchedSite(IndexedSite):
         self.problems.begin(1)
         self.budgets = Budgets(self.jobs, alerting, self, self.problems.problem, self.wall_ns, self.problems.is_history)
 
-    def restart_schedules(self, with_index=False, rereads=False):
+    def restart_schedules(self, rereads=False):
         """The new validator reads no earlier input, unless it `rereads` as much as a real one does."""
         self._rereads = rereads
-        stored = {"known_runs": partial(known_runs, self.jobs)} if with_index else {}
-        self.schedules = checker.ScheduleChecker(
-            self,
-            self.case.kept,
-            self,
-            **stored,
-            series=SeriesSlots(self.jobs, self.registry),
-            has_scheduled_run=partial(has_scheduled_run, self.jobs),
-            with_start=partial(with_stored_start, self.jobs),
-            runs_between=partial(runs_between, self.jobs),
-        )
+        series = SeriesSlots(self.jobs, self.registry)
+        self.schedules = checker.ScheduleChecker(self, self.case.kept, self, jobs=self.jobs, series=series)
         self.schedules.watch(self._contracts)
 
     def start(self, name, instance="prod", **fields):

@@ -16,7 +16,6 @@ from collections.abc import Callable, Hashable, Iterable, Iterator
 from contextlib import contextmanager
 
 from finality.core.contracts.contract import Contract
-from finality.core.contracts.selector_index import SelectorIndex
 from finality.core.errors import IntegrityFault
 from finality.core.interfaces import Clock
 from finality.core.log.ticks import Gap
@@ -32,6 +31,7 @@ from finality.features.schedules.started_runs import Begun
 from finality.features.schedules.timetable import Run
 from finality.features.schedules.validation_and_slots import fault_of
 from finality.features.schedules.wake_queue import WakeQueue
+from finality.index.read_index import IndexReader
 from finality.runtime.failed_items import SetAside
 from finality.runtime.service_log import SERVICE_LOG
 from finality.runtime.tasks import STEP_BUDGET_NS
@@ -54,13 +54,9 @@ class ScheduleChecker:
     """Detects scheduled runs that never started, at the active site. Its caller keeps `notes` up to date.
 
     - `known_until`: returns, for a contract and a log time, the time before which all its runs have arrived.
-    - `known_runs`: returns the stored runs of a contract.
-    - `not_judged`: is called for each empty slot that falls into an outage.
-    - `has_job`: returns whether the job index has a job.
     - `held_by`: see `WakeQueue`.
-    - `has_scheduled_run`: returns whether the index has a scheduled run of a contract in a series.
-    - `with_start`: completes a run whose start lies before the input that has been read.
-    - `runs_between`: returns the stored runs of a period that can compete with a run for its slots.
+    - `not_judged`: is called for each empty slot that falls into an outage.
+    - `jobs`: the job index. Without it, only the runs that are read from the input log are known.
 
     Slots after the time that `known_until` returns are not decided yet.
     """
@@ -71,22 +67,15 @@ class ScheduleChecker:
         notes: Followed,
         clock: Clock,
         known_until: Callable[[Contract, int], int] = lambda contract, log_time: log_time,
-        known_runs: Callable[[Contract, SelectorIndex], Iterable[Run]] = lambda contract, others: (),
-        not_judged: Callable[[NotJudged], None] = lambda slot: None,
-        has_job: Callable[[str], object] = lambda job: True,
-        series: SeriesSlots | None = None,
         held_by: Callable[[Contract], Hashable] = lambda contract: None,
-        has_scheduled_run: Callable[[Contract, SelectorIndex, str], bool] = lambda contract, others, series: False,
-        with_start: Callable[[Run], Run] = lambda run: run,
-        runs_between: Callable[[Contract, Run, tuple[int, int]], Iterable[Run]] = lambda contract, run, period: (),
+        not_judged: Callable[[NotJudged], None] = lambda slot: None,
+        jobs: IndexReader | None = None,
+        series: SeriesSlots | None = None,
     ) -> None:
         self._site = site
         self._clock = clock
         self._known_until = known_until
-        self._shared = Surroundings(
-            notes, clock, known_runs, not_judged, has_job, series, has_scheduled_run, runs_between
-        )
-        self._with_start = with_start
+        self._shared = Surroundings(notes, clock, not_judged, jobs, series)
         self._unmatched: deque[tuple[Begun, bool]] = deque()  # The flag marks a run of a replaced version.
         self._schedules: dict[str, ContractSchedule] = {}  # by checkpoint ID
         self._matched: set[str] = set()  # These schedules have taken runs, and have not sent their evidence.
@@ -328,8 +317,7 @@ class ScheduleChecker:
             if ident in self._schedules and (not is_former or ident in self._closing):
                 rivals: list[Run] = []
                 with self._failed.guard(ident, resolves=False):
-                    run = self._with_start(run)
-                    rivals = self._schedules[ident].stored_rivals(run)
+                    run, rivals = self._schedules[ident].look_up(run)
                 self._matched.add(ident)
                 with self._guard(ident):
                     if is_former:

@@ -17,6 +17,7 @@ from finality.core.notes import Followed
 from finality.features.schedules.calendar.days_off import NEVER
 from finality.features.schedules.contract_versions import ContractVersions, Place
 from finality.features.schedules.expected_runs import Decided, timetable_id
+from finality.features.schedules.known_runs import has_scheduled_run, known_runs, runs_between, with_stored_start
 from finality.features.schedules.missed_run_events import is_selected, missed_run, under_version
 from finality.features.schedules.observed_starts import ObservedStarts
 from finality.features.schedules.outage_slots import (
@@ -34,6 +35,7 @@ from finality.features.schedules.slot_pauses_and_labels import SeriesSlots
 from finality.features.schedules.timetable import Owner, Placed, Run, Timetable
 from finality.features.schedules.unjudged_slots import record_unjudged
 from finality.features.schedules.unscheduled_triggers import ScheduledSeries
+from finality.index.read_index import IndexReader
 from finality.index.slot_recovery import NEEDS_SCHEDULER
 from finality.runtime.failed_items import report_item
 from finality.runtime.service_log import SERVICE_LOG
@@ -48,7 +50,7 @@ _NOT_SCHEDULED = "There was another run at that time, but the schedule did not s
 
 @dataclass
 class Surroundings:
-    """The dependencies and state that the schedules of all contracts share. See `ScheduleChecker` for the functions.
+    """The dependencies of `ScheduleChecker`, and the state that the schedules of all contracts share.
 
     `unsent` holds the events that the checker has yet to send, and `unjudged` counts the slots that could not be
     judged.
@@ -56,12 +58,9 @@ class Surroundings:
 
     notes: Followed
     clock: Clock
-    known_runs: Callable[[Contract, SelectorIndex], Iterable[Run]]
     not_judged: Callable[[NotJudged], None]
-    has_job: Callable[[str], object]
+    jobs: IndexReader | None
     series: SeriesSlots | None
-    has_scheduled_run: Callable[[Contract, SelectorIndex, str], bool]
-    runs_between: Callable[[Contract, Run, tuple[int, int]], Iterable[Run]]
     versions: ContractVersions = field(default_factory=ContractVersions)
     unsent: list[dict[str, Any]] = field(default_factory=list)
     unjudged: int = 0
@@ -109,14 +108,20 @@ class ContractSchedule:
             if not is_selected(timetable.contract, note.owner, self._selectors):
                 timetable.retire(note.owner)
 
-    def stored_rivals(self, run: Run) -> list[Run]:
-        """Return the stored runs that may have filled the decided slots of a run. Raises `Retry` for a busy index."""
+    def look_up(self, run: Run) -> tuple[Run, list[Run]]:
+        """Return a run with its stored start, and the stored runs that may have filled its decided slots.
+
+        Raises `Retry` for a busy index.
+        """
+        if (jobs := self._shared.jobs) is None:
+            return run, []
+        run = with_stored_start(jobs, run)
         timetable = self.periods.of_run(run).timetable_of(run)
         period = timetable.unknown_period(run)
-        return list(self._shared.runs_between(timetable.contract, run, period)) if period else []
+        return run, list(runs_between(jobs, timetable.contract, run, period)) if period else []
 
     def take(self, run: Run, rivals: Iterable[Run] = ()) -> bool:
-        """Match a run to a slot, and return True if it fills one. `rivals` is the result of `stored_rivals`.
+        """Match a run to a slot, and return True if it fills one. Both arguments come from `look_up`.
 
         A run that fills no slot of the schedule in force may be an early run for the first slot of a later schedule.
         """
@@ -167,9 +172,10 @@ class ContractSchedule:
 
     def review(self, gap: Gap) -> None:
         """Reclassify as not judged the missed slots in an ingest gap whose placeholder jobs a failover has lost."""
+        jobs = self._shared.jobs
         for slot_ms, job in reversed(self._record.missed):
             timetable = self.periods.of_slot(slot_ms * _MS).timetable
-            if gap[0] < timetable.closes_at(slot_ms * _MS) <= gap[1] and not self._shared.has_job(job):
+            if gap[0] < timetable.closes_at(slot_ms * _MS) <= gap[1] and jobs is not None and not jobs.job(job):
                 event = self._placeholder(timetable, slot_ms * _MS, None) | {"job": job}
                 self._record.remove_missed(job)
                 self._leave_unjudged(NotJudged(timetable.contract, event, gap, timetable.series), job.partition("~")[2])
@@ -223,10 +229,12 @@ class ContractSchedule:
         return self._shared.versions.current[self.place[0]]
 
     def _stored_runs(self, timetable: Timetable) -> Iterable[Run]:
-        return self._shared.known_runs(self.periods.latest.contract or timetable.contract, self._selectors)
+        contract = self.periods.latest.contract or timetable.contract
+        return () if self._shared.jobs is None else known_runs(self._shared.jobs, contract, self._selectors)
 
     def _has_scheduled_run(self, series: str) -> bool:
-        return self._shared.has_scheduled_run(self.periods.latest.contract or self.contract, self._selectors, series)
+        contract = self.periods.latest.contract or self.contract
+        return self._shared.jobs is not None and has_scheduled_run(self._shared.jobs, contract, self._selectors, series)
 
     def _fill(self, run: Run, periods: list[Period], rivals: list[Run]) -> Period | None:
         """Match a run to a slot in the first of `periods` that has one for it, and return that period.
@@ -235,7 +243,7 @@ class ContractSchedule:
         """
         filled = None
         for period in periods:
-            if period.is_open and period.counts_successes != run.is_success:
+            if period.is_open and bool(period.timetable.expect.success_every) != run.is_success:
                 continue  # After such an edit, the old and the new version each read the run in their own way.
             if period.timetable.schedule.is_rolling:
                 self._restart_interval(period, run)
@@ -323,9 +331,8 @@ class ContractSchedule:
             event["message"] += f" {_NOT_SCHEDULED}"
         if contract is not timetable.contract:
             event = under_version(event, contract, self._selectors)
-        counts_any_success = timetable.contract.expect is not None and timetable.contract.expect.success_every
         series = event.get("series") or event["name"]
-        if series and not counts_any_success and self._scheduled.has_scheduled(series):
+        if series and not timetable.expect.success_every and self._scheduled.has_scheduled(series):
             event["metrics"] = event.get("metrics", {}) | {NEEDS_SCHEDULER: "1"}
         if self._shared.series is not None:
             with suppress(Retry):  # A busy index must not delay the miss. Alerting looks for the labels again.

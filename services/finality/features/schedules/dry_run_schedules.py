@@ -74,8 +74,7 @@ class RecordedSchedules:
         for place, timetable in self._timetables.items():
             placed = _placed(timetable, list(self._started[place].values()))
             yield from filter(None, (evidence_for(timetable, one, timetable.contract) for one in placed))
-            counts_all = timetable.schedule.field == "successEvery"
-            counted_runs = [one for one in placed if counts_all or not one.run.is_unscheduled]
+            counted_runs = [one for one in placed if timetable.expect.success_every or not one.run.is_unscheduled]
             if not counted_runs:
                 self.notes.append(f"{place[1]}: 'expect' was not checked, because the recording has no scheduled run")
                 continue

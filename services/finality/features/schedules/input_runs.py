@@ -26,17 +26,15 @@ class InputRuns:
     """Follows the input log for the runs of scheduled contracts.
 
     - `reader`: reads all partitions of the input log.
-    - `contracts`: all contracts in force, by tenant. The caller may replace it.
     - `at_head`: the partitions that are read from their oldest retained record, although earlier input is wanted.
     - `blind_until`: input from before this time (ns UTC) may be missing, or 0. It is final once `log_time` is known.
-    - `contracts_at`: replaces `contracts` if they depend on when an event was stored.
+    - `contracts_at`: returns the contracts that were in force when an event was stored, by tenant. The caller sets it.
     - `former`: a second selection, by replaced versions. Each step leaves the runs that it finds in `former_runs`.
     - `changes`: the contracts that the last step saw applied or removed, each with the command's epoch and number.
     """
 
     def __init__(self, reader: RecordReader, partitions: int, at_head: Iterable[int] = ()) -> None:
-        self.contracts: Mapping[str, SelectorIndex] = {}
-        self.contracts_at: Callable[[int], Mapping[str, SelectorIndex]] = lambda stored: self.contracts
+        self.contracts_at: Callable[[int], Mapping[str, SelectorIndex]] = lambda stored: {}
         self.former: Mapping[str, SelectorIndex] = {}
         self.former_runs: list[Begun] = []
         self.changes: dict[Place, tuple[int, int]] = {}

@@ -29,7 +29,7 @@ class Intervals(Timetable):
 
     def began(self, run: Run) -> None:
         """Record the start of a run, or its success under `successEvery`, so that it restarts the interval."""
-        if run.at > self.since and (self._expect.success_every or not run.is_unscheduled):
+        if run.at > self.since and (self.expect.success_every or not run.is_unscheduled):
             self.series = run.series or self.series
             if not run.lacks_success:
                 heappush(self._runs_ahead, run.at)
@@ -37,18 +37,15 @@ class Intervals(Timetable):
     def count_from(self, run: Run, slot: int) -> None:
         """Count the next interval from a run that was reported after its slot, and not from the slot."""
         is_its_run = run.at < slot < self.schedule.due_after(run.at - run.at % 10**9)
-        if self.since == slot and is_its_run and (self._expect.success_every or not run.is_unscheduled):
+        if self.since == slot and is_its_run and (self.expect.success_every or not run.is_unscheduled):
             self._restart(run.at)
             next_minute = slot - slot % _MINUTE + _MINUTE  # Two slots in one minute would get the same job key.
             self._restart(self.since + max(0, next_minute - self._end))
 
     def placed(self, run: Run) -> Placed:
         """Give a cancelled run its start in place of a slot, if it restarts the interval."""
-        restarts = not (run.is_unscheduled or self._expect.success_every)
+        restarts = not (run.is_unscheduled or self.expect.success_every)
         return Placed(run, run.at if restarts and run.is_cancelled else 0)
-
-    def filled_by(self, run: Run) -> None:
-        """No run fills a slot."""
 
     def closes_at(self, slot: int) -> int:
         """Return when an interval that ended at `slot` counts as missed, which is after the grace period.

@@ -46,7 +46,6 @@ def missed_run(timetable: Timetable, slot: int, others: SelectorIndex, owner: Ow
     Without an `owner`, the series is that of the last run, unless another contract would then select the event.
     """
     contract, over = timetable.contract, timetable.closes_at(slot)
-    assert contract.expect is not None
     event, series = missed_job(contract, slot, over), example_series(contract)
     if owner is not None:
         event |= {"job": f"{event['job']}~{owner.suffix}", "labels": event["labels"] | dict(owner.labels)}
@@ -57,11 +56,11 @@ def missed_run(timetable: Timetable, slot: int, others: SelectorIndex, owner: Ow
     limit = with_seconds(over)
     message = f"The run scheduled for {scheduled} had not started by {limit}."
     if timetable.schedule.is_rolling:
-        verb = "succeeded" if contract.expect.success_every else "started"
-        interval = contract.expect.success_every or contract.expect.every
+        verb = "succeeded" if timetable.expect.success_every else "started"
+        interval = timetable.expect.success_every or timetable.expect.every
         message = f"No run had {verb} by {limit}, although one is expected at least every {interval}."
         event["word"] = f"no run {verb} by {moment(over)}"
-    elif contract.expect.reports == "end":
+    elif timetable.expect.reports == "end":
         message = f"The run scheduled for {scheduled} had not reported its end by {limit}."
         event["word"] = f"no run ended by {moment(over)}"
     elif needs_start(timetable):
@@ -101,8 +100,7 @@ def under_version(event: dict[str, Any], contract: Contract, others: SelectorInd
 
 def needs_start(timetable: Timetable) -> bool:
     """Whether the schedule checks start times that its runs do not report."""
-    expect = timetable.contract.expect
-    return timetable.lacks_starts and not timetable.schedule.is_rolling and bool(expect and expect.reports != "end")
+    return timetable.lacks_starts and not timetable.schedule.is_rolling and timetable.expect.reports != "end"
 
 
 def is_selected(contract: Contract, owner: Owner, others: SelectorIndex) -> bool:

@@ -10,7 +10,6 @@ from finality.core.contracts.contract import Contract
 from finality.core.log.ticks import Completeness, Gap
 from finality.features.schedules.slot_assignment import SKEW
 from finality.features.schedules.timetable import Run, Timetable
-from finality.features.schedules.validation_and_slots import slots
 
 __all__ = ["MAX_GAP_SLOTS", "GapSlot", "NotJudged", "ends_earlier_slot", "gap_over", "interval_filled_late"]
 
@@ -61,8 +60,7 @@ def ends_earlier_slot(timetable: Timetable, waiting: Iterable[int], run: Run) ->
 
     Such a run proves no punctual start for the first slot, and must not count as an early run for the second.
     """
-    expect = timetable.contract.expect
-    if not run.is_ending or run.slot or expect is None or expect.reports == "end" or timetable.schedule.is_rolling:
+    if not run.is_ending or run.slot or timetable.expect.reports == "end" or timetable.schedule.is_rolling:
         return False
     earlier = [slot for slot in waiting if slot <= run.at]
-    return bool(earlier) and run.at + SKEW < next(slots(expect, max(earlier)), 0)
+    return bool(earlier) and run.at + SKEW < next(timetable.schedule.slots(max(earlier)), 0)

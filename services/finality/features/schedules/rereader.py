@@ -48,7 +48,7 @@ class Rereader:
             self._reading = self._waiting
             self._waiting = {}
             self._until = self._requested_at
-        self._runs.contracts = contracts
+        self._runs.contracts_at = lambda stored: contracts
         try:
             found = [begun for begun in self._runs.step() if (begun.tenant, begun.contract) in self._reading]
         except IntegrityFault as fault:

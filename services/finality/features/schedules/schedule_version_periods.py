@@ -40,12 +40,6 @@ class Period:
         """Whether the period may still have a slot to decide."""
         return not self.is_removed and self.timetable.upto < self.until
 
-    @property
-    def counts_successes(self) -> bool:
-        """Whether its schedule expects successes (`successEvery`) rather than starts."""
-        expect = self.timetable.contract.expect
-        return expect is not None and bool(expect.success_every)
-
     def timetable_of(self, run: Run) -> Timetable:
         """Return the timetable of a run's series, limited to the slots of this period."""
         self.timetable.span = (self.since, self.until)

@@ -16,7 +16,6 @@ from finality.features.schedules.calendar.compiled import schedule_of
 from finality.features.schedules.calendar.days_off import NEVER
 from finality.features.schedules.run_facts import Owner, Run
 from finality.features.schedules.slot_assignment import Claim, Rank, assign, claim_of, closing_time, slots_for
-from finality.features.schedules.validation_and_slots import slots
 
 __all__ = ["AT_ONCE", "Owner", "Placed", "Run", "Timetable"]
 
@@ -54,7 +53,7 @@ class Timetable:
         self.contract = contract
         self.upto = self.resumed_at = upto
         self.span = (upto, NEVER)
-        self._expect = contract.expect
+        self.expect = contract.expect
         self.schedule = schedule_of(contract.expect)
         self.grace = self.schedule.grace
         self.since = 0
@@ -69,10 +68,6 @@ class Timetable:
     def use(self, contract: Contract) -> None:
         """Continue under another version of the contract that expects the same runs."""
         self.contract = contract
-
-    def next(self, count: int) -> list[int]:
-        """Return the next `count` slots that are not decided yet."""
-        return [slot for slot, _ in zip(slots(self._expect, self.upto), range(count), strict=False)]
 
     def of(self, run: Run) -> Timetable:
         """Return the timetable that has the slots of a run's series."""
@@ -171,7 +166,7 @@ class Timetable:
     def wake_time(self) -> int:
         """Return the earliest log time at which the next slot can count as missed."""
         if self._due is None:
-            self._due = next(slots(self._expect, self.upto), NEVER)
+            self._due = next(self.schedule.slots(self.upto), NEVER)
         return self.closes_at(self._due)
 
     def decide(self, log_time: int, blind_until: int = 0) -> list[int]:
@@ -187,7 +182,7 @@ class Timetable:
         due: list[int] = []
         if self._due is None or self._due <= over:
             self._due = NEVER
-            for slot in slots(self._expect, self.upto):
+            for slot in self.schedule.slots(self.upto):
                 if self.closes_at(slot) > log_time or len(due) == AT_ONCE:
                     self._due, over = slot, min(over, slot - 1)
                     break

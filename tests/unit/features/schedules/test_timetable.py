@@ -31,7 +31,7 @@ def test_a_run_fills_the_slot_in_whose_time_it_begins_and_no_second_one() -> Non
     assert table.decide(6 * HOUR) == []
     assert table.decide(78 * HOUR) == [53 * HOUR, 77 * HOUR]
     assert table.decide(78 * HOUR) == []
-    assert table.next(2) == [101 * HOUR, 125 * HOUR]
+    assert table.decide(126 * HOUR) == [101 * HOUR, 125 * HOUR]
 
 
 def test_nothing_is_missed_before_all_from_its_time_has_been_read() -> None:

@@ -62,7 +62,7 @@ def test_stored_series_owe_the_first_slot_unless_they_are_old_or_manual(watched)
     for name, days, trigger in (("recent", 1, "scheduled"), ("old", 20, "scheduled"), ("hand", 1, "manual")):
         at = MIDNIGHT - days * DAY
         site.event(run(name, 0, at, at + 1, series=f"db.{name}", labels={"trigger": trigger})[1])
-    site.restart_schedules(with_index=True)
+    site.restart_schedules()
     site.wait(3 * HOUR)
     assert site.missed() == [("db.recent", 0)]
 

@@ -28,7 +28,7 @@ def night(site, day, *series, **fields):
 
 def restart(site):
     site.use_receivers()
-    site.restart_schedules(with_index=True)
+    site.restart_schedules()
 
 
 def listed(site, status="", **selection):
