@@ -14,23 +14,23 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Callable, Hashable, Iterable, Iterator
 from contextlib import contextmanager
+from heapq import heappop, heappush
 
 from finality.core.contracts.contract import Contract
 from finality.core.errors import IntegrityFault
 from finality.core.interfaces import Clock
 from finality.core.log.ticks import Gap
 from finality.core.notes import Followed
+from finality.features.schedules.calendar.days_off import NEVER
 from finality.features.schedules.contract_schedule import ContractSchedule, Surroundings
 from finality.features.schedules.contract_versions import Place
 from finality.features.schedules.expected_runs import RETIRED_NS, TIMETABLES, Decided, decided_in, timetable_id
-from finality.features.schedules.input_runs import InputRuns, read_runs
+from finality.features.schedules.input_runs import InputRuns, Rereader, read_runs
 from finality.features.schedules.outage_slots import NotJudged
-from finality.features.schedules.rereader import Rereader
 from finality.features.schedules.slot_pauses_and_labels import SeriesSlots
 from finality.features.schedules.started_runs import Begun
 from finality.features.schedules.timetable import Run
 from finality.features.schedules.validation_and_slots import fault_of
-from finality.features.schedules.wake_queue import WakeQueue
 from finality.index.read_index import IndexReader
 from finality.runtime.failed_items import SetAside
 from finality.runtime.service_log import SERVICE_LOG
@@ -54,7 +54,7 @@ class ScheduleChecker:
     """Detects scheduled runs that never started, at the active site. Its caller keeps `notes` up to date.
 
     - `known_until`: returns, for a contract and a log time, the time before which all its runs have arrived.
-    - `held_by`: see `WakeQueue`.
+    - `held_by`: see `_WakeQueue`.
     - `not_judged`: is called for each empty slot that falls into an outage.
     - `jobs`: the job index. Without it, only the runs that are read from the input log are known.
 
@@ -82,7 +82,7 @@ class ScheduleChecker:
         self._unsaved: set[str] = set()
         self._retired: set[str] = set()
         self._closing: set[str] = set()  # A replaced version of these contracts selects other runs, and has open slots.
-        self._queue = WakeQueue(self._complete_until, held_by)
+        self._queue = _WakeQueue(self._complete_until, held_by)
         self._due = TenantQueue()  # These schedules are due, but the last step ran out of time.
         self._events = OwnEvents(site)
 
@@ -388,3 +388,43 @@ class ScheduleChecker:
             TIMETABLES.put(self._shared.notes.notes, ident, schedule.note(gap), self._clock.wall_ns())
             schedule.mark_noted()
         self._unsaved.clear()
+
+
+class _WakeQueue:
+    """Orders timetables by the log time at which they next need attention, so that idle ones cost nothing.
+
+    Contracts of one tenant and source share a heap, because a collector that lags delays all of them alike. For
+    `known_until`, see `ScheduleChecker`. It must depend only on a contract's tenant, source and `held_by`, which
+    separates the contracts that wait for different items of a collector.
+    """
+
+    def __init__(
+        self, known_until: Callable[[Contract, int], int], held_by: Callable[[Contract], Hashable] = lambda row: None
+    ) -> None:
+        self._known_until, self._held_by = known_until, held_by
+        self._heaps: dict[tuple[str, str | None, Hashable], tuple[Contract, list[tuple[int, str]]]] = {}
+        self._times: dict[str, int] = {}  # Any other entry of the heaps is outdated.
+        self._earliest = NEVER
+
+    def wake(self, ident: str, contract: Contract, at: int) -> None:
+        """Schedule the timetable `ident` to be checked at the log time `at`, unless it is already scheduled earlier."""
+        if at < self._times.get(ident, NEVER):
+            self._times[ident] = at
+            group = contract.tenant, contract.source, self._held_by(contract)
+            heappush(self._heaps.setdefault(group, (contract, []))[1], (at, ident))
+            self._earliest = min(self._earliest, at)
+
+    def due(self, log_time: int) -> list[str]:
+        """Remove and return the timetables whose time has come."""
+        if log_time < self._earliest:
+            return []
+        found = []
+        for contract, heap in self._heaps.values():
+            known = self._known_until(contract, log_time) if heap and heap[0][0] <= log_time else -1
+            while heap and heap[0][0] <= known:
+                at, ident = heappop(heap)
+                if self._times.get(ident) == at:
+                    del self._times[ident]
+                    found.append(ident)
+        self._earliest = min((heap[0][0] for _, heap in self._heaps.values() if heap), default=NEVER)
+        return found

@@ -16,19 +16,23 @@ from finality.core.log.ticks import Completeness, Gap
 from finality.core.notes import Followed
 from finality.features.schedules.calendar.days_off import NEVER
 from finality.features.schedules.contract_versions import ContractVersions, Place
-from finality.features.schedules.expected_runs import Decided, timetable_id
-from finality.features.schedules.known_runs import has_scheduled_run, known_runs, runs_between, with_stored_start
+from finality.features.schedules.expected_runs import Decided, GapSlot, timetable_id
+from finality.features.schedules.known_runs import (
+    ObservedStarts,
+    has_scheduled_run,
+    known_runs,
+    runs_between,
+    with_stored_start,
+)
 from finality.features.schedules.missed_run_events import is_selected, missed_run, under_version
-from finality.features.schedules.observed_starts import ObservedStarts
 from finality.features.schedules.outage_slots import (
-    GapSlot,
     NotJudged,
+    SlotRecord,
     ends_earlier_slot,
     gap_over,
     interval_filled_late,
 )
 from finality.features.schedules.per_series import MOST_OWNERS, PerSeries, owners_of
-from finality.features.schedules.recent_missed_slots import SlotRecord
 from finality.features.schedules.schedule_version_periods import Period, Periods
 from finality.features.schedules.slot_evidence import evidence_for
 from finality.features.schedules.slot_pauses_and_labels import SeriesSlots

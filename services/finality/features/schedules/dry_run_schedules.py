@@ -6,29 +6,38 @@ any order, so no run is given a slot before the end.
 
 from __future__ import annotations
 
+from bisect import bisect_left
+from collections import Counter, defaultdict
 from collections.abc import Iterator, Sequence
-from itertools import islice
-from typing import Any
+from itertools import islice, pairwise
+from typing import Any, NamedTuple
 
 from finality.core.contracts.contract import Contract
-from finality.core.event import Event, is_time
+from finality.core.event import TRIGGER, Event, is_time
 from finality.core.plurals import counted
 from finality.features.schedules.example_job import example_job
 from finality.features.schedules.expected_runs import moment
 from finality.features.schedules.missed_run_events import NO_START_ADVICE, missed_run, needs_start
 from finality.features.schedules.per_series import MOST_OWNERS, PerSeries, timetable_for
-from finality.features.schedules.pruned_history import PrunedHistory
 from finality.features.schedules.slot_evidence import evidence_for
 from finality.features.schedules.started_runs import BegunRuns, selectors_of
 from finality.features.schedules.timetable import Owner, Placed, Run, Timetable
 from finality.features.schedules.unscheduled_triggers import ScheduledSeries
 from finality.features.schedules.validation_and_slots import fault_of, schedule_warnings
-from finality.features.schedules.zone_hint import zone_hint
 
 __all__ = ["MOST_MISSED", "RecordedSchedules"]
 
 MOST_MISSED = 1_000  # runs of one contract
 _NEVER = 2**62  # No recorded time counts as too far in the future.
+_QUARTER = 900 * 10**9  # Time zones differ by multiples of this.
+_MOST_QUARTERS = 14 * 4
+_LEAST_MISSED = 3
+_SHARE = 0.8
+_HISTORY_LIMIT = (
+    "Kubernetes keeps only the last few runs of a schedule, and the list has no success from that time; "
+    "raise successfulJobsHistoryLimit, or record the runs with a watch"
+)
+_DISCARDED = "the build numbers show that Jenkins has discarded builds from that time; let the job keep more builds"
 
 
 class RecordedSchedules:
@@ -48,7 +57,7 @@ class RecordedSchedules:
         self._runs = BegunRuns()
         self._started: dict[tuple[str, str], dict[tuple[str, bool], Run]] = {place: {} for place in self._timetables}
         self._last = 0
-        self._pruned = PrunedHistory()
+        self._pruned = _PrunedHistory()
         self.notes: list[str] = []
         for one in contracts:
             if (one.tenant, one.name) in self._timetables:
@@ -86,7 +95,7 @@ class RecordedSchedules:
                 self.notes.append(f"{place[1]}: its runs have no start time; {NO_START_ADVICE}")
             without_slot = [one.run.at for one in counted_runs if not one.slot and not one.run.is_ending]
             strays = [] if timetable.schedule.is_rolling else without_slot
-            if hint := zone_hint([slot for slot, _ in slots], strays, timetable.schedule.zone.key):
+            if hint := _zone_hint([slot for slot, _ in slots], strays, timetable.schedule.zone.key):
                 self.notes.append(f"{place[1]}: {hint}")
             if isinstance(timetable, PerSeries) and timetable.is_full:
                 self.notes.append(f"{place[1]}: at most {MOST_OWNERS:,} series and label values are checked")
@@ -125,3 +134,68 @@ def _placed(timetable: Timetable, runs: list[Run]) -> list[Placed]:
     for run in runs:
         timetable.began(run)
     return [timetable.of(run).placed(run) for run in runs]
+
+
+def _zone_hint(missed: Sequence[int], starts: Sequence[int], zone: str) -> str:
+    """Return a hint that the time zone may be wrong if runs start at a constant offset from the missed slots, or "".
+
+    `starts` are the starts of the runs that filled no slot. Times are in ns.
+    """
+    ordered, counts = sorted(starts), Counter[int]()
+    for slot in missed:
+        at = bisect_left(ordered, slot)
+        near = {(start - slot + _QUARTER // 3) // _QUARTER for start in ordered[max(0, at - 1) : at + 1]}
+        counts.update(one for one in near if 2 <= abs(one) <= _MOST_QUARTERS)
+    # A clock change within the recording moves some of the runs by an hour.
+    totals = {one: count + max(counts[one - 4], counts[one + 4]) for one, count in counts.items()}
+    best = max(counts, key=lambda one: (totals[one], counts[one], -abs(one)), default=0)
+    if not best or totals[best] < max(_LEAST_MISSED, _SHARE * len(missed)):
+        return ""
+    distance = f"{abs(best) / 4:g} hour{'s' * (abs(best) != 4)} {'after' if best > 0 else 'before'}"
+    return f"its runs start about {distance} the missed slots; if the scheduler does not use {zone}, set expect.zone"
+
+
+class _Pruned(NamedTuple):
+    """Runs that were due after `since` and before `until` may be missing. Times are ns UTC."""
+
+    since: int
+    until: int
+    reason: str
+
+
+class _PrunedHistory:
+    """Finds the periods in which a recording may lack runs because their own system has deleted them.
+
+    Kubernetes and Argo keep the last few successes of a schedule (`successfulJobsHistoryLimit`) and, separately, its
+    last failures. A list can therefore have an old failure without the successes that followed it. A gap in the numbers
+    of a Jenkins job's builds shows that `hudson.tasks.LogRotator` has discarded some. Only listed states count, because
+    a stream of events is complete.
+    """
+
+    def __init__(self) -> None:
+        self._oldest_success: dict[tuple[str, str], int] = {}
+        self._builds: dict[tuple[str, str], dict[int, int]] = defaultdict(dict)
+
+    def take(self, event: Event) -> None:
+        """Record the time of a Kubernetes success or a Jenkins build, if the event comes from a listing of runs."""
+        if not event.snapshot or not is_time(time := event.slot or event.created or event.start):
+            return
+        tenant, _, rest = event.job.partition("/")
+        place = (tenant, event.series)
+        if rest.startswith("kubernetes/") and event.phase == "SUCCEEDED" and event.labels.get(TRIGGER) == "scheduled":
+            self._oldest_success[place] = min(int(time), self._oldest_success.get(place, int(time)))
+        elif rest.startswith("jenkins/") and (number := rest.rpartition("%2F")[2]).isdecimal():
+            self._builds[place][int(number)] = int(time)
+
+    def periods(self, tenant: str, series: str) -> list[_Pruned]:
+        """Return the periods in which the imported history may lack runs of this series, because the source system had
+        deleted them.
+        """
+        if oldest := self._oldest_success.get((tenant, series)):
+            return [_Pruned(0, oldest, _HISTORY_LIMIT)]
+        builds = sorted(self._builds.get((tenant, series), {}).items())
+        return [
+            _Pruned(since, until, _DISCARDED)
+            for (number, since), (following, until) in pairwise(builds)
+            if following > number + 1
+        ]

@@ -20,7 +20,6 @@ from finality.core.note_collections import Collection, Expiry
 from finality.core.notes import Notes
 from finality.features.schedules.calendar.compiled import is_rolling, schedule_of
 from finality.features.schedules.calendar.days_off import NEVER
-from finality.features.schedules.outage_slots import GapSlot
 from finality.features.schedules.per_series import OwnerNote
 from finality.features.schedules.validation_and_slots import fault_of, next_slots
 from finality.features.series.overview import named_series
@@ -32,6 +31,7 @@ __all__ = [
     "TIMETABLE",
     "TIMETABLES",
     "Decided",
+    "GapSlot",
     "Outlook",
     "Unjudged",
     "decided_in",
@@ -42,6 +42,13 @@ __all__ = [
 ]
 
 TIMETABLE = "timetable"  # The note kind. There is one note for each contract.
+
+
+class GapSlot(NamedTuple):
+    """An unjudged slot, in ms UTC. `owner` is the `Owner.suffix` under `per: series`, and otherwise ""."""
+
+    slot: int
+    owner: str = ""
 
 
 class Unjudged(NamedTuple):

@@ -6,7 +6,8 @@ from collections.abc import Callable, Iterable, Mapping
 
 from finality.core.batch_size import Portion
 from finality.core.contracts.selector_index import SelectorIndex
-from finality.core.interfaces import RecordReader
+from finality.core.errors import IntegrityFault
+from finality.core.interfaces import Clock, RecordReader
 from finality.core.log.commands import decode_command
 from finality.core.log.packs import single_records
 from finality.core.log.ticks import Completeness
@@ -17,7 +18,7 @@ from finality.kafka.client.read_to_end import offsets_at, start_offsets
 from finality.site.contract_commands import contract_of
 from finality.site.open_site import OpenSite
 
-__all__ = ["Begun", "InputRuns", "read_runs"]
+__all__ = ["Begun", "InputRuns", "Rereader", "read_runs"]
 
 _BATCH = 5_000
 
@@ -117,3 +118,64 @@ def read_runs(site: OpenSite, since: int) -> InputRuns:
     heads = start_offsets(site.kafka, topic, partitions)
     at_head = [partition for partition, offset in starts.items() if offset <= heads[partition]]
     return InputRuns(site.reader("input", starts), len(partitions), at_head)
+
+
+class Rereader:
+    """Rereads earlier input for contracts whose schedules have changed, without delaying the main reader.
+
+    One pass serves all contracts that are waiting when it starts. Times are ns UTC.
+    """
+
+    def __init__(self, site: OpenSite, clock: Clock) -> None:
+        self._site = site
+        self._clock = clock
+        self._requested_at = 0
+        self._waiting: dict[Place, int] = {}
+        self._reading: dict[Place, int] = {}
+        self._runs: InputRuns | None = None
+        self._until = 0
+
+    def __contains__(self, place: Place) -> bool:
+        return place in self._waiting or place in self._reading
+
+    def request(self, place: Place, since: int) -> None:
+        """Request that a contract's runs be read again from the time `since` until now."""
+        self._waiting[place] = min(since, self._waiting.get(place, since))
+        self._requested_at = self._clock.wall_ns()
+
+    def step(self, contracts: Mapping[str, SelectorIndex]) -> tuple[list[Begun], dict[Place, int]]:
+        """Read one batch of earlier input. Raises `DependencyError`.
+
+        Return the runs found, and the contracts whose rereading is now complete, each with the time before which input
+        is missing.
+        """
+        if self._runs is None:
+            if not self._waiting:
+                return [], {}
+            self._runs = read_runs(self._site, min(self._waiting.values()))
+            self._reading = self._waiting
+            self._waiting = {}
+            self._until = self._requested_at
+        self._runs.contracts_at = lambda stored: contracts
+        try:
+            found = [begun for begun in self._runs.step() if (begun.tenant, begun.contract) in self._reading]
+        except IntegrityFault as fault:
+            if fault.name != "RETENTION_OVERTOOK":
+                raise
+            self.close()
+            return [], {}
+        if self._runs.log_time < self._until:
+            return found, {}
+        complete = dict.fromkeys(self._reading, self._runs.blind_until)
+        self._reading = {}
+        self.close()
+        return found, complete
+
+    def close(self) -> None:
+        """Free the connection. An unfinished pass starts again at the next step."""
+        for place, since in self._reading.items():
+            self.request(place, since)
+        self._reading = {}
+        if self._runs is not None:
+            self._runs.close()
+        self._runs = None

@@ -1,9 +1,11 @@
-"""Queries a contract's stored runs for the series that must run, and for starts that the checker has not read."""
+"""Looks up a contract's earlier runs, for the series that must run, and for starts that the checker has not read."""
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
+from hashlib import sha256
 
+from finality.clock import NS_PER_MS
 from finality.core.contracts.contract import Contract
 from finality.core.contracts.selector_index import SelectorIndex
 from finality.core.event import ENDED, TRIGGER, UNSCHEDULED
@@ -18,10 +20,19 @@ from finality.index.runs import Run as StoredRun
 from finality.index.search_text import searchable
 from finality.index.series_members import DAY, is_placeholder_key, member_of
 
-__all__ = ["has_scheduled_run", "known_runs", "runs_between", "series_of_earlier_run", "with_stored_start"]
+__all__ = [
+    "ObservedStarts",
+    "has_scheduled_run",
+    "known_runs",
+    "runs_between",
+    "series_of_earlier_run",
+    "with_stored_start",
+]
 
 _MOST_RUNS = 20_000
 _MOST_MATCHES = 200
+_MOST_OBSERVED = 1_000
+_MAX_AGE_MS = 30 * 86_400_000  # By default, the state machine closes a silent run after this time.
 
 
 def has_scheduled_run(jobs: IndexReader, contract: Contract, others: SelectorIndex, series: str) -> bool:
@@ -57,6 +68,43 @@ def with_stored_start(jobs: IndexReader, run: Run) -> Run:
     if start := _first_start(stored):
         return run._replace(at=start, is_ending=False, created=0) if start < run.at else run
     return run._replace(open_since=_open_since(stored, run))
+
+
+class ObservedStarts:
+    """Remembers when one contract's runs without a reported start time were first seen running.
+
+    The job index cannot tell that time from the time at which such a run was queued, so the checkpoint keeps it. It has
+    each run's start and end (or 0), in ms UTC, by a hash of its job key.
+    """
+
+    def __init__(self, stored: Mapping[str, tuple[int, int]]) -> None:
+        self._runs = dict(stored)
+
+    def track(self, run: Run) -> Run:
+        """Record a run, and return it with its earlier start if one is known."""
+        if run.slot or run.is_unscheduled or run.is_success:
+            return run
+        key = sha256(run.job.encode()).hexdigest()[:12]
+        if run.has_start_time:
+            self._runs.pop(key, None)
+            return run
+        if run.is_ending and key not in self._runs:
+            return run
+        reported = run.at // NS_PER_MS
+        start = min(reported, self._runs.get(key, (reported, 0))[0])
+        self._runs[key] = (start, run.end // NS_PER_MS)
+        if len(self._runs) > _MOST_OBSERVED:
+            ended = (other for other, (_, end) in self._runs.items() if end)
+            del self._runs[next(ended, next(iter(self._runs)))]
+        return run._replace(at=start * NS_PER_MS, is_ending=False, created=0) if start < reported else run
+
+    def checkpoint(self, needed_from_ns: int) -> dict[str, tuple[int, int]]:
+        """Forget the runs that ended too early to fill an undecided slot, and return the others."""
+        cutoff = needed_from_ns // NS_PER_MS
+        self._runs = {
+            key: (start, end) for key, (start, end) in self._runs.items() if (end or start + _MAX_AGE_MS) >= cutoff
+        }
+        return dict(self._runs)
 
 
 def runs_between(jobs: IndexReader, contract: Contract, run: Run, period: tuple[int, int]) -> Iterator[Run]:

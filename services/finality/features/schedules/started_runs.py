@@ -10,9 +10,10 @@ more than a day after the event arrived is ignored. The validator and dry runs s
 from __future__ import annotations
 
 import re
+from collections import Counter
 from collections.abc import Mapping
 from itertools import islice
-from typing import Any, NamedTuple
+from typing import Any, Generic, NamedTuple, TypeVar
 
 import msgspec
 from msgspec.structs import replace
@@ -23,11 +24,11 @@ from finality.core.errors import Rejected
 from finality.core.event import ENDED, ORDER_LABEL, TRIGGER, UNSCHEDULED, is_time
 from finality.core.job_key import JobKey, parse_job_key
 from finality.core.jobs.describing.description import MAX_TEXT
-from finality.features.schedules.compressed_run_store import PackedRuns
+from finality.core.jobs.finished_jobs import FinishedJobs
 from finality.features.schedules.run_facts import Run
 from finality.index.series_members import is_placeholder_key, member_of
 
-__all__ = ["Begun", "BegunRuns", "is_rerun", "selectors_of"]
+__all__ = ["Begun", "BegunRuns", "PackedRuns", "is_rerun", "selectors_of"]
 
 _WAITING = ("", "PENDING", "PAUSED", "UNKNOWN")
 _KEPT = 100_000  # open jobs of contracts with a schedule, and as many that have ended
@@ -35,6 +36,12 @@ _KEPT_OTHERS = 20_000  # jobs that a later name or series may bring under such a
 _DROPPED_AT_ONCE = 1_024
 _REQUEST_ID = re.compile("[0-9a-f]{32}")
 _DAY = 86_400 * 10**9
+Facts = TypeVar("Facts")
+Shared = TypeVar("Shared", bound=tuple[object, ...])
+_Identity = tuple[int, ...]
+
+_PACK_EVERY = 1_024
+_encode = msgspec.json.Encoder().encode
 
 
 class Begun(NamedTuple):
@@ -89,6 +96,61 @@ class _Known(msgspec.Struct, array_like=True, gc=False):
 
 
 _said = msgspec.json.Decoder(_Said)
+
+
+class _Row(msgspec.Struct, array_like=True, gc=False):
+    identity: _Identity
+    facts: msgspec.Raw
+
+
+_decode_row = msgspec.json.Decoder(_Row).decode
+
+
+class PackedRuns(Generic[Facts, Shared]):
+    """Stores the state of ended runs in compressed pages, by job key, because a further event for one is rare.
+
+    As objects, they take 1.2 kB each, and fragment the heap so that the memory of an import is not returned. Each run
+    has its own data (`Facts`), which is serialized, and references to shared objects (`Shared`), which are not.
+    """
+
+    def __init__(self, facts_type: type[Facts]) -> None:
+        self._decode_facts = msgspec.json.Decoder(facts_type).decode
+        self._rows = FinishedJobs()
+        self._shared: dict[_Identity, Shared] = {}
+        self._users: Counter[_Identity] = Counter()
+        self._added = 0
+
+    def __len__(self) -> int:
+        return len(self._rows)
+
+    def add(self, job: str, facts: Facts, shared: Shared) -> None:
+        """Store a run that is not in the store yet."""
+        identity = tuple(map(id, shared))
+        self._shared.setdefault(identity, shared)
+        self._users[identity] += 1
+        self._rows.put(job, _encode((identity, facts)))
+        self._added += 1
+        if self._added % _PACK_EVERY == 0:
+            self._rows.pack()
+
+    def pop(self, job: str) -> tuple[Facts, Shared] | None:
+        """Remove a run and return its data and shared objects, or None if it is not in the store."""
+        if job not in self._rows:
+            return None
+        row = _decode_row(self._rows.pop(job))
+        return self._decode_facts(row.facts), self._release(row.identity)
+
+    def drop_oldest(self, count: int) -> None:
+        """Forget the runs that were added first."""
+        for job in list(islice(self._rows, count)):
+            self._release(_decode_row(self._rows.pop(job)).identity)
+
+    def _release(self, identity: _Identity) -> Shared:
+        self._users[identity] -= 1
+        if self._users[identity]:
+            return self._shared[identity]
+        del self._users[identity]
+        return self._shared.pop(identity)
 
 
 class BegunRuns:

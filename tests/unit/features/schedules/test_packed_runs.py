@@ -4,8 +4,7 @@ import json
 import random
 
 from finality.features.schedules import started_runs
-from finality.features.schedules.compressed_run_store import PackedRuns
-from finality.features.schedules.started_runs import BegunRuns, selectors_of
+from finality.features.schedules.started_runs import BegunRuns, PackedRuns, selectors_of
 from support.contract_documents import contract
 
 NOW = 1_800_000_000 * 10**9

@@ -7,8 +7,8 @@ from msgspec.structs import replace
 
 from finality.features.alerts.listing import Listing, alert_row
 from finality.features.alerts.rules.not_judged import notice_of, withdraw_settled
-from finality.features.schedules.expected_runs import TIMETABLES, Decided, timetable_id
-from finality.features.schedules.outage_slots import GapSlot, NotJudged
+from finality.features.schedules.expected_runs import TIMETABLES, Decided, GapSlot, timetable_id
+from finality.features.schedules.outage_slots import NotJudged
 from finality.features.schedules.unjudged_slots import record_unjudged
 from support.across_runs.dependent_runs import contract
 from support.api.alert_case import AlertCase
