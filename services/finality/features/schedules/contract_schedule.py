@@ -259,8 +259,9 @@ class ContractSchedule:
         if isinstance(period.timetable, PerSeries):
             period.timetable.enrol(run)
         timetable = period.timetable_of(run)
-        timetable.recall(rival for rival in rivals if period.timetable_of(rival) is timetable)
-        follows_gap = ends_earlier_slot(timetable, self._unjudged_in(period, run), run)
+        if rivals:
+            timetable.recall(rival for rival in rivals if period.timetable_of(rival) is timetable)
+        follows_gap = run.is_ending and ends_earlier_slot(timetable, self._unjudged_in(period, run), run)
         period.timetable.began(run._replace(follows_gap=True) if follows_gap else run)
         return period.has_slot(timetable.filled_by(run) or 0)
 

@@ -82,7 +82,7 @@ class ObservedStarts:
 
     def track(self, run: Run) -> Run:
         """Record a run, and return it with its earlier start if one is known."""
-        if run.slot or run.is_unscheduled or run.is_success:
+        if run.slot or run.is_unscheduled or run.is_success or (run.has_start_time and not self._runs):
             return run
         key = sha256(run.job.encode()).hexdigest()[:12]
         if run.has_start_time:

@@ -159,6 +159,8 @@ class Periods:
         That is the period in which the run was first reported, unless the run had started shortly before that period,
         or is on time for a slot that was open at the edit while the new schedule has had none.
         """
+        if len(self.all) == 1:
+            return self.all[0]
         index = max((index for index, period in enumerate(self.all) if period.since <= run.seen), default=0)
         while index > 0 and _is_from_before(run, self.all[index], self.all[index - 1]):
             index -= 1
