@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from itertools import pairwise
+
 from finality.core.contracts.contract import Contract, compile_contract
 from finality.features.alerts.service import Alerting
 from finality.site.contract_changes import ContractHistory
@@ -10,7 +12,7 @@ __all__ = ["close_removed", "last_version"]
 
 
 def close_removed(history: ContractHistory, alerting: Alerting) -> None:
-    """Close the alerts of removed contracts, and those that have been open since before a contract's last removal.
+    """Close the alerts of removed contracts, and those that have been open since before a contract was applied again.
 
     An open run keeps its contract, so it can miss after the removal. That miss is still sent, and then closed.
     """
@@ -19,8 +21,8 @@ def close_removed(history: ContractHistory, alerting: Alerting) -> None:
     for place, changes in history.changes.items():
         if not changes[-1].document:
             removed_until[place] = now
-        elif removals := [change.at for change in changes if not change.document]:
-            removed_until[place] = removals[-1] // 10**6
+        elif returns := [change.at for before, change in pairwise(changes) if not before.document]:
+            removed_until[place] = returns[-1] // 10**6
     if removed_until:
         alerting.close_contracts(removed_until, "its contract was removed")
 
