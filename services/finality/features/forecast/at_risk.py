@@ -31,6 +31,7 @@ __all__ = ["MOST_OPEN", "Forecast"]
 
 MOST_OPEN = 5_000  # jobs in one forecast; the oldest ones of each contract come first
 _ENDING_WAIT = 60 * 10**9  # A start that arrives after its limit may be part of an import, with its ending behind it.
+_UPSTREAM_WAIT = 30 * 10**9  # The ending of an upstream run can arrive after the start of its dependant.
 _WAITING = ("", "PENDING", "UNKNOWN")
 _Reason = Literal["slow", "little time", "upstream late", "upstream failed"]
 
@@ -147,6 +148,8 @@ class Forecast:
             other = row.run if row is not None else None
             if other is not None and (other.outcome not in ("", "SATISFIED") or other.phase == "FAILED"):
                 return _Upstream(item, finding.job, None, True)
+            if not is_waiting and self._now - run.began < _UPSTREAM_WAIT:
+                continue
             if not is_waiting:
                 return _Upstream(item, finding.job, None)
             began = other.began if other is not None and other.phase not in _WAITING else self._now
