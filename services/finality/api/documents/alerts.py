@@ -76,8 +76,8 @@ class JobAlert(msgspec.Struct, kw_only=True):
     - `merged_into`: the ID of the alert that is sent in its place.
     - `owner`, `description`, `runbook`: those of its first series.
     - `labels`: those that all of its runs have.
-    - `recovered`: when its jobs recovered, if it stays open only to prevent flapping.
-    - `closes`: when it will then close, unless a job fails again.
+    - `recovered`: when its jobs recovered, if it stays open to prevent flapping or for a related series.
+    - `closes`: when it will then close, unless a job fails again. It is omitted while that series is failing.
     - `ended`, `why`: when and why it ended, if it has.
     - `dismissal`: the excuse, pause, retirement or removal that closed it.
     """

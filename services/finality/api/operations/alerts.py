@@ -66,7 +66,8 @@ def alert_document(backend: Backend, row: Listed) -> ListedAlert:
         document["acknowledged"] = _acknowledged(acknowledgement)
     if (recovery := backend.notes.listing.recovery(row, _quiet_ms(backend))) is not None:
         document["recovered"] = time_of_ms(recovery.at)
-        document["closes"] = time_of_ms(recovery.closes)
+        if recovery.closes:
+            document["closes"] = time_of_ms(recovery.closes)
     return document
 
 

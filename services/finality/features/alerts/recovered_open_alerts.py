@@ -1,4 +1,4 @@
-"""Finds the open alerts whose jobs have recovered, and which stay open only so that they cannot flap."""
+"""Finds the open alerts whose jobs have recovered, and which stay open against flapping or for a related series."""
 
 from __future__ import annotations
 
@@ -18,7 +18,10 @@ _FAILING = Index(MISSES, lambda miss: not miss.why or None)
 
 
 class Recovery(NamedTuple):
-    """When the last job of an alert recovered, and when the alert closes unless a job fails again, in ms UTC."""
+    """When the last job of an alert recovered, and when the alert closes unless a job fails again, in ms UTC.
+
+    `closes` is 0 while a related series that is failing in another alert holds it open.
+    """
 
     at: int
     closes: int
@@ -51,10 +54,11 @@ class Recoveries:
         # The success of an unrelated job ends the miss of a job without a series, but it does not repair that job.
         if not own or any(not miss.why or (miss.why == "recovered" and not miss.series) for miss in own):
             return None
-        if grouping.ending_of(own) != "recovered" or grouping.is_held(alert, own, self._failing.get(notes, now_ns)):
+        last = max(own, key=lambda miss: miss.ended)
+        if last.why not in ("recovered", "repaired"):
             return None
-        recovered = max(miss.ended for miss in own)
-        return Recovery(recovered, max(recovered, grouping.ends_at(alert, own, quiet_ms)))
+        is_held = grouping.is_held(alert, own, self._failing.get(notes, now_ns))
+        return Recovery(last.ended, 0 if is_held else max(last.ended, grouping.ends_at(alert, own, quiet_ms)))
 
     def _of_summary(self, notes: Notes, summary: StoredAlert, quiet_ms: int, now_ns: int) -> Recovery | None:
         found = []
@@ -64,7 +68,8 @@ class Recoveries:
                 if (recovery := self.find(notes, key, member, quiet_ms, now_ns)) is None:
                     return None
                 found.append(recovery)
-        return Recovery(max(one.at for one in found), max(one.closes for one in found)) if found else None
+        closings = [one.closes for one in found]
+        return Recovery(max(one.at for one in found), max(closings) if all(closings) else 0) if found else None
 
 
 def _failing_misses(notes: Notes, now_ns: int) -> MissTable:

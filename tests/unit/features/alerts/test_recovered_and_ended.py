@@ -153,3 +153,13 @@ def test_a_long_run_without_a_start_time_recovers_no_slot_that_was_missed_meanwh
 
     site.run("load")
     assert site.sent() == ["recovered"]
+
+
+def test_an_alert_that_waits_for_another_series_is_recovered_without_a_closing_time(watched):
+    site = watched(db={"selector": {"job": "db*"}, "targetState": {"metrics": {"rows": "> 0"}}})
+    site.run("db-a", "FAILED", slot=str(site.time))
+    site.run("db-b", slot=str(site.time))
+    assert sorted(site.sent()) == ["UNPROVEN", "VIOLATED"]
+    site.run("db-a", metrics={"rows": "7"})
+    assert site.sent() == []
+    assert [recovery.closes for recovery in recoveries(site.case) if recovery] == [0]
