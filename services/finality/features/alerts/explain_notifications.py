@@ -59,7 +59,10 @@ def notifications_of(run: Run, partition: int, position: int, notes: Notes, max_
     if miss is not None:
         rows = [_receipt(name, one, miss, notes, now) for name, one in sorted(miss.receipts.items())]
         ending = f" Its failure was over at {moment(miss.ended)}." if miss.why in ("recovered", "repaired") else ""
-        ending += f" It was closed, because {miss.dismissal}." if miss.dismissal else ""
+        if miss.why == "closed":
+            ending = f" It was closed, because {miss.dismissal or 'an operator closed its alert'}."
+        elif miss.why == "aged" and not miss.below:
+            ending = " It has aged out of its alert without a recovery."
         text = f"This run {miss.run.what or 'missed its contract'}.{ending}"
         none = Notification(state="no_receiver", text=f"No receiver was configured for it.{miss.unmatched}")
         return JobNotifications(run.job, miss.cause, text, rows or [none])
