@@ -30,10 +30,18 @@ class Shown(NamedTuple):
 
     @property
     def is_miss(self):
-        """An open run can be shown as late. A cancelled or skipped run that is no miss has the state `cancelled`."""
+        """An open run can be shown as late.
+
+        A cancelled or skipped run that is no miss has the state `cancelled`, or that of an earlier success.
+        """
         if not self.outcome:
             return "OVERDUE" in self.marks or (self.state, self.phase) == ("overdue", "RUNNING")
-        return self.outcome != "SATISFIED" and self.state != "cancelled"
+        return self.outcome != "SATISFIED" and self.state not in ("cancelled", "succeeded")
+
+    @property
+    def has_failed(self):
+        """A slot that waits for an action is shown as missed, and any other run as failed."""
+        return self.state in ("failed", "missed")
 
 
 class Counted(NamedTuple):

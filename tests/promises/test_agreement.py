@@ -60,6 +60,7 @@ def end_alerts(*states, **job):
         last = series_of(views)["last_run"]
         last.update(job)
         views.receipts[last["key"]] = [{"state": state, "alert": "1"} for state in states]
+        views.explanations[last["key"]] = ""
         for alert in views.alerts:
             alert["recovered"] = "2023-11-15T09:00:00Z"
 

@@ -38,6 +38,7 @@ class Views(NamedTuple):
     objectives: list[dict]
     report: list[ReportRow]
     receipts: dict[str, list[dict]]
+    explanations: dict[str, str]  # the sentences that come with those receipts
 
     def firing(self, tenant, name):
         """The open alerts that still call a series failing."""
@@ -64,12 +65,14 @@ def read_views(get, since, now):
         objectives=json.loads(get("objectives")),
         report=[_row(cells) for cells in csv.DictReader(io.StringIO(text)) if cells["job"]],
         receipts={},
+        explanations={},
     )
     for series in views.series:
         if series["status"] in TROUBLED and not views.firing(series["tenant"], series["name"]):
             key = status_run(series)["key"]
             answers = [json.loads(get(f"jobs/{quote(own)}/notifications")) for own in views.keys_of(key)]
             views.receipts[key] = [receipt for answer in answers for receipt in answer["notifications"]]
+            views.explanations[key] = " ".join(answer["text"] for answer in answers)
     return views
 
 

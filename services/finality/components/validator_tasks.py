@@ -17,7 +17,6 @@ from finality.features.across_runs.kafka_access import InputLink
 from finality.features.across_runs.open_upstream_watch import SilentRuns
 from finality.features.actions.request_history import ORDERS
 from finality.features.alerts.audit_notifications import ChangeSender
-from finality.features.alerts.earlier_attempts.recorded_misses import correct_failure_time, withdraw_miss
 from finality.features.alerts.earlier_attempts.watch import AttemptSite, EarlierAttempts
 from finality.features.alerts.rules.approvals import Approvals
 from finality.features.alerts.rules.budgets import Budgets
@@ -27,7 +26,6 @@ from finality.features.alerts.rules.liveness_probes import Probes
 from finality.features.alerts.rules.misses_from_entries import Problems
 from finality.features.alerts.rules.not_judged import notice_of, withdraw_settled
 from finality.features.alerts.rules.open_jobs import OpenJobAlerts
-from finality.features.alerts.rules.recover_stalled_misses import release_stalled
 from finality.features.alerts.rules.removed_contracts import close_removed, last_version
 from finality.features.alerts.service import Alerting
 from finality.features.collectors.collector_lag import CollectorLag
@@ -44,6 +42,7 @@ from finality.features.series.retirement_and_excuse_expiry import end_retirement
 from finality.features.series.settings_lookup import Registry
 from finality.host.shared_resources import Shared
 from finality.index.contract_version_cache import SplitLabels
+from finality.index.read_index import Row
 from finality.runtime.cached_results import KeptAnswer
 from finality.runtime.tasks import Task, TaskTable
 from finality.site.audit.trail import Trail
@@ -102,17 +101,6 @@ class ActiveTasks:
         )
         history = self._is_history, self._collectors.delayed_until
         self._own_events = OwnEvents(site)
-        attempt_site = AttemptSite(
-            jobs=jobs,
-            input=link,
-            send=self._own_events.send,
-            contract_of_version=SplitLabels(site).contract,
-            findings_at=self.evidence.findings_at,
-            on_failure_time=partial(correct_failure_time, jobs, alerting),
-            on_no_miss=partial(withdraw_miss, alerting),
-            memory_ns=int(site.genesis.parameters.memory),
-        )
-        self._attempts = EarlierAttempts(attempt_site, clock)
         self._problems = Problems(
             jobs,
             alerting,
@@ -121,9 +109,20 @@ class ActiveTasks:
             self.evidence.downstream,
             clock,
             self._job_of_request,
-            self._attempts.notice,
+            self._notice_attempts,
             lambda: self._contracts or (),
         )
+        attempt_site = AttemptSite(
+            jobs=jobs,
+            input=link,
+            send=self._own_events.send,
+            contract_of_version=SplitLabels(site).contract,
+            findings_at=self.evidence.findings_at,
+            on_failure_time=self._problems.reconciler.date_failure,
+            on_no_miss=self._problems.reconciler.confirm_no_miss,
+            memory_ns=int(site.genesis.parameters.memory),
+        )
+        self._attempts = EarlierAttempts(attempt_site, clock)
         self._problems.begin(site.genesis.partitions)
         self.schedules = ScheduleChecker(
             site,
@@ -157,7 +156,6 @@ class ActiveTasks:
             Task("retirements", partial(end_retirements, jobs, registry), _RETURN_S),
             Task("outcomes", self.read_outcomes),
             *self._attempts.tasks(),
-            Task("settling", self._release_stalled, _RETURN_S),
             Task("schedules", self.schedules.step),
             Task("notices", self._withdraw_settled, _SOON_S),
             Task("budgets", self._budgets.step),
@@ -204,9 +202,8 @@ class ActiveTasks:
             for part in (self._table, self.schedules, self._changes, self.evidence, self._attempts, self._own_events):
                 closing.callback(part.close)
 
-    def _release_stalled(self) -> None:
-        with self._alerting.lock:
-            release_stalled(self._index.jobs, self._alerting)
+    def _notice_attempts(self, row: Row) -> None:
+        self._attempts.notice(row)
 
     def _withdraw_settled(self) -> None:
         with self._alerting.lock:

@@ -1,6 +1,5 @@
-"""The SQL that counts and lists a contract's outcomes by the time at which the runs ended.
+"""The SQL that counts a contract's runs by their verdicts, at the time at which they ended.
 
-An amendment replaces a job's row, so these counts follow corrections. The queries read only the contract's own jobs.
 An open run counts only if it is a miss, and then at the time at which it exceeded its limit.
 """
 
@@ -8,30 +7,25 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Sequence
-from typing import Literal, NamedTuple
+from typing import NamedTuple
 
-from finality.index.database import Database, Rows
-from finality.index.job_query import MISS, OPEN
-from finality.index.tables import place_of
+from finality.index.database import Database
+from finality.index.job_query import OPEN
+from finality.index.places import place_of
+from finality.index.rows import Row, kept_rows
+from finality.index.runs import LATEST
+from finality.index.verdict_table import IS_PLAIN
 
-__all__ = ["Counted", "Group", "count_since", "find_ended"]
+__all__ = ["Counted", "count_since", "find_misses"]
 
 _SKEW = 3_600 * 10**9  # `count_since` skips the runs that were certified this long before its first start.
-_LATEST = 2**63 - 1
-_OWN = "from kinds cross join jobs indexed by jobs_by_kind on kind = kinds.id where tenant = ? and contract = ?"
+_OWN = "where tenant = ? and contract = ?"
+_VERDICTS = f"from verdicts {_OWN} and counted >= ? and counted < ?"
 _RUNS = (
-    f"from (select jobs.id as id, outcome, (flags & {MISS}) > 0 as miss, ended as time {_OWN} "
-    "and outcome != '' and place >= ? "
-    f"union all select jobs.id, '{OPEN}', true, missed {_OWN} and outcome = '' and (flags & {MISS}) > 0) as runs "
-    "where time >= ? and time < ?"
+    "from (select outcome, false as miss, ended as time from kinds cross join jobs indexed by jobs_by_kind "
+    f"on kind = kinds.id {_OWN} and outcome != '' and place >= ? and ended >= ? and ended < ? and {IS_PLAIN} "
+    f"union all select outcome, category = 'missed', counted {_VERDICTS} and category not in ('', 'open')) as runs"
 )
-Group = Literal["all", "met", "missed", "cancelled"]
-_GROUPS = {
-    "all": "true",
-    "met": "outcome = 'SATISFIED'",
-    "missed": "miss",
-    "cancelled": "outcome != 'SATISFIED' and not miss",
-}
 
 
 class Counted(NamedTuple):
@@ -44,17 +38,15 @@ class Counted(NamedTuple):
 def count_since(base: Database, contract: tuple[str, str], starts: Sequence[int], until: int) -> list[Counter[Counted]]:
     """Count the runs from each of `starts` up to `until`. `contract` is the tenant and the name."""
     sums = ", ".join(f"count(*) filter (where time >= {start:d})" for start in starts)
-    values = _values(contract, min(starts), until, min(starts) - _SKEW)
+    span = (max(0, min(starts)), min(until, LATEST))
+    values = (*contract, place_of((span[0] - _SKEW) // 10**6, 0), *span, *contract, *span)
     rows = base.execute(f"select outcome, miss, {sums} {_RUNS} group by 1, 2", values)
-    counts = {Counted(outcome, bool(miss)): numbers for outcome, miss, *numbers in rows}
+    counts = {Counted(outcome or OPEN, bool(miss)): numbers for outcome, miss, *numbers in rows}
     return [Counter({kind: numbers[at] for kind, numbers in counts.items()}) for at in range(len(starts))]
 
 
-def find_ended(base: Database, contract: tuple[str, str], span: tuple[int, int], group: Group, limit: int) -> Rows:
-    """Return the rows of a group of the counted runs, newest first. A `limit` of -1 returns all."""
-    sql = f"select id {_RUNS} and {_GROUPS[group]} order by time desc, id limit ?"
-    return base.execute(sql, (*_values(contract, *span), _LATEST if limit < 0 else limit))
-
-
-def _values(contract: tuple[str, str], since: int, until: int, certified: int = 0) -> tuple[object, ...]:
-    return (*contract, place_of(certified // 10**6, 0), *contract, max(0, since), min(until, _LATEST))
+def find_misses(base: Database, contract: tuple[str, str], span: tuple[int, int], limit: int) -> list[tuple[int, Row]]:
+    """Return the time and the last entry of the missed runs that count in a span, newest first."""
+    sql = f"select counted, job, number {_VERDICTS} and category = 'missed' order by counted desc, job limit ?"
+    found = base.execute(sql, (*contract, max(0, span[0]), min(span[1], LATEST), limit)).fetchall()
+    return [(time, row) for time, job, number in found for row in kept_rows(base, job) if row.number == number]

@@ -5,12 +5,15 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Sequence
 from itertools import pairwise
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 from finality.index.database import Database, placeholders
+from finality.index.rows import rows_by_key
 from finality.index.runs import RunState
 from finality.index.search_text import searchable
-from finality.index.series_table import STATUS_OF
+from finality.index.series_table import STATUS_OF, find_series_id
+from finality.index.timeline.records import MET
+from finality.index.verdict_table import IS_PLAIN, verdicts_of
 
 __all__ = [
     "Period",
@@ -25,6 +28,18 @@ __all__ = [
 ]
 
 _RECENT = 30  # runs
+_JOBS = "from jobs indexed by jobs_by_series where series = ?"
+_VERDICTS = "from verdicts indexed by verdicts_by_series cross join jobs on id = job where verdicts.series = ?"
+_LATEST_JOBS = f"select at, place, key, state, took, not {IS_PLAIN} {_JOBS} order by at desc, place desc limit"
+_LATEST_VERDICTS = (
+    f"select verdicts.at, place, key, verdicts.state, verdicts.took, category = 'missed' {_VERDICTS} "
+    f"and category != '' order by verdicts.at desc limit {_RECENT}"
+)
+_PERIOD = (
+    f"(select key, state, at {_JOBS} and at >= ? and at < ? and {IS_PLAIN} "
+    f"union all select key, verdicts.state, verdicts.at {_VERDICTS} "
+    "and verdicts.at >= ? and verdicts.at < ? and category != '') as runs"
+)
 
 
 class SeriesQuery(NamedTuple):
@@ -51,11 +66,12 @@ class SeriesRow(NamedTuple):
     tenant: str
     name: str
     latest: int
+    state: RunState
     members: int
 
 
 class RecentRun(NamedTuple):
-    """A run of a series. `began` and `took` are as in `Run`."""
+    """A run of a series. `began` and `took` are as in `Run`, and `is_miss` says that it counts as missed."""
 
     key: str
     state: RunState
@@ -74,7 +90,7 @@ class Period(NamedTuple):
 def find_series(base: Database, query: SeriesQuery, limit: int, offset: int) -> list[SeriesRow]:
     """Matching series, ordered by urgency and then by name."""
     where, values = series_where(query)
-    sql = f"select id, tenant, name, latest, members from series where {where} "
+    sql = f"select id, tenant, name, latest, state, members from series where {where} "
     sql += "order by rank, text, name, tenant limit ? offset ?"
     return list(map(SeriesRow._make, base.execute(sql, (*values, limit, offset))))
 
@@ -89,21 +105,33 @@ def count_series(base: Database, query: SeriesQuery) -> Counter[RunState]:
 
 def recent_runs(base: Database, series: Sequence[int]) -> list[list[RecentRun]]:
     """The last 30 runs of each series by event time, newest first."""
-    sql = "select key, state, at, took, missed is not null from jobs indexed by jobs_by_series where series = ?"
-    results = base.execute_each(f"{sql} order by at desc, place desc limit {_RECENT}", [(one,) for one in series])
-    return [list(map(RecentRun._make, runs)) for runs in results]
+    results = base.execute_each(f"{_LATEST_JOBS} {_RECENT}", [(one,) for one in series])
+    return [_recent(base, one, found.fetchall()) for one, found in zip(series, results, strict=True)]
+
+
+def _recent(base: Database, series: int, jobs: list[Any]) -> list[RecentRun]:
+    runs = jobs
+    if any(job[5] for job in jobs):
+        more = base.execute(f"{_LATEST_JOBS} {2 * _RECENT}", (series,))  # A slot and its late run are two jobs.
+        runs = [job for job in more if not job[5]] + base.execute(_LATEST_VERDICTS, (series,)).fetchall()
+        runs = sorted(runs, reverse=True)[:_RECENT]
+    if not runs:  # The series has only a job whose run is listed in another series.
+        (verdict,) = verdicts_of(base, [row for row in rows_by_key(base, [jobs[0][2]]) if row])
+        state = "succeeded" if verdict.category in MET else jobs[0][3]
+        runs = [(*jobs[0][:3], state, None, verdict.category == "missed")]
+    return [RecentRun(key, state, at, took, bool(is_miss)) for at, _, key, state, took, is_miss in runs]
 
 
 def periods_of(base: Database, tenant: str, name: str, bounds: Sequence[int]) -> list[Period]:
     """One period for each two consecutive bounds, of which the later one is excluded."""
-    (series,) = base.execute("select id from series where name = ? and tenant = ?", (name, tenant)).fetchone() or (0,)
-    within = "from jobs indexed by jobs_by_series where series = ? and at >= ? and at < ?"
+    series = find_series_id(base, tenant, name)
     found = []
     for span in pairwise(min(bound, 2**63 - 1) for bound in bounds):
-        runs = dict(base.execute(f"select state, count(*) {within} group by state", (series, *span)).fetchall())
+        values = (series, *span) * 2
+        runs = dict(base.execute(f"select state, count(*) from {_PERIOD} group by state", values).fetchall())
         worst = next((state for state in STATUS_OF if state in runs), None)
-        sql = f"select key {within} and state = ? order by at desc limit 1"
-        found.append(Period(runs, base.execute(sql, (series, *span, worst)).fetchone()[0] if worst else ""))
+        sql = f"select key from {_PERIOD} where state = ? order by at desc limit 1"
+        found.append(Period(runs, base.execute(sql, (*values, worst)).fetchone()[0] if worst else ""))
     return found
 
 

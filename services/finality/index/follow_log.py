@@ -31,6 +31,7 @@ from finality.kafka.client.read_to_end import describe, end_offsets
 from finality.kafka.load_state import Verified
 from finality.runtime.read_batching import BEAT_S, gathering
 from finality.runtime.service_log import SERVICE_LOG
+from finality.site.input_ticks import is_log_time_held
 from finality.site.jobs import details_of
 from finality.site.log_reader import LogReader, open_log, saved_state, start_at, view_of
 from finality.site.open_site import OpenSite
@@ -252,7 +253,7 @@ def follow_site(site: OpenSite, path: Path, tell: Tell, other: Other = lambda pa
 
     Raises `UsageError` or `DependencyError`.
     """
-    writer = IndexWriter(open_tables(path, log_identity(site)), SplitLabels(site))
+    writer = IndexWriter(open_tables(path, log_identity(site)), SplitLabels(site), partial(is_log_time_held, site))
     try:
         return follow_partitions(site, writer, range(site.genesis.partitions), tell, other)
     except BaseException:
@@ -276,6 +277,7 @@ def follow_partitions(
         if saved is not None or not is_kept:
             writer.forget(partition)
             mark = None if saved is None else _start_from(site, writer, partition, saved)
+        writer.restore_verdicts(partition)
         starts[partition] = start_at(mark)
     backfills = [
         Backfill(site, writer, partition, place, partial(_report_head, partition))

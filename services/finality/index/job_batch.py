@@ -12,12 +12,15 @@ from finality.index.database import Database, Texts
 from finality.index.filter_groups import KIND, Kind
 from finality.index.job_counts import Tallied, Tallies
 from finality.index.job_query import MISS
-from finality.index.member_table import bounded_time, miss_time
+from finality.index.judge_jobs import delete_verdicts, judge_jobs
 from finality.index.packed_entries import unpack
 from finality.index.past_entries import period_time, write_past
+from finality.index.places import bounded_time, changed_ms
+from finality.index.recoveries import ChangedJob
 from finality.index.runs import Run, decode_run
 from finality.index.search_text import searchable, shares_texts
 from finality.index.series_table import refresh_series
+from finality.index.timeline.adapter.executions import ContractOf, attempt_of
 
 __all__ = ["Entry", "Job", "JobBatch"]
 
@@ -46,8 +49,9 @@ _ENTRY = (*Entry._fields, "inherited")
 _INSERT_ENTRY = f"insert into entries ({', '.join(_ENTRY)}, id) values (?{', ?' * len(_ENTRY)})"
 _UPDATE_ENTRY = f"update entries set {', '.join(f'{name} = ?' for name in _ENTRY)} where id = ?"
 _LOAD = (
-    f"select jobs.id, place, key, text, tags, member, kind, ended, counted, series, {KIND}, {', '.join(_ENTRY)} "
-    "from jobs cross join entries on entries.id = jobs.id cross join kinds on kinds.id = kind where key = ?"
+    f"select jobs.id, place, key, text, tags, member, kind, ended, counted, series, {KIND}, irregular, "
+    f"{', '.join(_ENTRY)} from jobs cross join entries on entries.id = jobs.id "
+    "cross join kinds on kinds.id = kind where key = ?"
 )
 
 
@@ -67,13 +71,15 @@ class Job(msgspec.Struct, gc=False):
     run: Run
     entry: Entry
     stored: _Stored | None = None
+    is_irregular: bool = False
 
 
 class JobBatch:
     """A batch of changes to jobs. Use it within `Database.writing`, and finish with `flush`."""
 
-    def __init__(self, base: Database) -> None:
+    def __init__(self, base: Database, contract_of: ContractOf = lambda version: None) -> None:
         self._base = base
+        self._contract_of = contract_of
         self._jobs: dict[str, Job | None] = {}
         self._changed: dict[int, Job] = {}
         self._past: list[tuple[object, ...]] = []
@@ -103,12 +109,14 @@ class JobBatch:
         job.run, job.place, job.entry = run, place, entry
         self._changed[job.id] = job
         if run.uncounted:
+            job.is_irregular = True
             self._irregular.add(job.id)
         return job
 
     def keep_as_past(self, job: Job) -> None:
         """Save the job's current entry in the table `past` before it is replaced, because reports need it."""
         run, entry = job.run, job.entry
+        job.is_irregular = True
         self._past.append((job.id, entry.number, period_time(run), job.place, entry.entry, run.encode_inherited()))
 
     def keep_as_undone(self, job: Job) -> None:
@@ -121,6 +129,12 @@ class JobBatch:
         """Record that a job counts as an attempt of another."""
         self._reruns.append((key, original.id))
         self._irregular.add(original.id)
+        original.is_irregular = True
+
+    def judge_again(self, keys: Sequence[str]) -> None:
+        """Have `flush` store the verdicts of these existing jobs again."""
+        self.load(keys)
+        self._changed |= {job.id: job for key in keys if (job := self._jobs[key])}
 
     def flush(self) -> None:
         """Write all changes so far."""
@@ -133,10 +147,13 @@ class JobBatch:
         series_ids = _ids(base, "series", "tenant, name", named, "text", lambda name: searchable(name[1]))
         rows: dict[str, list[tuple[object, ...]]] = {_INSERT: [], _INSERT_ENTRY: [], _UPDATE: [], _UPDATE_ENTRY: []}
         changes = []
+        changed = []
         is_shared = bool(jobs) and shares_texts(base)
         for job, kind, name in zip(jobs, kinds, names, strict=True):
             before = job.stored
-            values, job.stored = _columns(job, kind, kind_ids[kind], series_ids.get(name), is_shared)
+            job.run.certified_ms = changed_ms(job.place)
+            at = bounded_time(job.run, job.run.began, job.place)
+            values, job.stored = _columns(job, at, kind, kind_ids[kind], series_ids.get(name), is_shared)
             entry = (*job.entry, job.run.encode_inherited(), job.id)
             if before is None:
                 rows[_INSERT].append((*values, job.run.job))
@@ -145,6 +162,8 @@ class JobBatch:
                 rows[_UPDATE].append(values)
                 rows[_UPDATE_ENTRY].append(entry)
             changes.append((job.id, before, job.stored))
+            columns = (job.stored.tallied.series, job.stored.member, at, job.stored.tallied.counted)
+            changed.append(ChangedJob(job.id, job.run, job.entry.number, *columns, before is None, job.is_irregular))
         for sql, values_of_each in rows.items():
             base.executemany(sql, values_of_each)
         write_past(base, self._past)
@@ -153,7 +172,7 @@ class JobBatch:
         base.executemany("update jobs set irregular = 1 where id = ?", [(job,) for job in sorted(self._irregular)])
         for written in (self._changed, self._past, self._undone, self._reruns, self._irregular):
             written.clear()
-        self._derive(changes)
+        self._derive(changes, judge_jobs(base, changed, self._contract_of) if changed else set())
 
     def delete(self, keys: Sequence[str]) -> None:
         """Delete existing jobs at once."""
@@ -163,15 +182,18 @@ class JobBatch:
         for job in jobs:
             if job.run.overdue_ns:
                 drop_timer(self._base, job.id)
+        members = delete_verdicts(self._base, [job.id for job in jobs])
         self._base.executemany("delete from reruns where original = ?", ids)
         for table in ("jobs", "entries", "undone", "past"):
             self._base.executemany(f"delete from {table} where id = ?", ids)
-        self._derive([(job.id, job.stored, None) for job in jobs])
+        self._derive([(job.id, job.stored, None) for job in jobs], members)
 
-    def _derive(self, changes: Sequence[tuple[int, _Stored | None, _Stored | None]]) -> None:
-        """Update the counts, the series and the search."""
+    def _derive(
+        self, changes: Sequence[tuple[int, _Stored | None, _Stored | None]], judged: set[tuple[int, str]]
+    ) -> None:
+        """Update the counts, the series and the search. `judged` has the members whose misses have changed."""
         tallies = Tallies()
-        members = set()
+        members: set[tuple[int | None, str]] = set(judged)
         for _, before, after in changes:
             if before is not None:
                 tallies.add(before.tallied, -1)
@@ -186,13 +208,13 @@ class JobBatch:
 
 
 def _job_of(base: Database, row: Sequence[Any]) -> Job:
-    entry = Entry._make(row[16:-1])
+    entry = Entry._make(row[17:-1])
     stored = _Stored(Texts(*row[2:5]), row[5], Tallied(Kind._make(row[10:16]), *row[6:10]))
-    return Job(row[0], row[1], decode_run(unpack(base, entry.entry), row[-1]), entry, stored)
+    return Job(row[0], row[1], decode_run(unpack(base, entry.entry), row[-1]), entry, stored, bool(row[16]))
 
 
 def _columns(
-    job: Job, kind: Kind, kind_id: int, series: int | None, is_shared: bool
+    job: Job, at: int, kind: Kind, kind_id: int, series: int | None, is_shared: bool
 ) -> tuple[tuple[object, ...], _Stored]:
     """The values for `_JOB` and the ID. `is_shared` is the result of `shares_texts`."""
     run = job.run
@@ -200,9 +222,8 @@ def _columns(
     texts = Texts(run.job, run.own_search_text if is_shared else run.search_text, run.tags)
     ended = run.ended
     counted = period_time(run)
-    at = bounded_time(run, run.began, place)
     member = run.member_key if series else ""
-    missed = miss_time(run, at, place) if kind.flags & MISS else None
+    missed = attempt_of(run).at if kind.flags & MISS else None
     values = (kind_id, place, ended, at, run.state, run.took, series, texts.tags, texts.text, member, missed, counted)
     return (*values, job.id), _Stored(texts, member, Tallied(kind, kind_id, ended, counted, series))
 

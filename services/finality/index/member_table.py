@@ -2,43 +2,42 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from functools import partial
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 from finality.index.database import Database
-from finality.index.runs import Run, RunState
 from finality.index.series_members import DAY, PACE_RUNS, SILENCE, Activity, Member, counts_until
-from finality.index.slot_recovery import may_have_other_cause, slot_awaiting_scheduler
-from finality.index.tables import changed_ms, order_time
-from finality.index.time_limits import missed_limit
+from finality.index.timeline.records import MissFacts
+from finality.index.timeline.standing import HEALTHY, RunState, Standing, standing_of
+from finality.index.verdict_table import decode_verdict
 
 __all__ = [
     "MOST_MEMBERS",
     "Health",
     "MemberRow",
-    "bounded_time",
     "current_members",
     "current_members_of_each",
     "health_of",
+    "member_keys",
     "member_runs",
-    "miss_time",
     "refresh_members",
+    "standing_after",
 ]
 
 MOST_MEMBERS = 1_000  # A series is judged by this many of its latest members, and as many failing ones.
-_SKEW = 300 * 10**9
-_HEALTHY = ("running", "succeeded", "cancelled")
+_MAX_DISMISSED = 1_000  # A member's status passes over this many misses that an excuse or a pause covers.
 _OWN = "where series = ? and member = ?"
 _RUNS = f"from jobs indexed by jobs_by_member {_OWN}"
 _NEWEST = "order by at desc, place desc"
-_MEMBERS = "select at, place, member, job, state, started, until, missed, met from members where series = ?"
-_LATEST_RUNS = f"select at, place, id, state, missed, tags {_RUNS} {_NEWEST} limit"
-_LATEST_MISS = (
-    f"select missed, place, id, state from jobs indexed by jobs_by_miss {_OWN} and missed is not null "
-    "order by missed desc, place desc limit 1"
+_COLUMNS = "at, place, member, job, state, started, until, missed"
+_MEMBERS = f"select {_COLUMNS} from members where series = ?"
+_LATEST_RUNS = f"select at, place, id, state {_RUNS} {_NEWEST} limit"
+_STANDING = (
+    f"select job, state, verdict from verdicts indexed by standing_misses {_OWN} and stands > 0 "
+    "order by missed desc limit"
 )
-_LATEST_SUCCESS = f"select at, id {_RUNS} and (at, place) > (?, ?) and state = 'succeeded' {_NEWEST} limit 1"
+_OWN_MISS = "select missed, stands, verdict from verdicts where job = ? order by number desc limit 1"
 
 
 class MemberRow(NamedTuple):
@@ -46,7 +45,7 @@ class MemberRow(NamedTuple):
 
     `at` and `place` are those of the member's latest run. `job` and `state` belong to the run that determines its
     status. `started` is its latest start, or 0 if it has only missed slots. `until` is the result of `counts_until`.
-    Either `missed` is the time of a miss from which it has not recovered, or `met` is the start of its latest success.
+    `missed` is the time of its latest standing miss, or None.
     """
 
     at: int
@@ -57,7 +56,6 @@ class MemberRow(NamedTuple):
     started: int
     until: int
     missed: int | None
-    met: int | None
 
     @property
     def member(self) -> Member:
@@ -66,34 +64,13 @@ class MemberRow(NamedTuple):
 
 
 class Health(NamedTuple):
-    """The keys of the members that have not recovered from a miss.
+    """The keys of the members that have a standing miss.
 
     Those in `failing` still count. Those in `aged` have been inactive for so long that they no longer do.
     """
 
     failing: frozenset[str] = frozenset()
     aged: frozenset[str] = frozenset()
-
-
-def bounded_time(run: Run, time: int, place: int) -> int:
-    """Return a time of a run for ordering. A time well after the run's outcome is replaced by the arrival time."""
-    arrived = max(changed_ms(place) * 10**6, run.time_ns) if run.outcome and run.time else time
-    return order_time(arrived if time > arrived + _SKEW else time, place)
-
-
-def miss_time(run: Run, at: int, place: int) -> int:
-    """Return the time after which a successful run must start to count as a recovery from this miss.
-
-    `at` is the event time by which the missed run is ordered.
-    """
-    if limit := missed_limit(run):
-        return bounded_time(run, limit, place)
-    if failure := run.standing_failure:
-        return bounded_time(run, failure.missed_ns, place)
-    has_end = run.outcome and run.end and run.reason != "NEVER_BEGAN"
-    if has_end:
-        return max(at, bounded_time(run, run.ended or 0, place))
-    return run.late_since or at
 
 
 def refresh_members(base: Database, members: Sequence[tuple[int, str]]) -> None:
@@ -103,45 +80,47 @@ def refresh_members(base: Database, members: Sequence[tuple[int, str]]) -> None:
     with_gaps = [own for own, latest in runs.items() if any(run[3] == "missed" for run in latest)]
     for own, found in zip(with_gaps, base.execute_each(f"{_LATEST_RUNS} 100", with_gaps), strict=True):
         runs[own] = found.fetchall()
-    misses = [found.fetchone() for found in base.execute_each(_LATEST_MISS, list(runs))]
-    since = [(*own, *(miss or (runs[own][-1][0], -1))[:2]) for own, miss in zip(runs, misses, strict=True)]
-    met = [found.fetchone() for found in base.execute_each(_LATEST_SUCCESS, since)]
+    latest_runs = _standings(base, [latest[0][2:] for latest in runs.values()])
+    results = base.execute_each(f"{_STANDING} 1", list(runs))
     rows = []
-    for (series, key), miss, success in zip(runs, misses, met, strict=True):
-        latest = runs[series, key]
-        row = _row_of(key, latest, miss, success)
-        if miss and row.state in _HEALTHY and may_have_other_cause(latest[0][5]):
-            row = _awaiting_scheduler(base, series, row, [row]) or row
-        rows.append((series, *row))
+    for ((series, key), latest), last, found in zip(runs.items(), latest_runs, results, strict=True):
+        misses = [Standing(job, state, decode_verdict(text).miss) for job, state, text in found]
+        job, state, _, _ = standing_of(last, misses)
+        at, place, _, _ = latest[0]
+        starts = [run[0] for run in latest if run[3] != "missed"]
+        missed = next((one.miss.at for one in misses if one.miss), None)
+        rows.append((series, at, place, key, job, state, max(starts, default=0), counts_until(starts or [at]), missed))
     base.executemany(f"delete from members {_OWN}", members)
-    base.executemany("insert into members values (?, ?, ?, ?, ?, ?, ?, ?, ?, ?)", rows)
+    base.executemany(f"insert into members (series, {_COLUMNS}) values (?, ?, ?, ?, ?, ?, ?, ?, ?)", rows)
 
 
-def _awaiting_scheduler(base: Database, series: int, row: MemberRow, peers: Iterable[MemberRow]) -> MemberRow | None:
-    """Return the row with the status of its missed slot, if only pushes have followed that slot among `peers`."""
-    slot = slot_awaiting_scheduler(base, series, row.key, (peer.key for peer in peers))
-    return row._replace(missed=slot[0], job=slot[1], state=slot[2], met=None) if slot else None
+def standing_after(base: Database, series: int, row: MemberRow, dismissal: Callable[[MissFacts], str]) -> Standing:
+    """Return a member's standing without the misses for which `dismissal` gives a reason."""
+    if row.missed is None:
+        return Standing(row.job, row.state)
+    latest = base.execute(f"{_LATEST_RUNS} 1", (series, row.key)).fetchone()
+    found = base.execute(f"{_STANDING} {_MAX_DISMISSED}", (series, row.key)).fetchall()
+    misses = (Standing(job, state, decode_verdict(text).miss) for job, state, text in found)
+    return standing_of(_standings(base, [latest[2:]])[0], misses, dismissal)
 
 
-def _row_of(key: str, latest: Sequence[Any], miss: Any, success: Any) -> MemberRow:
-    """Build a member's row from the results of `_LATEST_RUNS`, `_LATEST_MISS` and `_LATEST_SUCCESS`."""
-    at, place, job, state, own_miss, _ = latest[0]
-    met = success[0] if success else None
-    starts = [run[0] for run in latest if run[3] != "missed"]
-    missed = miss[0] if miss and met is None else None
-    if missed is not None and (miss[3] == "overdue" or at < missed) and state in _HEALTHY:
-        job, state = miss[2:]  # A miss stays visible although another run started before it was over.
-    elif success and own_miss is not None:  # The latest run or attempt started after its own miss had recovered.
-        job = success[1]
-        state = "succeeded"
-    return MemberRow(at, place, key, job, state, max(starts, default=0), counts_until(starts or [at]), missed, met)
+def _standings(base: Database, jobs: Sequence[tuple[int, RunState]]) -> list[Standing]:
+    """Return the standing of the latest run of each job, given with its state."""
+    standings = {job: Standing(job, state) for job, state in jobs}
+    troubled = [(job,) for job, state in jobs if state not in HEALTHY]
+    for (job,), found in zip(troubled, base.execute_each(_OWN_MISS, troubled), strict=True):
+        missed, stands, text = found.fetchone() or (None, 0, "")
+        if stands:
+            standings[job] = standings[job]._replace(miss=decode_verdict(text).miss)
+        elif missed is not None:
+            standings[job] = Standing(job, "succeeded")
+    return list(standings.values())
 
 
 def current_members(base: Database, series: int) -> list[MemberRow]:
     """The members that make up the status of a series, newest first.
 
-    Of two that overlap, the newer one counts. The older counts too if it has missed since the newer one started, or if
-    it has a missed slot that still needs its scheduler.
+    One with a standing miss counts until it has aged. Of the others, only the newest of those that overlap counts.
     """
     return _counting(base, series, _members(base, series))
 
@@ -154,40 +133,27 @@ def current_members_of_each(base: Database, series: Sequence[int]) -> list[list[
 def _counting(base: Database, series: int, rows: list[MemberRow]) -> list[MemberRow]:
     if len(rows) <= 1:
         return rows
-    aged, kept = _aged(base, series, rows), _Overlaps()
-    good = _Overlaps([row for row in rows if row.met is not None and row.key not in aged])
-    for row in rows:
-        if row.key in aged:
-            continue
-        # A make-up run that is cancelled or hangs can start after the success that has recovered its slot.
-        has_recovered = row.missed is not None and any(row.missed <= (one.met or 0) < row.at for one in good.of(row))
-        if has_recovered and not _awaiting_scheduler(base, series, row, good.of(row)):
-            continue
-        if not (newer := list(kept.of(row))):
+    aged = _aged(base, series, rows)
+    rows = [row for row in rows if row.key not in aged]
+    kept = _Overlaps([row for row in rows if row.missed is not None])
+    # A missed slot that has recovered gives way to the members that have run.
+    for row in sorted(rows, key=lambda row: not row.started):
+        if row.missed is None and all(other.at < row.at and row.started and other.missed for other in kept.of(row)):
             kept.add(row)
-        elif row.missed is not None and all(other.state in _HEALTHY for other in newer):
-            peers = (other for other in rows if row.member.overlaps(other.member))
-            if all(other.at < row.missed for other in newer):
-                kept.add(row)
-            elif slot := _awaiting_scheduler(base, series, row, peers):
-                kept.add(slot)
-    return kept.rows
+    return sorted(kept.rows, reverse=True)
 
 
 def health_of(base: Database, series: int) -> Health:
     """Which members of a series have not recovered."""
     rows = _members(base, series)
-    good, aged = _Overlaps([row for row in rows if row.met is not None]), _aged(base, series, rows)
-    failing = frozenset(
-        row.key
-        for row in rows
-        if row.missed is not None
-        and (
-            all((other.met or 0) < row.missed for other in good.of(row))
-            or _awaiting_scheduler(base, series, row, good.of(row))
-        )
-    )
+    failing = frozenset(row.key for row in rows if row.missed is not None)
+    aged = _aged(base, series, rows) if failing else set()
     return Health(failing - aged, failing & aged)
+
+
+def member_keys(base: Database, series: int) -> list[str]:
+    """The keys of a series' members."""
+    return [row.key for row in _members(base, series)]
 
 
 def member_runs(

@@ -68,19 +68,20 @@ def write_past(base: Database, rows: Sequence[Sequence[object]]) -> None:
     base.executemany("update jobs set irregular = 1 where id = ? and irregular = 0", [row[:1] for row in rows])
 
 
-def keep_entry(base: Database, run: Run, entry: bytes, number: int, place: int, packer: Packer) -> None:
-    """Store what reports need from an older entry of an indexed job, while the log is read backwards."""
+def keep_entry(base: Database, run: Run, entry: bytes, number: int, place: int, packer: Packer) -> bool:
+    """Store what verdicts need from an older entry of an indexed job, and return whether there was anything."""
     if not (run.outcome or run.miss or run.slot or run.labels):
-        return
+        return False
     found = base.execute("select id, number from jobs join entries using (id) where key = ?", (run.job,)).fetchone()
     if found is None or found[1] == number:
-        return
+        return False
     sql = "select number, place, entry, inherited from past where id = ? and number > ?"
     rows = [(*row[:3], decode_run(unpack(base, row[2]), row[3])) for row in base.execute(sql, (found[0], number))]
     changed = [row for row in rows if row[3].inherit(run)]
     if run.outcome or run.miss:
         changed.append((number, place, packer.pack(entry), run))
     write_past(base, [(found[0], row[0], period_time(row[3]), *row[1:3], row[3].encode_inherited()) for row in changed])
+    return bool(changed)
 
 
 def note_loss(base: Database, until_ms: int) -> None:

@@ -14,7 +14,7 @@ from typing import Concatenate, NamedTuple, ParamSpec, Protocol, TypeVar
 
 from finality.core.errors import Retry
 from finality.core.results.success_rate import Achieved
-from finality.index.count_outcomes import Counted, Group, count_since, find_ended
+from finality.index.count_outcomes import Counted, count_since, find_misses
 from finality.index.database import Database
 from finality.index.filter_groups import count_by_contract, count_by_outcome
 from finality.index.find_jobs import find_jobs
@@ -30,14 +30,17 @@ from finality.index.find_series import (
     recent_runs,
 )
 from finality.index.job_query import RERUNS, Cursor, JobQuery
-from finality.index.member_table import Health, current_members, health_of
+from finality.index.member_table import Health, current_members, health_of, standing_after
 from finality.index.read_in_log_order import Journal
 from finality.index.rows import LATEST, Row, read_rows, rows_by_id, rows_by_key
 from finality.index.runs import RunState
-from finality.index.series_table import find_series_id, rank_of
+from finality.index.series_table import find_series_id, rank_of_state
 from finality.index.tables import connect
+from finality.index.timeline.records import MissFacts
+from finality.index.timeline.verdicts import Verdict
+from finality.index.verdict_table import verdicts_of
 
-__all__ = ["EndedRuns", "IndexReader", "JobKind", "RemoteIndex", "Row", "SeriesRuns"]
+__all__ = ["IndexReader", "JobKind", "MemberStatus", "RemoteIndex", "Row", "SeriesRuns"]
 
 _P = ParamSpec("_P")
 _T = TypeVar("_T")
@@ -58,34 +61,26 @@ class JobKind(NamedTuple):
     contract: str
 
 
+class MemberStatus(NamedTuple):
+    """The state of a member of a series, and the job that gives it. See `Standing` for `dismissal`."""
+
+    row: Row
+    state: RunState
+    dismissal: str = ""
+
+
 class SeriesRuns(NamedTuple):
     """A series with its latest run by event time, and its recent runs, newest first.
 
-    `worst` is the run that gives it its status, and `members` is the number of members that count.
+    `worst` is the member that gives it its status, and `members` is the number of members that count.
     """
 
     tenant: str
     name: str
     latest: Row
     runs: list[RecentRun]
-    worst: Row
+    worst: MemberStatus
     members: int
-
-
-class EndedRuns:
-    """Lists the runs that ended in a time span, from one snapshot of the index.
-
-    A contract is given by tenant and name.
-    """
-
-    def __init__(self, base: Database, span: tuple[int, int]) -> None:
-        self._base, self.span = base, span
-
-    def rows(self, contract: tuple[str, str], group: Group, limit: int = -1) -> Iterator[list[Row]]:
-        """Yield a group of the runs in batches, newest first."""
-        numbers = find_ended(self._base, contract, self.span, group, limit)
-        while part := numbers.fetchmany(500):
-            yield rows_by_id(self._base, [number for (number,) in part])
 
 
 class IndexReader:
@@ -169,11 +164,10 @@ class IndexReader:
         with self._asking() as base:
             return count_since(base, contract, starts, until)
 
-    @contextmanager
-    def ended(self, span: tuple[int, int], most_s: float) -> Iterator[EndedRuns]:
-        """The runs that ended in a span of time, all from one state of the index."""
-        with self._asking(most_s) as base:
-            yield EndedRuns(base, span)
+    def misses(self, contract: tuple[str, str], span: tuple[int, int], limit: int) -> list[tuple[int, Row]]:
+        """The missed runs that `outcomes_since` counts in a span, newest first, each with its time and last entry."""
+        with self._asking() as base:
+            return find_misses(base, contract, span, limit)
 
     def durations(self, tenant: str, series: str, limit: int) -> list[int | None]:
         """Return the run times of the latest ended runs of a series, with None for each run that expired instead."""
@@ -195,11 +189,21 @@ class IndexReader:
         with self._asking() as base:
             return health_of(base, find_series_id(base, tenant, series))
 
-    def members(self, tenant: str, series: str, limit: int) -> list[Row]:
-        """The run that gives each counting member of a series its status, most urgent first."""
+    def members(
+        self, tenant: str, series: str, limit: int, dismissal: Callable[[MissFacts], str] = lambda miss: ""
+    ) -> list[MemberStatus]:
+        """The status of each counting member of a series, most urgent first, without the misses that are dismissed."""
         with self._asking() as base:
-            rows = sorted(current_members(base, find_series_id(base, tenant, series)), key=rank_of)
-            return rows_by_id(base, [row.job for row in rows[:limit]])
+            number = find_series_id(base, tenant, series)
+            found = [standing_after(base, number, row, dismissal) for row in current_members(base, number)]
+            found = sorted(found, key=lambda one: rank_of_state(one.state))[:limit]
+            rows = rows_by_id(base, [one.job for one in found])
+        return [MemberStatus(row, one.state, one.dismissal) for row, one in zip(rows, found, strict=True)]
+
+    def verdicts(self, query: RunQuery) -> list[Verdict]:
+        """Like `runs`, but return the verdicts."""
+        with self._asking() as base:
+            return verdicts_of(base, rows_by_id(base, [number for number, _ in find_runs(base, query)]))
 
     def last_selected(self) -> dict[tuple[str, str], int]:
         """The time of each contract's latest run, by tenant and name. A missed slot is not a run."""
@@ -319,6 +323,6 @@ def _series(base: Database, rows: Sequence[SeriesRow]) -> list[SeriesRuns]:
     recent = recent_runs(base, [row.id for row in rows])
     latest, worst = rows_by_key(base, [runs[0].key for runs in recent]), rows_by_id(base, [row.latest for row in rows])
     return [
-        SeriesRuns(row.tenant, row.name, last or bad, runs, bad, row.members)
+        SeriesRuns(row.tenant, row.name, last or bad, runs, MemberStatus(bad, row.state), row.members)
         for row, last, runs, bad in zip(rows, latest, recent, worst, strict=True)
     ]

@@ -20,15 +20,17 @@ from finality.core.results.job_table import Checkpoint
 from finality.index.database import Database, sql_list
 from finality.index.job_query import RERUNS
 from finality.index.past_entries import complete_since
-from finality.index.rows import LATEST, Row, read_rows
+from finality.index.rows import LATEST, Row, kept_rows, read_rows
 from finality.index.series_members import DAY
 from finality.index.tables import changed_ms, place_of
+from finality.index.verdict_table import decode_verdict
 
 __all__ = ["JobEntries", "PeriodJobs", "Place", "Span"]
 
 Place = tuple[str, str]  # the tenant and the name of a contract
 Span = tuple[int, int]  # start (inclusive) and end (exclusive), in ns
 _NEWEST = 100
+_LATEST_REPORT = 32 * DAY  # A run ends at most this long after its slot.
 _IN_TRANSIT_NS = 30 * 10**9
 _OWN = "from kinds cross join jobs indexed by jobs_by_period on kind = kinds.id where tenant = ? and contract = ?"
 _WITHIN = f"{_OWN} and counted >= ? and counted < ?"
@@ -121,26 +123,26 @@ class PeriodJobs:
         reused = [job for job, places in self.former_contracts.items() if contract in places]
         return map(self._entries, chain(current, self._moved[contract], reused))
 
-    def unusual(self, contract: Place, span: Span) -> Iterator[JobEntries]:
-        """Yield the contract's misses and amended runs whose latest entry counts in a span."""
-        rows = self._base.execute(_unusual("key"), (*contract, *span) * 2).fetchall()
-        return (self._entries(job) for job, _ in rows)
+    def joined(self, contract: Place) -> Iterator[tuple[JobEntries, int, str]]:
+        """Yield the runs that are a part of another, each with its last entry's number and the key of its missed slot.
+
+        That key is "" for a rerun.
+        """
+        sql = (
+            "select job, number, verdict from verdicts indexed by verdicts_by_contract "
+            "where tenant = ? and contract = ? and counted >= ? and counted < ? and lead is not null order by 1, 2"
+        )
+        span = (self.span[0] - _LATEST_REPORT, self.span[1] + _LATEST_REPORT)
+        for job, number, text in self._base.execute(sql, (*contract, *span)).fetchall():
+            verdict = decode_verdict(text)
+            if verdict.partner or not verdict.is_counted:
+                yield self._entries(job), number, verdict.partner
 
     def placeholders(self, contract: Place, span: Span) -> Iterator[JobEntries]:
         """Yield the placeholder jobs of the missed slots in a span."""
         is_placeholder = "(key glob '*/*/expected/*/*' or key glob '*/*/*/*/expected:*')"
         sql = f"select id from ({_unusual('key')}) as unusual where {is_placeholder} order by key"
         return (self._entries(job) for (job,) in self._base.execute(sql, (*contract, *span) * 2))
-
-    def uncounted_reruns(self, contract: Place, span: Span) -> Iterator[JobEntries]:
-        """The reruns in a span that count as runs of their own, because no job lists them among its attempts."""
-        sql = f"select id, inherited from ({_unusual('key')}) as unusual join entries using (id) order by key"
-        rows = self._base.execute(sql, (*contract, *span) * 2).fetchall()
-        return (self._entries(job) for job, inherited in rows if b'"uncounted"' in (inherited or b""))
-
-    def at(self, contract: Place, slot: int) -> Iterator[JobEntries]:
-        """The jobs whose latest entry counts at exactly this time, in the order of their keys."""
-        return self.between(contract, (slot, slot + 1))
 
     def between(self, contract: Place, span: Span) -> Iterator[JobEntries]:
         """The jobs whose latest entry counts in a span, in the order of their keys."""
@@ -186,25 +188,19 @@ class PeriodJobs:
         return (self._entries(job) for (job,) in self._base.execute(f"select jobs.id {condition}", values))
 
     def _entries(self, job: int) -> JobEntries:
-        base = self._base
-        (last,) = read_rows(base, base.execute(f"{LATEST} where id = ?", (job,)))
-        columns = f"id, place, {last.partition:d}, number, entry, {'null, ' * 7}inherited"
-        sql = f"select {columns} from past where id = ? and number < ? order by number"
-        earlier = read_rows(base, base.execute(sql, (job, last.number)))
-        return JobEntries(job, [*(_with_timer(row, False) for row in earlier), self._by_log_time(last)])
+        *earlier, last = kept_rows(self._base, job)
+        return JobEntries(job, [*(row.with_timer(False) for row in earlier), self._by_log_time(last)])
 
     def _by_log_time(self, row: Row) -> Row:
         """Decide from the log whether a row's open attempt is overdue.
 
-        A report must depend only on the log and its own time, so it ignores the timers that the index has fired. A
-        failed run counts as missed while its rerun is open. A further attempt counts as missed once the log shows it
-        overdue or, at an idle site, shortly after its limit.
+        A report must depend only on the log and its own time, so it ignores the timers that the index has fired. The
+        attempt counts as missed once the log shows it overdue or, at an idle site, shortly after its limit.
         """
-        if not _has_timer(row):
+        if not row.has_timer:
             return row
-        run = row.run
-        is_overdue = run.overdue_ns < self._made - _IN_TRANSIT_NS or run.overdue_ns < self._log_time
-        return _with_timer(row, not run.is_repeating or is_overdue)
+        due = row.run.overdue_ns
+        return row.with_timer(due < self._made - _IN_TRANSIT_NS or due < self._log_time)
 
     @cached_property
     def _log_time(self) -> int:
@@ -213,16 +209,6 @@ class PeriodJobs:
         partitions = self._base.execute("select distinct partition from entries").fetchall()
         rows = (row for found in self._base.execute_each(sql, partitions) for row in read_rows(self._base, found))
         return max((row.run.time_ns for row in rows), default=0)
-
-
-def _has_timer(row: Row) -> bool:
-    return b'"overdue_ns"' in (row.inherited or b"")
-
-
-def _with_timer(row: Row, is_overdue: bool) -> Row:
-    if row.inherited is None or not _has_timer(row):
-        return row
-    return row._replace(inherited=msgspec.json.encode(msgspec.json.decode(row.inherited) | {"is_overdue": is_overdue}))
 
 
 def _unusual(column: str) -> str:

@@ -16,6 +16,7 @@ from finality.index.database import Database
 from finality.index.follow_log import log_identity
 from finality.index.read_index import IndexReader
 from finality.index.tables import READABLE_FORMS
+from finality.index.verdict_table import has_verdict_table
 from finality.index.write_index import backfills_in
 from finality.kafka.client.read_to_end import end_offsets
 from finality.site.log_reader import view_of
@@ -36,7 +37,8 @@ def await_index(
     """
     with suppress(OSError, sqlite3.Error, Retry):
         facts = jobs.ask(_table, "name, text from facts where name in ('form', 'history')")
-        if facts.get("form") in READABLE_FORMS and facts.get("history") == log_identity(site):
+        is_readable = facts.get("form") in READABLE_FORMS and jobs.ask(has_verdict_table)
+        if is_readable and facts.get("history") == log_identity(site):
             return _catches_up(site, jobs, progress, time.monotonic() + limit_s)
     return False
 

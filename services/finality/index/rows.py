@@ -5,12 +5,15 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from typing import Any, NamedTuple
 
+import msgspec
+
 from finality.index.database import Database, sql_list
 from finality.index.packed_entries import unpack
+from finality.index.places import changed_ms
 from finality.index.redaction import hide_entry
 from finality.index.runs import Run, decode_run
 
-__all__ = ["COLUMNS", "LATEST", "Row", "read_rows", "rows_by_id", "rows_by_key"]
+__all__ = ["COLUMNS", "LATEST", "Row", "kept_rows", "read_rows", "rows_by_id", "rows_by_key"]
 
 COLUMNS = "id, place, partition, number, entry, position, ordinal, previous, chain, epoch, term, voters, inherited"
 LATEST = f"select {COLUMNS} from jobs join entries using (id)"
@@ -39,6 +42,25 @@ class Row(NamedTuple):
         return decode_run(self.entry, self.inherited)
 
     @property
+    def dated_run(self) -> Run:
+        """The run with the time at which its entry was certified, which the timeline needs."""
+        run = self.run
+        run.certified_ms = changed_ms(self.place)
+        return run
+
+    @property
+    def has_timer(self) -> bool:
+        """Whether the index times an open attempt of the job."""
+        return b'"overdue_ns"' in (self.inherited or b"")
+
+    def with_timer(self, is_overdue: bool) -> Row:
+        """Return the row as it is before or after its timer has fired, if it has one."""
+        if self.inherited is None or not self.has_timer:
+            return self
+        fields = msgspec.json.decode(self.inherited) | {"is_overdue": is_overdue}
+        return self._replace(inherited=msgspec.json.encode(fields))
+
+    @property
     def said(self) -> Run:
         """An alias of `run`, which is kept because this name has been released."""
         return self.run
@@ -59,6 +81,14 @@ def rows_by_id(base: Database, ids: Sequence[int]) -> list[Row]:
     """The latest entries of existing jobs, in the same order."""
     known = {row.id: row for row in read_rows(base, base.execute(f"{LATEST} where id in ({sql_list(ids)})"))}
     return [known[job] for job in ids]
+
+
+def kept_rows(base: Database, job: int) -> list[Row]:
+    """The entries that the index keeps of an existing job, oldest first. Only the last one has a proof."""
+    (last,) = read_rows(base, base.execute(f"{LATEST} where id = ?", (job,)))
+    columns = f"id, place, cast(? as bigint), number, entry, {'null, ' * 7}inherited"
+    sql = f"select {columns} from past where id = ? and number < ? order by number"
+    return [*read_rows(base, base.execute(sql, (last.partition, job, last.number))), last]
 
 
 def rows_by_key(base: Database, keys: Iterable[str]) -> list[Row | None]:

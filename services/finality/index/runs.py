@@ -6,7 +6,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from functools import lru_cache
 from itertools import compress
 from operator import attrgetter
-from typing import Literal, Protocol
+from typing import Protocol
 
 import msgspec
 from msgspec.structs import replace
@@ -14,22 +14,22 @@ from msgspec.structs import replace
 from finality.core.event import ENDED
 from finality.core.job_key import parse_job_key
 from finality.core.log.cross_run_evidence import Findings
-from finality.index.earlier_attempt_results import (
+from finality.index.miss_definition import miss_cause
+from finality.index.search_text import searchable, tag_of
+from finality.index.series_members import EXPECTED, Member, is_placeholder_key, member_of
+from finality.index.timeline.adapter.earlier_results import (
     EarlierResult,
     apply_earlier_result,
+    inherit_own_miss,
     inherit_result,
     is_reopened,
     pending_cause,
 )
-from finality.index.miss_definition import miss_cause
-from finality.index.search_text import searchable, tag_of
-from finality.index.series_members import EXPECTED, Member, member_of
-from finality.index.time_limits import duration_limits
+from finality.index.timeline.adapter.time_limits import duration_limits
+from finality.index.timeline.standing import RunState
 from finality.index.usage_labels import usage_labels
 
 __all__ = ["LATEST", "RUN_ENTRY_KINDS", "History", "Run", "RunState", "decode_run", "merge_entries"]
-
-RunState = Literal["succeeded", "failed", "expired", "missed", "cancelled", "unproven", "overdue", "running"]
 
 LATEST = 2**63 - 1  # The latest time that the index can store, in ns.
 RUN_ENTRY_KINDS = ("delta", "outcome", "amendment")  # Other entries, such as commands, do not describe a run.
@@ -38,7 +38,16 @@ _STATES: dict[str, RunState] = {"VIOLATED": "failed", "EXPIRED": "expired", "UNP
 # An entry may omit these. Every entry states the current message, so a retry clears the error of the attempt before.
 _DESCRIPTIVE: tuple[str, ...] = ("name", "series", "labels", "url")
 _OF_ONE_RUN = ("created", "start", "attempts", "metrics", "parent", "slot")
-_SET_BY_INDEX = ("uncounted", "split", "earlier", "earlier_message", "overdue_ns", "is_overdue", "action")
+_SET_BY_INDEX = (
+    "uncounted",
+    "split",
+    "earlier",
+    "earlier_message",
+    "overdue_ns",
+    "is_overdue",
+    "action",
+    "own_miss_ns",
+)
 _set_by_index = attrgetter(*_SET_BY_INDEX)
 
 
@@ -86,9 +95,10 @@ class Run(msgspec.Struct, gc=False):
     certified_ms: int = 0  # The index sets this before a later entry inherits from this one. It is not stored.
     inherited: tuple[str, ...] = ()  # The values of these fields come from an earlier entry.
 
-    # `earlier_attempt_results.py` explains and sets the remaining fields.
+    # `timeline/adapter/earlier_results.py` explains and sets the remaining fields.
     earlier: EarlierResult | None = None
     earlier_message: str = ""
+    own_miss_ns: int = 0  # When the miss happened that its reruns follow, or -1 if they follow a success.
     overdue_ns: int = 0
     is_overdue: bool = False  # Whether `overdue_ns` has passed.
     carried_miss: str | None = None  # It replaces the entry's own miss, unless it is None.
@@ -107,6 +117,12 @@ class Run(msgspec.Struct, gc=False):
     def standing_failure(self) -> EarlierResult | None:
         """The earlier result that makes this run a miss, unless its latest attempt has cleared that."""
         return self.earlier if self.carried_miss and self.earlier is not None and self.earlier.cause else None
+
+    @property
+    def standing_success(self) -> EarlierResult | None:
+        """The earlier success that still counts, because the attempt after it was cancelled."""
+        is_kept = self.outcome == "CANCELLED" and self.carried_miss == ""
+        return self.earlier if is_kept and self.earlier is not None and self.earlier.is_success else None
 
     @property
     def as_failed(self) -> Run:
@@ -229,9 +245,11 @@ class Run(msgspec.Struct, gc=False):
         if miss := self.miss:
             return "overdue" if not self.outcome else "missed" if self.reason == "NEVER_BEGAN" else _STATES[miss]
         if self.outcome:
-            return "succeeded" if self.outcome == "SATISFIED" else "cancelled"
+            return "succeeded" if self.outcome == "SATISFIED" or self.standing_success else "cancelled"
         if not self.due:
             return "running"
+        if is_placeholder_key(self.job) and not (self.start or self.reruns):
+            return "missed"
         is_violation = pending_cause(self) == "VIOLATED" and miss_cause("VIOLATED", self.phase, self.contract[0], ())
         if self.phase == "FAILED" or is_violation:
             return "failed"
@@ -275,7 +293,8 @@ class Run(msgspec.Struct, gc=False):
         for name in names:
             setattr(self, name, getattr(earlier, name))
         self.inherited += tuple(names)
-        return inherit_result(self, earlier) or bool(names)
+        has_own_miss = inherit_own_miss(self, earlier)
+        return inherit_result(self, earlier) or has_own_miss or bool(names)
 
     def await_action(self, request: Run) -> bool:
         """Record an action request, unless the run has an outcome or a later entry. Returns whether it was recorded."""

@@ -15,6 +15,7 @@ from finality.index.tables import place_of
 __all__ = [
     "SeriesHead",
     "first_runs_after",
+    "has_real_run",
     "latest_real_run_of_contract",
     "latest_real_runs",
     "series_heads",
@@ -54,6 +55,11 @@ def series_names(base: Database, limit: int) -> dict[str, list[str] | None]:
         tenant: sorted(name for (name,) in base.execute(sql, (tenant,))) if count <= limit else None
         for tenant, count in counts
     }
+
+
+def has_real_run(base: Database, series: int) -> bool:
+    """Whether the series with this ID has a real run."""
+    return base.execute(f"select 1 {_RUNS} ? limit 1", (series,)).fetchone() is not None
 
 
 def latest_real_runs(

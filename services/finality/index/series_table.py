@@ -6,7 +6,7 @@ from collections.abc import Collection
 from typing import Literal
 
 from finality.index.database import Database
-from finality.index.member_table import MemberRow, current_members_of_each, refresh_members
+from finality.index.member_table import current_members_of_each, refresh_members
 from finality.index.runs import Run, RunState
 
 __all__ = [
@@ -15,7 +15,6 @@ __all__ = [
     "Status",
     "adopt_missed",
     "find_series_id",
-    "rank_of",
     "rank_of_state",
     "refresh_series",
 ]
@@ -48,11 +47,6 @@ def adopt_missed(base: Database, tenant: str, run: Run) -> None:
         run.inherit(Run("", series=names[0][0]))
 
 
-def rank_of(row: MemberRow) -> int:
-    """Return the urgency of a series member's state, where lower is more urgent."""
-    return rank_of_state(row.state)
-
-
 def rank_of_state(state: RunState) -> int:
     """Return a state's rank, where lower is more urgent.
 
@@ -66,10 +60,10 @@ def refresh_series(base: Database, members: Collection[tuple[int, str]]) -> None
     refresh_members(base, sorted(members))
     ids, statuses, empty = sorted({series for series, _ in members}), [], []
     for series, rows in zip(ids, current_members_of_each(base, ids), strict=True):
-        if (worst := min(rows, key=rank_of, default=None)) is None:
+        if (worst := min(rows, key=lambda row: rank_of_state(row.state), default=None)) is None:
             empty.append((series,))
         else:
-            statuses.append((worst.job, worst.state, rank_of(worst), len(rows), worst.job, series))
+            statuses.append((worst.job, worst.state, rank_of_state(worst.state), len(rows), worst.job, series))
     base.executemany("delete from series where id = ?", empty)
     base.executemany(
         "update series set latest = ?, state = ?, rank = ?, members = ?, contract = "

@@ -8,6 +8,7 @@
 | `jobs` | a job. `place` orders jobs by latest change; `ended` is in ns, or null if open or unknown; see also `Run` |
 | `entries` | a job's latest entry, with its proof and the fields that it inherits from earlier entries |
 | `past` | an earlier outcome or miss of a job, or an amendment; see `past_entries.py` |
+| `verdicts` | how a run counts and whether its miss stands, unless the run is plain; see `verdict_table.py` |
 | `series` | a recurring job of a tenant, with the run that determines its status. A lower `rank` is more urgent |
 | `members` | an instance of a series with one value of each `splitBy` label; see `MemberRow` |
 | `reruns` | the key of a job, or an operator's request, that counts as an attempt of the job in the row `original` |
@@ -25,7 +26,6 @@ cost of a page does not depend on the number of jobs. The schema's version is ca
 from __future__ import annotations
 
 import sqlite3
-import time
 from pathlib import Path
 from urllib.parse import quote
 
@@ -33,11 +33,13 @@ from finality.core.errors import Retry, UsageError
 from finality.index.database import IndexUnusable
 from finality.index.job_query import MISS
 from finality.index.past_entries import add_past_table
+from finality.index.places import PLACE_BITS, changed_ms, order_time, place_of
 from finality.index.runs import decode_run
 from finality.index.search_text import SHARED_TEXTS
 from finality.index.series_members import member_of
 from finality.index.sqlite_file import SqliteFile
 from finality.index.sqlite_search import END
+from finality.index.verdict_table import add_verdict_table, has_verdict_table
 
 __all__ = [
     "END",
@@ -56,7 +58,6 @@ __all__ = [
 FORM = "6"
 READABLE_FORMS = ("5", FORM)  # Form 5 has the same tables, and becomes form 6 with its first dictionary.
 UNCLASSIFIED = "unclassified"  # While this row of `facts` exists, the writer must finish a migration.
-PLACE_BITS = 21  # The low bits of a place distinguish the jobs that changed in the same millisecond.
 _TABLES = """
 create table facts (name text primary key, text text not null) without rowid;
 create table marks (partition integer primary key, mark blob not null, at integer not null, number integer not null);
@@ -105,7 +106,7 @@ create table series (
 create index series_by_contract on series (tenant, contract);
 create virtual table tags using fts5 (tokens, content = '', detail = none, columnsize = 0);
 """
-# `missed` is null unless the job is a miss. See `miss_time`.
+# `missed` is null unless the job is a miss. Only earlier releases read it.
 _COLUMNS_4 = """
 alter table kinds rename owing to flags;
 alter table jobs add member text not null default '';
@@ -148,27 +149,7 @@ create table days (
   primary key (kind, day, series)
 ) without rowid;
 """
-_DAY_NS = 86_400 * 10**9
 _MIGRATED_AT_ONCE = 10_000
-
-
-def place_of(changed: int, number: int) -> int:
-    """Return a job's place, the key that sorts jobs by their latest change.
-
-    `changed` is in ms UTC, and `number` is the index of the job's latest entry.
-    """
-    return max(0, min(changed, 2**42 - 1)) << PLACE_BITS | number % (1 << PLACE_BITS)
-
-
-def order_time(began: int, place: int) -> int:
-    """The time by which a run is ordered. A wrong clock must not make one run the latest for years, so a run that
-    claims to start more than a day from now counts from its latest change instead."""
-    return began if began <= time.time_ns() + _DAY_NS else changed_ms(place) * 10**6
-
-
-def changed_ms(place: int) -> int:
-    """Return the time of the change that a place encodes, in ms UTC."""
-    return place >> PLACE_BITS
 
 
 def connect(path: Path, is_reader: bool = False) -> SqliteFile:
@@ -216,6 +197,9 @@ def open_tables(path: Path, history: str) -> SqliteFile:
             _add_counts(connection)
         elif form not in READABLE_FORMS:
             _begin(connection, history)
+        with connection.writing():
+            if not has_verdict_table(connection):
+                add_verdict_table(connection)
     except sqlite3.DatabaseError as error:
         connection.close()
         if isinstance(error, sqlite3.OperationalError):

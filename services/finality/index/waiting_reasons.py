@@ -5,10 +5,10 @@ from __future__ import annotations
 from msgspec.structs import replace
 
 from finality.core.event import ENDED
-from finality.index.earlier_attempt_results import is_reopened
 from finality.index.rows import Row
 from finality.index.runs import Run
 from finality.index.series_members import is_placeholder_key
+from finality.index.timeline.adapter.earlier_results import is_reopened
 from finality.index.unproven_advice import what_to_send
 
 __all__ = ["advice_on", "standing_miss", "standing_miss_of", "waits_for", "with_pending_miss"]
@@ -26,11 +26,13 @@ def with_pending_miss(run: Run) -> Run:
 
 
 def waits_for(run: Run) -> str:
-    """A sentence about the action or the further attempt that the run is waiting for, or ""."""
+    """A sentence about the action or the further attempt that explains the run's state, or ""."""
     if run.action:
         text = f"Finality has requested the action {run.action}, and the outcome waits for its result"
         is_empty_slot = is_placeholder_key(run.job) and not run.start
         return f"{text}; a make-up run starts only after the series' latest run has ended" if is_empty_slot else text
+    if run.standing_success and not run.is_repeating:
+        return "a further attempt was cancelled, so the earlier success still counts"
     if is_reopened(run) or run.is_repeating:
         if run.is_overdue:
             return "a further attempt is still open beyond its time limit"

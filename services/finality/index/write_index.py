@@ -12,16 +12,19 @@ from finality.index.attempt_timers import drop_timer, due_timers, is_expired, se
 from finality.index.changes_from_entries import Change, Ended, Mark, change_of, count_ended, ended_of, remembered
 from finality.index.compression_dictionary import SiteDictionary
 from finality.index.database import Database
-from finality.index.earlier_attempt_results import apply_earlier_result, overdue_time
 from finality.index.job_batch import Entry, Job, JobBatch
 from finality.index.job_counts import recount
 from finality.index.job_query import MISS
+from finality.index.judge_jobs import delete_verdicts
 from finality.index.packed_entries import Packer, unpack
 from finality.index.past_entries import keep_entry, note_loss, set_fact
 from finality.index.runs import Run, decode_run
 from finality.index.search_text import tag_of
 from finality.index.series_table import adopt_missed, refresh_series
 from finality.index.tables import END, UNCLASSIFIED, changed_ms, place_of
+from finality.index.timeline.adapter.earlier_results import apply_earlier_result, overdue_time
+from finality.index.timeline.adapter.executions import ContractOf
+from finality.index.verdict_table import IS_PLAIN
 
 __all__ = [
     "END",
@@ -44,7 +47,12 @@ _MARK = (
     "insert into marks values (?, ?, ?, ?) on conflict (partition) "
     "do update set mark = excluded.mark, at = excluded.at, number = excluded.number"
 )
+_JUDGED = "insert into facts values (?, ?) on conflict (name) do update set text = excluded.text"
 _SECOND = "second = ? and tenant = ? and source = ? and contract = ?"
+_NOT_PLAIN = (
+    "select key from entries cross join jobs using (id) where partition = ? and (missed is not null or irregular = 1 "
+    f"or state not in ('succeeded', 'running', 'cancelled') or not {IS_PLAIN}) order by number"
+)
 _KEPT_ENTRIES = (
     "select number, entry from jobs join entries using (id) where key = ? "
     "union all select number, entry from jobs join past using (id) where key = ?"
@@ -70,12 +78,19 @@ def backfills_in(base: Database) -> dict[int, bytes]:
 class IndexWriter:
     """The only writer of its partitions of the index.
 
-    `connection` comes from `open_tables`. `split_of` returns the `splitBy` labels of a contract version.
+    `connection` comes from `open_tables`. `split_of` returns the `splitBy` labels of a contract version. No
+    timer fires while `is_held` says that a partition's log time had stopped at a given time.
     """
 
-    def __init__(self, connection: Database, split_of: SplitOf = lambda version: ()) -> None:
+    def __init__(
+        self,
+        connection: Database,
+        split_of: SplitOf = lambda version: (),
+        is_held: Callable[[int, int], bool] = lambda partition, time_ns: False,
+    ) -> None:
+        self._is_held = is_held
         self._base, self._split_of = connection, split_of
-        self._contracts = split_of if isinstance(split_of, _ContractLookup) else None
+        self._contract_of: ContractOf = split_of.contract if isinstance(split_of, _ContractLookup) else _no_contract
         self._dictionary = SiteDictionary(connection)
         self._pruned = 0
         self.rows = 0
@@ -85,6 +100,26 @@ class IndexWriter:
     def marks(self) -> dict[int, bytes]:
         """Return the encoded log position up to which each partition has been indexed."""
         return dict(self._base.execute("select partition, mark from marks").fetchall())
+
+    def restore_verdicts(self, partition: int) -> None:
+        """Judge a partition's jobs again if an earlier release has written to it, because that stores no verdicts."""
+        base = self._base
+        name = f"verdicts {partition}"
+        mark = base.execute("select at, number from marks where partition = ?", (partition,)).fetchone()
+        position = " ".join(map(str, mark or ()))
+        if base.execute("select 1 from facts where name = ? and text = ?", (name, position)).fetchone() or not mark:
+            return
+        with base.writing():
+            lost = base.execute("select job from verdicts where not exists (select 1 from jobs where id = job)")
+            refresh_series(base, delete_verdicts(base, [job for (job,) in lost.fetchall()]))
+        keys = [key for (key,) in base.execute(_NOT_PLAIN, (partition,))]
+        for start in range(0, len(keys), _FORGOTTEN_AT_ONCE):
+            with base.writing():
+                batch = JobBatch(base, self._contract_of)
+                batch.judge_again(keys[start : start + _FORGOTTEN_AT_ONCE])
+                batch.flush()
+        with base.writing():
+            set_fact(base, name, position)
 
     def forget(self, partition: int) -> None:
         """Delete a partition's data. Its position is deleted first, so that an interrupted call is repeated."""
@@ -126,7 +161,7 @@ class IndexWriter:
         for version in {run.contract[1] for run in runs if _needs_contract(run)}:
             self._split_of(version)  # The first call can wait for Kafka, which must not block other writers.
         with base.writing():
-            jobs = _Classifier(base, self._contracts)
+            jobs = _Classifier(base, self._contract_of)
             jobs.batch.load(run.job for run in runs)
             for change, entry in entries:
                 if not change.request:
@@ -138,10 +173,13 @@ class IndexWriter:
             for run in earlier:
                 jobs.complete(run)
             jobs.batch.flush()
-            for change in past:
-                place = place_of(change.changed, change.number)
-                keep_entry(base, change.run, change.entry, change.number, place, packer)
+            kept = [change.run.job for change in past if _keep(base, change, packer)]
+            if kept:
+                older = JobBatch(base, self._contract_of)
+                older.judge_again(kept)
+                older.flush()
             base.executemany(_MARK, [(partition, *mark) for partition, mark in marks.items()])
+            base.executemany(_JUDGED, [(f"verdicts {one}", f"{at} {number}") for one, (_, at, number) in marks.items()])
             for partition, position in backfills.items():
                 set_fact(base, f"{_BACKFILL}{partition}", position.decode())
             if ended:
@@ -151,10 +189,11 @@ class IndexWriter:
     def mark_overdue(self, partitions: Collection[int], now_ns: int) -> None:
         """Mark as a miss each open attempt in these partitions whose time limit has passed."""
         base = self._base
-        if not due_timers(base, partitions, now_ns):
+        due = {row.partition for row in due_timers(base, partitions, now_ns)}
+        if not (partitions := [partition for partition in due if not self._is_held(partition, now_ns)]):
             return
         with base.writing():
-            batch = JobBatch(base)
+            batch = JobBatch(base, self._contract_of)
             for row in due_timers(base, partitions, now_ns):
                 if (job := batch.get(row.run.job)) is not None:
                     job.run.is_overdue = True
@@ -215,9 +254,10 @@ class IndexWriter:
         base = self._base
         unusual = " or ".join(f"instr(entry, '\"{word}\"')" for word in ("SKIPPED", "NEVER_BEGAN", "marks", "reruns"))
         with base.writing():
-            jobs = _Classifier(base)
+            jobs = _Classifier(base, self._contract_of)
             for (key,) in base.execute(f"select key from jobs join entries using (id) where {unusual}").fetchall():
                 jobs.classify_again(key)
+            jobs.batch.judge_again([key for (key,) in base.execute("select key from jobs where missed is not null")])
             jobs.batch.flush()
             members = base.execute("select distinct series, member from jobs where series is not null").fetchall()
             refresh_series(base, members)
@@ -258,10 +298,10 @@ class IndexWriter:
 class _Classifier:
     """Completes new entries from earlier ones, and decides which jobs count as reruns, within one transaction."""
 
-    def __init__(self, base: Database, contracts: _ContractLookup | None = None) -> None:
+    def __init__(self, base: Database, contract_of: ContractOf) -> None:
         self._base = base
-        self._contracts = contracts
-        self.batch = JobBatch(base)
+        self._contract_of = contract_of
+        self.batch = JobBatch(base, contract_of)
         self._new_reruns: set[str] = set()
 
     def put(self, change: Change, entry: Entry, split_of: SplitOf) -> None:
@@ -276,7 +316,7 @@ class _Classifier:
             is_own_miss = bool(before.miss) and before.carried_miss is None
             if (before.outcome or is_own_miss) and known.entry.number < change.number:
                 batch.keep_as_past(known)
-            if before.miss and (not run.miss or (is_own_miss and run.carried_miss)):
+            if before.miss and (not run.miss or (is_own_miss and run.carried_miss) or run.reuses_key_of(before)):
                 batch.keep_as_undone(known)
         elif run.earlier is not None:  # The batch had its earlier entries.
             self._follow_attempts(batch.put(run, 0, entry), run, change.changed * 10**6)
@@ -324,8 +364,7 @@ class _Classifier:
         before = job.run
         had_timer = bool(before.overdue_ns)
         if run.earlier is not None and run.carried_miss is None:
-            contract = self._contracts.contract(run.contract[1]) if self._contracts else None
-            run.overdue_ns = overdue_time(run, contract, certified_ns)
+            run.overdue_ns = overdue_time(run, self._contract_of(run.contract[1]), certified_ns)
             run.is_overdue = before.is_overdue and 0 < run.overdue_ns <= before.overdue_ns
             apply_earlier_result(run)
         if run.overdue_ns:
@@ -361,13 +400,21 @@ class _Classifier:
                 self.classify_again(key)
 
 
+def _no_contract(version: str) -> None:
+    return None
+
+
+def _keep(base: Database, change: Change, packer: Packer) -> bool:
+    return keep_entry(base, change.run, change.entry, change.number, place_of(change.changed, change.number), packer)
+
+
 def _request_key(tenant: str, request: str) -> str:
     """Return the key of a request in the table `reruns`. It has too few parts to collide with the key of a job."""
     return f"{tenant}/{request}"
 
 
 def _needs_contract(run: Run) -> bool:
-    return bool(run.group or run.reruns) or (run.attempts or 0) > 1 or run.kind == "amendment"
+    return bool(run.group or run.reruns or run.slot) or (run.attempts or 0) > 1 or run.kind == "amendment"
 
 
 def _entry_of(change: Change, packer: Packer) -> Entry:

@@ -98,11 +98,12 @@ def _needs_no_alert(views, series, run):
     receipts = views.receipts[job["key"]]
     if _is_waiting(job, run) or (receipts and all(receipt["state"] in _REASONS for receipt in receipts)):
         return True
-    if run is None:
-        return False
-    is_closed = any(one.kind in ("closed alert", "removal") and one.at <= views.at for one in run.dismissals)
-    has_left_alert = not run.series.is_recurring and any(receipt["alert"] for receipt in receipts)
-    return exempt("old-receipt", is_closed) or exempt("one-off-series", has_left_alert)
+    explanation = views.explanations[job["key"]]
+    return "It was closed" in explanation or (not _is_recurring(run) and "aged out" in explanation)
+
+
+def _is_recurring(run):
+    return run is not None and run.series.is_recurring
 
 
 def _is_waiting(job, run):
@@ -129,7 +130,9 @@ def _compare_success_rate(case, views, series, recent):
             symptom = "run listed twice" if any(key in row.keys for row in rows) else "listed run not in the report"
             yield Violation(9, symptom, case.run_of(key, views.at), views.at, key)
             return
-    unlisted = [row for row in unlisted if views.at - row.at < case.company.retention]
+    unlisted = [row for row in unlisted if not exempt("beyond-retention", views.at - row.at >= case.company.retention)]
+    elsewhere = {listed["key"] for other in views.series if other is not series for listed in other["runs"]}
+    unlisted = [row for row in unlisted if not exempt("slot-before-first-run", elsewhere.intersection(row.keys))]
     if unlisted and len(series["runs"]) < _LISTED_RUNS:
         row = unlisted[0]
         yield Violation(9, "reported run not listed", case.run_of(row.keys[0], row.at), views.at, row.keys[0])
@@ -142,7 +145,7 @@ def _compare_success_rate(case, views, series, recent):
 
 
 def _is_of(case, row, series):
-    return row.tenant == series["tenant"] and case.seen.series.get(row.keys[0]) == series["name"]
+    return row.tenant == series["tenant"] and series["name"] in map(case.seen.series.get, row.keys)
 
 
 def _compare_budget(views, budget, recent):

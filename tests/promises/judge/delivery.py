@@ -68,12 +68,21 @@ def one_opening(case):
             opened = {cause: first for cause, first in opened.items() if not _is_lost(case, first, cause[1], one.at)}
             is_first_of_misses = causes[0] in opened and _follows_warning(case, opened[causes[0]], one)
             if all(cause in opened for cause in causes) and not exempt("miss-after-warning", is_first_of_misses):
+                if _follows_recovery_of_slot(case, opened[causes[0]], runs[0]):
+                    opened[causes[0]] = one
+                    continue
                 first = opened[causes[0]]
                 about = "one run" if runs[0] in case.named(first) else "a dependant"
                 about = "a budget" if "BUDGET" in (one.data["cause"], first.data["cause"]) else about
                 if one.data["cause"] != "BUDGET" or not _was_silenced_unconfirmed(case, first):
                     yield Violation(4, f"second opening for {about}", runs[0], one.at, one.receiver)
             opened = dict.fromkeys(causes, one) | opened | ({causes[0]: one} if is_first_of_misses else {})
+
+
+def _follows_recovery_of_slot(case, opening, run):
+    """Whether the alert on a run's missed slot had recovered before the failure of that run could be judged."""
+    alerts = [alert for alert in case.alerts.on_misses if alert.opening is opening and alert.why == "recovered"]
+    return any(_has_only_slot_recovered(case, miss, alert) for alert in alerts for miss in case.misses_of[run])
 
 
 def _was_silenced_unconfirmed(case, opening):
@@ -177,7 +186,7 @@ def _heard_at(case, miss, receiver):
     if miss.run.started_by("action") and not miss.number:  # It may have been overdue before its reruns ended.
         known = min(known, max(miss.at, case.reported.get(miss.run, inf) - POLL_S))
     if miss.run.terms.action == "ticket" and not miss.number:  # It need not wait until the executor files the ticket.
-        known = min([known, *(shown.at for shown in case.shown(miss.run) if shown.state == "failed")])
+        known = min([known, *(shown.at for shown in case.shown(miss.run) if shown.has_failed)])
     for alert in case.alerts.on_misses:
         is_open = alert.ended > known and miss in alert.members
         for message in alert.messages if alert.receiver == receiver else ():

@@ -91,7 +91,7 @@ def _first_shown(case, miss):
     for history in case.histories(miss.run):
         for shown, following in zip_longest(history, history[1:]):
             is_shown_late = shown.state in ("overdue", "failed") and miss.reason.startswith("ended beyond")
-            is_shown_waiting = shown.state == "failed" and miss.run.terms.action == "ticket"  # for its outcome
+            is_shown_waiting = shown.has_failed and miss.run.terms.action == "ticket"  # for its outcome
             if (shown.is_miss or is_shown_late or is_shown_waiting) and (
                 following is None or following.at > miss.at - SKEW_S
             ):

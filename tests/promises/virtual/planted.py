@@ -3,12 +3,12 @@
 import sys
 
 from finality.core.contracts.contract import Contract
-from finality.features.alerts.outbox import grouping, receipts
+from finality.features.alerts.outbox import receipts
 from finality.features.alerts.outbox.state_machine import Outbox
-from finality.features.alerts.rules import misses_from_entries
-from finality.features.alerts.rules.series_run_queries import SeriesFacts
+from finality.features.alerts.rules import misses_from_entries, reconcile
 from finality.features.alerts.silences import Silence
 from finality.features.schedules.timetable import Timetable
+from finality.index import recoveries
 from finality.index.series_members import Member
 from promises.playing import Stage, kinds_in
 from promises.run import stories_of
@@ -31,15 +31,17 @@ def ignore_upstream_runs():
 
 
 def recover_on_any_success():
-    def succeeded(self, scope, member, started, now, *_, **__):
-        self.end([miss for miss in self.misses.find("tenant", scope[0]) if not miss.why], "recovered", now)
+    def follow(self, run):
+        outbox = self._alerting.outbox
+        if run.outcome == "SATISFIED":
+            failing = [miss for miss in outbox.misses.failing() if miss.tenant == run.tenant]
+            outbox.end(failing, "recovered", self._alerting.now())
 
-    Outbox.succeeded = succeeded
+    reconcile.Reconciler.follow = follow
 
 
 def never_recover():
-    Outbox.succeeded = lambda *_, **__: None
-    SeriesFacts.has_recovered = lambda *_: False
+    recoveries.recovers = lambda success, miss: False
 
 
 def allow_a_fifth_more_time():
@@ -64,10 +66,8 @@ def shorten_the_grace_period():
 
 
 def recover_from_staging():
-    def overlaps(member, other):
-        return not (member and other) or Member.parse(member).labels == Member.parse(other).labels
-
-    grouping.overlaps = overlaps
+    overlaps = Member.overlaps
+    Member.overlaps = lambda self, other: overlaps(self._replace(instance=""), other)
 
 
 def silence_the_whole_tenant():

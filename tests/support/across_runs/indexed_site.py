@@ -15,20 +15,8 @@ from finality.index.job_batch import JobBatch
 from finality.index.read_index import IndexReader
 from finality.index.tables import open_tables
 from finality.index.write_index import IndexWriter, change_of
+from support.api.written_runs import Versions
 from support.histories.small_partition import Partition
-
-
-class _Versions:
-    """Stands in for `SplitLabels`."""
-
-    def __init__(self, contracts: list[Contract]) -> None:
-        self._contracts = {contract.version: contract for contract in contracts}
-
-    def __call__(self, version: str) -> tuple[str, ...]:
-        return self._contracts[version].split_by if version in self._contracts else ()
-
-    def contract(self, version: str) -> Contract | None:
-        return self._contracts.get(version)
 
 
 class IndexedSite:
@@ -44,7 +32,7 @@ class IndexedSite:
                 assert "error" not in part.command(op="contract", document=json.loads(contract.document))[0]
         self.took_over = 0  # A failover sets log time back, but not the clock that dates the log's records.
         self._base = open_tables(file, "test")
-        self._writer = IndexWriter(self._base, _Versions(contracts))
+        self._writer = IndexWriter(self._base, Versions(contracts))
         self.jobs = IndexReader(file)
         self.log: list[tuple[int, bytes, bytes]] = []
         self.in_flight: list[tuple[int, bytes, bytes]] = []

@@ -10,7 +10,6 @@ from finality.api.http.series_responses import series_page
 from finality.core.contracts.contract_set import ContractSet
 from finality.core.names import Names
 from finality.core.records import KIND, Record
-from finality.features.alerts.earlier_attempts.recorded_misses import correct_failure_time, withdraw_miss
 from finality.features.alerts.earlier_attempts.watch import AttemptSite, EarlierAttempts
 from finality.features.alerts.rules.budgets import Budgets
 from finality.features.alerts.rules.misses_from_entries import Problems
@@ -50,25 +49,25 @@ class WatchedSite(IndexedSite):
         self.case.receivers |= receivers
         self.case.restart()
         named, alerting = {one.name: one for one in self._contracts}, self.case.alerting
-        attempt_site = AttemptSite(
-            jobs=self.jobs,
-            input=self,
-            send=self.send_events,
-            contract_of_version={one.version: one for one in self._contracts}.get,
-            findings_at=self.sender.findings_at,
-            on_failure_time=partial(correct_failure_time, self.jobs, alerting),
-            on_no_miss=partial(withdraw_miss, alerting),
-            memory_ns=7 * DAY,
-        )
-        self.attempts = EarlierAttempts(attempt_site, self)
         self.problems = Problems(
             self.jobs,
             alerting,
             lambda _, name, __: named[name],
             lambda end, at: at - end > 3_600_000,
             clock=self,
-            on_entry=self.attempts.notice,
+            on_entry=self._notice,
         )
+        attempt_site = AttemptSite(
+            jobs=self.jobs,
+            input=self,
+            send=self.send_events,
+            contract_of_version={one.version: one for one in self._contracts}.get,
+            findings_at=self.sender.findings_at,
+            on_failure_time=self.problems.reconciler.date_failure,
+            on_no_miss=self.problems.reconciler.confirm_no_miss,
+            memory_ns=7 * DAY,
+        )
+        self.attempts = EarlierAttempts(attempt_site, self)
         self.problems.begin(1)
         self.budgets = Budgets(self.jobs, alerting, self, self.problems.problem, self.wall_ns, self.problems.is_history)
 
@@ -156,6 +155,9 @@ class WatchedSite(IndexedSite):
 
     def _offsets_at(self, settings, topic, partitions, time_ms):
         return {0: bisect_left(self._stored, time_ms * 10**6) if self._rereads else len(self.log)}
+
+    def _notice(self, row):
+        self.attempts.notice(row)
 
     def _poll(self, positions, limit, timeout_s):
         rows = list(enumerate(self.log[positions[0] :], positions[0]))

@@ -62,6 +62,11 @@ class AlertCase:
         options = AlertOptions("https://finality.example.com", (), "1h", self.receivers)
         return Alerting(options, self.kept, self)
 
+    def recover(self, series, tenant="acme"):
+        """End the failing misses of a series, as the validator does when a later run has succeeded."""
+        outbox = self.alerting.outbox
+        outbox.end(list(outbox.misses.find("failing", (tenant, series, ""))), "recovered", self.now)
+
     def restart(self, **options: object) -> None:
         """The process is killed, and another one begins. options: other ones of all receivers."""
         self.receivers = {name: structs.replace(row, **options) for name, row in self.receivers.items()}

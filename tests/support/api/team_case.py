@@ -33,9 +33,6 @@ class TeamCase(AlertCase):
         self.alerting.broken(problem(1, self.now, cause, job=job, series=series, **fields)._replace(tenant=tenant))
         return job
 
-    def recover(self, series):
-        self.alerting.outbox.succeeded(("acme", series, ""), "", self.now, self.now)
-
     def receipts(self, job):
         (miss,) = [one for one in MISSES.all(self.kept.notes, self.wall_ns()).values() if one.run.job == job]
         return miss.receipts

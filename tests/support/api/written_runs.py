@@ -9,6 +9,7 @@ from typing import Any
 
 import msgspec
 
+from finality.core.contracts.contract import Contract
 from finality.index.packed_entries import unpack
 from finality.index.runs import decode_run
 from finality.index.tables import connect, open_tables
@@ -37,9 +38,24 @@ def change_of_entry(entry: dict[str, Any], number: int, partition: int = 0) -> C
     return Change(partition, number, T0 // 10**6 + number, decode_run(text), text, None)
 
 
-def index_runs(path: Path, entries: Iterable[dict[str, Any]], first: int = 1) -> None:
+class Versions:
+    """Stands in for `SplitLabels`."""
+
+    def __init__(self, contracts: list[Contract]) -> None:
+        self._contracts = {contract.version: contract for contract in contracts}
+
+    def __call__(self, version: str) -> tuple[str, ...]:
+        return self._contracts[version].split_by if version in self._contracts else ()
+
+    def contract(self, version: str) -> Contract | None:
+        return self._contracts.get(version)
+
+
+def index_runs(
+    path: Path, entries: Iterable[dict[str, Any]], first: int = 1, contracts: Iterable[Contract] = ()
+) -> None:
     """Add entries to the index in a file, in the given order."""
-    writer = IndexWriter(open_tables(path, "h"))
+    writer = IndexWriter(open_tables(path, "h"), Versions(list(contracts)))
     writer.write([change_of_entry(entry, number) for number, entry in enumerate(entries, first)], {})
     writer.close()
 

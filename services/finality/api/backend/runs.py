@@ -19,13 +19,13 @@ from finality.core.job_key import partition_of
 from finality.core.log.accept_blocks import LogTip
 from finality.core.log.read_entries import CertifiedEntry
 from finality.core.results.job_filter import FoundJob, JobFilter, find_jobs
-from finality.index.earlier_attempt_results import is_reopened
 from finality.index.jobs_by_key import count_by_origin, first_jobs, newest_first
 from finality.index.read_index import IndexReader
 from finality.index.redaction import hide_fields, hide_history
 from finality.index.reuse_service_index import await_index, indexed_tips
 from finality.index.rows import Row
 from finality.index.runs import RUN_ENTRY_KINDS, Run, merge_entries
+from finality.index.timeline.adapter.earlier_results import is_reopened
 from finality.site.jobs import Coverage, history_of, latest_entries, saved_job
 from finality.site.open_site import OpenSite
 

@@ -21,7 +21,7 @@ from finality.features.schedules.calendar.days_off import NEVER
 from finality.features.schedules.validation_and_slots import fault_of, slots
 from finality.features.series.overview import Overview, Selection
 from finality.index.find_series import RecentRun, SeriesQuery
-from finality.index.read_index import Row, SeriesRuns
+from finality.index.read_index import MemberStatus, SeriesRuns
 from finality.index.series_table import STATUS_OF, STATUSES
 
 __all__ = ["limits_of", "member_of_row", "series_of", "series_page"]
@@ -72,8 +72,10 @@ def series_of(row: SeriesRuns, overview: Overview) -> Series:
     registry = overview.registry
     managed = overview.managed_fields(row.tenant, row.name, row)
     latest = job_with_excuse(row.latest, registry)
-    worst = row.worst.run
-    judged = [run.state == "succeeded" for run in row.runs if run.is_miss or run.state in ("succeeded", "failed")]
+    worst = row.worst.row.run
+    state = row.worst.state
+    is_skipped = state == "cancelled" and worst.phase == "SKIPPED"
+    judged = [run.state == "succeeded" for run in row.runs if run.is_miss or run.state == "succeeded"]
     timed = [(run.state, run.took) for run in row.runs if run.took is not None]
     durations = [took for state, took in timed if state == "succeeded"] or [took for _, took in timed]
     contract = overview.contract_of(row.tenant, row.name, latest.contract)
@@ -84,10 +86,9 @@ def series_of(row: SeriesRuns, overview: Overview) -> Series:
     return Series(
         tenant=row.tenant,
         name=row.name,
-        status=STATUS_OF[overview.state_of(worst)],
-        note=overview.dismissal(worst)
-        or _NOTES.get("skipped" if (worst.state, worst.phase) == ("cancelled", "SKIPPED") else worst.state, ""),
-        status_run=job_with_excuse(row.worst, registry) if worst.job != latest.key else None,
+        status=STATUS_OF[state],
+        note=row.worst.dismissal or _NOTES.get("skipped" if is_skipped else state, ""),
+        status_run=job_with_excuse(row.worst.row, registry) if worst.job != latest.key else None,
         member=worst.member.title if row.members > 1 else "",
         contract=contract.name if contract else "",
         last_run=latest,
@@ -114,13 +115,11 @@ def _is_excused(run: RecentRun, overview: Overview) -> bool:
     return row is not None and overview.registry.excuse_of(row.run) is not None
 
 
-def member_of_row(row: Row, overview: Overview) -> SeriesMember:
-    """Return the document of the series member (instance and `splitBy` labels) whose status comes from the run in
-    `row`.
-    """
-    (instance, labels) = row.run.member
-    run = job_with_excuse(row, overview.registry)
-    return SeriesMember(instance=instance, labels=dict(labels), status=STATUS_OF[overview.state_of(row.run)], run=run)
+def member_of_row(member: MemberStatus, overview: Overview) -> SeriesMember:
+    """Return the document of a series member, which is an instance with its values of the `splitBy` labels."""
+    instance, labels = member.row.run.member
+    run = job_with_excuse(member.row, overview.registry)
+    return SeriesMember(instance=instance, labels=dict(labels), status=STATUS_OF[member.state], run=run)
 
 
 def limits_of(expected: Mapping[str, str], contract: Contract | None) -> list[Limit]:

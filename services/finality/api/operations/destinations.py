@@ -81,7 +81,7 @@ def _listing(backend: Backend, overview: Overview, subject: Subject) -> Destinat
     subjects = [subject]
     if subject.kind == "series":
         row = overview.find(tenant, subject.name)
-        contract = overview.contract_of(tenant, subject.name, row.worst.run.contract[0] if row else "")
+        contract = overview.contract_of(tenant, subject.name, row.worst.row.run.contract[0] if row else "")
         subjects += [Subject(tenant, "contract", contract.name)] if contract else []
     found = [(one, destination) for one in subjects for destination in chosen(notes, one, now)]
     problems = destination_problems(receivers, tenant, [destination for _, destination in found], notes, now)

@@ -96,7 +96,7 @@ def series_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
             zone=place.key,
             days=_days(backend, row, place, time.time_ns()),
             limits=limits_of(latest.expected, overview.contracts.get((tenant, latest.contract[0]))),
-            members=[member_of_row(member, overview) for member in backend.runs.index.members(tenant, name, _MEMBERS)],
+            members=[member_of_row(member, overview) for member in overview.members(tenant, name, _MEMBERS)],
             successor=successor_of(overview.jobs, tenant, name),
             actions=[
                 SeriesAction(job=run.key, order=order_of(*found))

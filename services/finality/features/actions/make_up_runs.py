@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-from finality.core.event import ENDED, MAX_TIME, TRIGGER
+from finality.core.event import ENDED, MAX_TIME
 from finality.features.actions.still_needed_check import WAITING
 from finality.index.indexed_runs import IndexedRuns
 from finality.index.read_index import IndexReader
+from finality.index.recoveries import find_recovery, standing_of_job
 from finality.index.runs import Run
 from finality.index.series_members import SILENCE, Member, is_placeholder_key
 
@@ -22,18 +23,13 @@ def make_up_obstacle(jobs: IndexReader, missed: Run) -> str:
     """
     if not missed.group:
         return ""
+    found = jobs.ask(standing_of_job, missed.job)
+    miss = found.verdict.miss if found else None
+    if miss and (success := jobs.ask(find_recovery, missed.tenant, missed.group, missed.contract[0], miss)):
+        return f"a later run has succeeded since, {success.job}"
     latest = IndexedRuns(jobs).member_runs(missed.tenant, missed.group, missed.member, (MAX_TIME, 0), _MOST_RUNS)
     others = [run for run in latest if run.job != missed.job]
-    if success := next((run for run in others if _recovers(run, missed)), None):
-        return f"a later run has succeeded since, {success.job}"
     return WAITING if _is_latest_open(others) or _is_queued_behind(missed, others) else ""
-
-
-def _recovers(run: Run, missed: Run) -> bool:
-    """Whether `run` makes up for the missed slot. A rerun or a backfill for an earlier slot does not."""
-    is_for_its_slot = is_placeholder_key(run.job) or run.reruns or run.labels.get(TRIGGER) == "backfill"
-    started = run.slot_ns if is_for_its_slot and run.slot else run.began
-    return run.outcome == "SATISFIED" and 0 < missed.slot_ns < started
 
 
 def _is_latest_open(newest_first: list[Run]) -> bool:

@@ -14,12 +14,13 @@ from finality.features.actions.make_up_runs import make_up_obstacle
 from finality.features.actions.request_history import ORDERS, Done
 from finality.features.actions.still_needed_check import UNMARKED, Question
 from finality.features.series.settings_lookup import Registry
-from finality.features.series.slot_ids import slot_id
 from finality.index.find_runs import RunQuery
 from finality.index.indexed_runs import IndexedRuns
 from finality.index.read_index import IndexReader
 from finality.index.runs import Run
 from finality.index.series_members import EXPECTED, is_placeholder_key
+from finality.index.slot_keys import slot_id
+from finality.index.verdict_table import verdicts_of
 
 __all__ = ["answer_from", "later_run", "reason_to_withdraw"]
 
@@ -73,7 +74,7 @@ def reason_to_withdraw(jobs: IndexReader, question: Question, sent: Callable[[],
     if _has_lost_rerun(run, order, sent):
         return "a rerun was started before the failover, and its reports may have been lost"
     if is_placeholder_key(order.job):
-        late = _run_for_slot(jobs, run)
+        late = jobs.ask(verdicts_of, [row])[0].partner or _run_for_slot(jobs, run)
         return f"the missed run has reported since, as {late}" if late else make_up_obstacle(jobs, run)
     return UNMARKED if _is_unmarked_rerun(jobs, run, order.action, sent) else ""
 
@@ -107,6 +108,7 @@ def _has_lost_rerun(run: Run, order: Order, sent: Callable[[], Iterable[Done]]) 
 
 
 def _run_for_slot(jobs: IndexReader, missed: Run) -> str:
+    """Return a run that may be that of a missed slot, although no entry has joined the two yet, or ""."""
     span = (int(missed.slot or MAX_TIME), MAX_TIME)
     for other in IndexedRuns(jobs).runs(missed.tenant, missed.group, span, _MOST_RUNS) if missed.group else ():
         is_alike = other.contract[0] == missed.contract[0] and missed.member.overlaps(other.member)
@@ -119,7 +121,8 @@ def _run_for_slot(jobs: IndexReader, missed: Run) -> str:
 def _slot_acted_on(jobs: IndexReader, run: Run, action: str, sent: Callable[[], Iterable[Done]]) -> str:
     """Return the key of the missed slot that a late run belongs to if `action` was already sent for that slot, or "".
 
-    The slot and the run share one rerun budget.
+    The slot and the run share one rerun budget. An action cannot be taken back, so a slot counts even before the
+    schedule check has given it to the run.
     """
     if not run.group or is_placeholder_key(run.job):
         return ""

@@ -228,7 +228,8 @@ class Alerting:
         """Record that a run met the contract at `at` (ns UTC), which recovers its earlier misses that have no
         series.
         """
-        self.outbox.succeeded((tenant, "", contract), "", at // 10**6 - 1, self.now())
+        failing = self.outbox.misses.find("failing", (tenant, "", contract))
+        self.outbox.end([miss for miss in failing if miss.missed < at // 10**6], "recovered", self.now())
 
     @_locked
     def step(self, tells: bool = True) -> None:

@@ -22,7 +22,6 @@ __all__ = ["Tally", "status_of", "target_of"]
 _WINDOWS = ((720, Fraction(2, 100)), (120, Fraction(5, 100)), (10, Fraction(10, 100)))
 _SHORT = 12  # The alert ends when the last twelfth of a window has recovered.
 _SECOND = 10**9
-_QUERY_S = 5.0
 
 
 class Tally(NamedTuple):
@@ -109,9 +108,7 @@ def status_of(jobs: IndexReader, contract: Contract, now: int, ignored: Sequence
 
 def _has_met_since_last_miss(jobs: IndexReader, contract: Contract, span: tuple[int, int]) -> bool:
     place = (contract.tenant, contract.name)
-    with jobs.ended(span, _QUERY_S) as runs:
-        latest = [row.run for rows in runs.rows(place, "missed", 1) for row in rows]
-    missed_at = max((run.ended or run.late_since or 0 for run in latest), default=0)
+    missed_at = max((time for time, _ in jobs.misses(place, span, 1)), default=0)
     return Tally.of(jobs.outcomes_since(place, [max(span[0], missed_at + 1)], span[1])[0]).met > 0
 
 

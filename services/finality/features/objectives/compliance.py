@@ -12,9 +12,9 @@ from finality.core.contracts.document import BUILT_IN
 from finality.core.errors import UsageError
 from finality.core.hashing import ZERO_HASH
 from finality.features.objectives.contract_row import contract_row
+from finality.features.objectives.counted_runs import ContractRuns
 from finality.features.objectives.documents import ComplianceReport, LogPosition, UncoveredRuns
 from finality.features.objectives.report_inputs import ReportInputs
-from finality.features.objectives.run_categories import ContractRuns
 from finality.index.job_query import OPEN
 from finality.index.report_queries import PeriodJobs, Place
 
@@ -41,7 +41,12 @@ def iso(time: int | None) -> str:
     return "" if time is None else rfc3339(time)
 
 
-def compliance_report(jobs: PeriodJobs, inputs: ReportInputs, complete_since: int | None = None) -> ComplianceReport:
+def compliance_report(
+    jobs: PeriodJobs,
+    inputs: ReportInputs,
+    complete_since: int | None = None,
+    counting: type[ContractRuns] = ContractRuns,
+) -> ComplianceReport:
     """Build the compliance report for the contracts that had an objective or runs, those that need attention first.
 
     `complete_since` overrides the time before which retention has removed runs from the index.
@@ -49,8 +54,9 @@ def compliance_report(jobs: PeriodJobs, inputs: ReportInputs, complete_since: in
     scope, changes = inputs.scope, inputs.contracts.changes
     lost = jobs.complete_since() // 10**9 * 10**9 if complete_since is None else complete_since
     places = sorted(place for place in changes.keys() | jobs.contracts() if scope.covers(*place))
-    rows = [row for place in places if place[1] != BUILT_IN and (row := contract_row(jobs, place, inputs, lost))]
-    uncovered = [_uncovered(jobs, place, inputs) for place in places if place[1] == BUILT_IN]
+    named = (place for place in places if place[1] != BUILT_IN)
+    rows = [row for place in named if (row := contract_row(jobs, place, inputs, lost, counting(jobs, place, inputs)))]
+    uncovered = [_uncovered(jobs, place, counting(jobs, place, inputs)) for place in places if place[1] == BUILT_IN]
     exists = any(row.runs.total for row in rows) or any(changes[one][-1].document for one in places if one in changes)
     tips = dict.fromkeys(range(inputs.contracts.partitions), (0, ZERO_HASH))
     tips |= {partition: (tip.index, tip.chain) for partition, tip in jobs.tips().items()}
@@ -77,8 +83,7 @@ def checksum_of(report: ComplianceReport) -> str:
     return sha256(msgspec.json.encode(msgspec.structs.replace(report, checksum=""), order="sorted")).hexdigest()
 
 
-def _uncovered(jobs: PeriodJobs, place: Place, inputs: ReportInputs) -> UncoveredRuns:
-    runs = ContractRuns(jobs, place, inputs)
+def _uncovered(jobs: PeriodJobs, place: Place, runs: ContractRuns) -> UncoveredRuns:
     outcomes = Counter(run.outcome for run in runs.others())
     for _, outcome, count in jobs.count_plain(place, jobs.span, runs.merged):
         outcomes[outcome or OPEN] += count

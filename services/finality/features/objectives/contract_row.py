@@ -10,6 +10,7 @@ from math import ceil
 from finality.clock import rfc3339
 from finality.core.jobs.entry_flags import HISTORY
 from finality.features.objectives.budget import Tally
+from finality.features.objectives.counted_runs import COUNTS_AS, ContractRuns, CountedRun
 from finality.features.objectives.documents import (
     AmendedRun,
     Compliance,
@@ -23,7 +24,6 @@ from finality.features.objectives.documents import (
 )
 from finality.features.objectives.objective_history import Term, Terms
 from finality.features.objectives.report_inputs import NotedFacts, Notice, ReportInputs
-from finality.features.objectives.run_categories import COUNTS_AS, ContractRuns, CountedRun
 from finality.features.series.overview import named_series
 from finality.index.report_queries import PeriodJobs, Place
 from finality.index.series_members import DAY
@@ -78,13 +78,15 @@ class _Counts:
         return ordered[:MAX_AMENDMENTS]
 
 
-def contract_row(jobs: PeriodJobs, place: Place, inputs: ReportInputs, complete_since: int) -> Compliance | None:
+def contract_row(
+    jobs: PeriodJobs, place: Place, inputs: ReportInputs, complete_since: int, runs: ContractRuns
+) -> Compliance | None:
     """Build a contract's row of the compliance report, or None if it had neither runs nor an objective in the
     period.
     """
     terms = Terms(inputs.contracts.changes.get(place, ()), jobs.span)
     unjudged = inputs.facts.unjudged(place, terms, jobs)
-    counts = _count(jobs, place, inputs, terms, unjudged)
+    counts = _count(jobs, place, inputs, terms, unjudged, runs)
     if not counts.categories and not any(contract.objective for contract in terms.contracts):
         return None
     series = jobs.series(place) if any(contract.expect for contract in terms.contracts) else set()
@@ -126,8 +128,10 @@ def contract_row(jobs: PeriodJobs, place: Place, inputs: ReportInputs, complete_
     )
 
 
-def _count(jobs: PeriodJobs, place: Place, inputs: ReportInputs, terms: Terms, unjudged: dict[int, int]) -> _Counts:
-    counts, runs = _Counts(terms), ContractRuns(jobs, place, inputs)
+def _count(
+    jobs: PeriodJobs, place: Place, inputs: ReportInputs, terms: Terms, unjudged: dict[int, int], runs: ContractRuns
+) -> _Counts:
+    counts = _Counts(terms)
     for part in terms.parts:
         for time, outcome, count in jobs.count_plain(place, (part.since, part.until), runs.merged):
             counts.add(time, "met", count)

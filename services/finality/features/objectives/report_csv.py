@@ -13,9 +13,9 @@ from finality.core.contracts.document import BUILT_IN
 from finality.core.jobs.outcome import OUTCOMES
 from finality.features.objectives.compliance import iso
 from finality.features.objectives.contract_row import amendments_of, notice_of
+from finality.features.objectives.counted_runs import COUNTS_AS, ContractRuns, CountedRun
 from finality.features.objectives.documents import Compliance, ComplianceReport, RunCounts
 from finality.features.objectives.report_inputs import ReportInputs
-from finality.features.objectives.run_categories import COUNTS_AS, ContractRuns, CountedRun
 from finality.formats.spreadsheet import csv_rows
 from finality.index.job_query import OPEN
 from finality.index.read_index import Row

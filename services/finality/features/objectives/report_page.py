@@ -13,12 +13,12 @@ from msgspec.structs import asdict
 from finality.core.contracts.document import BUILT_IN
 from finality.core.plurals import counted
 from finality.features.objectives.compliance import iso
+from finality.features.objectives.counted_runs import ContractRuns, CountedRun
 from finality.features.objectives.documents import Compliance, ComplianceReport, RunCounts
 from finality.features.objectives.report_csv import run_url, unmet_text
 from finality.features.objectives.report_evidence import change_tables, how_to_check
 from finality.features.objectives.report_explanations import contract_notes, uncovered_text
 from finality.features.objectives.report_inputs import ReportInputs
-from finality.features.objectives.run_categories import ContractRuns, CountedRun
 from finality.formats.markup import Part, element, table, users, written
 from finality.index.report_queries import PeriodJobs
 

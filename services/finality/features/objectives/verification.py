@@ -13,8 +13,10 @@ from finality.clock import moment_of, rfc3339
 from finality.core.errors import Failed, UsageError
 from finality.core.notes import Notes
 from finality.features.objectives.compliance import checksum_of, compliance_report, period_of
+from finality.features.objectives.counted_runs import ContractRuns
 from finality.features.objectives.documents import Compliance, ComplianceReport, ExcusedRun
 from finality.features.objectives.objective_history import Terms
+from finality.features.objectives.release_1_1 import ReleasedRuns
 from finality.features.objectives.report_inputs import NotedFacts, Notice, ReportInputs
 from finality.features.objectives.temporary_index import RESTORE_ADVICE, index_up_to
 from finality.features.series.records import EXCUSES
@@ -110,8 +112,15 @@ def verify_report(
     stated_loss = moment_of(report.complete_since, now) if report.complete_since else 0
     with index_up_to(site, report.positions, progress) as index, index.snapshot(_MAX_S) as base:
         jobs = PeriodJobs(base, span, inputs.now)
-        computed, lost = compliance_report(jobs, inputs, stated_loss), jobs.complete_since()
-        today = compliance_report(jobs, inputs._replace(facts=NotedFacts(notes, now, notices)))
+        lost = jobs.complete_since()
+        counting = ContractRuns
+        computed = compliance_report(jobs, inputs, stated_loss)
+        if _certified(computed) != _certified(report):  # A report does not say which release has made it.
+            released = compliance_report(jobs, inputs, stated_loss, ReleasedRuns)
+            if _certified(released) == _certified(report):
+                counting = ReleasedRuns
+                computed = released
+        today = compliance_report(jobs, inputs._replace(facts=NotedFacts(notes, now, notices)), None, counting)
     differences = list(islice(_differences("", _certified(report), _certified(computed)), _MAX_DIFFERENCES))
     if report.checksum != checksum_of(report):
         differences.append("the checksum does not match, so the file was changed after it was made")

@@ -40,7 +40,7 @@ from finality.features.schedules.timetable import Owner, Placed, Run, Timetable
 from finality.features.schedules.unjudged_slots import record_unjudged
 from finality.features.schedules.unscheduled_triggers import ScheduledSeries
 from finality.index.read_index import IndexReader
-from finality.index.slot_recovery import NEEDS_SCHEDULER
+from finality.index.slot_keys import NEEDS_SCHEDULER
 from finality.runtime.failed_items import report_item
 from finality.runtime.service_log import SERVICE_LOG
 

@@ -11,8 +11,8 @@ from finality.core.job_key import job_key
 from finality.features.schedules.example_job import example_job, example_series
 from finality.features.schedules.expected_runs import moment
 from finality.features.schedules.timetable import Owner, Timetable
-from finality.features.series.slot_ids import slot_id
 from finality.index.series_members import EXPECTED
+from finality.index.slot_keys import slot_id
 
 __all__ = ["NO_START_ADVICE", "is_selected", "missed_job", "missed_run", "needs_start", "under_version", "with_seconds"]
 

@@ -3,12 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
-from itertools import islice
 
 from finality.core.alerts import FAILURE_NAMES, Failure
-from finality.core.log.ticks import COLLECTOR, EVERY_SOURCE, VALIDATOR, Tick, read_tick
+from finality.core.log.ticks import COLLECTOR, EVERY_SOURCE, VALIDATOR
 from finality.core.notes import Notes
-from finality.core.records import KIND, TICK
 from finality.features.self_monitoring.monitor_liveness import stopped
 from finality.features.self_monitoring.problem_grouping import Finding
 from finality.kafka.alerts_topic import read_alerts
@@ -17,13 +15,13 @@ from finality.runtime.collector_lag import expected_collectors
 from finality.settings import Context
 from finality.site.changes.process_reports import current_reports, missing_components
 from finality.site.collector_positions import position_in
+from finality.site.input_ticks import first_tick
 from finality.site.open_site import OpenSite
 
 __all__ = ["check_collectors", "check_log_time", "check_processes", "failure_findings"]
 
 _RECENT_MS = 45_000
 _TAIL = 3
-_MAX_RECORDS = 50_000  # A partition gets a tick every second, and fewer records than this.
 
 
 def check_log_time(site: OpenSite, now: int) -> Iterator[Finding]:
@@ -33,8 +31,8 @@ def check_log_time(site: OpenSite, now: int) -> Iterator[Finding]:
     topic, partitions = site.names.topic("input"), range(site.genesis.partitions)
     starts, ends = offsets_at(site.kafka, topic, partitions, now - _RECENT_MS), end_offsets(site.kafka, topic)
     ticks = [
-        _first_tick(site, one, max(starts[one], ends[one] - _TAIL), ends[one])
-        or _first_tick(site, one, starts[one], ends[one])
+        first_tick(site, one, max(starts[one], ends[one] - _TAIL), ends[one])
+        or first_tick(site, one, starts[one], ends[one])
         for one in partitions
     ]
     if not all(ticks):
@@ -61,11 +59,6 @@ def check_collectors(context: Context, notes: Notes, now: int) -> Iterator[Findi
         if position is not None and now - max(position.saved, position.ahead_saved) > expected.max_lag:
             text = f"collector {name} has stopped reading, so its late and missing runs go unnoticed; check its process"
             yield Finding("COLLECTOR_BEHIND", f"collector:{name}", text)
-
-
-def _first_tick(site: OpenSite, partition: int, start: int, end: int) -> Tick | None:
-    records = read_to_end(site.kafka, site.names.topic("input"), partition, start, upto=end) if start < end else ()
-    return next((read_tick(row.value) for row in islice(records, _MAX_RECORDS) if (KIND, TICK) in row.headers), None)
 
 
 def check_processes(site: OpenSite, expects_executor: bool, now: int) -> Iterator[Finding]:

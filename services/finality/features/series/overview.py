@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterator, Mapping
-from functools import cached_property
+from functools import cached_property, partial
 from typing import Any, NamedTuple
 
 from finality.core.contracts.contract import Contract
@@ -16,8 +16,8 @@ from finality.features.series.rename_detection import successor_of
 from finality.features.series.settings_lookup import Registry
 from finality.index.find_series import SeriesQuery
 from finality.index.member_table import MOST_MEMBERS
-from finality.index.read_index import IndexReader, Row, SeriesRuns
-from finality.index.runs import LATEST, Run, RunState
+from finality.index.read_index import IndexReader, MemberStatus, SeriesRuns
+from finality.index.runs import LATEST, RunState
 from finality.index.search_text import searchable, tag_of
 from finality.index.series_members import is_placeholder_key
 from finality.index.series_queries import SeriesHead, first_runs_after, latest_real_runs, series_heads
@@ -61,8 +61,8 @@ class Overview:
     def find(self, tenant: str, name: str) -> SeriesRuns | None:
         """Return one series, even if it is retired, or None."""
         rows, _ = self.jobs.series(SeriesQuery(None, tenant, name), 1)
-        if rows and rows[0].members > 1 and self.dismissal(rows[0].worst.run):
-            return rows[0]._replace(worst=self._worst(tenant, name) or rows[0].worst)
+        if rows and (worst := self._worst(tenant, name, rows[0].worst.state)):
+            return rows[0]._replace(worst=worst)
         return rows[0] if rows else None
 
     def awaited(self, query: SeriesQuery, selection: Selection) -> Iterator[tuple[str, Contract]]:
@@ -80,15 +80,14 @@ class Overview:
                 if selection.owner in ("", profile.owner) and selection.labels.items() <= labels.items():
                     yield name, self.contracts[place]
 
-    def dismissal(self, run: Run) -> str:
-        """Return the excuse, pause or retirement because of which a failed or late run does not count, as
-        text, or "".
-        """
-        return self.registry.dismissal(run) if run.state in _TROUBLED else ""
-
-    def state_of(self, run: Run) -> RunState:
-        """The state with which a run counts towards the status of its series."""
-        return "cancelled" if self.dismissal(run) else run.state
+    def members(self, tenant: str, name: str, limit: int) -> list[MemberStatus]:
+        """Return the status of a series' members, most urgent first. A dismissed run gives the state `cancelled`."""
+        members = self.jobs.members(tenant, name, 2 * MOST_MEMBERS, partial(self.registry.ending_of, name))
+        for at, (row, state, _) in enumerate(members):
+            run = row.run if state in _TROUBLED and self.registry.dismissals else None
+            if run is not None and not run.miss and (text := self.registry.dismissal(run)):  # It has no outcome yet.
+                members[at] = MemberStatus(row, "cancelled", text)
+        return sorted(members, key=lambda member: rank_of_state(member.state))[:limit]
 
     def contract_of(self, tenant: str, name: str, judged_by: str = "") -> Contract | None:
         """Return a series' contract: the one named `judged_by`, or else one that selects exactly this series,
@@ -101,7 +100,7 @@ class Overview:
 
     def managed_fields(self, tenant: str, name: str, row: SeriesRuns | None) -> dict[str, Any]:
         """The fields that `Series` and `SeriesSettings` have in common."""
-        contract = self.contract_of(tenant, name, row.worst.run.contract[0] if row else "")
+        contract = self.contract_of(tenant, name, row.worst.row.run.contract[0] if row else "")
         profile, labels = self.registry.describe(tenant, name, contract, self._labels(row) if row else {})
         settings, period = self.registry.settings(tenant, name), self.registry.current_break(tenant, name, self.jobs)
         return {
@@ -183,14 +182,14 @@ class Overview:
         )
 
     def _judged(self, head: SeriesHead) -> SeriesHead:
-        if head.state in _TROUBLED and head[:2] in self._with_dismissals and (worst := self._worst(*head[:2])):
-            state = self.state_of(worst.run)
-            return head._replace(state=state, rank=rank_of_state(state))
+        if worst := self._worst(head.tenant, head.name, head.state):
+            return head._replace(state=worst.state, rank=rank_of_state(worst.state))
         return head
 
-    def _worst(self, tenant: str, name: str) -> Row | None:
-        members = self.jobs.members(tenant, name, 2 * MOST_MEMBERS)
-        return min(members, key=lambda row: rank_of_state(self.state_of(row.run)), default=None)
+    def _worst(self, tenant: str, name: str, state: RunState) -> MemberStatus | None:
+        """Return a series' worst member if a dismissal may make it differ from the stored one, or else None."""
+        is_dismissed = state in _TROUBLED and (tenant, name) in self._with_dismissals
+        return next(iter(self.members(tenant, name, 1)), None) if is_dismissed else None
 
 
 def named_series(contract: Contract) -> str:

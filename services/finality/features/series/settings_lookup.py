@@ -6,13 +6,15 @@ from collections.abc import Callable, Mapping
 
 from finality.core.contracts.contract import Contract
 from finality.core.job_key import parse_job_key
+from finality.core.note_collections import Derived
 from finality.core.notes import Notes
 from finality.features.series.profile import NO_PROFILE, Profile, tags_of
 from finality.features.series.records import BREAKS, EXCUSES, SETTINGS, SHARES, Break, Excuse, Settings, series_id
 from finality.index.read_index import IndexReader
 from finality.index.runs import Run
-from finality.index.series_members import is_placeholder_key
+from finality.index.series_members import Member, is_placeholder_key
 from finality.index.series_queries import first_runs_after
+from finality.index.timeline.records import MissFacts
 
 __all__ = ["Registry", "had_begun"]
 
@@ -27,6 +29,7 @@ class Registry:
 
     def __init__(self, notes: Notes, now: Callable[[], int]) -> None:
         self.notes, self.now = notes, now
+        self._excused = Derived(_excuses_by_series, EXCUSES)
 
     @property
     def dismissals(self) -> int:
@@ -91,6 +94,24 @@ class Registry:
         missed = run.ended or run.late_since or self.now()
         return self.dismissal_of(run.job, run.group, run.judged_attempts, run.began // 10**6, missed // 10**6)
 
+    def excused_runs(self, tenant: str, series: str) -> Mapping[str, Excuse]:
+        """The excuses of a series' runs, by job key."""
+        return self._excused.get(self.notes, self.now()).get((tenant, series), {})
+
+    def ending_of(self, series: str, miss: MissFacts) -> str:
+        """Return why a miss no longer counts for the status and for alerts, or "".
+
+        Like a success, an excused run also ends the earlier misses of its member.
+        """
+        missed = miss.at // 10**6
+        if text := self.dismissal_of(miss.job, series, miss.attempt, miss.began // 10**6, missed):
+            return text
+        for job, excuse in self.excused_runs(parse_job_key(miss.job).tenant, series).items() if series else ():
+            is_own = not (excuse.member and miss.member) or Member.parse(excuse.member).overlaps(miss.member)
+            if job != miss.job and missed <= excuse.began and is_own:
+                return excuse.text
+        return ""
+
     def dismissal_of(self, job: str, series: str, attempts: int | None, began: int, missed: int) -> str:
         """Return the reason why a job's miss needs no attention, or "".
 
@@ -109,6 +130,13 @@ class Registry:
 def had_begun(run: Run, excused_ms: int) -> bool:
     """Whether an excuse from this time can be about this run, and not about an earlier one with the same key."""
     return _began_ms(run) <= excused_ms + _SKEW_MS
+
+
+def _excuses_by_series(notes: Notes, now: int) -> dict[tuple[str, str], dict[str, Excuse]]:
+    found: dict[tuple[str, str], dict[str, Excuse]] = {}
+    for job, excuse in EXCUSES.all(notes, now).items():
+        found.setdefault((excuse.tenant, excuse.series), {})[job] = excuse
+    return found
 
 
 def _began_ms(run: Run) -> int:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import time
 from contextlib import suppress
+from functools import partial
 
 from finality.core.errors import DependencyError, IntegrityFault, Retry
 from finality.core.metrics import Figure
@@ -19,6 +20,7 @@ from finality.index.postgres.shared_index import SharedIndex
 from finality.index.write_index import IndexWriter, Mark
 from finality.runtime.service_log import SERVICE_LOG
 from finality.settings import Context
+from finality.site.input_ticks import is_log_time_held
 from finality.site.log_reader import view_of
 from finality.site.open_site import open_site
 
@@ -123,7 +125,9 @@ class Indexer:
 
         Readers wait until every partition has a position, so this stores an initial one for each empty partition.
         """
-        site, owned, writer = self._site, self._leases.owned, IndexWriter(self._base, self._split_of)
+        site = self._site
+        owned = self._leases.owned
+        writer = IndexWriter(self._base, self._split_of, partial(is_log_time_held, site))
         follower = follow_partitions(site, writer, owned, lambda changes, numbers: None, lambda *_: None)
         self._follower = follower
         starts = {one: Checkpoint("", 0, view_of(site, one).tip) for one in set(owned) - writer.marks().keys()}

@@ -5,6 +5,7 @@ from __future__ import annotations
 from finality.index.database import Database, IndexUnusable
 from finality.index.postgres.connection import SEARCHED, TAGS, Connection
 from finality.index.tables import FORM, READABLE_FORMS
+from finality.index.verdict_table import add_verdict_table, has_verdict_table
 
 __all__ = ["follows", "prepare_schema"]
 
@@ -62,7 +63,11 @@ _INDEXES = (
 
 
 def follows(base: Database, history: str) -> bool:
-    """Whether the tables exist in a form that this release reads, and follow this log."""
+    """Whether all tables exist in a form that this release reads, and follow this log."""
+    return _has_log(base, history) and has_verdict_table(base)
+
+
+def _has_log(base: Database, history: str) -> bool:
     if not _has(base, "facts"):
         return False
     facts = dict(base.execute("select name, text from facts where name in ('form', 'history')").fetchall())
@@ -72,18 +77,24 @@ def follows(base: Database, history: str) -> bool:
 def prepare_schema(base: Connection, history: str) -> None:
     """Create the tables, or replace those of another log. Raises `IndexUnusable`."""
     with base.writing():
-        if follows(base, history):
-            return
-        if base.execute("select 1 from pg_namespace where nspname = ?", (base.schema,)).fetchone() is None:
-            base.execute(f'create schema "{base.schema}"')
-        _require_unused(base)
-        base.execute(f"drop table if exists {', '.join(_TABLES)}")
-        for name, columns in _TABLES.items():
-            columns = columns.replace("INT", "bigint not null").replace("TEXT", 'text collate "C" not null')
-            base.execute(f"create table {name} ({columns})")
-        for index in (*_INDEXES, f"jobs using gin ({SEARCHED} {_trigram_schema(base)}.gin_trgm_ops)"):
-            base.execute(f"create index on {index}")
-        base.executemany("insert into facts values (?, ?)", [("form", FORM), ("history", history)])
+        if not _has_log(base, history):
+            _create_tables(base, history)
+        if not has_verdict_table(base):
+            base.execute("drop table if exists verdicts")  # An earlier release has replaced the other tables.
+            add_verdict_table(base, _MEMBER)
+
+
+def _create_tables(base: Connection, history: str) -> None:
+    if base.execute("select 1 from pg_namespace where nspname = ?", (base.schema,)).fetchone() is None:
+        base.execute(f'create schema "{base.schema}"')
+    _require_unused(base)
+    base.execute(f"drop table if exists {', '.join(_TABLES)}")
+    for name, columns in _TABLES.items():
+        columns = columns.replace("INT", "bigint not null").replace("TEXT", 'text collate "C" not null')
+        base.execute(f"create table {name} ({columns})")
+    for index in (*_INDEXES, f"jobs using gin ({SEARCHED} {_trigram_schema(base)}.gin_trgm_ops)"):
+        base.execute(f"create index on {index}")
+    base.executemany("insert into facts values (?, ?)", [("form", FORM), ("history", history)])
 
 
 def _has(base: Database, table: str) -> bool:

@@ -13,8 +13,8 @@ from finality.features.actions.action_request import Order
 from finality.features.actions.request_history import Done, orders_in
 from finality.features.actions.still_needed_check import UNMARKED, WAITING, Answerer, NeedCheck, Question, ask_validator
 from finality.features.actions.withdrawal_reasons import later_run, reason_to_withdraw
-from finality.features.series.slot_ids import slot_id
 from finality.index.read_index import IndexReader
+from finality.index.slot_keys import slot_id
 from finality.runtime.failure_alerts import FAILURES
 from support.api.order_case import OrderCase, action_of, order_of
 from support.api.written_runs import HOUR, T0, index_runs, run_entry

@@ -9,11 +9,11 @@ from finality.core.errors import IntegrityFault, Retry
 from finality.core.hashing import encode
 from finality.features.alerts.earlier_attempts import reports as reports_module
 from finality.features.alerts.earlier_attempts import watch
+from finality.features.objectives.counted_runs import CountedRun
 from finality.features.objectives.report_csv import unmet_text
-from finality.features.objectives.run_categories import CountedRun
-from finality.index.attempt_metrics import decode_result
-from finality.index.earlier_attempt_results import apply_earlier_result
 from finality.index.runs import decode_run, merge_entries
+from finality.index.timeline.adapter.attempt_metrics import decode_result
+from finality.index.timeline.adapter.earlier_results import apply_earlier_result
 from finality.index.waiting_reasons import standing_miss_of
 from support.across_runs.dependent_runs import MINUTE, SECOND
 from support.across_runs.run_counts import seen
@@ -108,13 +108,19 @@ def test_an_attempt_that_took_too_long_has_missed_at_its_limit(watched):
     ("terms", "ending"),
     [
         (ROWS, SUCCEEDED | {"metrics": {"rows": "1"}}),
-        (ROWS | {"settle": "1m"}, SUCCEEDED),
         ({"targetState": {"phase": ["SUCCEEDED", "SKIPPED"]}}, {"phase": "SKIPPED"}),
-        ({}, {"phase": "RETRYING"}),
-        ({}, CANCELLED),
     ],
 )
-def test_an_attempt_that_is_no_miss_adds_nothing(watched, terms, ending):
+def test_a_success_counts_although_its_cancelled_retry_was_reported_first(watched, terms, ending):
+    site = watched(db=BY_SERIES | terms)
+    deliver(site, *reversed(attempts(site, ending, CANCELLED)))
+    assert seen(site) == ([], "ok", ["met"])
+
+
+@pytest.mark.parametrize(
+    ("terms", "ending"), [(ROWS | {"settle": "1m"}, SUCCEEDED), ({}, {"phase": "RETRYING"}), ({}, CANCELLED)]
+)
+def test_an_attempt_that_is_neither_met_nor_missed_adds_nothing(watched, terms, ending):
     site = watched(db=BY_SERIES | terms)
     assert deliver(site, *reversed(attempts(site, ending, CANCELLED))).metrics == {}
     assert seen(site) == NO_MISS
@@ -129,7 +135,7 @@ def test_without_a_contract_only_a_failure_counts(watched, order, phase, miss):
     site.wait(10 * MINUTE)
     run = deliver(site, reports[2])
     assert run.miss == miss
-    assert CountedRun([(site.jobs.job(run.job), run)], 0, "without_contract").outcome == (miss or "CANCELLED")
+    assert CountedRun([(site.jobs.job(run.job), run)], 0, "without_contract", None).outcome == (miss or "CANCELLED")
 
 
 @pytest.mark.parametrize("order", list(permutations(range(3))))
@@ -141,19 +147,19 @@ def test_the_last_success_or_miss_of_several_attempts_counts(watched, order, set
     deliver(site, *(endings[at] for at in order))
     if second == SUCCEEDED:
         assert site.sent() + site.sent() in ([], ["VIOLATED", "recovered"])
-        assert seen(site) == NO_MISS
+        assert seen(site) in (([], "ok", ["met"]), ([], "ok", ["repaired"]))
     else:
         assert seen(site) == MISSED
 
 
-@pytest.mark.parametrize("later", [{"metrics": {"rows": "7"}}, CANCELLED])
-def test_a_later_report_can_withdraw_the_miss(watched, later):
+@pytest.mark.parametrize(("later", "category"), [({"metrics": {"rows": "7"}}, "repaired"), (CANCELLED, "cancelled")])
+def test_a_later_report_can_withdraw_the_miss(watched, later, category):
     site = watched(db=BY_SERIES | ROWS)
     ending, *retry = attempts(site, EMPTY, CANCELLED)
     deliver(site, *retry, ending)
     assert site.sent() == ["VIOLATED"]
     deliver(site, ending | {"at": str(int(ending["at"]) + SECOND)} | later)
-    assert seen(site) == (["recovered"], "ok", ["cancelled"])
+    assert seen(site) == (["recovered"], "ok", [category])
 
 
 @pytest.mark.parametrize("style", ["numbers", "times", "revisions"])
@@ -263,7 +269,7 @@ def test_a_correction_after_the_cancellation_repairs_a_certified_miss(watched, e
     deliver(site, first, *retry)
     assert len(site.sent()) == 1
     deliver(site, first | SUCCEEDED | {"at": str(int(first["at"]) + 7 * SECOND), "metrics": {"rows": "5"}})
-    assert seen(site) == (["recovered"], "ok", ["cancelled"])
+    assert seen(site) == (["recovered"], "ok", ["repaired"])
     assert summary(site).startswith("Recovered after 7 s")
 
 
@@ -319,9 +325,10 @@ def test_a_late_ending_within_the_limit_withdraws_the_overdue_miss(watched, limi
     if is_retried:
         site.end({"job": ending["job"], "attempt": 2, "start": str(site.time)}, "CANCELLED")
     deliver(site, ending)
-    assert seen(site) == (["recovered"], "ok", ["cancelled"])
+    category = "repaired" if is_retried else "cancelled"
+    assert seen(site) == (["recovered"], "ok", [category])
     site.end({"job": ending["job"], "attempt": 3, "start": str(site.time)}, "CANCELLED")
-    assert seen(site) == NO_MISS
+    assert seen(site) == ([], "ok", [category])
 
 
 def test_a_rerun_that_only_seemed_overdue_does_not_hide_the_failure(watched):

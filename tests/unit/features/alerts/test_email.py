@@ -42,7 +42,7 @@ def test_an_alert_and_its_resolution_form_one_thread_and_a_busy_server_is_asked_
     described = {"name": "Überweisung", "series": "billing", "by_series": True, "url": "https://ci.example.com/7"}
     case.alerting.broken(problem(1, case.now, message="full\r\nBcc: x@example.org =?utf-8?q?=0A?=", **described))
     case.run(15_000)
-    case.alerting.outbox.succeeded(("acme", "billing", ""), "", case.now, case.now)
+    case.recover("billing")
     case.run(2_000)
     case.close()
     opened, resolved = mail.handler.messages

@@ -99,7 +99,7 @@ def test_an_incident_waits_for_its_open_root_although_the_dependant_has_recovere
     root = site.start("import")
     site.wait(MINUTE)
     site.run("report", "FAILED")
-    site.case.alerting.outbox.succeeded(("default", "report", ""), "", site.case.now, site.case.now)
+    site.case.recover("report", "default")
     assert kinds(site) == ["opened"]
     site.end(root, "FAILED")
     assert kinds(site) + kinds(site, MINUTE) == ["reminder"]
@@ -297,11 +297,12 @@ def test_an_earlier_run_that_fails_later_gives_an_update(watched):
     assert messages(site, MINUTE) == [("reminder", "Update: backup (default) failed (2 misses): disk full")]
 
 
-def test_an_overdue_run_does_not_recover_before_it_has_its_outcome(watched):
+def test_an_overdue_run_recovers_while_it_waits_for_its_outcome_and_stays_recovered(watched):
     site = watched(load={"limits": {"runTime": "1m"}, "compensations": [{"on": "VIOLATED", "action": "again"}]})
     late = site.start("load")
     assert kinds(site, 3 * MINUTE) == ["opened"]
     assert site.end(late).outcome == ""
     site.run("load")
-    assert kinds(site) == []
-    assert kinds(site, HOUR) + kinds(site, HOUR) == ["resolved"]
+    assert kinds(site) == ["resolved"]
+    assert kinds(site, HOUR) + kinds(site, HOUR) == []
+    assert site.jobs.job(late["job"]).run.miss

@@ -166,7 +166,7 @@ def test_a_summary_survives_a_restart_resolves_last_and_hides_no_later_failure(s
     assert here.sent(10_000) == []
     here.case.restart()
     assert here.sent() == []
-    here.case.alerting.outbox.succeeded(("acme", "series-11", ""), "", here.case.now, here.case.now)
+    here.case.recover("series-11")
     ((kind, text),) = here.sent()
     assert (kind, text.endswith("12 series of acme are OK again")) == ("resolved", True)
 

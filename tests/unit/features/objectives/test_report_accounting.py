@@ -58,9 +58,10 @@ def categories(row):
 class Index:
     def __init__(self, path):
         self.path, self.count, self.notes = path, 0, Notes()
+        self.contracts = []
 
     def add(self, *entries):
-        index_runs(self.path, entries, self.count + 1)
+        index_runs(self.path, entries, self.count + 1, self.contracts)
         self.count += len(entries)
         return self
 
@@ -157,6 +158,7 @@ def test_a_missed_slot_and_its_late_run_count_once(index, hour, outcome, more, e
 
 def test_the_late_run_of_an_interval_counts_once_although_it_names_another_slot(index):
     hourly = contract("", expect={"every": "1h", "grace": "10m"}, selector={"series": "load"})
+    index.contracts = [hourly]
     slot = T0 + 2 * HOUR
     shared = {"series": "load", "contract": ["nightly", hourly.version]}
     missed = {"job": "acme/airflow/expected/run/nightly@02:00Z", "reason": "NEVER_BEGAN", "end": str(slot + HOUR // 6)}
@@ -168,6 +170,7 @@ def test_the_late_run_of_an_interval_counts_once_although_it_names_another_slot(
 @pytest.mark.parametrize(("hour", "more"), [(1, {"end": str(T0 + 2 * HOUR)}), (2, {"labels": {"trigger": "push"}})])
 def test_neither_the_run_before_nor_a_push_repairs_a_missed_interval(index, hour, more):
     hourly = contract("", expect={"every": "1h", "grace": "10m"}, selector={"series": "load"})
+    index.contracts = [hourly]
     slot = T0 + 2 * HOUR
     shared = {"series": "load", "contract": ["nightly", hourly.version]}
     missed = {"job": "acme/airflow/expected/run/nightly@02:00Z", "reason": "NEVER_BEGAN", "end": str(slot + HOUR // 6)}
@@ -187,6 +190,7 @@ def test_a_run_is_not_judged_if_an_amendment_blames_a_gap(index):
 )
 def test_a_make_up_run_stands_for_its_slot_if_a_failover_has_lost_that(index, outcome, days_earlier, expected):
     nightly = contract("", **NIGHTLY, compensations=[{"on": "VIOLATED", "action": "again", "budget": 2}])
+    index.contracts = [nightly]
     slot = next(slots(nightly.expect, T0 + 48 * HOUR))
     hour = (slot - T0) / HOUR
     lost = missed_job(nightly, slot - days_earlier * 24 * HOUR, slot)["job"]

@@ -1,11 +1,8 @@
 """An interval counts from the start of the last run, even if that run was reported after its slot was missed."""
 
-from unittest.mock import patch
-
 import pytest
 
-from finality.features.objectives import run_categories
-from support.across_runs.dependent_runs import MINUTE, SECOND, contract, run
+from support.across_runs.dependent_runs import MINUTE, SECOND, run
 from support.across_runs.run_counts import counted
 from support.across_runs.watched_site import MIDNIGHT
 
@@ -55,5 +52,4 @@ def test_a_report_counts_no_miss_for_an_interval_that_had_a_run(watched, kind, s
     start = MIDNIGHT + started * MINUTE
     site.send_events(run("db", "late", start, start + SECOND))
     site.wait(2 * MINUTE)
-    with patch.object(run_categories, "version_of", return_value=contract("db", terms)):
-        assert counted(site) == categories
+    assert counted(site) == categories

@@ -14,7 +14,7 @@ def test_only_a_gap_that_still_lasts_is_blamed_on_the_api(monkeypatch, until, te
     behind = ("*", "validator") if until == "9" else ("*",)  # Jobs wait for a healthy validator during a gap.
     for name in ("offsets_at", "end_offsets"):
         monkeypatch.setattr(checks, name, lambda *_: defaultdict(int))
-    monkeypatch.setattr(checks, "_first_tick", lambda *_: Tick("9", behind, (("1", until),)))
+    monkeypatch.setattr(checks, "first_tick", lambda *_: Tick("9", behind, (("1", until),)))
     site = Mock(genesis=Mock(partitions=1, parameters=Mock(log_time="ticks")))
     (finding,) = checks.check_log_time(site, 0)
     assert finding.text.startswith(text)

@@ -8,10 +8,10 @@ from finality.core.contracts.contract import Contract
 from finality.core.event import ENDED, MAX_TIME, Event
 from finality.features.alerts.earlier_attempts.judge import FindingsAt, last_result
 from finality.features.alerts.earlier_attempts.reports import Reports, order_of
-from finality.index.attempt_metrics import FAILED_AT, AttemptResult, decode_result, encode_result
-from finality.index.earlier_attempt_results import EarlierResult
 from finality.index.runs import Run
 from finality.index.series_members import is_placeholder_key
+from finality.index.timeline.adapter.attempt_metrics import FAILED_AT, AttemptResult, decode_result, encode_result
+from finality.index.timeline.adapter.earlier_results import EarlierResult
 
 __all__ = ["awaits_check", "correction", "may_hide_result", "reported_end", "reporting_job", "uncertified_failure"]
 
@@ -94,7 +94,8 @@ def _is_news(result: AttemptResult, run: Run, known: AttemptResult | None) -> bo
     failure = run.standing_failure
     if failure is None or failure.outcome == "CANCELLED":
         is_outdated = earlier is not None and earlier.outcome == "SATISFIED" and result.attempt < earlier.ended_attempt
-        return bool(result.cause) and not is_outdated
+        is_known_success = earlier is not None and earlier.is_success
+        return not is_outdated and (bool(result.cause) or not (is_known_success or result.phase == "CANCELLED"))
     if result.attempt > failure.ended_attempt:
         return True
     if failure.was_miss:

@@ -26,11 +26,11 @@ from finality.features.alerts.earlier_attempts.corrections import (
 )
 from finality.features.alerts.earlier_attempts.judge import FindingsAt
 from finality.features.alerts.earlier_attempts.reports import Reports
-from finality.index.attempt_metrics import FAILED_AT
 from finality.index.job_query import Cursor, JobQuery
 from finality.index.read_index import IndexReader, Row
 from finality.index.series_members import DAY
 from finality.index.tables import changed_ms
+from finality.index.timeline.adapter.attempt_metrics import FAILED_AT
 from finality.runtime.failed_items import SetAside
 from finality.runtime.tasks import Task
 from finality.runtime.tenant_queue import in_turns

@@ -66,11 +66,9 @@ def already_heard(miss: Miss, misses: MissTable, alerts: Mapping[str, StoredAler
     """Return the receipts of a miss that needs no alert, because all its receivers were notified of its incident."""
     if any(has_open_alert(alerts, other) for other in _related(miss, misses)):
         return {}
-    for link in (*miss.links, miss.subject) if (miss.why == "recovered" or miss.is_attempt) and not miss.below else ():
+    for link in (*miss.links, miss.subject) if miss.why == "recovered" and not miss.below else ():
         for other in () if link.startswith(absent_link("")) else misses.find("link", (miss.tenant, link)):
             heard = {name: one for name, one in other.receipts.items() if one.reaches and one.at}
-            if other.why == "recovered" and not miss.why:  # It is still failing, so a message must have named it.
-                heard = {name: one for name, one in heard.items() if one.state == "sent"}
             if heard.keys() >= miss.receipts.keys():
                 return {name: Receipt("merged", heard[name].at, heard[name].detail) for name in miss.receipts}
     return {}

@@ -9,14 +9,18 @@ import msgspec
 
 from finality.core.note_collections import Collection, Expiry, after_days
 from finality.features.alerts.alert_state import BrokenJob, described, fingerprint
+from finality.features.alerts.checkpoints import Mark
 from finality.features.alerts.problem import ENDINGS, Problem
 from finality.features.series.profile import NO_PROFILE, Profile
+from finality.index.series_members import Member, is_placeholder_key
+from finality.index.timeline.records import MissFacts
 from finality.site.audit.stored_changes import audited_as
 
-__all__ = ["CLOSINGS", "MAX_MISSES", "MISSES", "RETENTION_MS", "Closing", "Miss", "Receipt", "miss_of"]
+__all__ = ["CLOSINGS", "MAX_LINKS", "MAX_MISSES", "MISSES", "RETENTION_MS", "Closing", "Miss", "Receipt", "miss_of"]
 
 RETENTION_MS = 7 * 86_400_000
 _OPEN_RETENTION_MS = 90 * 86_400_000  # A silent run is closed after 30 days, unless `memory` is longer.
+MAX_LINKS = 8
 MAX_MISSES = 10_000  # Beyond this many records in a tenant, a miss replaces an earlier one of its series.
 
 
@@ -72,7 +76,6 @@ class Miss(msgspec.Struct, omit_defaults=True):
     upstream: BrokenJob | None = None  # The farthest upstream run that has missed or not finished.
     upstream_profile: Profile = NO_PROFILE
     is_explained: bool = False  # That run has missed too, or may still miss.
-    is_attempt: bool = False  # It is the late report of a missed slot, or a rerun whose ending may have been lost.
     same_run: str = ""  # Another job of the same run: its missed slot, its late run, or the job that it reruns.
     rerun: str = ""  # The latest job that an action request started for it.
     is_skipped: bool = False
@@ -96,8 +99,8 @@ class Miss(msgspec.Struct, omit_defaults=True):
     ended: int = 0
     reported: int = 0  # The time that its entries show, if the input log has proved an earlier one for `missed`.
     recovered_at: int = 0  # When the run that recovered or repaired it ended, or 0 if that is unknown.
+    recovered_by: str = ""  # The job whose success recovered it, if that is known.
     first_started: int = 0  # When its first attempt began, if `started` is that of a later one.
-    is_settling: bool = False  # It was overdue and now waits for its outcome, so it cannot recover yet.
     is_key_reused: bool = False  # A later run has its key. It is kept because it decides how its alert ends.
     decides_ending: bool = False  # It ended without a recovery, so it is kept for as long as its alert is open.
     released: int = 0  # When that alert was found to have ended. The usual retention starts then.
@@ -127,6 +130,50 @@ class Miss(msgspec.Struct, omit_defaults=True):
             return 0
         is_awaited = self.is_open or self.is_provisional or self.is_unsent
         return max(self.ended, self.released) + (_OPEN_RETENTION_MS if is_awaited else RETENTION_MS)
+
+    @property
+    def facts(self) -> MissFacts:
+        """What decides whether the miss stands, for when the job index no longer has its run."""
+        member = Member.parse(self.member) if self.member else Member()
+        return MissFacts(
+            job=self.run.job,
+            member=member if self.series else None,
+            at=self.missed * 10**6,
+            began=min(self.started, self.joined) * 10**6,
+            attempt=self.run.attempts or 1,
+            slot=self.slot * 10**6,
+            needs_scheduler=self.needs_scheduler,
+            is_slot=is_placeholder_key(self.run.job),
+        )
+
+    def is_new_failure(self, later: Miss) -> bool:
+        """Whether a later entry of the job is a new failure, although this miss has ended.
+
+        After a failover, old entries reappear in a new epoch and must not count.
+        """
+        if not self.why or later.cause not in ENDINGS or 0 < later.entry <= self.entry:
+            return False
+        is_retry = (later.run.attempts or 1) > max(self.attempts, self.run.attempts or 1)
+        if self.why == "repaired" and later.entry:
+            return is_retry or Mark(later.entry).epoch == Mark(self.entry).epoch
+        if not later.entry or later.missed <= self.missed:
+            return later.missed > self.missed
+        if self.why == "recovered":  # Only a further attempt can fail after the success that recovered the run.
+            return (later.run.attempts or 1) > 1 and not later.why
+        return is_retry and later.rerun == self.rerun
+
+    def revise(self, later: Miss) -> None:
+        """Take over what a later entry of the job says about this miss."""
+        for name in ("run", "entry", "missed", "reported", "is_provisional", "is_open", "profile", "rerun"):
+            setattr(self, name, getattr(later, name))
+        self.links = tuple(dict.fromkeys((*later.links, *self.links)))[:MAX_LINKS]
+        self.same_run = later.same_run or self.same_run
+        if self.upstream is None:
+            self.upstream = later.upstream
+            self.upstream_profile = later.upstream_profile
+        if later.cause != self.cause:
+            self.earlier_cause = self.cause
+            self.cause = later.cause
 
     def backdate(self, failed: int) -> None:
         """Move the miss from the time of its report to the time of its failure."""

@@ -23,7 +23,7 @@ _By = Literal[
     "failing",
     "failing contract",
     "failing slot",
-    "settling",
+    "recovered by",
     "unjudged",
 ]
 
@@ -44,6 +44,10 @@ class MissTable:
     def latest(self, by: _By, value: object) -> Miss | None:
         """Return the most recently edited match, or None."""
         return next(reversed(self._groups.get((by, value), {}).values()), None)
+
+    def failing(self) -> list[Miss]:
+        """Return the misses of runs that have not ended."""
+        return [miss for miss in self.all.values() if not miss.why and miss.cause in ENDINGS]
 
     def add(self, miss: Miss) -> None:
         """Add a miss, in place of any with the same key."""
@@ -86,10 +90,10 @@ def _groups_of(miss: Miss) -> set[tuple[_By, object]]:
         groups.add(("failing", miss.scope))
         if is_placeholder_key(miss.run.job) and "Z~" not in miss.run.job:  # Any series of the contract can fill it.
             groups.add(("failing slot", (miss.tenant, miss.contract)))
-        if miss.is_settling:
-            groups.add(("settling", True))
         if miss.is_recurring and not miss.by_series:
             groups.add(("failing contract", (miss.tenant, miss.contract, miss.route)))
+    if miss.why == "recovered" and miss.recovered_by:
+        groups.add(("recovered by", miss.recovered_by))
     if not miss.why and miss.cause == "NOT_JUDGED":
         groups.add(("unjudged", True))
     return groups

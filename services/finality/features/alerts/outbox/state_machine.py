@@ -17,9 +17,8 @@ from finality.features.alerts.alert_state import StoredAlert, alert_id, ident_of
 from finality.features.alerts.outbox import grouping
 from finality.features.alerts.outbox.alert_content import describe_alert
 from finality.features.alerts.outbox.burst_summaries import Bursts, drop_ended_members
-from finality.features.alerts.outbox.later_entries import MAX_LINKS, has_failed_again, merge_entry
 from finality.features.alerts.outbox.merge_budget_alerts import merge_budget, stands_for_others
-from finality.features.alerts.outbox.miss_records import MAX_MISSES, Closing, Miss, Receipt
+from finality.features.alerts.outbox.miss_records import MAX_LINKS, MAX_MISSES, Closing, Miss, Receipt
 from finality.features.alerts.outbox.miss_table import MissTable
 from finality.features.alerts.outbox.next_message import GATHER_MS, GIVEN_UP_MS, Backlog
 from finality.features.alerts.outbox.receipts import Receiver, backlog_of, receipts_of, why_unmatched
@@ -77,11 +76,19 @@ class Outbox:
         self.misses.changed.clear()
         self._repair(now)
 
-    def add(self, miss: Miss, now: int, is_repeat: bool = False) -> None:
-        """Record a miss, or a later entry about one. `is_repeat` says that the entry only adds evidence."""
+    def add(self, miss: Miss, now: int, is_repeat: bool = False, is_reopened: bool = False) -> None:
+        """Record a miss, or a later entry about one. A run stays one miss in one alert until that miss has ended.
+
+        `is_repeat` says that the entry only adds evidence, and `is_reopened` that the miss' recovery was withdrawn.
+        """
         known = self.misses.latest("subject", miss.subject)
-        if known is not None and not has_failed_again(known, miss):
-            self._revise(known, miss, now)
+        if known is not None and not (is_reopened or known.is_new_failure(miss)):
+            if miss.entry > known.entry:
+                with self.misses.editing(known):
+                    known.revise(miss)
+                self._touch(known)
+                if miss.why and not known.why:
+                    self.end([known], miss.why, now, miss.recovered_at, miss.recovered_by)
             return
         earlier, name = self.alerts.get(grouping.own_alert(miss)), short_name(miss.run.job)
         sent = earlier.gone.get(name) if known is None and earlier is not None else None
@@ -128,29 +135,6 @@ class Outbox:
         """Return the keys of the open alerts that an earlier release stored without records of their misses."""
         return [ident for ident, alert in self.alerts.items() if _is_unadopted(alert)]
 
-    def succeeded(
-        self,
-        scope: tuple[str, str, str],
-        member: str,
-        started: int,
-        now: int,
-        answers: Callable[[Miss], bool] = bool,
-        recovered_at: int = 0,
-    ) -> None:
-        """Recover earlier misses, because a run has met its contract.
-
-        `scope` and `recovered_at` are as in `Miss`, and `answers` selects the misses that the run can recover.
-        """
-        failing = (miss for miss in self.misses.find("failing", scope) if not miss.is_settling and answers(miss))
-        earlier = [miss for miss in failing if miss.missed <= started and grouping.overlaps(member, miss.member)]
-        self.end(earlier, "recovered", now, recovered_at)
-
-    def settling(self, job: str, entry: int) -> None:
-        """Mark a job's miss as awaiting an outcome, because the open job has ended or is being rerun."""
-        if (miss := self.misses.latest("subject", job)) is not None and not miss.why and entry > miss.entry:
-            with self.misses.editing(miss):
-                miss.is_settling = True
-
     def link(self, job: str, other: str) -> None:
         """Link another job to this job's miss, so that a miss of the other joins the same incident."""
         if (miss := self.misses.latest("subject", job)) is not None and other not in miss.links:
@@ -163,19 +147,20 @@ class Outbox:
             miss.entry, miss.attempts = entry or miss.entry, attempts or miss.attempts
             self.end([miss], "repaired", now, recovered_at)
 
-    def end(self, misses: Collection[Miss], why: _Why, now: int, recovered_at: int = 0) -> None:
-        """End these misses, so that they no longer keep their alerts open."""
+    def end(self, misses: Collection[Miss], why: _Why, now: int, recovered_at: int = 0, by: str = "") -> None:
+        """End these misses, so that they no longer keep their alerts open. `by` is the job that recovered them."""
         for miss in misses:
             with self.misses.editing(miss):
                 miss.why, miss.ended = why, miss.ended or now
                 miss.recovered_at = miss.recovered_at or recovered_at
+                miss.recovered_by = by
             self._touch(miss)
         if misses:
             self._due |= dict.fromkeys(self._held, 0)
             self._held.clear()
 
     def release_key(self, miss: Miss, appeared: int = 0) -> None:
-        """Let a new run use the key of this ended miss. An open alert keeps the miss, which decides how it ends.
+        """Let a new run use the key of this miss. An open alert keeps the miss, which decides how it ends.
 
         Links from before the new run `appeared` refer to the old one, and must not draw the new one into its incident.
         """
@@ -203,7 +188,7 @@ class Outbox:
 
         `until` maps each (tenant, contract) to a cutoff time. Problems that appeared later stay open.
         """
-        for miss in [miss for miss in self.misses.all.values() if not miss.why and miss.cause in ENDINGS]:
+        for miss in self.misses.failing():
             if miss.joined <= until.get((miss.tenant, miss.contract), -1):
                 miss.dismissal = reason
                 self.end([miss], "closed", now)
@@ -399,15 +384,6 @@ class Outbox:
             for miss in grouping.deciding_misses(self.misses.find("alert", (ident, alert.turn - 2))):
                 with self.misses.editing(miss):
                     miss.turn = alert.turn
-
-    def _revise(self, known: Miss, miss: Miss, now: int) -> None:
-        """Update a miss from a later entry. A run stays one miss in one alert, whatever its later entries contain."""
-        if miss.entry > known.entry:
-            with self.misses.editing(known):
-                was_settling = merge_entry(known, miss)
-            if was_settling and miss.why and not known.why:
-                self.end([known], miss.why, now, miss.recovered_at)
-            self._touch(known)
 
     def _renumber(self, miss: Miss, now: int) -> None:
         self._sequence = miss.sequence = max(self._sequence + 1, now * 1_000)

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Callable, Iterable
-from itertools import chain
 
 from finality.core.contracts.contract import Contract
 from finality.core.contracts.quantity import parse_duration
@@ -26,7 +25,6 @@ __all__ = ["Budgets"]
 
 _DUTY = 50  # The pause after a query is this many times its duration, so the queries use 2 % of a core.
 _BURST = 10**9  # The pause that may be outstanding before the next query has to wait.
-_QUERY_S = 5.0
 _MOST_MISSES = 10_000  # Only this many of the newest misses are checked for being imported.
 _MOST_SERIES = 1_000  # contracts with metrics
 
@@ -127,14 +125,13 @@ class Budgets:
         ignored: list[int] = []
         series: set[str] = set()
         latest: Row | None = None
-        with self._jobs.ended((now - window, now + 1), _QUERY_S) as runs:
-            for row in chain.from_iterable(runs.rows(place, "missed", _MOST_MISSES)):
-                run = row.run
-                if self._is_history(run) or self._alerting.registry.dismissal(run) or _was_counted_when_overdue(run):
-                    ignored.append(run.ended or run.late_since or 0)
-                else:
-                    latest = latest or row
-                    series.add(run.group)
+        for time, row in self._jobs.misses(place, (now - window, now + 1), _MOST_MISSES):
+            run = row.run
+            if self._is_history(run) or self._alerting.registry.dismissal(run):
+                ignored.append(time)
+            else:
+                latest = latest or row
+                series.add(run.group)
         if latest is None:
             return
         is_known = self._raised_for.get(place) == (latest.run.job, latest.run.appeared)  # It has only ended since.
@@ -153,8 +150,3 @@ class Budgets:
         self._alerting.broken(self._problem("BUDGET", latest, text))
         self._burning[status.tenant, status.contract] = latest.run.job
         self._raised_for[status.tenant, status.contract] = (latest.run.job, latest.run.appeared)
-
-
-def _was_counted_when_overdue(run: Run) -> bool:
-    """Whether Finality has closed a silent run that had become a miss long before, by exceeding a time limit."""
-    return "STALE" in run.marks and ("runTime" in run.expected or "latency" in run.expected)

@@ -4,12 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from finality.features.alerts.outbox.grouping import overlaps
-from finality.features.alerts.outbox.miss_records import Miss
 from finality.features.alerts.outbox.state_machine import Outbox
-from finality.features.alerts.problem import ENDINGS, Problem
+from finality.features.alerts.problem import Problem
 from finality.features.alerts.service import Alerting
-from finality.features.series.records import EXCUSES, SETTINGS, series_id
+from finality.features.series.records import SETTINGS, series_id
 from finality.index.read_index import IndexReader, Row
 from finality.runtime.failed_items import SetAside
 
@@ -34,7 +32,7 @@ class ManagedMisses:
     def review_soon(self) -> None:
         """Make the next step reapply all dismissals.
 
-        Reading an excused run may have added misses that its excuse closes.
+        An excuse can also close a miss that is reported after it.
         """
         self._dismissals = 0
 
@@ -53,28 +51,15 @@ class ManagedMisses:
         self._outbox, self._dismissals, self._settings = outbox, dismissals, settings
 
     def _dismiss(self, outbox: Outbox) -> None:
-        for miss in _failing(outbox):
-            run, began = miss.run, min(miss.started, miss.joined)
-            if text := self._registry.dismissal_of(run.job, miss.series, run.attempts, began, miss.missed):
-                self._close(outbox, miss, text)
-        for job, excuse in EXCUSES.all(self._registry.notes, self._registry.now()).items():
-            for miss in list(outbox.misses.find("failing", (excuse.tenant, excuse.series, ""))):
-                # Like a success, an excused run ends the earlier misses of its member.
-                if miss.run.job != job and miss.missed <= excuse.began and overlaps(excuse.member, miss.member):
-                    self._close(outbox, miss, excuse.text)
-
-    def _close(self, outbox: Outbox, miss: Miss, text: str) -> None:
-        miss.dismissal = text
-        outbox.end([miss], "closed", self._alerting.now())
+        for miss in outbox.misses.failing():
+            if text := self._registry.ending_of(miss.series, miss.facts):
+                miss.dismissal = text
+                outbox.end([miss], "closed", self._alerting.now())
 
     def _reassign(self, outbox: Outbox) -> None:
-        for miss in _failing(outbox):
+        for miss in outbox.misses.failing():
             had_settings = SETTINGS.was_written(self._registry.notes, series_id(miss.tenant, miss.series))
             if had_settings and (row := self._jobs.job(miss.run.job)):
                 with self._failed.guard(miss.run.job):
                     problem = self._alerting.routed(self._problem(miss.cause, row))
                     outbox.reassign(miss, problem.profile, problem.receivers)
-
-
-def _failing(outbox: Outbox) -> list[Miss]:
-    return [miss for miss in outbox.misses.all.values() if not miss.why and miss.cause in ENDINGS]

@@ -10,14 +10,14 @@ from finality.core.contracts.contract import Contract
 from finality.core.event import ENDED
 from finality.features.actions.known_actions import KnownActions
 from finality.index.attempt_timers import waiting_runs
-from finality.index.earlier_attempt_results import pending_cause
 from finality.index.read_index import IndexReader, Row
 from finality.index.runs import Run
 from finality.index.series_members import is_placeholder_key
 from finality.index.tables import changed_ms
+from finality.index.timeline.adapter.earlier_results import pending_cause
 from finality.index.waiting_reasons import with_pending_miss
 
-__all__ = ["certain_misses", "pending_deadline"]
+__all__ = ["certain_misses"]
 
 
 class _ProvisionalRow(Row):
@@ -30,15 +30,6 @@ class _ProvisionalRow(Row):
         end = str(changed_ms(self.place) * 10**6) if run.phase in ENDED else ""
         reason = "NEVER_BEGAN" if is_placeholder_key(run.job) and not run.start else run.reason
         return replace(with_pending_miss(run), outcome=pending_cause(run), end=end, reason=reason)
-
-
-def pending_deadline(run: Run, contract: Contract | None) -> int:
-    """Return the deadline that one of these runs has missed, in ns, or 0. Only its outcome will state that time."""
-    is_late = run.action and run.outcome == "EXPIRED" and run.end and (run.attempts or 1) == 1
-    began = run.created_ns or run.start_ns
-    if not is_late or not began or contract is None or not contract.deadline:
-        return 0
-    return min(max(began, run.slot_ns) + contract.deadline, int(run.end))
 
 
 def certain_misses(

@@ -1,8 +1,8 @@
-"""Turns certified entries into the alert outbox's inputs: misses, with their links to other runs, and successes."""
+"""Turns certified entries into the outbox's records of misses, with their links to other runs."""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Callable, Sequence
 from functools import partial
 
 from msgspec.structs import replace
@@ -16,38 +16,32 @@ from finality.core.jobs.entry_flags import GAP_IN_REPORTS, HISTORY, is_history
 from finality.features.actions.known_actions import actions_in
 from finality.features.alerts.alert_state import short_name
 from finality.features.alerts.checkpoints import position_of
-from finality.features.alerts.earlier_attempts.corrections import awaits_check
-from finality.features.alerts.outbox.grouping import absent_link, overlaps
+from finality.features.alerts.outbox.grouping import absent_link
 from finality.features.alerts.outbox.miss_records import RETENTION_MS, Miss, miss_of
 from finality.features.alerts.outbox.state_machine import Outbox
 from finality.features.alerts.problem import ENDINGS, Problem
 from finality.features.alerts.rules.close_or_reroute_misses import ManagedMisses
 from finality.features.alerts.rules.describe_problem import describe_upstream, is_repeat, problem_of, remarks_on
 from finality.features.alerts.rules.log_cursor import LogCursor
-from finality.features.alerts.rules.misses_awaiting_actions import certain_misses, pending_deadline
-from finality.features.alerts.rules.series_run_queries import (
-    SeriesFacts,
-    arrival_bound,
-    recovery_time,
-    success_time,
-)
+from finality.features.alerts.rules.misses_awaiting_actions import certain_misses
+from finality.features.alerts.rules.reconcile import Reconciler, is_earlier_run
+from finality.features.alerts.rules.series_facts import SeriesFacts
 from finality.features.alerts.rules.upstream import Upstream, upstream_of
 from finality.features.alerts.run_description import excerpt
 from finality.features.alerts.service import Alerting
-from finality.features.schedules.missed_run_events import missed_job
 from finality.features.series.labels import labels_of_run
 from finality.features.series.profile import Profile
-from finality.features.series.slot_ids import contract_of_slot
 from finality.index.attempt_timers import overdue_attempts
 from finality.index.job_query import JobQuery
 from finality.index.launched_spark_runs import is_left_to_launcher
 from finality.index.read_index import IndexReader, Row
-from finality.index.runs import LATEST, Run
+from finality.index.recoveries import standing_of_job
+from finality.index.runs import Run
 from finality.index.series_members import is_placeholder_key
-from finality.index.series_queries import latest_real_runs
-from finality.index.slot_recovery import can_recover, needs_scheduler
+from finality.index.slot_keys import contract_of_slot, slot_key
 from finality.index.tables import changed_ms
-from finality.index.time_limits import missed_limit
+from finality.index.timeline.adapter.executions import execution_of
+from finality.index.timeline.verdicts import judge
 from finality.runtime.failed_items import SetAside
 
 __all__ = ["ENDINGS", "Problems", "problem_of", "said_of"]
@@ -55,7 +49,6 @@ __all__ = ["ENDINGS", "Problems", "problem_of", "said_of"]
 _LINKS = 3  # upstream runs that a miss remembers
 _MAX_BATCHES_MS = 1_200  # one batch interval of ingest and one of the index
 _MAX_ADOPTED = 2_000
-_MIN_MEMORY_MS = 86_400_000  # The state machine remembers a finished job for at least this long.
 _COUNTING_NS = 5 * 10**9  # Another partition has this long to count a failed rerun as an attempt.
 _OVERDUE_NS = 5 * 10**9  # Misses that have no new entry are looked up this often.
 ContractOf = Callable[[str, str, str], Contract | None]  # by tenant, name and version
@@ -67,7 +60,7 @@ def said_of(row: Row) -> Run:
 
 
 class Problems:
-    """Feeds misses and successes from the job index to the outbox.
+    """Feeds misses from the job index to the outbox, and has `reconciler` follow each entry.
 
     `is_history` returns whether a run that ended and arrived at the given times (ms) is too old. `delayed_until`
     returns the earliest time at which a job's end could have been collected. `downstream` returns the contracts that
@@ -102,6 +95,8 @@ class Problems:
         self._overdue: set[tuple[str, int]] = set()  # the jobs and entries of those misses that the outbox has got
         self._overdue_at_ns = 0
         self._managed = ManagedMisses(jobs, alerting, self.problem, SetAside("the owner of job", clock))
+        reopen = partial(self._record, is_reopened=True)
+        self.reconciler = Reconciler(jobs, alerting, reopen, SetAside("the miss of job", clock))
 
     def begin(self, partitions: int) -> None:
         """Resume reading at the stored cursors, and attach miss records to the open alerts that an earlier release
@@ -132,6 +127,7 @@ class Problems:
             del retries[job]
         self._cursor.passed(rows)
         self._take_misses_without_entry()
+        self.reconciler.sweep()
         self._managed.step()
         return len(rows)
 
@@ -162,83 +158,35 @@ class Problems:
         return rows[: min((at for at, job in failed.items() if now < self._uncounted[job]), default=len(rows))]
 
     def _take(self, row: Row, run: Run) -> None:
-        outbox, now = self._alerting.outbox, self._alerting.now()
+        outbox = self._alerting.outbox
         if run.is_rerun:
             return
         self._on_entry(row)
         for job in run.reruns if run.outcome else ():  # The original job alerts for its chain.
-            outbox.repaired(job, 0, now, recovered_at=success_time(row, run))
-        if _repeats_result(run, outbox, now):
-            return
-        if run.miss and self._registry.dismissal(run):
-            self._managed.review_soon()
-        elif run.miss and is_left_to_launcher(run) and self._jobs.job(run.parent) is not None:
-            return  # The application may catch the error. If it does not, its launcher fails.
-        elif run.miss and not self.is_history(run):
-            _release_key_of_earlier_run(run, outbox)
-            chain = upstream_of(run, self._jobs, self._contract, self._applied())
-            for at, (_, other) in enumerate(chain):  # A root in another partition may not have been read yet.
-                if other and other.run.miss and self._cursor.is_new(other) and not self._is_quiet(other.run):
-                    outbox.add(self._miss(other, chain[:at]), now, is_repeat(other.run))
-            outbox.add(self._miss(row, chain), now, is_repeat(run))
-            if run.uncounted:  # A failover has lost its request, so the original run will never get this error.
-                _add_error(self._job_of_request(run.labels.get(ORDER_LABEL, "")), run, outbox)
-        elif run.outcome and not run.miss and not awaits_check(run):
-            outbox.repaired(run.job, position_of(row.epoch or 0, row.number), now, run.attempts, success_time(row, run))
+            outbox.repaired(job, 0, self._alerting.now(), recovered_at=0 if run.miss else (run.ended or 0) // 10**6)
+        if run.miss and not _was_recorded(run, outbox, self._alerting.now()):
+            self._record(row)
         elif not run.outcome and not run.miss:
-            outbox.settling(run.job, position_of(row.epoch or 0, row.number))
             _add_error(run.job, run, outbox)
-        if not run.miss:
-            self._link_to_slot(run, outbox)
-        if run.outcome == "SATISFIED":
-            self._succeeded(row, run, outbox, now)
+        self.reconciler.follow(run)
 
-    def _link_to_slot(self, run: Run, outbox: Outbox) -> None:
-        """Link a late run to the miss of its slot, so that the misses of its downstream runs join that incident.
-
-        This must happen before a rerun overwrites the run's first start time.
-        """
-        tenant = parse_job_key(run.job).tenant
-        failing = outbox.misses.latest("failing", (tenant, run.group, ""))
-        has_missed_slot = failing is not None and is_placeholder_key(failing.run.job)
-        if has_missed_slot and (slot := self._facts.missed_slot(tenant, run, self._contract(run))):
-            outbox.link(slot, run.job)
-
-    def _succeeded(self, row: Row, run: Run, outbox: Outbox, now: int) -> None:
-        tenant = parse_job_key(run.job).tenant
-        ended = success_time(row, run)
-        outbox.succeeded((tenant, "", run.contract[0]), "", ended - 1, now, recovered_at=ended)
-        if outbox.misses.find("failing", scope := (tenant, run.group, "")):
-            started = arrival_bound(row, run, recovery_time(run))
-            self._await_unread_entries(outbox.misses.find("failing", scope), run.member.key, started)
-            outbox.succeeded(scope, run.member.key, started, now, partial(_is_recovery, run), ended)
-        if run.reruns and run.slot:
-            started = arrival_bound(row, run, recovery_time(run, run.slot))
-            outbox.succeeded(scope, run.member.key, started, now, lambda miss: miss.slot == run.slot_ns // 10**6, ended)
-        if failing := outbox.misses.find("failing", scope):
-            aged = self._jobs.health(tenant, run.group).aged
-            outbox.end([miss for miss in failing if miss.member in aged], "aged", now)
-        for group in self._invented_series(tenant, run, outbox):
-            started = arrival_bound(row, run, recovery_time(run))
-            outbox.succeeded((tenant, group, ""), "", started, now, partial(_is_recovery, run), ended)
-
-    def _invented_series(self, tenant: str, run: Run, outbox: Outbox) -> list[str]:
-        """Return the series of the slots that a run's contract missed before any of its runs was known.
-
-        Such a name comes from the selector, and no run has it.
-        """
-        names = {miss.series for miss in outbox.misses.find("failing slot", (tenant, run.contract[0]))}
-        others = sorted(names - {"", run.group})
-        return [name for name in others if not self._jobs.ask(latest_real_runs, tenant, name, LATEST, {}, 1)]
-
-    def _await_unread_entries(self, failing: Collection[Miss], member: str, started: int) -> None:
-        """Delay the recovery of misses whose jobs have unread entries, because such an entry can change the time of a
-        miss.
-        """
-        for miss in [miss for miss in failing if miss.missed <= started and overlaps(member, miss.member)]:
-            row = self._jobs.job(miss.run.job)
-            if row is not None and self._cursor.is_new(row) and (row.run.ended or 0) // 10**6 > started:
-                self._alerting.outbox.settling(miss.run.job, position_of(row.epoch or 0, row.number))
+    def _record(self, row: Row, is_reopened: bool = False) -> None:
+        """Give the outbox a job's miss, unless it needs no notification."""
+        outbox = self._alerting.outbox
+        now = self._alerting.now()
+        run = row.run
+        if self._registry.excused_runs(run.tenant, run.group):
+            self._managed.review_soon()
+        if self._is_quiet(run) or (is_left_to_launcher(run) and self._jobs.job(run.parent) is not None):
+            return  # A Spark application may catch the error. If it does not, its launcher fails.
+        _release_key_of_earlier_run(run, outbox)
+        chain = upstream_of(row.run, self._jobs, self._contract, self._applied())
+        for at, (_, other) in enumerate(chain):  # A root in another partition may not have been read yet.
+            if other and other.run.miss and self._cursor.is_new(other) and not self._is_quiet(other.run):
+                outbox.add(self._miss(other, chain[:at]), now, is_repeat(other.run))
+        outbox.add(self._miss(row, chain), now, is_repeat(run), is_reopened)
+        if run.uncounted:  # A failover has lost its request, so the original run will never get this error.
+            _add_error(self._job_of_request(run.labels.get(ORDER_LABEL, "")), run, outbox)
 
     def problem(self, cause: str, row: Row, text: str = "") -> Problem:
         """Describe a job's problem for an alert, with its contract's alert rules and its series' profile and labels."""
@@ -297,25 +245,31 @@ class Problems:
         run = row.run
         tenant = parse_job_key(run.job).tenant
         contract = self._contract(run)
+        found = self._jobs.ask(standing_of_job, run.job)
+        partner = found.verdict.partner if found else ""
+        if found is None or found.row.number != row.number or not found.row.run.miss:
+            found = None  # The miss is provisional, or a later entry has undone it.
+        verdict = found.verdict if found else judge(execution_of([row.dated_run], lambda version: contract))
+        facts = verdict.miss
+        assert facts is not None
         needed = 1 if run.member.has_lost_label else self._rules(run).failure_threshold
-        streak = self._facts.streak(tenant, run, needed, self._will_miss) if needed > 1 else 1
+        streak = self._facts.streak(run, facts, needed, self._will_miss) if needed > 1 else 1
         downstream = self._downstream(tenant, run.group)
         text = remarks_on(run, streak, downstream, self._facts.successor(tenant, run))
         miss = miss_of(self._alerting.routed(self.problem(run.miss, row, text)))
-        slot = run.slot_ns if run.slot and run.reason == "NEVER_BEGAN" else 0
-        limit = missed_limit(run) or pending_deadline(run, contract)
-        miss.missed = arrival_bound(row, run, slot or limit or miss.missed * 10**6)
+        miss.missed = facts.at // 10**6
         known = self._alerting.outbox.misses.latest("subject", run.job)
         if known is not None and known.missed < known.reported == miss.missed:
             miss.backdate(known.missed)
-        miss.slot = run.slot_ns // 10**6
-        miss.needs_scheduler = needs_scheduler(run)
+        miss.slot = facts.slot // 10**6
+        miss.needs_scheduler = facts.needs_scheduler
         miss.started = min(run.began // 10**6, miss.missed) if run.group else 0
         miss.first_started = min(run.appeared // 10**6, miss.started) if (run.attempts or 1) > 1 else 0
         miss.entry, miss.below = position_of(row.epoch or 0, row.number), needed if streak < needed else 0
-        if self._facts.has_recovered(tenant, run, miss.missed):
+        if success := self.reconciler.recovery_of(miss, found):
             miss.why = "recovered"
-            miss.recovered_at = self._facts.recovered_at(tenant, run, miss.missed)
+            miss.recovered_at = success.ended // 10**6
+            miss.recovered_by = success.job
         is_scheduled = run.slot or (contract is not None and contract.expect is not None)
         miss.is_recurring = bool(run.group) and (bool(is_scheduled) or self._facts.is_recurring(tenant, run.group))
         miss.parent, miss.rerun = run.parent, run.reruns[-1] if run.reruns else ""
@@ -323,12 +277,8 @@ class Problems:
         miss.is_provisional = bool(run.outcome and run.action)
         miss.is_skipped = run.phase in ("SKIPPED", "CANCELLED") or run.reason == "UPSTREAM_FAILED"
         original = self._job_of_request(run.labels.get(ORDER_LABEL, "")) if run.uncounted else ""
-        own_slot = self._facts.missed_slot(tenant, run, contract) or self._facts.late_run(tenant, run)
-        linked = self._alerting.outbox.misses.find("link", (tenant, run.job))
-        own_slot = own_slot or next((one.run.job for one in linked if _is_slot_of(one, miss, run)), "")
-        own_slot = own_slot or self._lost_slot(tenant, run, contract)
+        own_slot = partner or self._lost_slot(tenant, run, contract)
         miss.same_run = original or own_slot
-        miss.is_attempt = bool(own_slot or (original and GAP_IN_REPORTS in run.marks))
         miss.is_explained = any(one.row and (one.row.run.miss or not one.row.run.outcome) for one in chain[:1])
         upstream = [one.row.run.job if one.row else absent_link(one.series) for one in chain]
         upstream[1:1] = [absent_link(one.series) for one in chain[:1] if one.row and not one.row.run.outcome]
@@ -368,7 +318,7 @@ class Problems:
         """
         if not run.slot or contract is None or contract.expect is None or is_placeholder_key(run.job):
             return ""
-        job: str = missed_job(contract, run.slot_ns, run.slot_ns)["job"]
+        job = slot_key(contract, run.slot_ns)
         return job if self._alerting.outbox.misses.find("link", (tenant, job)) else ""
 
 
@@ -378,23 +328,19 @@ def _time_in_batches(row: Row, run: Run, now: int) -> int:
     return next((age for age in ages if 0 <= age <= _MAX_BATCHES_MS), 0)
 
 
-def _repeats_result(run: Run, outbox: Outbox, now: int) -> bool:
-    """Whether an entry is about an attempt that left the result unchanged. The outbox already has that result."""
-    if run.carried_miss == "":
-        return run.earlier is None or not run.earlier.is_from_input
-    had_outcome = run.is_repeating and not run.is_overdue
-    if (failure := run.standing_failure) is None or not (failure.was_miss or had_outcome):
+def _was_recorded(run: Run, outbox: Outbox, now: int) -> bool:
+    """Whether a further attempt only repeats a miss that an earlier entry has shown, and whose record has expired."""
+    failure = run.standing_failure
+    if failure is None or outbox.misses.find("subject", run.job):
         return False
-    known = outbox.misses.latest("subject", run.job)
-    if known is None:  # Unless its record can have expired, no earlier entry has shown this miss to the outbox.
-        return failure.was_miss or max(failure.missed_ns, run.time_ns) // 10**6 < now - RETENTION_MS
-    return not known.is_settling
+    had_outcome = run.is_repeating and not run.is_overdue
+    return failure.was_miss or (had_outcome and max(failure.missed_ns, run.time_ns) // 10**6 < now - RETENTION_MS)
 
 
 def _add_error(job: str, run: Run, outbox: Outbox) -> None:
     """Add the error of a failed attempt to the miss of its overdue job, even before that job has an outcome."""
     miss = outbox.misses.latest("subject", job)
-    if miss is None or not (miss.is_settling or miss.is_open) or not run.message:
+    if miss is None or not (miss.is_provisional or miss.is_open) or not run.message:
         return
     if miss.tenant != parse_job_key(run.job).tenant:  # A run's label can name another tenant's request.
         return
@@ -406,34 +352,19 @@ def _add_error(job: str, run: Run, outbox: Outbox) -> None:
 
 
 def _release_key_of_earlier_run(run: Run, outbox: Outbox) -> None:
-    """Set aside the ended miss of an earlier run with the same key, because the new run needs its own record.
+    """Set aside the miss of an earlier run with the same key, because the new run needs its own record.
 
     The record of a miss can outlive its job in the state machine.
     """
     known = outbox.misses.latest("subject", run.job)
-    if known is None or not known.why or run.kind == "amendment" or is_placeholder_key(run.job):
+    if known is None or run.kind == "amendment" or is_placeholder_key(run.job):
         return
     if known.is_open and run.reruns:  # The run only seems new, because its rerun has moved its times.
         return
     appeared_ms = min(run.appeared, run.time_ns) // 10**6
-    was_forgotten = not known.is_open and appeared_ms > known.missed + _MIN_MEMORY_MS
-    is_new_run = appeared_ms > known.ended or was_forgotten
+    is_new_run = is_earlier_run(known, run) or 0 < known.ended < appeared_ms
     if is_new_run and not any(receipt.is_waiting for receipt in known.receipts.values()):
         outbox.release_key(known, appeared_ms)
-
-
-def _is_slot_of(other: Miss, miss: Miss, run: Run) -> bool:
-    """Whether `other` is the missed slot of this run.
-
-    A slot whose miss ended before the run appeared is linked to an earlier run with the same key.
-    """
-    if other.why and other.ended < run.appeared // 10**6:
-        return False
-    return other.series == miss.series and other.run.job != miss.run.job and is_placeholder_key(other.run.job)
-
-
-def _is_recovery(run: Run, miss: Miss) -> bool:
-    return can_recover(run, miss.slot, miss.needs_scheduler)
 
 
 def _longest_wait(compensation: Compensation) -> int:

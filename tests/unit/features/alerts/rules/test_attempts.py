@@ -18,7 +18,7 @@ from finality.core.results.job_filter import JobFilter
 from finality.features.actions.known_actions import ACTIONS, LOADED, KnownAction, KnownActions
 from finality.index.jobs_by_key import first_jobs
 from finality.index.runs import Run
-from finality.index.time_limits import missed_limit
+from finality.index.timeline.adapter.time_limits import missed_limit
 from support.across_runs.dependent_runs import MINUTE, SECOND
 from support.across_runs.run_counts import seen
 from support.across_runs.watched_site import DAY, HOUR, MIDNIGHT
@@ -358,13 +358,16 @@ def test_a_cancelled_retry_leaves_the_failure_in_any_order_of_reports(watched, s
 
 
 @pytest.mark.parametrize(
-    ("terms", "steps"),
-    [({}, "retried cancelled"), ({"targetState": {"phase": ["SUCCEEDED", "FAILED"]}}, "retried failed cancelled")],
+    ("terms", "steps", "category"),
+    [
+        ({}, "retried cancelled", "cancelled"),
+        ({"targetState": {"phase": ["SUCCEEDED", "FAILED"]}}, "retried failed cancelled", "met"),
+    ],
 )
-def test_a_cancelled_retry_is_no_miss_without_a_failure_that_breaks_the_contract(watched, terms, steps):
+def test_a_cancelled_retry_is_no_miss_without_a_failure_that_breaks_the_contract(watched, terms, steps, category):
     site = watched(db=BY_SERIES | terms)
     report_retry(site, steps)
-    assert seen(site) == ([], "ok", ["cancelled"])
+    assert seen(site) == ([], "ok", [category])
 
 
 @pytest.mark.parametrize("steps", ["failed retried cancelled", "retried failed cancelled"])

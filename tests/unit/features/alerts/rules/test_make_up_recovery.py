@@ -1,12 +1,9 @@
 """A slot's run is reported so late that a make-up run has started too."""
 
-from unittest.mock import patch
-
 import pytest
 
 from finality.core.event import ORDER_LABEL
-from finality.features.objectives import run_categories
-from support.across_runs.dependent_runs import MINUTE, contract, run
+from support.across_runs.dependent_runs import MINUTE, run
 from support.across_runs.run_counts import seen
 from support.across_runs.watched_site import HOUR, MIDNIGHT
 
@@ -47,5 +44,4 @@ def test_a_late_success_counts_whatever_becomes_of_the_make_up_run(watched, phas
     site.wait(MINUTE)
     site.event(make_up | {"phase": phase, "at": str(site.time)})
     site.wait(2 * HOUR)
-    with patch.object(run_categories, "version_of", return_value=contract("db", TERMS)):
-        assert seen(site) == (["VIOLATED", "recovered"], "ok", [category])
+    assert seen(site) == (["VIOLATED", "recovered"], "ok", [category])

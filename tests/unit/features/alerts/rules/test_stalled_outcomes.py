@@ -3,20 +3,14 @@
 import pytest
 
 from finality.features.alerts.checkpoints import position_of
-from finality.features.alerts.rules.recover_stalled_misses import release_stalled
 from support.across_runs.dependent_runs import MINUTE
-
-
-def sent(site):
-    release_stalled(site.jobs, site.case.alerting)
-    return site.sent()
 
 
 def overdue(watched, **spec):
     site = watched(load={"limits": {"runTime": "1m"}, "alerts": {"groupBy": "series"}, **spec})
     started = site.start("load")
     site.wait(3 * MINUTE)
-    assert sent(site) == ["EXPIRED"]
+    assert site.sent() == ["EXPIRED"]
     return site, started
 
 
@@ -27,14 +21,14 @@ def test_a_later_success_ends_the_alert_and_the_next_miss_opens_one(watched, tro
     if trouble == "another phase":
         site.event(started | {"phase": "CANCELLING", "at": str(site.time)})
     else:
-        site.case.alerting.outbox.settling(started["job"], position_of(1, 1_000))
+        site.case.alerting.outbox.misses.latest("subject", started["job"]).entry = position_of(1, 1_000)
     site.wait(MINUTE)
-    assert not is_checked_first or sent(site) == []
+    assert not is_checked_first or site.sent() == []
     site.run("load")
-    assert sent(site) == ["recovered"]
+    assert site.sent() == ["recovered"]
     site.start("load")
     site.wait(3 * MINUTE)
-    assert sent(site) == ["EXPIRED"]
+    assert site.sent() == ["EXPIRED"]
 
 
 def test_a_success_from_before_the_limit_is_no_recovery(watched):
@@ -42,8 +36,8 @@ def test_a_success_from_before_the_limit_is_no_recovery(watched):
     started = site.start("load")
     site.run("load")
     site.wait(3 * MINUTE)
-    assert sent(site) == ["EXPIRED"]
+    assert site.sent() == ["EXPIRED"]
     site.end(started, "FAILED")
     for _ in range(6):
         site.wait(MINUTE // 6)
-        assert "recovered" not in sent(site)
+        assert "recovered" not in site.sent()

@@ -1,7 +1,7 @@
 """Combines a job's earlier attempts with its latest entry, in the same way for status, alerts and reports.
 
 A certified entry describes only the latest attempt. The index therefore keeps the last result before it, and applies
-two rules. Only a success clears a failure. An outcome remains valid until a further attempt has ended or is overdue.
+two rules. Only a success clears a failure. An outcome remains valid until a further attempt succeeds or misses.
 """
 
 from __future__ import annotations
@@ -15,10 +15,10 @@ from finality.core.contracts.finish_time import finish_time
 from finality.core.contracts.schedule_fields import FINISH_METRIC
 from finality.core.event import ENDED
 from finality.core.jobs.entry_flags import OVERDUE
-from finality.index.attempt_metrics import decode_result, failed_at
 from finality.index.miss_definition import miss_cause
 from finality.index.series_members import DAY, is_placeholder_key
-from finality.index.time_limits import missed_limit
+from finality.index.timeline.adapter.attempt_metrics import decode_result, failed_at
+from finality.index.timeline.adapter.time_limits import missed_limit
 
 if TYPE_CHECKING:
     from finality.index.runs import Run
@@ -26,6 +26,7 @@ if TYPE_CHECKING:
 __all__ = [
     "EarlierResult",
     "apply_earlier_result",
+    "inherit_own_miss",
     "inherit_result",
     "is_reopened",
     "overdue_time",
@@ -80,6 +81,11 @@ class EarlierResult(msgspec.Struct, frozen=True, omit_defaults=True, gc=False):
         return self.input_version > 0
 
     @property
+    def is_success(self) -> bool:
+        """Whether the attempt met the contract."""
+        return self.outcome == "SATISFIED" or (self.is_from_input and not self.cause and self.phase != "CANCELLED")
+
+    @property
     def clears_misses(self) -> bool:
         """Whether it is a success, or a correction that has withdrawn a miss."""
         return self.outcome == "SATISFIED" or (self.is_from_input and not self.cause)
@@ -120,6 +126,24 @@ def inherit_result(run: Run, earlier: Run) -> bool:
     return True
 
 
+def inherit_own_miss(run: Run, earlier: Run) -> bool:
+    """Give a run with reruns the time of the miss that they follow, and return whether it was new.
+
+    A failure that only waits for its rerun is no miss yet, unless that rerun outlasts its timer.
+    """
+    if not run.reruns or run.own_miss_ns or run.reuses_key_of(earlier):
+        return False
+    result, _ = _latest_result(earlier)
+    is_overdue = earlier.is_overdue or 0 < earlier.overdue_ns < (run.ended or run.time_ns)
+    if earlier.own_miss_ns:
+        run.own_miss_ns = earlier.own_miss_ns
+    elif result is not None and result.outcome == "SATISFIED":
+        run.own_miss_ns = -1
+    elif result is not None and result.cause and (result.was_miss or is_overdue):
+        run.own_miss_ns = result.limit_ns or result.missed_ns
+    return bool(run.own_miss_ns)
+
+
 def apply_earlier_result(run: Run) -> None:
     """Update a run's fields from its inherited result, where that result counts. The call is idempotent."""
     earlier = run.earlier
@@ -144,6 +168,8 @@ def apply_earlier_result(run: Run) -> None:
     elif run.outcome:
         if is_later and _has_failed(run, earlier):
             _carry(run, earlier)
+        elif is_later and earlier.is_success and not missed_limit(run):
+            run.carried_miss = ""
     elif run.phase not in ENDED and (earlier.was_miss or run.is_overdue):
         _carry(run, earlier)
         run.marks = (*run.marks, OVERDUE)

@@ -1,0 +1,151 @@
+"""Compares the outbox's records of misses with the verdicts in the job index, and ends or reopens those that differ.
+
+What the index lacks is unknown. It neither recovers a miss nor withdraws a recovery, so a lagging or rebuilt index
+changes no alert.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from finality.features.alerts.checkpoints import position_of
+from finality.features.alerts.earlier_attempts.corrections import awaits_check
+from finality.features.alerts.outbox.miss_records import Miss
+from finality.features.alerts.outbox.state_machine import Outbox
+from finality.features.alerts.service import Alerting
+from finality.index.read_index import IndexReader, Row
+from finality.index.recoveries import RunStanding, find_recovery, standing_of_job
+from finality.index.runs import Run
+from finality.index.series_members import is_placeholder_key
+from finality.index.timeline.records import Success
+from finality.index.timeline.standing import recovers
+from finality.runtime.failed_items import SetAside
+
+__all__ = ["Reconciler", "is_earlier_run"]
+
+_SWEEP_MS = 3_600_000
+_AT_ONCE = 200
+_MIN_MEMORY_MS = 86_400_000  # The state machine remembers a finished job for at least this long.
+
+
+def is_earlier_run(miss: Miss, run: Run) -> bool:
+    """Whether a record is about an earlier run with the same key."""
+    is_forgotten = min(run.appeared, run.time_ns) // 10**6 > miss.missed + _MIN_MEMORY_MS
+    return is_forgotten and not (miss.is_open or miss.is_provisional or is_placeholder_key(run.job))
+
+
+class Reconciler:
+    """Keeps the outbox's records in line with the index. `reopen` records a job's miss once more.
+
+    Its callers must hold the lock of `alerting`, except where a method takes it.
+    """
+
+    def __init__(self, jobs: IndexReader, alerting: Alerting, reopen: Callable[[Row], None], failed: SetAside) -> None:
+        self._jobs = jobs
+        self._alerting = alerting
+        self._reopen = reopen
+        self._failed = failed
+        self._swept: Outbox | None = None
+        self._sweep_at = 0
+        self._unchecked: list[Miss] = []
+
+    def recovery_of(self, miss: Miss, found: RunStanding | None) -> Success | None:
+        """Return the success that recovers a record's miss, or None. `found` is its run, if the index has that."""
+        facts = miss.facts
+        own = found.verdict.miss if found else None
+        if found is not None and own is not None and own.at // 10**6 != miss.reported:
+            if found.stands and miss.series:
+                return None
+            facts = own._replace(member=facts.member)
+        return self._jobs.ask(find_recovery, miss.tenant, miss.series, miss.contract, facts)
+
+    def follow(self, run: Run) -> None:
+        """Compare the records that a job's new entry can affect: its own, and those that it recovers or had
+        recovered.
+        """
+        misses = self._alerting.outbox.misses
+        records = [*misses.find("subject", run.job), *misses.find("recovered by", run.job)]
+        in_series = misses.find("failing", (run.tenant, run.group, "")) if run.group else ()
+        in_contract = misses.find("failing", (run.tenant, "", run.contract[0]))
+        slots = misses.find("failing slot", (run.tenant, run.contract[0]))
+        found = self._jobs.ask(standing_of_job, run.job) if in_series or in_contract or slots else None
+        if found is not None and (partner := found.verdict.partner):
+            records += [miss for miss in misses.find("subject", partner) if not miss.why]
+            if not run.miss:
+                self._alerting.outbox.link(partner, run.job)  # The misses of its dependants join that one.
+        if found is not None and (success := found.verdict.success):
+            records += [miss for miss in (*in_series, *in_contract) if recovers(success, miss.facts)]
+            records += [one for one in slots if one.series != run.group and one.missed <= success.ended // 10**6]
+        for miss in records:
+            self.compare(miss)
+        if run.outcome == "SATISFIED" and (failing := misses.find("failing", (run.tenant, run.group, ""))):
+            aged = self._jobs.health(run.tenant, run.group).aged
+            self._alerting.outbox.end([miss for miss in failing if miss.member in aged], "aged", self._alerting.now())
+
+    def sweep(self) -> None:
+        """Compare some of the failing records. All are compared after a start, after a backlog, and once an hour."""
+        outbox = self._alerting.outbox
+        now = self._alerting.now()
+        if self._jobs.catching_up:
+            self._swept = None
+            return
+        if outbox is not self._swept or now >= self._sweep_at:
+            self._swept = outbox
+            self._sweep_at = now + _SWEEP_MS
+            self._unchecked = outbox.misses.failing()
+        for miss in self._unchecked[-_AT_ONCE:]:
+            if outbox.misses.all.get(miss.key) is miss and not miss.why:
+                with self._failed.guard(miss.run.job):
+                    self.compare(miss)
+        del self._unchecked[-_AT_ONCE:]
+
+    def compare(self, miss: Miss, is_checked: bool = False) -> None:
+        """End a record whose miss no longer stands, or reopen one whose recovery was withdrawn.
+
+        `is_checked` says that the run's reports hide no earlier failure behind a cancelled retry.
+        """
+        outbox = self._alerting.outbox
+        if miss.why not in ("", "recovered", "repaired") or outbox.misses.all.get(miss.key) is not miss:
+            return
+        found = self._run_of(miss)
+        run = found.row.run if found else Run()
+        if found and run.outcome and found.verdict.miss is None and (is_checked or not awaits_check(run)):
+            ended = run.earlier.missed_ns if run.earlier is not None and run.earlier.clears_misses else 0
+            ended = success.ended if (success := found.verdict.success) else ended
+            outbox.repaired(run.job, _position(found.row), self._alerting.now(), run.attempts, ended // 10**6)
+        elif not miss.why:
+            if success := self.recovery_of(miss, found):
+                outbox.end([miss], "recovered", self._alerting.now(), success.ended // 10**6, success.job)
+        elif found and run.miss and self._is_withdrawn(miss) and not self.recovery_of(miss, found):
+            self._reopen(found.row)
+
+    def date_failure(self, row: Row, failed_ns: int) -> None:
+        """Date a miss by the end that its source has reported, which no entry has while its rerun hangs."""
+        with self._alerting.lock:
+            misses = self._alerting.outbox.misses
+            miss = misses.latest("subject", row.run.job)
+            if miss is not None and not miss.why and failed_ns // 10**6 < miss.missed:
+                with misses.editing(miss):
+                    miss.backdate(failed_ns // 10**6)
+                self.compare(miss)
+
+    def confirm_no_miss(self, row: Row) -> None:
+        """End the miss of a cancelled retry, if it has one, because no earlier attempt has failed either."""
+        with self._alerting.lock:
+            for miss in list(self._alerting.outbox.misses.find("subject", row.run.job)):
+                self.compare(miss, is_checked=True)
+
+    def _run_of(self, miss: Miss) -> RunStanding | None:
+        found = None if miss.is_key_reused else self._jobs.ask(standing_of_job, miss.run.job)
+        if found is None or _position(found.row) < miss.entry or is_earlier_run(miss, found.row.run):
+            return None
+        return found
+
+    def _is_withdrawn(self, miss: Miss) -> bool:
+        """Whether the index has the outcome of the job that recovered a miss. If that is a miss, it alerts instead."""
+        row = self._jobs.job(miss.recovered_by) if miss.why == "recovered" and miss.recovered_by else None
+        return row is not None and bool(row.run.outcome) and not row.run.miss
+
+
+def _position(row: Row) -> int:
+    return position_of(row.epoch or 0, row.number)

@@ -1,0 +1,113 @@
+"""Finds the missed slots and the jobs of a contract that are close enough in time to be one run."""
+
+from __future__ import annotations
+
+from bisect import bisect_left
+from collections import defaultdict
+from collections.abc import Container, Iterator, Sequence
+from functools import cached_property
+
+from finality.index.database import Database
+from finality.index.runs import LATEST
+from finality.index.series_members import DAY
+from finality.index.slot_keys import owner_suffix, request_ids, slot_key
+from finality.index.timeline.adapter.executions import ContractOf
+from finality.index.timeline.records import Execution
+from finality.index.timeline.slots import is_attempt_of, slot_of
+from finality.index.verdict_table import decode_verdict
+
+__all__ = ["MissedSlots", "jobs_near"]
+
+_LONGEST_DELAY = 7 * DAY  # between a miss and its rerun
+_MAX_MISSES = 1_000  # An unlisted rerun is compared with this many of its contract's latest misses.
+_OWN = "where tenant = ? and contract = ?"
+_JOBS = "select jobs.id, series, at, counted from kinds cross join jobs indexed by"
+_NEAR = (
+    f"{_JOBS} jobs_by_period on kind = kinds.id {_OWN} and counted between ? and ? "
+    f"union {_JOBS} jobs_by_kind_time on kind = kinds.id {_OWN} and at between ? and ? "
+    f"union select job, series, at, counted from verdicts {_OWN} and counted between ? and ?"
+)
+_Place = tuple[str, str]  # the tenant and the name of a contract
+_Times = tuple[int, int | None, int, int]  # a job's ID and series, its start, and its time in reports
+
+
+def jobs_near(base: Database, place: _Place, runs: Sequence[tuple[int | None, Execution]]) -> Iterator[_Times]:
+    """Yield the jobs that may belong to the missed slots among these runs, each of which comes with its series."""
+    slots = [(run.empty_slot, series) for series, run in runs if run.empty_slot is not None]
+    is_any_series = not all(slot.is_of_member for slot, _ in slots)
+    wanted = {series for _, series in slots}
+    spans: list[list[int]] = []
+    for since, until in sorted((slot.since, slot.closes) for slot, _ in slots):
+        if spans and since <= spans[-1][1]:
+            spans[-1][1] = max(until, spans[-1][1])
+        else:
+            spans.append([since, until])
+    for found in base.execute_each(_NEAR, [(*place, *span) * 3 for span in spans]):
+        yield from (row for row in found if is_any_series or row[1] in wanted)
+
+
+class MissedSlots:
+    """The missed slots and unlisted reruns of a contract around the times of some of its jobs."""
+
+    def __init__(self, base: Database, place: _Place, jobs: Sequence[_Times], contract_of: ContractOf) -> None:
+        self.place = place
+        self._base = base
+        self._jobs = jobs
+        self._contract_of = contract_of
+        self._reruns: list[int] = []
+        self._by_series = defaultdict[int | None, list[tuple[int, int, int, Execution]]](list)
+        self._longest = 0
+        first = min(min(job[2:]) for job in jobs)
+        last = max(max(job[2:]) for job in jobs)
+        sql = f"select until, since, job, series, verdict from verdicts {_OWN} and until >= ? and since <= ? order by 1"
+        for until, since, job, series, text in base.execute(sql, (*place, first, min(last + _LONGEST_DELAY, LATEST))):
+            if since > last and '"make-up"' not in text:
+                continue
+            slot = decode_verdict(text).execution
+            is_of_member = slot.empty_slot is not None and slot.empty_slot.is_of_member
+            self._by_series[series if is_of_member else None].append((until, since, job, slot))
+            self._longest = max(self._longest, until - since)
+            self._reruns += [job] * bool(slot.request)
+
+    def candidates(self, followers: Container[int]) -> list[int]:
+        """Return the jobs whose lead may have changed. Those in `followers` have one already."""
+        if not self._by_series:
+            return []
+        near = {
+            job
+            for job, series, *times in self._jobs
+            if job in followers or any(other != job for other, _ in self._near(series, times))
+        }
+        return sorted(near.union(self._reruns))
+
+    def lead_of(self, run: Execution, series: int | None, times: Sequence[int]) -> int | None:
+        """Return the ID of the missed slot that a run belongs to, or of the miss for which it is an unlisted rerun."""
+        if run.request:
+            found = self._originals.get(run.request)
+            return found[0] if found is not None and is_attempt_of(run, found[1]) else None
+        slots = dict(self._near(series, times))
+        requests: list[str] = []
+        contract = self._contract_of(run.contract[1]) if any(slot.request for slot in slots.values()) else None
+        if contract is not None and contract.expect is not None and run.slot:
+            suffix = f"~{owner_suffix(run.series, run.member.labels)}" if contract.expect.per == "series" else ""
+            requests = request_ids(slot_key(contract, run.slot) + suffix, contract)
+        chosen = slot_of(run, slots.values(), requests)
+        return next((job for job, slot in slots.items() if slot is chosen), None)
+
+    def _near(self, series: int | None, times: Sequence[int]) -> Iterator[tuple[int, Execution]]:
+        for slots in (self._by_series.get(key, []) for key in {None, series}):
+            for time in times:
+                first = bisect_left(slots, (time,))
+                last = bisect_left(slots, (time + self._longest + 1,))
+                yield from ((job, slot) for _, since, job, slot in slots[first:last] if since <= time)
+
+    @cached_property
+    def _originals(self) -> dict[str, tuple[int, Execution]]:
+        """The contract's latest misses, by the IDs of the requests that its compensations can make for them."""
+        found: dict[str, tuple[int, Execution]] = {}
+        sql = f"select job, verdict from verdicts {_OWN} and missed is not null order by counted desc limit ?"
+        for job, text in self._base.execute(sql, (*self.place, _MAX_MISSES)).fetchall():
+            miss = decode_verdict(text).execution
+            if (contract := self._contract_of(miss.contract[1])) is not None:
+                found |= dict.fromkeys(request_ids(miss.job, contract), (job, miss))
+        return found

@@ -1,0 +1,94 @@
+"""The facts from which the timeline decides. All times are ns UTC, and 0 means unknown."""
+
+from __future__ import annotations
+
+from typing import Literal, NamedTuple
+
+import msgspec
+
+from finality.index.series_members import Member
+
+__all__ = ["MET", "Attempt", "Category", "EmptySlot", "Execution", "MissFacts", "Result", "Success"]
+
+# An attempt is `waiting` if it has failed, and an action may still undo that. It is `not_judged` if it missed only
+# because an outage may have lost a report. Both affect the status, but neither counts as missed.
+Result = Literal["met", "missed", "not_judged", "waiting", "cancelled", "open"]
+Category = Literal["met", "repaired", "missed", "not_judged", "cancelled", "open"]
+MET = ("met", "repaired")
+
+
+class Attempt(NamedTuple):
+    """One attempt of a job. `at` is its end, or the limit or slot that it missed. Finality starts a rerun."""
+
+    number: int
+    result: Result
+    started: int
+    at: int
+    is_rerun: bool = False
+
+
+class EmptySlot(NamedTuple):
+    """A slot that was reported as missed. A run between `since` and `closes` may have been on time for it.
+
+    The rule `make-up` means that only a make-up run is left of the slot, because a failover lost its job. If
+    `is_of_member` is false, any series of the contract can fill the slot.
+    """
+
+    rule: Literal["calendar", "every", "successEvery", "make-up"]
+    since: int
+    closes: int
+    is_of_member: bool
+
+
+class Execution(msgspec.Struct, frozen=True, array_like=True, gc=False):
+    """What one job has done under its key, with its attempts in order. A key that is used again has several."""
+
+    job: str
+    contract: tuple[str, str]  # its name and version
+    series: str
+    member: Member
+    attempts: tuple[Attempt, ...]
+    first_start: int  # If `has_started` is false, it is the job's creation.
+    has_started: bool
+    has_ended: bool
+    has_outcome: bool
+    reported: int  # the log time of its latest entry
+    slot: int = 0
+    trigger: str = ""
+    was_corrected: bool = False  # It has been a miss or has been rerun.
+    is_in_gap: bool = False
+    request: str = ""  # The action request that started it, if no other job lists it as a rerun.
+    empty_slot: EmptySlot | None = None
+    needs_scheduler: bool = False  # It is a missed slot that a push can neither fill nor recover.
+
+
+class MissFacts(NamedTuple):
+    """What decides whether a job's miss stands.
+
+    `member` is None if any run of the contract can recover it. `began` and `attempt` identify the attempt for an
+    excuse. `partner` is the other job of the same run, and `is_slot` says that this job is the missed slot of the two.
+    While the slot's run is undecided, `open_run` has that run's member and the time from which it was known.
+    """
+
+    job: str
+    member: Member | None
+    at: int
+    began: int
+    attempt: int
+    slot: int = 0
+    needs_scheduler: bool = False
+    partner: str = ""
+    is_slot: bool = False
+    open_run: tuple[Member, int] | None = None
+
+
+class Success(NamedTuple):
+    """What decides which misses a job's success recovers."""
+
+    job: str
+    member: Member
+    started: int
+    ended: int
+    slot: int
+    trigger: str
+    is_rerun: bool
