@@ -7,12 +7,11 @@ from typing import Any
 from finality.core.contracts.contract import Contract
 from finality.core.contracts.schedule_fields import FINISH_METRIC
 from finality.core.contracts.selector_index import SelectorIndex
-from finality.core.job_key import job_key
 from finality.features.schedules.example_job import example_job, example_series
 from finality.features.schedules.expected_runs import moment
 from finality.features.schedules.timetable import Owner, Timetable
 from finality.index.series_members import EXPECTED
-from finality.index.slot_keys import slot_id
+from finality.index.slot_keys import slot_key
 
 __all__ = ["NO_START_ADVICE", "is_selected", "missed_job", "missed_run", "needs_start", "under_version", "with_seconds"]
 
@@ -24,11 +23,9 @@ def missed_job(contract: Contract, slot: int, over: int) -> dict[str, Any]:
     """Return the event for a run that never started. `over` is when its grace period ended. Times are in ns UTC."""
     example = example_job(contract)
     assert example is not None, "admission refuses such a contract"
-    source, kind, name, labels = example
-    prefix = f"{EXPECTED}:" if contract.instance else ""
-    ident = prefix + slot_id(contract.name, slot)
+    _, _, name, labels = example
     return {
-        "job": job_key(contract.tenant, source, contract.instance or EXPECTED, kind, ident),
+        "job": slot_key(contract, slot),
         "name": name,
         "labels": labels,
         "phase": next((phase for phase in _PHASES if phase not in contract.target_phases), "INCONCLUSIVE"),

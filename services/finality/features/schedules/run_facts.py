@@ -2,10 +2,9 @@
 
 from __future__ import annotations
 
-from hashlib import sha256
 from typing import NamedTuple
 
-from finality.core.hashing import encode
+from finality.index.slot_keys import owner_suffix
 
 __all__ = ["Owner", "Run"]
 
@@ -28,7 +27,7 @@ class Owner(NamedTuple):
     @property
     def suffix(self) -> str:
         """A short hash of the series and labels, which is appended to the job keys of their missed slots."""
-        return sha256(encode(self.key)).hexdigest()[:12]
+        return owner_suffix(*self.key)
 
 
 class Run(NamedTuple):
