@@ -8,7 +8,7 @@ from itertools import pairwise
 from typing import Any, NamedTuple
 
 from finality.index.database import Database, placeholders
-from finality.index.rows import rows_by_key
+from finality.index.rows import rows_by_id
 from finality.index.runs import RunState
 from finality.index.search_text import searchable
 from finality.index.series_table import STATUS_OF, find_series_id
@@ -30,11 +30,13 @@ __all__ = [
 _RECENT = 30  # runs
 _JOBS = "from jobs indexed by jobs_by_series where series = ?"
 _VERDICTS = "from verdicts indexed by verdicts_by_series cross join jobs on id = job where verdicts.series = ?"
-_LATEST_JOBS = f"select at, place, key, state, took, not {IS_PLAIN} {_JOBS} order by at desc, place desc limit"
-_LATEST_VERDICTS = (
-    f"select verdicts.at, place, key, verdicts.state, verdicts.took, category = 'missed' {_VERDICTS} "
-    f"and category != '' order by verdicts.at desc limit {_RECENT}"
+_LATEST = (
+    "select key, coalesce(verdicts.state, jobs.state), coalesce(verdicts.at, jobs.at), "
+    "case when job is null then jobs.took else verdicts.took end, coalesce(category, '') = 'missed', jobs.at "
+    "from jobs indexed by jobs_by_series left join verdicts on job = id where jobs.series = ? "
+    "and (job is null or (category != '' and verdicts.series = jobs.series)) order by jobs.at desc, place desc limit"
 )
+_MAX_REUSES = 1_000  # If keys are used again, the recent runs are chosen among this many.
 _PERIOD = (
     f"(select key, state, at {_JOBS} and at >= ? and at < ? and {IS_PLAIN} "
     f"union all select key, verdicts.state, verdicts.at {_VERDICTS} "
@@ -105,21 +107,19 @@ def count_series(base: Database, query: SeriesQuery) -> Counter[RunState]:
 
 def recent_runs(base: Database, series: Sequence[int]) -> list[list[RecentRun]]:
     """The last 30 runs of each series by event time, newest first."""
-    results = base.execute_each(f"{_LATEST_JOBS} {_RECENT}", [(one,) for one in series])
+    results = base.execute_each(f"{_LATEST} {_RECENT}", [(one,) for one in series])
     return [_recent(base, one, found.fetchall()) for one, found in zip(series, results, strict=True)]
 
 
-def _recent(base: Database, series: int, jobs: list[Any]) -> list[RecentRun]:
-    runs = jobs
-    if any(job[5] for job in jobs):
-        more = base.execute(f"{_LATEST_JOBS} {2 * _RECENT}", (series,))  # A slot and its late run are two jobs.
-        runs = [job for job in more if not job[5]] + base.execute(_LATEST_VERDICTS, (series,)).fetchall()
-        runs = sorted(runs, reverse=True)[:_RECENT]
-    if not runs:  # The series has only a job whose run is listed in another series.
-        (verdict,) = verdicts_of(base, [row for row in rows_by_key(base, [jobs[0][2]]) if row])
-        state = "succeeded" if verdict.category in MET else jobs[0][3]
-        runs = [(*jobs[0][:3], state, None, verdict.category == "missed")]
-    return [RecentRun(key, state, at, took, bool(is_miss)) for at, _, key, state, took, is_miss in runs]
+def _recent(base: Database, series: int, runs: list[Any]) -> list[RecentRun]:
+    if any(run[2] != run[5] for run in runs):  # The earlier runs of a key are ordered by its latest one.
+        runs = sorted(base.execute(f"{_LATEST} {_MAX_REUSES}", (series,)), key=lambda run: -run[2])[:_RECENT]
+    if runs:
+        return [RecentRun(key, state, at, took, bool(is_miss)) for key, state, at, took, is_miss, _ in runs]
+    # The series has only a job whose run is listed in another series.
+    job, key, state, at = base.execute(f"select id, key, state, at {_JOBS} order by at desc", (series,)).fetchone()
+    category = verdicts_of(base, rows_by_id(base, [job]))[0].category
+    return [RecentRun(key, "succeeded" if category in MET else state, at, None, category == "missed")]
 
 
 def periods_of(base: Database, tenant: str, name: str, bounds: Sequence[int]) -> list[Period]:
