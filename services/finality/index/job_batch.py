@@ -163,7 +163,8 @@ class JobBatch:
                 rows[_UPDATE_ENTRY].append(entry)
             changes.append((job.id, before, job.stored))
             columns = (job.stored.tallied.series, job.stored.member, at, job.stored.tallied.counted)
-            changed.append(ChangedJob(job.id, job.run, job.entry.number, *columns, before is None, job.is_irregular))
+            about = (job.id, job.run, (kind.tenant, kind.contract), job.entry.number)
+            changed.append(ChangedJob(*about, *columns, before is None, job.is_irregular))
         for sql, values_of_each in rows.items():
             base.executemany(sql, values_of_each)
         write_past(base, self._past)

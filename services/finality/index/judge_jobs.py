@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Iterable, Sequence
+from itertools import compress
 from typing import Any, NamedTuple
 
 import msgspec
@@ -88,7 +89,7 @@ class _Judging:
                 execution = execution_of([run], self._contract_of)
                 unusual.append(_StoredRun(job.id, job.number, run, job.series, job.at, execution))
             elif run.contract[1]:
-                times[run.origin[0], run.contract[0]].append((job.id, job.series, job.at, job.counted))
+                times[job.place].append((job.id, job.series, job.at, job.counted))
         self._insert((one, None) for one in unusual)
         slots = defaultdict[_Place, list[tuple[int | None, Execution]]](list)
         for one in unusual:
@@ -96,7 +97,9 @@ class _Judging:
             times[place].append((one.job, one.series, one.at, period_time(one.run)))
             slots[place].append((one.series, one.execution))
         followers = dict(self._base.execute(f"select job, lead from verdicts where lead in ({sql_list(self.written)})"))
-        for place, jobs in times.items():
+        sql = "select 1 from verdicts where tenant = ? and contract = ? and until is not null limit 1"
+        has_slots = [found.fetchone() for found in self._base.execute_each(sql, list(times))]
+        for place, jobs in compress(times.items(), has_slots):
             jobs += jobs_near(self._base, place, slots[place])
             missed = MissedSlots(self._base, place, jobs, self._contract_of)
             self._choose_leads(missed.candidates(followers), missed)

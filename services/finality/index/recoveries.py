@@ -37,6 +37,7 @@ class ChangedJob(NamedTuple):
 
     id: int
     run: Run
+    place: tuple[str, str]  # the tenant and the name of its contract
     number: int
     series: int | None
     member: str
@@ -99,7 +100,7 @@ class Recoveries:
         replaced = sql_list(job.id for job in self._changed if not job.is_new)
         rows = base.execute(f"{_MISSES} where job in ({sql_list(judged)}) and missed is not null").fetchall()
         rows += base.execute(f"{_MISSES} where recovered_by in ({replaced})").fetchall()
-        places = {(job.run.origin[0], job.run.contract[0]) for job in self._changed if job.run.outcome == "SATISFIED"}
+        places = {job.place for jobs in self._successes.values() for job in jobs}
         for found in base.execute_each(
             f"{_MISSES} where stands = {BY_CONTRACT} and tenant = ? and contract = ?", places
         ):

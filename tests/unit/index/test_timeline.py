@@ -95,6 +95,11 @@ def test_a_missed_slot_and_its_run_count_once(reruns, result, start, category, s
     assert any(not any(recovers(success, miss) for success in successes) for miss in misses) == stands
 
 
+def test_a_late_start_stays_a_miss_although_its_run_was_wrongly_taken_for_overdue():
+    late = execution("late", "met", start=66, slot=60 * MINUTE, was_corrected=True)
+    assert [one.category for one in judge_slot(missed_slot(60), late)] == ["missed", "missed"]
+
+
 def test_another_instance_does_not_recover_a_slot_whose_run_is_known_to_be_open():
     slot, _ = judge_slot(missed_slot(60), execution("late", "open", start=61, reported=70 * MINUTE))
     staging = [judge(execution("b", "met", start=start, member=Member("staging"))).success for start in (66, 75)]

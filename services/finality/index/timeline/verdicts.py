@@ -74,7 +74,7 @@ def judge_rerun(rerun: Execution, original: Execution) -> Verdict:
 def judge_slot(slot: Execution, late: Execution) -> tuple[Verdict, Verdict]:
     """Judge a missed slot together with the run that was reported for it, and return the verdict for each job.
 
-    The run is met if only its report was late, or if a rerun has repaired it. A first attempt that started after the
+    The run is met if only its report was late, or if a rerun has repaired it. Any other success that started after the
     grace period leaves the miss.
     """
     assert slot.empty_slot is not None
@@ -84,7 +84,7 @@ def judge_slot(slot: Execution, late: Execution) -> tuple[Verdict, Verdict]:
     make_up = of_slot.success
     failure = Verdict(late, of_late.category, partner=slot.job).miss
     is_made_up = make_up is not None and failure is not None and recovers(make_up, failure)
-    if of_late.category == "repaired" or (of_late.category == "met" and is_punctual):
+    if of_late.success is not None and (is_punctual or of_late.success.is_rerun):
         category: Category = "repaired"
         is_late_counted = True
     elif of_late.category == "missed" and not is_made_up:
