@@ -119,7 +119,8 @@ class Case:
         if miss.repair is not None and miss.repair.end <= at:
             return False
         is_known = miss.known < at and not at - SKEW_S <= miss.failed_again <= at
-        missed = max(miss.at, miss.failed_again) if is_known else miss.at
+        was_miss = self.reported.get(miss.run, inf) < miss.failed_again  # A failed rerun does not move such a miss.
+        missed = max(miss.at, miss.failed_again) if is_known and not was_miss else miss.at
         for other in self.runs_at[miss.run.place]:
             if other.shares_member(miss.run) and other.can_recover(miss.run):
                 bad = [one.attempt for one in self.misses_of[other] if one.is_certain and not _looked_good(one)]
