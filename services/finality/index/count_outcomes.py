@@ -10,7 +10,7 @@ from collections.abc import Sequence
 from typing import NamedTuple
 
 from finality.index.database import Database
-from finality.index.job_query import OPEN
+from finality.index.job_query import MISS, OPEN
 from finality.index.places import place_of
 from finality.index.rows import Row, kept_rows
 from finality.index.runs import LATEST
@@ -22,8 +22,9 @@ _SKEW = 3_600 * 10**9  # `count_since` skips the runs that were certified this l
 _OWN = "where tenant = ? and contract = ?"
 _VERDICTS = f"from verdicts {_OWN} and counted >= ? and counted < ?"
 _RUNS = (
-    "from (select outcome, false as miss, ended as time from kinds cross join jobs indexed by jobs_by_kind "
-    f"on kind = kinds.id {_OWN} and outcome != '' and place >= ? and ended >= ? and ended < ? and {IS_PLAIN} "
+    f"from (select outcome, (flags & {MISS}) > 0 as miss, ended as time "
+    f"from kinds cross join jobs indexed by jobs_by_kind on kind = kinds.id {_OWN} "
+    f"and outcome != '' and place >= ? and ended >= ? and ended < ? and {IS_PLAIN} "
     f"union all select outcome, category = 'missed', counted {_VERDICTS} and category not in ('', 'open')) as runs"
 )
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Collection, Iterator, Mapping, Sequence
+from functools import cache, partial
 from itertools import chain
 from typing import NamedTuple
 
@@ -81,6 +82,7 @@ class Recoveries:
         for job in changed:
             if job.series and (job.run.outcome == "SATISFIED" or job.run.standing_success):
                 self._successes[job.series].append(job)
+        self._has_real_run = cache(partial(has_real_run, base))
         self._keys: dict[int, set[str]] = {}
 
     def first(self, tenant: str, series: int, contract: str, miss: MissFacts) -> _Found | None:
@@ -101,9 +103,8 @@ class Recoveries:
         rows = base.execute(f"{_MISSES} where job in ({sql_list(judged)}) and missed is not null").fetchall()
         rows += base.execute(f"{_MISSES} where recovered_by in ({replaced})").fetchall()
         places = {job.place for jobs in self._successes.values() for job in jobs}
-        for found in base.execute_each(
-            f"{_MISSES} where stands = {BY_CONTRACT} and tenant = ? and contract = ?", places
-        ):
+        sql = f"{_MISSES} where stands = {BY_CONTRACT} and tenant = ? and contract = ?"
+        for found in base.execute_each(sql, places):
             rows += found.fetchall()
         by_member = defaultdict[tuple[str, int, str], dict[tuple[int, int], Verdict]](dict)
         for job, number, tenant, series, member, text in rows:
@@ -162,7 +163,7 @@ class Recoveries:
 
     def _is_invented(self, series: int, miss: MissFacts) -> bool:
         """Whether a slot was missed before any run of its contract was known, so that no run has its series' name."""
-        return miss.is_slot and "Z~" not in miss.job and not has_real_run(self._base, series)
+        return miss.is_slot and "Z~" not in miss.job and not self._has_real_run(series)
 
     def _of_partner(self, miss: MissFacts) -> Iterator[_Found]:
         sql = "select job, verdict from jobs join verdicts on job = id where key = ?"

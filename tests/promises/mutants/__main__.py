@@ -22,6 +22,7 @@ from promises.stories.draw import draw_story
 
 FEATURES = Path(__file__).resolve().parents[3] / "services" / "finality" / "features"
 FOLDERS = tuple(f"{FEATURES / name}{os.sep}" for name in ("schedules", "alerts", "actions", "objectives"))
+FOLDERS += (f"{FEATURES.parent / 'index' / 'timeline'}{os.sep}",)
 
 
 def parse_arguments():
@@ -116,7 +117,7 @@ def main():
         for number, finding in zip(numbers, pool.map(lambda at: try_mutant(*mutants[at]), numbers), strict=True):
             mutation, seeds = mutants[number]
             verdict = f"found in {finding}" if finding else f"SURVIVED {len(seeds)} stories"
-            print(f"{number}. {Path(mutation.file).relative_to(FEATURES)}:{mutation.line}: {verdict}")
+            print(f"{number}. {Path(mutation.file).relative_to(FEATURES.parent)}:{mutation.line}: {verdict}")
             print(f"   - {mutation.before}\n   + {mutation.after}", flush=True)
             found += bool(finding)
     print(f"{found} of {len(numbers)} mutants were found.")

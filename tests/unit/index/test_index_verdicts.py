@@ -108,3 +108,20 @@ def test_the_writer_judges_again_what_an_earlier_release_has_written(tmp_path):
     with closing(IndexWriter(base, Versions([terms]))) as writer:
         writer.restore_verdicts(0)
     assert answers(tmp_path / "i", keys) == expected
+
+
+@pytest.mark.parametrize("rule", SCHEDULES)
+@pytest.mark.parametrize("time", [-(2**63) + 1, 0, 2**63 - 1])
+def test_no_time_of_a_slot_or_a_run_stops_the_writer(tmp_path, rule, time):
+    terms = contract(rule)
+    fields = dict.fromkeys(("slot", "start", "created", "end"), str(time))
+    fields |= {"series": "load", "contract": ["nightly", terms.version]}
+    entries = [
+        run_entry("", 0, "VIOLATED", job="acme/airflow/expected/run/nightly@0", **fields),
+        run_entry("rerun", 0, "VIOLATED", marks=["RERUN"], **fields),
+        run_entry("failed", 0, "VIOLATED", **fields),
+        run_entry("met", 0, attempts=2, **fields | {"start": ""}),
+    ]
+    write(tmp_path / "i", terms, entries, 1)
+    with closing(IndexReader(tmp_path / "i")) as jobs:
+        assert all(jobs.job(entry["job"]) for entry in entries)

@@ -11,7 +11,7 @@ from finality.core.contracts.schedule_fields import FINISH_METRIC
 from finality.core.event import ENDED, ORDER_LABEL, TRIGGER
 from finality.core.jobs.entry_flags import GAP_IN_REPORTS
 from finality.index.rows import Row
-from finality.index.runs import Run
+from finality.index.runs import LATEST, Run
 from finality.index.series_members import DAY, is_placeholder_key
 from finality.index.slot_keys import NEEDS_SCHEDULER
 from finality.index.timeline.adapter.earlier_results import pending_cause
@@ -49,6 +49,7 @@ def execution_of(entries: Sequence[Run], contract_of: ContractOf = lambda versio
     last = entries[-1]
     is_in_gap = GAP_IN_REPORTS in last.marks  # An amendment can add the mark to an outcome that was too early for it.
     is_placeholder = is_placeholder_key(last.job)
+    empty = _empty_slot(entries[0], contract_of) if is_placeholder else _lost_slot(last, contract_of)
     return Execution(
         job=last.job,
         contract=last.contract,
@@ -65,7 +66,7 @@ def execution_of(entries: Sequence[Run], contract_of: ContractOf = lambda versio
         was_corrected=bool(last.reruns) or any(one.miss and not lacks_lost_report(one, is_in_gap) for one in entries),
         is_in_gap=is_in_gap,
         request=last.labels.get(ORDER_LABEL, "") if last.uncounted else "",
-        empty_slot=_empty_slot(entries[0], contract_of) if is_placeholder else _lost_slot(last),
+        empty_slot=empty and empty._replace(since=_storable(empty.since), closes=_storable(empty.closes)),
         needs_scheduler=is_placeholder and NEEDS_SCHEDULER in last.metrics,
     )
 
@@ -104,8 +105,9 @@ def attempt_of(run: Run, contract_of: ContractOf = lambda version: None) -> Atte
         started = _not_ahead(run, int(run.start or created or run.ended or 0))
         return Attempt(number, "met", started, _not_ahead(run, run.ended or 0), is_placeholder or bool(run.reruns))
     if success := run.standing_success:
-        started = int(success.start or run.created or success.missed_ns)
-        return Attempt(success.attempts, "met", started, success.missed_ns, is_placeholder or bool(success.reruns))
+        started = _not_ahead(run, int(success.start or run.created or success.missed_ns))
+        ended = _not_ahead(run, success.missed_ns)
+        return Attempt(success.attempts, "met", started, ended, is_placeholder or bool(success.reruns))
     is_empty_slot = is_placeholder and run.phase in ENDED and not run.reruns and not run.start
     earlier = run.earlier
     failure = run.standing_failure
@@ -122,7 +124,7 @@ def attempt_of(run: Run, contract_of: ContractOf = lambda version: None) -> Atte
     else:
         return Attempt(number, "cancelled" if run.outcome else "open", run.began, run.ended or 0)
     is_rerun = bool(failure.reruns if failure else run.reruns)
-    at = run.slot_ns if is_placeholder and run.slot and not is_rerun else _not_ahead(run, at)
+    at = _storable(run.slot_ns) if is_placeholder and run.slot and not is_rerun else _not_ahead(run, at)
     started = min(failure.missed_ns, failure.time_ns) if failure else min(run.began, run.time_ns or run.began)
     return Attempt(number, result, started, at, is_rerun)
 
@@ -143,7 +145,11 @@ def _not_ahead(run: Run, time: int) -> int:
     The time at which a run became overdue counts as an arrival, because the index detects that without a new entry.
     """
     arrived = max(run.certified_ms * 10**6, run.time_ns, run.overdue_ns if run.is_overdue else 0)
-    return (int(run.stored or 0) or arrived) if run.time and arrived < time - _SKEW else max(0, time)
+    return _storable((int(run.stored or 0) or arrived) if run.time and arrived < time - _SKEW else time)
+
+
+def _storable(time: int) -> int:
+    return max(0, min(time, LATEST))
 
 
 def _empty_slot(first: Run, contract_of: ContractOf) -> EmptySlot:
@@ -162,6 +168,8 @@ def _empty_slot(first: Run, contract_of: ContractOf) -> EmptySlot:
     return EmptySlot("calendar", slot - grace, closes or slot + grace, is_of_member)
 
 
-def _lost_slot(run: Run) -> EmptySlot | None:
+def _lost_slot(run: Run, contract_of: ContractOf) -> EmptySlot | None:
     """Return the time in which a slot may have been missed, if the run is a rerun that no job lists."""
-    return EmptySlot("make-up", run.began - DAY, run.began, True) if run.uncounted and run.contract[1] else None
+    if not run.uncounted or (contract := contract_of(run.contract[1])) is None:
+        return None
+    return EmptySlot("make-up", run.began - (DAY if contract.expect else 0), run.began, True)
