@@ -10,7 +10,7 @@ import tomllib
 from pathlib import Path
 
 from clusters.test_rights import PRINCIPALS, _written
-from finality.features.drills.production.notification_readiness import readiness_problems
+from finality.features.drills.production.lifecycle import readiness_problems
 from finality.kafka.send_command import read_control
 from finality.kafka.setup import permissions
 from finality.kafka.setup.acls import add_missing, grants_of

@@ -48,7 +48,7 @@ def test_output_and_exit_codes_are_the_same(teams):
 def test_commands_use_the_index_of_a_running_serve(teams, monkeypatch, tmp_path):
     """The API requires a token, and these commands have none. `--follow` gets its news from the same index."""
     job = teams.populate("acme")["job"]
-    monkeypatch.setattr("finality.cli.site_index.JobIndex", lambda *_: pytest.fail("a second index was built"))
+    monkeypatch.setattr("finality.cli.direct_access.JobIndex", lambda *_: pytest.fail("a second index was built"))
     for line, shown in (
         ("series list", "payroll"),
         ("series pause payroll --for 1d", "payroll"),

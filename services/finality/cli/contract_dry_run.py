@@ -2,16 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from functools import cache, partial
 from pathlib import Path
-from typing import Annotated, Any
+from typing import Annotated, Any, NamedTuple
 
 import msgspec
 import typer
 
 from finality.api.declarations.contracts import resolve_namespace
-from finality.cli.dry_run_gate import Findings, allowed_gaps, failures
 from finality.cli.namespaces import tenants_of
 from finality.cli.output import note, plain, show_json, show_table
 from finality.cli.progress import Bar
@@ -32,6 +31,7 @@ from finality.features.contracts.files import load_all
 from finality.features.contracts.preview import NONE, Preview, preview
 from finality.features.contracts.spark_warning import spark_notes, spark_runs_in
 from finality.features.contracts.stored_runs import Effort, period_of
+from finality.index.miss_definition import miss_of_result
 from finality.index.series_members import is_placeholder_key
 from finality.index.unproven_advice import what_to_send
 from finality.sources.files import FileRecords
@@ -57,6 +57,7 @@ Source = Annotated[str, typer.Option(help="Use this source instead of detecting 
 MOST_RUNS = 500_000  # The most runs of a history that a command reads from the log.
 MOST_S = 3_600.0
 _NAMES = 20  # rows that a dry run shows if it selects nothing
+_GAPS = ("unread", "unknown", "empty")
 
 
 @with_target(had_api=True)
@@ -89,7 +90,7 @@ def dry_run(
     Example: finality contracts dry-run borg.yaml job-events.csv.gz --fail-on VIOLATED,UNPROVEN
     """
     wanted = _outcomes(fail_on)
-    allowed = allowed_gaps(allow)
+    allowed = _allowed_gaps(allow)
     check_input(files, history, target.has_options, bool(source or mapping or zone))
     tenant_of = cache(partial(_tenant_at_api, target)) if history and target.client else tenants_of(target.ctx)
     contracts = load_all([contract_file], tenant_of)
@@ -100,8 +101,8 @@ def dry_run(
     else:
         found, counts = preview_history(target, contracts, history)
         _show_preview(found, counts, limit, as_json)
-        findings = Findings(counts, found.results, found.rejected)
-    reasons = failures(findings, wanted, allowed) if wanted else []
+        findings = _Findings(counts, found.results, found.rejected)
+    reasons = _failures(findings, wanted, allowed) if wanted else []
     for reason in reasons:
         note(plain(f"--fail-on: {reason}"))
     if reasons or any(findings.counts.get(outcome) for outcome in wanted):
@@ -128,7 +129,7 @@ def _outcomes(text: str) -> list[str]:
     return names
 
 
-def _on_files(contracts: Sequence[Contract], records: FileRecords, limit: int, as_json: bool) -> Findings:
+def _on_files(contracts: Sequence[Contract], records: FileRecords, limit: int, as_json: bool) -> _Findings:
     rehearsal = Rehearsal(contracts)
     with Bar("folding") as bar:
         rehearsal.read(records, bar.show)
@@ -151,7 +152,7 @@ def _on_files(contracts: Sequence[Contract], records: FileRecords, limit: int, a
         note(line)
     for line in warnings:
         note(plain(line))
-    return Findings(counts, results, rejected + records.partly_read, records.unknown_statuses)
+    return _Findings(counts, results, rejected + records.partly_read, records.unknown_statuses)
 
 
 def _tenant_at_api(target: Target, namespace: str) -> str:
@@ -261,3 +262,39 @@ def unmet_text(row: Mapping[str, Any]) -> str:
         return "the run did not start"
     items = [f"{item} {row['expected'][item]}, got {row['actual'].get(item, 'MISSING')}" for item in row["delta"]]
     return "; ".join(items) or str(row.get("reason") or row.get("phase", ""))
+
+
+class _Findings(NamedTuple):
+    """A dry run's outcomes and results, and how many records were rejected or had an unknown status."""
+
+    counts: Mapping[str, int]
+    results: Sequence[Mapping[str, Any]]
+    unread: int
+    unknown: int = 0
+
+
+def _allowed_gaps(text: str) -> list[str]:
+    """The values of `--allow`. Raises `UsageError` for an invalid one."""
+    names = [name.strip().lower() for name in text.split(",") if name.strip()]
+    for name in names:
+        if name not in _GAPS:
+            raise UsageError(f"--allow: {name[:40]!r} is not valid; use {', '.join(_GAPS)}")
+    return names
+
+
+def _failures(found: _Findings, outcomes: Collection[str], allowed: Collection[str]) -> list[str]:
+    """Return the reasons why `--fail-on` fails, apart from a listed outcome.
+
+    These are input that could not be evaluated, and overdue or cut-short runs that count as a listed outcome.
+    """
+    gaps = {
+        "unread": found.unread and f"{counted(found.unread, 'record')} could not be read",
+        "unknown": found.unknown and f"{counted(found.unknown, 'record')} had an unknown status",
+        "empty": not any(found.counts.values()) and "no job was selected",
+    }
+    lines = [f"{text}; to accept this, add --allow {gap}" for gap, text in gaps.items() if text and gap not in allowed]
+    for outcome, state, cause in (("OPEN", "overdue", "EXPIRED"), ("CANCELLED", "cut short", "VIOLATED")):
+        jobs = [row["job"] for row in found.results if row["outcome"] == outcome and miss_of_result(row) in outcomes]
+        if jobs:
+            lines.append(f"a run that is {state} counts as {cause}; found {len(jobs):,}, such as {jobs[0]}")
+    return lines

@@ -10,7 +10,6 @@ import pytest
 from confluent_kafka import Consumer, Producer, TopicPartition
 
 from finality.core.errors import IntegrityFault, UsageError
-from finality.kafka.client import stall
 from finality.kafka.client.read_to_end import end_offsets
 from finality.kafka.client.reader import KafkaReader, Start
 from support.servers.kafka_case import PATIENCE_S, KafkaCase, drain
@@ -279,7 +278,7 @@ def test_a_broker_that_stands_still_is_silence_and_then_goes_on(kafka: KafkaCase
 
 
 def test_a_client_that_silently_stops_fetching_a_partition_is_replaced(kafka, monkeypatch):
-    monkeypatch.setattr(stall, "_FIRST_PATIENCE_NS", 10**9)
+    monkeypatch.setattr("finality.kafka.client.reader._FIRST_PATIENCE_NS", 10**9)
     topic = kafka.topic(partitions=2)
     kafka.fill(topic, [b"before"], 1)
     reader = open_reader(kafka, topic, {0: 0, 1: 0})
@@ -291,7 +290,7 @@ def test_a_client_that_silently_stops_fetching_a_partition_is_replaced(kafka, mo
 
 
 def test_a_commit_marker_at_the_end_is_no_stall(kafka, monkeypatch):
-    monkeypatch.setattr(stall, "_FIRST_PATIENCE_NS", 10**9)
+    monkeypatch.setattr("finality.kafka.client.reader._FIRST_PATIENCE_NS", 10**9)
     topic = kafka.topic()
     producer = Producer({**kafka.settings.options, "transactional.id": topic})
     producer.init_transactions(PATIENCE_S)

@@ -9,7 +9,7 @@ import pytest
 
 from finality.api.change_feed import ChangeFeed
 from finality.api.http.job_responses import job_of_change
-from finality.api.operations.monitor_description import _past_miss
+from finality.api.operations.monitors import _past_miss
 from support.api.api_case import ApiCase
 from support.api.recurring_jobs import current_fold
 from support.api.written_runs import change_of_entry, run_entry

@@ -94,7 +94,7 @@ def test_jobs_list_and_show_name_the_job(monkeypatch: pytest.MonkeyPatch) -> Non
     stored = read_row(b"0" + row_of(*latest_entry_of(history[-1])).word)
     assert stored is not None
     monkeypatch.setattr("finality.cli.direct_access.chosen_site", lambda *_: SimpleNamespace(genesis=part.genesis))
-    monkeypatch.setattr("finality.cli.site_index._places", Mock(side_effect=UsageError("psycopg is missing")))
+    monkeypatch.setattr("finality.cli.direct_access._places", Mock(side_effect=UsageError("psycopg is missing")))
     monkeypatch.setattr("finality.api.backend.runs.history_of", lambda *_: (0, history, ""))
     monkeypatch.setattr(
         "finality.api.backend.runs.latest_entries", lambda *_: LatestEntries({JOB: (0, stored[1])}, [], "", {})

@@ -13,7 +13,7 @@ from litestar import Litestar
 from finality.api.http.error_responses import HANDLERS
 from finality.api.http.serve import Server
 from finality.api.routes.receivers import receiver_routes
-from finality.cli.serve_settings import LocalSettings
+from finality.cli.serve import LocalSettings
 from finality.core.errors import UsageError
 from finality.runtime.telemetry.http_endpoints import Address
 from finality.settings import CURRENT, load_context, local_server

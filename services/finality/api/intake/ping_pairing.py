@@ -2,7 +2,7 @@
 
 A start is stored before the response is sent, and a lookup reads the topic to its end. An end ping therefore finds its
 start, however soon it follows and whichever process receives it. Start and end are separate records, so no clocks are
-compared. While only one process receives pings, it skips most of those reads; see `sole_ping_writer.py`.
+compared. While only one process receives pings, it skips most of those reads; see `_SoleWriter`.
 """
 
 from __future__ import annotations
@@ -18,13 +18,18 @@ from weakref import WeakValueDictionary
 import msgspec
 from litestar.concurrency import sync_to_thread
 
-from finality.api.intake.sole_ping_writer import TRUST_NS, SoleWriter
 from finality.core.errors import IntegrityFault
 from finality.core.note_collections import Collection, CollectionFull, Expiry, Limit, Write, after_days
 from finality.core.notes import Notes, note_key
 from finality.core.records import Record
 
 __all__ = ["STARTS", "OpenRuns", "Started"]
+
+_TRUST_NS = 250 * 10**6
+_OWN_NS = 30 * 10**9
+_FOREIGN_NS = 2 * _OWN_NS  # Another process's record must count as recent for longer than that process assumes.
+_NEVER = -(2**62)
+_MAX_UNREAD = 10_000
 
 
 class Started(msgspec.Struct, frozen=True):
@@ -83,7 +88,7 @@ class OpenRuns:
         self._opening: WeakValueDictionary[tuple[str, str], asyncio.Lock] = WeakValueDictionary()
         self._read_at = 0  # when the last complete read began
         self._opened: OrderedDict[str, int] = OrderedDict()  # when this process stored each recent run, by its ID
-        self._writer = SoleWriter()
+        self._writer = _SoleWriter()
         # This process's writes since the last read, and when each was stored.
         self._unread: dict[bytes, tuple[Started, int]] = {}
 
@@ -166,7 +171,7 @@ class OpenRuns:
         if not self._writer.is_announced(time.monotonic_ns()):
             await self._catch_up()
             if self._writer.has_peer(time.monotonic_ns()):
-                await asyncio.sleep(TRUST_NS / 1e9)
+                await asyncio.sleep(_TRUST_NS / 1e9)
         self._writer.end_write(began)
 
     def _fetch(self, offset: int) -> tuple[int, list[Record]]:
@@ -181,3 +186,62 @@ class OpenRuns:
                 raise
             return self._fetch(0)
         return offset, records
+
+
+class _SoleWriter:
+    """Tracks whether this API process is the only one that writes start and end pings to the notes topic.
+
+    The only evidence is the ping records in the notes topic. A process trusts its last read for `_TRUST_NS` if that
+    read showed a recent record of its own and none from another process. A process that has not written recently reads
+    the topic after its first write. If another process may still trust an older read, it waits `_TRUST_NS` before it
+    responds. The topic orders the records of both processes, so at least one of them sees the other's (ADR 74). Times
+    are monotonic ns.
+    """
+
+    def __init__(self) -> None:
+        self._unread: dict[bytes, dict[bytes, int]] = {}  # when each own write began, by its key and its run's ID
+        self._own_at = _NEVER
+        self._foreign_at = _NEVER
+        self._announced_at = _NEVER
+
+    def begin_write(self, key: bytes, run_id: str, now: int) -> None:
+        """Register a ping record that this process is about to write.
+
+        If the registration is evicted, the record counts as another process's, which is safe.
+        """
+        if len(self._unread) >= _MAX_UNREAD:
+            self._unread.clear()
+        self._unread[key] = {**dict(list(self._unread.get(key, {}).items())[-100:]), run_id.encode(): now}
+
+    def read(self, record: Record, now: int) -> None:
+        """Classify a ping record from the notes topic as this process's or another's, and record the time."""
+        if record.key is None or record.value is None:
+            return
+        writes = self._unread.get(record.key, {})
+        run_id = next((ident for ident in writes if ident in record.value), None)
+        if run_id is None:
+            self._foreign_at = now
+            return
+        self._own_at = max(self._own_at, writes.pop(run_id))
+        if not writes:
+            del self._unread[record.key]
+
+    def may_trust(self, read_at: int, now: int) -> bool:
+        """Whether the cached read that started at `read_at` still includes every ping that another process has
+        acknowledged.
+        """
+        return now - read_at < _TRUST_NS and now - self._own_at < _OWN_NS and not self.has_peer(now)
+
+    def has_peer(self, now: int) -> bool:
+        """Whether another process has written recently."""
+        return now - self._foreign_at < _FOREIGN_NS
+
+    def is_announced(self, now: int) -> bool:
+        """Whether every other process has already seen that this one also writes."""
+        return now - self._announced_at < _OWN_NS
+
+    def end_write(self, began: int) -> None:
+        """Record that the write started at `began` is stored, and that no other process still trusts an
+        earlier read.
+        """
+        self._announced_at = max(self._announced_at, began)

@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass
+from time import time_ns
 from typing import Any
 
 import msgspec
@@ -15,23 +16,29 @@ from litestar.openapi.spec import OpenAPIMediaType, OpenAPIType, Operation, Requ
 from litestar.params import FromPath, FromQuery
 
 from finality.api.access.authenticator import Gate
+from finality.api.caller_identity import Visitor
 from finality.api.documents import Problem
 from finality.api.http.error_responses import PROBLEM, may_answer
 from finality.api.http.security_schemes import SENDERS
 from finality.api.intake.admission import Admission, refusals
-from finality.api.intake.bodies import BODY, gunzip
-from finality.api.intake.custom_sources import DeclaredIntake
+from finality.api.intake.bodies import BODY, MAX_EVENTS, cloudevent_headers, gunzip
 from finality.api.intake.kafka_producer import Outbox
 from finality.api.intake.rate_buckets import RateBuckets
-from finality.api.intake.request_to_records import JSON, LINES, records_in
+from finality.api.intake.request_to_records import BATCH, JSON, LINES, Foreign, Sent, records_in, values_in
 from finality.api.intake.webhook_signatures import is_signed
 from finality.clock import SystemClock
+from finality.core.errors import Rejected, UsageError
+from finality.core.event import encode_event
+from finality.core.log.genesis import FOLD_VERSIONS
 from finality.core.names import Names
 from finality.core.records import HISTORY
+from finality.features.topics.mapper import Mapper
+from finality.features.topics.source_versions import Catalog
 from finality.kafka.client.connection import KafkaSettings
 from finality.kafka.remote_control_topics import KafkaOtherSites
 from finality.settings import Context
 from finality.sources.base import SourceSettings
+from finality.sources.declared.mapping import Declared
 from finality.sources.for_tenant import TenantSources
 from finality.sources.registry import SOURCES, build, pin
 
@@ -48,6 +55,8 @@ _RUN_EVENT = {
     "run": {"runId": "0176a8c2-fe01-7439-87e6-56a1a1b4029f"},
     "job": {"namespace": "prod", "name": "nightly"},
 }
+
+_PRIVATE_HEADERS = ("authorization", "cookie", "proxy-authorization")
 
 
 class Accepted(msgspec.Struct):
@@ -100,7 +109,7 @@ class _Intake:
         self._sources = pin(known, {name: row.topics for name, row in options.items()})
         self._tenants = TenantSources(options)
         self._secrets = context.api.webhooks
-        self._declared = DeclaredIntake(context, lambda: gate.notes.sources)
+        self._declared = _DeclaredIntake(context, lambda: gate.notes.sources)
         self._admission = admission
 
     async def take(
@@ -222,3 +231,47 @@ def _is_compressed(headers: Mapping[str, str]) -> bool:
     if encoding not in ("", "identity", *_GZIP):
         raise UnsupportedMedia("this Content-Encoding is not supported; use gzip, or send the body uncompressed")
     return encoding in _GZIP
+
+
+class _DeclaredIntake:
+    """Maps requests with applied Sources. `catalog` returns the latest catalog.
+
+    The API maps each record once and forwards canonical events.
+    """
+
+    def __init__(self, context: Context, catalog: Callable[[], Catalog]) -> None:
+        self._catalog = catalog
+        # Ingest removes the fields that the site's fold version does not support.
+        self._mapper = Mapper(context, lambda: max(FOLD_VERSIONS))
+
+    def find(self, name: str, tenant: str, sender: Visitor) -> Declared | None:
+        """The Source of this name among the sender's tenants. Raises `UsageError` if there are several."""
+        found = [
+            row
+            for row in self._catalog().current()
+            if row.version.name == name and tenant in ("", row.version.tenant) and sender.sees(row.version.tenant)
+        ]
+        if len(found) > 1:
+            raise UsageError(f"several tenants have a source {name}; add ?tenant={found[0].version.tenant} to the URL")
+        return self._mapper.source(found[0]) if found else None
+
+    def records(self, source: Declared, media: str, headers: Mapping[str, str], body: bytes) -> list[Sent]:
+        """The canonical records of a request. Raises `UsageError` if any record is invalid; none may be sent then."""
+        carried = [(name, text.encode()) for name, text in headers.items() if name not in _PRIVATE_HEADERS]
+        carried += [pair for pair in cloudevent_headers(media, headers) if pair[0].startswith("ce_")]
+        tenant, now = source.document.metadata.tenant, time_ns() // 10**6
+        found: list[Sent] = []
+        number = 0
+        for number, value in enumerate(values_in(media, body, has_arrays=True), 1):
+            try:
+                events = source.map_record(value, carried, None, now).events
+            except Rejected as error:
+                raise UsageError(f"event {number}: {error}") from None
+            if any(not event.job.startswith(f"{tenant}/") for event in events):
+                raise Foreign(f"event {number}: source {source.name} accepts only jobs of the tenant {tenant}")
+            found += [Sent(event.job.encode(), encode_event(event), (), (tenant,)) for event in events]
+            if len(found) > MAX_EVENTS:
+                raise UsageError(f"the request holds more than {MAX_EVENTS} events; split it")
+        if not number and media != BATCH:
+            raise UsageError("the request body contains no events")
+        return found

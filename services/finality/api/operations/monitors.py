@@ -11,19 +11,27 @@ from msgspec.structs import replace
 from finality.api.backend.backend import AnalysisLimits, Backend
 from finality.api.backend.freshness import Freshness
 from finality.api.declarations import monitors as declared
-from finality.api.declarations.monitors import MAX_LENGTHS, Monitor
+from finality.api.declarations.monitors import MAX_LENGTHS, Monitor, PastMiss
 from finality.api.operations.caller import Caller, implements
 from finality.api.operations.contracts import store_contracts, visible_contracts
-from finality.api.operations.monitor_description import describe_monitor
 from finality.api.operations.series import current_overview, editor_for, series_tenant
+from finality.clock import rfc3339
 from finality.core.contracts.contract import Contract
+from finality.core.contracts.quantity import format_duration
 from finality.core.contracts.selector_index import SelectorIndex
+from finality.core.error_line import error_line
 from finality.core.errors import DependencyError, NotFound, UsageError
 from finality.core.job_key import parse_job_key
+from finality.core.plurals import counted
+from finality.features.alerts.run_description import what_happened, what_missed
+from finality.features.alerts.tenant_receivers import routable
+from finality.features.contracts.documents import Suggestion
 from finality.features.contracts.stored_runs import Effort, Period, period_of
 from finality.features.contracts.suggest import Given, Proposal, propose_contract, stored_runs_of
+from finality.features.schedules.validation_and_slots import next_slots
+from finality.features.self_monitoring.monitor_liveness import has_receivers
 from finality.features.series import destinations
-from finality.features.series.destinations import DESTINATIONS, MAX_DESTINATIONS, Subject
+from finality.features.series.destinations import DESTINATIONS, MAX_DESTINATIONS, Subject, allowed
 from finality.features.series.overview import named_series
 from finality.index.read_index import IndexReader
 from finality.index.runs import Run
@@ -31,6 +39,7 @@ from finality.index.runs import Run
 __all__ = ["apply_monitor", "propose_monitor"]
 
 _HISTORY = "30d"
+_LISTED_MISSES = 5
 
 
 @implements(declared.propose_monitor)
@@ -118,7 +127,7 @@ def _plan(
             f"the series {name[:80]!r} already has the contract {existing.name}; edit or remove that contract, and "
             "choose destinations with 'finality series set --notify'"
         )
-    return describe_monitor(backend, proposal, chosen, has_run=row is not None), proposal.contract
+    return _describe_monitor(backend, proposal, chosen, has_run=row is not None), proposal.contract
 
 
 def _existing_contract(applied: list[Contract], name: str, latest: Run | None) -> Contract | None:
@@ -174,3 +183,64 @@ def _usual_destination(backend: Backend, tenant: str) -> list[str]:
     ranked = [one for one, _ in used.most_common() if destinations.receiver_for(receivers, tenant, one)]
     channels = destinations.allowed(receivers, tenant, "slack")
     return ranked[:1] or (channels if len(channels) == 1 else [])
+
+
+def _describe_monitor(backend: Backend, proposal: Proposal, notify: list[str], has_run: bool) -> Monitor:
+    """Return the document for a proposal and its destinations.
+
+    Both the dashboard and the command show its words.
+    """
+    contract = proposal.contract
+    expect = contract.expect
+    upcoming = next_slots(expect, backend.now_ns(), 1) if expect and expect.cron else []
+    receivers = backend.settings.alerts.receivers
+    return Monitor(
+        tenant=contract.tenant,
+        series=proposal.suggestion.series,
+        contract=contract.name,
+        version=contract.version,
+        text=proposal.suggestion.text,
+        cron=(expect and expect.cron) or "",
+        every=(expect and expect.every) or "",
+        zone=expect.zone if expect and expect.cron else "",
+        deadline=format_duration(contract.deadline) if contract.deadline else "",
+        next_run=rfc3339(upcoming[0]) if upcoming else "",
+        has_run=has_run,
+        notices=proposal.notices,
+        blind_spots=[line.replace(" as expect.cron", "") for line in proposal.blind_spots],  # A form has a field.
+        history=_history(proposal.suggestion),
+        misses=list(map(_past_miss, proposal.misses[:_LISTED_MISSES])),
+        remarks=list(proposal.remarks),
+        notify=notify,
+        audience=_audience(backend, contract.tenant, notify),
+        allowed_channels=allowed(receivers, contract.tenant, "slack"),
+        allowed_domains=allowed(receivers, contract.tenant, "email"),
+    )
+
+
+def _history(found: Suggestion) -> str:
+    if not found.runs:
+        return "There is no run in the last 30 days to try it on."
+    runs = counted(found.runs, "run", grouped=True)
+    missed = f", and {counted(found.missed_runs, 'missing run', grouped=True)}" if found.missed_runs else ""
+    return f"In the last 30 days, it would have reported {found.flagged:,} of {runs}{missed}."
+
+
+def _past_miss(run: Run) -> PastMiss:
+    detail = "" if run.reason == "NEVER_BEGAN" else error_line(run.message) or what_missed(run)
+    return PastMiss(time=rfc3339(run.began), what=": ".join(filter(None, (what_happened(run), detail))))
+
+
+def _audience(backend: Backend, tenant: str, notify: list[str]) -> str:
+    """Return a sentence about who is notified. If the API has no receivers configured, it uses the validator's."""
+    options = backend.settings.alerts
+    if options.receivers:
+        has_own = bool(routable(options, frozenset({tenant})))
+    else:
+        has_own = has_receivers(options, backend.notes.records, backend.now_ns())
+    audience = [*notify, *(["the site's matching receivers"] if has_own else [])]
+    if audience:
+        return f"Alerts go to {' and '.join(filter(None, (', '.join(audience[:-1]), audience[-1])))}."
+    if allowed(options.receivers, tenant, "slack") or allowed(options.receivers, tenant, "email"):
+        return "Alerts would notify no one, because no destination is chosen."
+    return "Alerts would notify no one, because the site's configuration has no receiver for this tenant."

@@ -2,13 +2,19 @@
 
 from __future__ import annotations
 
-from collections.abc import Container
+from collections.abc import Container, Iterator
+from fractions import Fraction
+from statistics import median
 from typing import NamedTuple
 
+from msgspec.structs import replace
+
+from finality.core.contracts.across_runs import baseline_runs
 from finality.core.contracts.contract import Contract
+from finality.core.contracts.document import After, Relative
+from finality.core.contracts.quantity import format_duration
 from finality.core.log.cross_run_evidence import MAX_ACTUAL, MAY_BE_LOST, EvidenceRecord, Finding, Findings
-from finality.features.across_runs.baselines import relative_finding
-from finality.features.across_runs.other_tenant import NOT_EVALUATED, NOT_SHARED, shared_finding
+from finality.core.plurals import counted
 from finality.features.across_runs.upstream_and_follow_up import (
     STILL_OPEN,
     HasGap,
@@ -22,6 +28,10 @@ from finality.index.runs import History, Run
 __all__ = ["Decision", "decide"]
 
 _SPOOL_WAIT = 60 * 10**9  # After an ingest gap, producers deliver their spooled events in any order.
+_MOST_SCANNED = 1_000  # earlier runs
+_NOT_SHARED = Finding("the series does not exist or is not shared with this tenant", "", "UNKNOWN")
+_NOT_EVALUATED = Finding("not evaluated in a dry run", "", "MET")
+_TEXTS = {"MET": "SATISFIED before this run", "UNMET": "not SATISFIED before this run"}
 
 
 class Decision(NamedTuple):
@@ -71,14 +81,16 @@ def decide(
 
     results: dict[str, Finding | int] = {}
     for item, relative in terms.relative.items():
-        results[item] = relative_finding(run, item.partition(".")[2], relative, target, history)
+        results[item] = _relative_finding(run, item.partition(".")[2], relative, target, history)
     for item, after in terms.after.items():
         results[item] = after_finding(run, after, zone, history, known, gaps_for(item), was_open)
     for item, after in terms.shared.items():
         if permitted is not None and item in permitted:
-            results[item] = shared_finding(run, after, zone, history, known, gaps_for(item), before.get(item), was_open)
+            results[item] = _shared_finding(
+                run, after, zone, history, known, gaps_for(item), before.get(item), was_open
+            )
         else:  # Revoking a share does not change an earlier finding.
-            results[item] = NOT_EVALUATED if permitted is None else before.get(item, NOT_SHARED)
+            results[item] = _NOT_EVALUATED if permitted is None else before.get(item, _NOT_SHARED)
     for item, follow in terms.followed_by.items():
         results[item] = follow_up_finding(
             run, follow, terms.conditions.get(follow.when or ""), target, history, known, gaps_for(item)
@@ -106,10 +118,96 @@ def _kept(item: str, result: Finding | int, before: Finding | None, history: His
     """
     if isinstance(result, int):
         return before
-    if before is not None and before != NOT_SHARED:
+    if before is not None and before != _NOT_SHARED:
         is_same = before.verdict == result.verdict and (before.job == result.job or item.startswith("relative."))
         # The report that proved the upstream run open is not in the index, so a new validator does not know it.
         is_proven = (before.actual, before.job, result.actual) == (STILL_OPEN, result.job, MAY_BE_LOST)
         if is_same or is_proven or (before.job and not history.has(before.job)):
             return before
     return Finding(result.actual[:MAX_ACTUAL], result.job, result.verdict)
+
+
+def _relative_finding(run: Run, quantity: str, term: Relative, target: str, history: History) -> Finding:
+    """Check a run's duration or metric against the median of earlier runs that ended in the phase `target`.
+
+    The earlier runs are those of the same series member, such as the same instance.
+    """
+    value = _value(run, quantity)
+    if value is None:
+        return Finding("MISSING", "", "UNKNOWN")
+    if not run.group:
+        return Finding("the job has neither a series nor a name", "", "UNKNOWN")
+    last, least = baseline_runs(term)
+    earlier = list(_earlier(run, quantity, target, history, last + 3))
+    if len(earlier) < last:  # Most series need only the short query.
+        earlier = list(_earlier(run, quantity, target, history, _MOST_SCANNED))
+    earlier = earlier[:last]
+    shown, oldest = _shown(quantity, value), earlier[-1][0] if earlier else ""
+    if len(earlier) < least:
+        return Finding(f"{shown}; {len(earlier)} of {counted(least, 'earlier run')} known", oldest, "NO_HISTORY")
+    usual = median(number for _, number in earlier)
+    is_low = term.at_least is not None and value < usual * Fraction(term.at_least[:-1])
+    is_high = term.at_most is not None and value > usual * Fraction(term.at_most[:-1])
+    baseline = "the previous run" if term.of == "previous" else f"the median of {counted(len(earlier), 'run')}"
+    factor = f"{float(value / usual):.3g}x" if usual else "compared with"
+    text = f"{shown}, {factor} {baseline} ({_shown(quantity, usual)})"
+    return Finding(text, oldest, "UNMET" if is_low or is_high else "MET")
+
+
+def _earlier(run: Run, quantity: str, target: str, history: History, limit: int) -> Iterator[tuple[str, Fraction]]:
+    """Yield the key and value of each earlier run that counts for the baseline.
+
+    A run that ended after this one does not count, so overlapping runs do not change each other's baselines.
+    """
+    for other in history.member_runs(run.tenant, run.group, run.member, (run.began, 0), limit):
+        is_earlier = (other.began, other.job) < (run.began, run.job)
+        has_ended_before = None in (run.reported_end_ns, other.reported_end_ns) or int(other.end) <= int(run.end)
+        has_succeeded = other.phase == target and other.actual.get("phase") != "CONFLICT"
+        if is_earlier and has_ended_before and has_succeeded and (value := _value(other, quantity)) is not None:
+            yield other.job, value
+
+
+def _value(run: Run, quantity: str) -> Fraction | None:
+    if quantity.startswith("metrics."):
+        text = run.metrics.get(quantity.removeprefix("metrics."))
+        return None if text is None else Fraction(text)
+    begin, end = run.start if quantity == "runTime" else run.created, run.reported_end_ns
+    return Fraction(end - int(begin)) if begin and end is not None and end >= int(begin) else None
+
+
+def _shown(quantity: str, value: Fraction) -> str:
+    if quantity.startswith("metrics."):
+        return f"{float(value):.12g}"
+    unit = 10**9 if value >= 60 * 10**9 else 10**6 if value >= 10**7 else 1
+    return format_duration(round(value / unit) * unit)
+
+
+def _shared_finding(
+    run: Run,
+    term: After,
+    zone: str,
+    history: History,
+    known: int,
+    has_gap: HasGap,
+    before: Finding | None,
+    was_open: WasOpen | None = None,
+) -> Finding | int:
+    """Evaluate an `after` term on another tenant's series, and reveal only its status.
+
+    The result enters the certified log of the dependent job, so it has a fixed text and never the key of the upstream
+    run. `before` is the term's earlier result. See `after_finding` for the other arguments and the return value.
+    """
+
+    def was_open_for_run(upstream: Run, _: Run) -> bool:
+        return was_open is not None and was_open(upstream, run)
+
+    visitor = replace(run, job=f"{term.tenant}/{run.job.partition('/')[2]} ")  # No real key ends with a space.
+    found = after_finding(visitor, term, zone, history, known, has_gap, was_open_for_run)
+    if isinstance(found, int):
+        return found
+    if before is not None and before.verdict == "MET" and not found.job:  # The other run has left the history.
+        return before
+    if found.actual == STILL_OPEN:  # A later validator recognizes the proof by this text.
+        return Finding(STILL_OPEN, "", found.verdict)
+    text = MAY_BE_LOST if found.actual == MAY_BE_LOST else "not known to be SATISFIED before this run"
+    return Finding(_TEXTS.get(found.verdict, text), "", found.verdict)

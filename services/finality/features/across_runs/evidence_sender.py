@@ -7,8 +7,8 @@ after a start or a failover it compares all recent jobs again. Sending a record 
 from __future__ import annotations
 
 from collections import OrderedDict, deque
-from collections.abc import Callable, Iterator, Sequence
-from functools import lru_cache
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from functools import lru_cache, partial
 from heapq import heappop, heappush
 from itertools import islice
 from typing import Protocol
@@ -21,7 +21,6 @@ from finality.core.metrics import Figure
 from finality.core.notes import Notes
 from finality.features.across_runs.dependents import Dependents
 from finality.features.across_runs.evaluate_terms import decide
-from finality.features.across_runs.history_cache import StepHistory
 from finality.features.across_runs.open_upstream_watch import SilentRuns
 from finality.features.across_runs.upstream_and_follow_up import HasGap, no_gap
 from finality.features.series.records import SHARES
@@ -29,13 +28,14 @@ from finality.features.series.settings_lookup import Registry
 from finality.index.find_runs import RunQuery
 from finality.index.indexed_runs import IndexedRuns
 from finality.index.read_index import IndexReader
-from finality.index.runs import Run
+from finality.index.runs import LATEST, History, Run
+from finality.index.series_members import Member
 from finality.runtime.failed_items import SetAside
 from finality.runtime.service_log import SERVICE_LOG
 from finality.runtime.tasks import STEP_BUDGET_NS
 from finality.runtime.tenant_queue import TenantQueue
 
-__all__ = ["EvidenceSender", "Link"]
+__all__ = ["EvidenceSender", "Link", "StepHistory"]
 
 _SECOND = 10**9
 _MARGIN = 5 * _SECOND  # for an event to get from the input log into the index
@@ -47,6 +47,8 @@ _RECENT, _LEAST = 100_000, 20  # finished runs that are compared after a start: 
 _READ_EVERY = 2 * _SECOND  # The minimum interval between two reads of the contracts.
 _UNDECIDED = ("", "UNPROVEN")
 _any_job_of = lru_cache(1_000)(default_contract)
+
+_Span = tuple[int, int]
 
 
 class Link(Protocol):
@@ -279,3 +281,57 @@ class EvidenceSender:
         elif self._held.get(key) != again:
             self._held[key] = again
             heappush(self._times, (again, key))
+
+
+class StepHistory:
+    """A `History` in which all runs that began after a series' newest run share one search of that series.
+
+    It does not see later changes of the series, so each step needs a new one.
+    """
+
+    def __init__(self, history: History) -> None:
+        self._history = history
+        self._newest: dict[tuple[str, str], int] = {}
+        self._answers: dict[tuple[str, str, Member | None, int], Sequence[Run]] = {}
+
+    def runs(self, tenant: str, series: str, span: _Span, limit: int, labels: Mapping[str, str] = {}) -> Sequence[Run]:
+        """Return up to `limit` runs of a series that started within `span`. Queries with labels bypass the cache."""
+        if labels:
+            return self._history.runs(tenant, series, span, limit, labels)
+        return self._shared(tenant, series, None, span, limit, partial(self._history.runs, tenant, series))
+
+    def member_runs(self, tenant: str, series: str, member: Member, span: _Span, limit: int) -> Sequence[Run]:
+        """Return up to `limit` runs of one member of a series that started within `span`, from the cache if
+        possible.
+        """
+        search = partial(self._history.member_runs, tenant, series, member)
+        return self._shared(tenant, series, member, span, limit, search)
+
+    def has(self, job: str) -> bool:
+        """Whether the underlying history contains the job."""
+        return self._history.has(job)
+
+    def _shared(
+        self,
+        tenant: str,
+        series: str,
+        member: Member | None,
+        span: _Span,
+        limit: int,
+        search: Callable[[_Span, int], Sequence[Run]],
+    ) -> Sequence[Run]:
+        newest = self._newest_start(tenant, series)
+        if min(span) > newest:
+            return []
+        if span[1] or span[0] < newest:
+            return search(span, limit)
+        key = (tenant, series, member, limit)
+        if key not in self._answers:
+            self._answers[key] = search((max(1, newest), 0), limit)
+        return self._answers[key]
+
+    def _newest_start(self, tenant: str, series: str) -> int:
+        if (tenant, series) not in self._newest:
+            found = self._history.runs(tenant, series, (LATEST, 0), 1)
+            self._newest[tenant, series] = found[0].began if found else 0
+        return self._newest[tenant, series]

@@ -16,9 +16,8 @@ from finality.core.contracts.quantity import format_duration, parse_duration
 from finality.core.event import ENDED, TRIGGER
 from finality.core.jobs.entry_flags import GAP_IN_REPORTS
 from finality.core.log.cross_run_evidence import MAY_BE_LOST, Finding
-from finality.features.across_runs.preferred_instance import preferred_member
 from finality.index.runs import LATEST, History, Run
-from finality.index.series_members import DAY
+from finality.index.series_members import DAY, PACE_RUNS, Activity, Member, counts_until
 
 __all__ = ["STILL_OPEN", "HasGap", "WasOpen", "after_finding", "follow_up_finding", "no_gap", "period_start"]
 
@@ -29,6 +28,7 @@ _LONGEST = {"hour": "1h", "day": "1d", "week": "7d", "month": "31d"}
 HasGap = Callable[[int, int], object]  # whether reports could not arrive at some time in a period
 WasOpen = Callable[[Run, Run], bool]  # whether an upstream run reported an open phase after its dependant's start
 STILL_OPEN = "was still open after this run started"
+_MOST = 1_000  # runs and missed slots
 
 
 def no_gap(since: int, until: int) -> bool:
@@ -104,7 +104,7 @@ def follow_up_finding(
     others = history.runs(run.tenant, term.series, (run.began, LATEST), _FEW * 5, labels)
     later = [one for one in others if one.job != run.job and one.reason != "NEVER_BEGAN" and one.appeared >= run.began]
     is_elsewhere = any(one.member.instance != run.member.instance for one in later)
-    if is_elsewhere and (own := preferred_member(run, term.series, history)):
+    if is_elsewhere and (own := _preferred_member(run, term.series, history)):
         later = [one for one in later if own.overlaps(one.member)]
     first = min(later, key=lambda one: (one.appeared, one.job), default=None)
     if first is not None and first.appeared <= due:
@@ -168,7 +168,7 @@ def _upstream(run: Run, series: str, is_in_period: Callable[[Run], bool], since:
 
     The search extends a few runs before `since`, because a long run can start before the period and end in it.
     """
-    start, own = run.began, preferred_member(run, series, history)
+    start, own = run.began, _preferred_member(run, series, history)
 
     def runs(span: tuple[int, int], limit: int) -> Sequence[Run]:
         if own is None:
@@ -265,3 +265,29 @@ def _facts(run: Run) -> Facts:
     metrics = {name: float(text) for name, text in run.metrics.items()}
     is_contested = run.actual.get("phase") == "CONFLICT"
     return Facts(texts, numbers, "LEASE_LOST" in run.marks, run.labels, metrics, is_contested, frozenset())
+
+
+def _preferred_member(run: Run, series: str, history: History) -> Member | None:
+    """Return the run's own instance if `series` was also running there when the run started, and otherwise None.
+
+    The run looks for its upstream and follow-up runs in that instance.
+    """
+    own = Member(run.member.instance)
+    for limit in (PACE_RUNS, _MOST):
+        runs = history.member_runs(run.tenant, series, own, (run.began, 0), limit) if own.instance else ()
+        starts = _starts([other for other in runs if other.member.instance and other.job != run.job])
+        if starts or len(runs) < limit:
+            break
+    if not starts:
+        return own if any(other.member.instance and other.job != run.job for other in runs) else None
+    if run.began < counts_until(starts):
+        return own
+
+    def latest_start(until: int) -> int:
+        return max(_starts(history.runs(run.tenant, series, (until, 0), 20)), default=0)
+
+    return None if Activity.of(latest_start, run.began).has_aged(starts[0], counts_until(starts)) else own
+
+
+def _starts(runs: Sequence[Run]) -> list[int]:
+    return [run.began for run in runs if run.reason != "NEVER_BEGAN"]

@@ -3,16 +3,24 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Callable, Iterable, Iterator
-from heapq import nlargest
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from heapq import nlargest, nsmallest
 from itertools import compress
+from math import log
 
 from finality.core.event import DELAYED, ORDER_LABEL
 from finality.core.plurals import counted
-from finality.features.causes.documents import Cause, CauseReport, MissGroup, iso_time
-from finality.features.causes.dominant_error import dominant_error
-from finality.features.causes.downstream_misses import is_dependant
-from finality.features.causes.heat_map import heat_map
+from finality.features.causes.documents import (
+    Cause,
+    CauseReport,
+    HeatMap,
+    HeatRow,
+    MissGroup,
+    WriteErrorCell,
+    WriteErrorMap,
+    iso_time,
+)
+from finality.features.causes.host_lists import is_host_label, members_of
 from finality.features.causes.miss_classification import Patterns
 from finality.features.causes.run_table import (
     LABEL,
@@ -26,17 +34,27 @@ from finality.features.causes.run_table import (
 )
 from finality.features.causes.run_timestamps import THRESHOLD
 from finality.features.causes.sample import Sample
-from finality.features.causes.search import Finding, search
-from finality.features.causes.significance import change_point
-from finality.features.causes.write_errors import WriteErrors
+from finality.features.causes.search import LEAST_MISSES, LEAST_SHARE, LEVEL, Finding, search
+from finality.features.causes.significance import change_point, tail_strength
 from finality.index.runs import Run
+from finality.index.usage_labels import amount
 
-__all__ = ["MOST_RUNS", "counted_runs", "report_of", "report_of_table"]
+__all__ = ["MOST_RUNS", "counted_runs", "heat_map", "report_of", "report_of_table"]
 
 MOST_RUNS = 1_000_000
 _PROGRESS_RUNS = 5_000  # The progress is shown after every so many runs.
 _EXAMPLES = _GROUPS = 5
 _FOR_ONSET = 50_000  # runs of a cause
+_GENERIC = ("", "ERROR", "USER")  # These say only that the run failed.
+_FIELDS = ("message", "reason")
+_TWICE = 2 / 3
+# The actual values of an `after` requirement when the upstream run itself went wrong.
+_UPSTREAM_MISSED = ("FAILED", "VIOLATED", "EXPIRED", "UNPROVEN", "its scheduled run never started")
+_ROWS, _COLUMNS = 20, 36  # of the heat map
+_STEPS_S = (1, 5, 15, 60, 300, 900, 1_800, 3_600, 2 * 3_600, 6 * 3_600, 12 * 3_600, 86_400, 7 * 86_400)
+_NODES, _SERIES = 20, 12  # in the table of failed writes
+_MOST_CELLS = 10_000
+_BY_CODE = "usage_write_errors_"
 
 
 def counted_runs(runs: Iterable[Run], show: Callable[[int, str], None]) -> Iterator[Run]:
@@ -55,7 +73,7 @@ def report_of(
     Misses that another miss caused are left out. `threshold` is the wait that counts as scheduling drift, in ns. `by`
     is the label for the heat map: "" chooses one, and None leaves the map out.
     """
-    patterns, write_errors = Patterns(threshold), WriteErrors()
+    patterns, write_errors = Patterns(threshold), _WriteErrors()
     left_out: Counter[str] = Counter()
     table = RunTable(_runs(jobs, patterns, write_errors, left_out), most)
     report = report_of_table(table)
@@ -73,13 +91,13 @@ def report_of(
 
 
 def _runs(
-    jobs: Iterable[Run], patterns: Patterns, write_errors: WriteErrors, left_out: Counter[str]
+    jobs: Iterable[Run], patterns: Patterns, write_errors: _WriteErrors, left_out: Counter[str]
 ) -> Iterator[Observation]:
     for run in jobs:
         if (run.outcome != "SATISFIED" and not run.miss) or run.is_rerun:
             continue
         is_miss = run.outcome != "SATISFIED"
-        if is_miss and is_dependant(run):
+        if is_miss and _is_dependant(run):
             left_out["dependants"] += 1
             continue
         series = f"{run.group or 'contract ' + run.contract[0]} ({run.job.partition('/')[0]})"
@@ -102,7 +120,7 @@ def report_of_table(table: RunTable) -> CauseReport:
         explained = union(explained, mask)
         causes.append(_cause(table, when, mask, explained, round(finding.ratio, 2)))
     left = [row for row in table.misses if not explained[row]]
-    while error := dominant_error(table, left):
+    while error := _dominant_error(table, left):
         flags = bytearray(len(table))
         for row, miss in table.misses.items():
             flags[row] = getattr(miss, error[0]) == error[1]
@@ -206,3 +224,110 @@ def _period(since: str, until: str) -> str:
 def _groups(table: RunTable, texts: Iterable[str]) -> list[MissGroup]:
     counts = Counter(filter(None, texts)).most_common(_GROUPS)
     return [MissGroup(text=text, missed=count, share=round(count / len(table.misses), 4)) for text, count in counts]
+
+
+def _dominant_error(table: RunTable, rows: Sequence[int]) -> tuple[str, str] | None:
+    """Return the field (`message` or `reason`) and the value that dominate the misses in these rows, or None.
+
+    Runs that met their contract have no error, so every error would pass the test for labels. An error is therefore
+    compared with the other errors: it counts if it is significantly more than twice as frequent as the next one.
+    """
+    for field in _FIELDS:
+        values = [getattr(table.misses[row], field) for row in rows]
+        counts = Counter(values)
+        if len(counts) < 2:
+            continue
+        (value, count), (_, second) = counts.most_common(2)
+        if value in _GENERIC or count < max(LEAST_MISSES, LEAST_SHARE * len(table.misses)):
+            continue
+        if len(table.series_names) > 1:  # An error that only one series has is a property of that series.
+            count -= max(
+                Counter(table.series[row] for row, one in zip(rows, values, strict=True) if one == value).values()
+            )
+        both = count + second
+        if tail_strength(count - _TWICE * both, both * _TWICE * (1 - _TWICE)) >= log(len(_FIELDS) / LEVEL):
+            return field, value
+    return None
+
+
+def _is_dependant(run: Run) -> bool:
+    """Whether a run's upstream run missed, or the run did not start because of its upstream run or its parent.
+
+    The search for causes leaves such runs out.
+    """
+    upstream = [item for item in run.delta if item.startswith("after.")]
+    if run.phase == "SKIPPED":
+        return bool(upstream or run.parent)
+    if run.reason == "NEVER_BEGAN":
+        return any(run.delta[item] == "UNMET" for item in upstream)
+    return any(run.actual.get(item) in _UPSTREAM_MISSED for item in upstream)
+
+
+def _counts(values: Iterable[str | None], members: Callable[[str], tuple[str, ...]]) -> Counter[str]:
+    found = Counter[str]()
+    for value, count in Counter(values).items():
+        for member in () if value is None else members(value):
+            found[member] += count
+    return found
+
+
+def heat_map(table: RunTable, label: str) -> HeatMap:
+    """Count runs and misses over time for the label's values with the most misses.
+
+    Runs without an end time are left out.
+    """
+    times = [time for time in table.ended if time != NO_TIME]
+    if not times:
+        return HeatMap(label=label, times=[], rows=[], more=0)
+    least, most = min(times), max(times)
+    wanted = (most - least) // (_COLUMNS - 1) // 10**9 + 1
+    step = 10**9 * next((step for step in _STEPS_S if step >= wanted), -(-wanted // 86_400) * 86_400)
+    first = least // step * step
+    columns = (most - first) // step + 1
+    values = table.values_of(label)
+    members = members_of if is_host_label(label) else lambda value: (value,)
+    jobs, missed = _counts(values, members), _counts(compress(values, table.missed), members)
+    shown = nsmallest(_ROWS, jobs, key=lambda value: (-missed[value], -jobs[value], value))
+    rows = {value: HeatRow(value=value, jobs=[0] * columns, missed=[0] * columns) for value in shown}
+    for value, time, flag in zip(values, table.ended, table.missed, strict=True):
+        for member in members(value) if value is not None and time != NO_TIME else ():
+            if member in rows:
+                rows[member].jobs[(time - first) // step] += 1
+                rows[member].missed[(time - first) // step] += flag
+    bounds = [iso_time(first + column * step) for column in range(columns + 1)]
+    return HeatMap(label=label, times=bounds, rows=list(rows.values()), more=len(jobs) - len(shown))
+
+
+class _WriteErrors:
+    """Counts failed writes, also of successful runs, because a script can exit with 0 after its writes have failed.
+
+    The node agent reports them. They are counted by node and series.
+    """
+
+    def __init__(self) -> None:
+        self._cells: dict[tuple[str, str], WriteErrorCell] = {}
+
+    def add(self, run: Run, series: str) -> None:
+        """Add one run's failed writes to the counts for its node and series."""
+        if not (errors := int(amount(run.metrics, "usage_write_errors"))):
+            return
+        place = (run.labels.get("node") or run.labels.get("host", ""), series)
+        if place not in self._cells and len(self._cells) < _MOST_CELLS:
+            self._cells[place] = WriteErrorCell(node=place[0], series=series, example=run.job, codes={})
+        if (cell := self._cells.get(place)) is not None:
+            cell.errors, cell.jobs = cell.errors + errors, cell.jobs + 1
+            for name in run.metrics:
+                if name.startswith(_BY_CODE) and (code := name.removeprefix(_BY_CODE)) != "EPIPE":
+                    cell.codes[code] = cell.codes.get(code, 0) + int(amount(run.metrics, name))
+
+    def map(self) -> WriteErrorMap | None:
+        """The nodes and series with the most errors, or None if there were no errors."""
+        by_node, by_series = Counter[str](), Counter[str]()
+        for cell in self._cells.values():
+            by_node[cell.node] += cell.errors
+            by_series[cell.series] += cell.errors
+        nodes = nsmallest(_NODES, by_node, key=lambda name: (-by_node[name], name))
+        series = nsmallest(_SERIES, by_series, key=lambda name: (-by_series[name], name))
+        cells = [self._cells[node, name] for node in nodes for name in series if (node, name) in self._cells]
+        more = by_node.total() - sum(cell.errors for cell in cells)
+        return WriteErrorMap(nodes=nodes, series=series, cells=cells, more=more) if nodes else None

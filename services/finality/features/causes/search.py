@@ -22,7 +22,7 @@ from finality.features.causes.significance import risk_ratio, strength, surprise
 
 __all__ = ["LEAST_MISSES", "LEAST_SHARE", "LEVEL", "Finding", "search"]
 
-LEVEL = 0.008  # of each of the four families here, and of the errors in `dominant_error.py`
+LEVEL = 0.008  # of each of the four families here, and of the errors in `report.py`
 LEAST_MISSES, LEAST_SHARE = 3, 0.02
 _LEAST_RATIO = 1.5
 _PART_NEEDED = -log(0.002)  # Each half of a pair must matter among the runs that have the other half.

@@ -8,14 +8,15 @@ a path. A warning does not reject the contract.
 from __future__ import annotations
 
 import time
+from collections import defaultdict
 from collections.abc import Iterable, Mapping
 from functools import cached_property
 from typing import TYPE_CHECKING
 
 from msgspec import structs
 
-from finality.core.contracts.contract import Contract, Fault, select, version_faults
-from finality.core.contracts.contract_set import Place
+from finality.core.contracts.contract import Contract, Fault, compile_contract, select, version_faults
+from finality.core.contracts.contract_set import Outline, Place, outline_of
 from finality.core.contracts.quantity import format_duration, parse_duration
 from finality.core.contracts.regex_cost import MAX_TENANT_SIZE, PatternCost, tenant_size
 from finality.core.errors import UsageError
@@ -23,7 +24,6 @@ from finality.core.notes import Notes
 from finality.features.across_runs.term_validation import term_faults_alone
 from finality.features.actions.known_actions import KnownActions, action_faults, actions_at, actions_in
 from finality.features.contracts.known_names import name_warnings
-from finality.features.contracts.related_contracts import Neighbours
 from finality.features.contracts.spark_warning import spark_warnings
 from finality.features.schedules.example_job import example_job, example_series
 from finality.features.schedules.validation_and_slots import SHORT_SETTLE, fault_of, schedule_warnings
@@ -31,10 +31,12 @@ from finality.features.schedules.validation_and_slots import SHORT_SETTLE, fault
 if TYPE_CHECKING:
     from finality.site.open_site import OpenSite
 
-__all__ = ["MOST", "Admission", "admit", "faults_alone", "faults_beside"]
+__all__ = ["MOST", "Admission", "Neighbours", "admit", "faults_alone", "faults_beside"]
 
 MOST = 1_000  # contracts of a tenant
 _SPEC = "spec"
+_Key = tuple[str, str]
+_WILDCARD, _PREDICATES = ("wildcard", ""), ("predicates", "")
 
 
 def faults_alone(contract: Contract) -> list[Fault]:
@@ -182,3 +184,48 @@ def admit(
 ) -> list[Fault]:
     """Like `Admission.admit`, for a single contract."""
     return Admission(site, {(one.tenant, one.name): one.document for one in others}, batch).admit(contract)
+
+
+class Neighbours:
+    """An index of one tenant's contracts by the exact job or series that each selects.
+
+    It finds the few contracts that can affect whether another one is admitted.
+    """
+
+    def __init__(self, documents: Iterable[tuple[str, bytes]]) -> None:
+        self._documents: dict[str, bytes] = {}
+        self._filed: defaultdict[_Key, set[str]] = defaultdict(set)
+        for name, document in documents:
+            self.put(name, document)
+
+    def put(self, name: str, document: bytes) -> None:
+        """Add or replace a contract. It also stays under its earlier keys, which only makes `near` return more."""
+        outline = outline_of(document)
+        self._documents[name] = document
+        self._filed[_key_of(outline)].add(name)
+        if outline.has_predicates:
+            self._filed[_PREDICATES].add(name)
+
+    def near(self, contract: Contract) -> tuple[list[Contract], int]:
+        """Return the other contracts that admission must compare with this one, and the number of those left out.
+
+        They are those that may have the same selector, may select the contract's example job, or share the limit on
+        patterns. A contract that names other series is compared with all.
+        """
+        keys = [_key_of(outline_of(contract.document))]
+        if contract.expect is not None and (example := example_job(contract)) is not None:
+            keys += [_WILDCARD, ("job", example[2]), ("series", example_series(contract))]
+        if contract.predicates:
+            keys.append(_PREDICATES)
+        names = {name for key in keys for name in self._filed.get(key, ())}
+        if contract.terms is not None and (contract.terms.upstream or contract.terms.followed_by):
+            names = set(self._documents)
+        names.discard(contract.name)
+        others = len(self._documents) - (contract.name in self._documents)
+        return [compile_contract(self._documents[name]) for name in sorted(names)], others - len(names)
+
+
+def _key_of(outline: Outline) -> _Key:
+    if outline.job:
+        return "job", outline.job
+    return ("series", outline.series) if outline.series else _WILDCARD

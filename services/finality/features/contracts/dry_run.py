@@ -9,12 +9,13 @@ from __future__ import annotations
 
 import time
 from collections import Counter
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from typing import Any
 
 import msgspec
 
 from finality.core.contracts.contract import Contract
+from finality.core.contracts.glob import Glob
 from finality.core.event import MAX_TIME, Event, encode_event
 from finality.core.hashing import encode
 from finality.core.job_key import parse_job_key
@@ -24,9 +25,9 @@ from finality.core.log.genesis import FOLD_VERSION, Genesis, Parameters, Voters
 from finality.core.plurals import counted
 from finality.core.records import COMMAND, EVENT, EVIDENCE
 from finality.features.across_runs.dry_run_terms import RecordedTerms
-from finality.features.contracts.invisible_characters import near_misses
 from finality.features.schedules.dry_run_schedules import RecordedSchedules
 from finality.sources.files import FileRecords
+from finality.sources.lookalike_names import spelled_out, visible
 from finality.sources.unordered_endings import UnorderedEndings
 
 __all__ = ["OPEN", "Rehearsal", "rehearse"]
@@ -35,6 +36,7 @@ OPEN = "OPEN"
 _SAYS = ("delta", "outcome", "amendment")
 _NAMES = 100
 _SHOW_EVERY = 1_000
+_MAX_WARNINGS = 10
 
 
 class Rehearsal:
@@ -84,7 +86,7 @@ class Rehearsal:
             if tenants and contract.tenant not in tenants
         ]
         unselected = (said for said in self.said.values() if not said["contract"][1])
-        return [*elsewhere, *near_misses(self._contracts, unselected), *self._endings.warnings()]
+        return [*elsewhere, *_near_misses(self._contracts, unselected), *self._endings.warnings()]
 
     def fold(self, event: Event) -> None:
         """Fold one event. `finish` adds what the validator would send."""
@@ -176,3 +178,36 @@ def rehearse(contract: Contract, records: FileRecords) -> tuple[dict[str, dict[s
     rehearsal = Rehearsal([contract])
     rehearsal.read(records, lambda *_: None)
     return rehearsal.said, rehearsal.rejected + records.refused.total()
+
+
+def _near_misses(contracts: Sequence[Contract], unselected: Iterable[Mapping[str, Any]]) -> list[str]:
+    """Return the warnings. `unselected` has the latest entry of each job that no contract selects.
+
+    They are about jobs that a contract does not select only because of invisible characters in a name.
+    """
+    patterns = [("series", one, one.series) for one in contracts if one.series]
+    patterns += [("name", one, one.names) for one in contracts if one.names]
+    cleaned = [(field, contract, own, Glob(visible(own.pattern))) for field, contract, own in patterns]
+    odd = [row for row in cleaned if row[2].pattern != row[3].pattern]
+    found: Counter[tuple[str, str, str, str]] = Counter()
+    for entry in unselected:
+        looks = {field: visible(entry.get(field, "")) for field in ("series", "name")}
+        is_plain = all(text == entry.get(field, "") for field, text in looks.items())
+        for field, contract, own, plain in odd if is_plain else cleaned:
+            text = entry.get(field, "")
+            if text and plain.matches(looks[field]) and not own.matches(text) and _fits(contract, entry["job"]):
+                found[contract.name, field, text, own.pattern] += 1
+    return list(_warnings(found))
+
+
+def _fits(contract: Contract, job: str) -> bool:
+    key = parse_job_key(job)
+    return contract.tenant == key.tenant and contract.source in (None, key.source) and contract.kind in (None, key.kind)
+
+
+def _warnings(found: Counter[tuple[str, str, str, str]]) -> Iterator[str]:
+    for (contract, field, text, pattern), count in found.most_common(_MAX_WARNINGS):
+        yield (
+            f"{contract}: it does not select {counted(count, 'job')} with the {field} {spelled_out(text)}, which "
+            f"differs from {spelled_out(pattern)} only by invisible characters; correct the name or the selector"
+        )

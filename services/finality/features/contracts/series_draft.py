@@ -3,15 +3,15 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from itertools import pairwise
 from typing import Any, NamedTuple
 
 from finality.core.contracts.quantity import parse_duration
+from finality.core.event import TRIGGER, UNSCHEDULED
 from finality.features.contracts.draft import Draft
 from finality.features.contracts.limit_inference import duration_limit, duration_text, metric_bounds, quantile, round_up
-from finality.features.contracts.replay import Applied, own_slot
-from finality.features.contracts.run_starts import is_ending, scheduled_starts
+from finality.features.contracts.replay import Applied, first_start, own_slot
 from finality.features.contracts.schedule_inference import Cadence, cadence_of
 from finality.features.contracts.schedule_terms import deadline_for, scheduled_expect
 from finality.features.contracts.spark_warning import reports_only_complete
@@ -22,6 +22,11 @@ __all__ = ["LEAST_RUNS", "Given", "draft_series", "successful"]
 LEAST_RUNS = 5  # that succeeded
 _SILENT = 5  # times its longest gap, after which a series counts as stopped
 _HOUR = 3_600
+_YEAR_2100 = 4_102_444_800 * 10**9
+_LEAST_LABELLED = 6  # Fewer scheduled runs cannot show a schedule by themselves.
+_TOGETHER_NS = 10 * 10**9
+_DAY_NS = 86_400 * 10**9
+_SLURM_TASK = re.compile(r"([^/]+/slurm/.*/[0-9]+)_[0-9]+(?![0-9]).*")
 
 
 class Given(NamedTuple):
@@ -55,8 +60,8 @@ def draft_series(
     field = "job" if runs and not any(run.series for run in runs) else "series"
     selector = {"source": given.source} if given.source else {}
     selector[field] = re.sub(r"[*?\[]", r"[\g<0>]", series)
-    draft = Draft(tenant, name, series, {"selector": selector}, starts=scheduled_starts(runs, applied))
-    draft.has_starts = 2 * sum(map(is_ending, good or runs)) <= len(good or runs)
+    draft = Draft(tenant, name, series, {"selector": selector}, starts=_scheduled_starts(runs, applied))
+    draft.has_starts = 2 * sum(map(_is_ending, good or runs)) <= len(good or runs)
     if given.cron:
         draft.spec["expect"] = scheduled_expect(given.cron, given.zone, given.dialect, given.delay_s)
         draft.spec["expect"] |= {} if draft.has_starts else {"reports": "end"}
@@ -139,3 +144,49 @@ def _add_limits(draft: Draft, good: Sequence[Run]) -> None:
     else:
         return
     spec["deadline"] = duration_text(deadline)
+
+
+def _is_ending(run: Run) -> bool:
+    """Whether a run reported only its end. Before fold version 4, that event also gave its creation time."""
+    return bool(run.end) and not run.start and run.created in (None, "", run.end)
+
+
+def _scheduled_starts(runs: Sequence[Run], applied: Applied) -> list[tuple[float, float]]:
+    """When each scheduled run was due and when it began, in seconds and in order.
+
+    If enough runs name the schedule as their trigger, the others are left out. If only a few do, those with another
+    trigger are left out. The tasks of an array count once.
+    """
+    labelled = [run for run in runs if run.labels.get(TRIGGER) == "scheduled"]
+    if labelled and len(labelled) < _LEAST_LABELLED:
+        labelled += [run for run in runs if not run.labels.get(TRIGGER)]
+    elif not labelled:
+        labelled = [run for run in runs if run.labels.get(TRIGGER) not in UNSCHEDULED]
+    starts: dict[int, int] = {}
+    for run in _first_tasks(labelled):
+        start = _start_of(run)
+        due = int(own_slot(run, applied) or start)
+        if 0 < due < _YEAR_2100:
+            starts[due] = min(start, starts.get(due, start))
+    return sorted((due / 1e9, start / 1e9) for due, start in starts.items())
+
+
+def _start_of(run: Run) -> int:
+    return int(run.end) if _is_ending(run) else first_start(run) or 0
+
+
+def _first_tasks(runs: Iterable[Run]) -> list[Run]:
+    """Return the first task to start in each job array. An array's tasks share a Slurm job ID or a creation time."""
+    first: dict[str | int, Run] = {}
+    submitted = 0
+    for run in sorted(filter(_start_of, runs), key=lambda run: int(run.created or 0)):
+        created = int(run.created or 0)
+        if created - submitted > _TOGETHER_NS:
+            submitted = created
+        array: str | int = run.job
+        if task := _SLURM_TASK.fullmatch(run.job):
+            array = task[1]
+        elif created and not run.slot and _start_of(run) - created < _DAY_NS:
+            array = submitted
+        first[array] = min(first.get(array, run), run, key=_start_of)
+    return list(first.values())

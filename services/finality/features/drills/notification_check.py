@@ -1,7 +1,7 @@
 """Tests notifications and reruns during each takeover, with the drill's own receiver, action and jobs.
 
 One job fails, and so does its rerun, which must then be notified. Another job runs across the takeover and succeeds.
-Everything that arrives goes into the journal, from which `notification_goals.py` computes the results.
+Everything that arrives goes into the journal, from which `report.py` computes the results.
 """
 
 from __future__ import annotations

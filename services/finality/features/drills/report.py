@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import shutil
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from datetime import UTC, datetime
 from pathlib import Path
@@ -13,19 +13,19 @@ from finality import __version__
 from finality.core.errors import DependencyError
 from finality.core.hashing import encode
 from finality.features.drills.measurements import OF_TAKEOVERS, figures_of
-from finality.features.drills.notification_goals import witness_goals
 from finality.features.drills.page import page_of
-from finality.features.drills.scenario import ScenarioFile
+from finality.features.drills.scenario import Scenario, ScenarioFile, seconds
 from finality.features.drills.topic_dumps import Raw, hashes_of
 from finality.site.voter_keys import make_key, public_key, signer_of
 
-__all__ = ["KEY", "TAG", "new_folder", "report_of", "signing_key", "write_report"]
+__all__ = ["KEY", "TAG", "new_folder", "report_of", "signing_key", "witness_goals", "write_report"]
 
 TAG = b"finality/drill/1"
 KEY = Path(".finality/drills/key.pem")
 BREAKING = ("kill", "pause", "resume", "start", "cut", "heal", "flush-redis")
 _ZERO = ("lost", "doubled", "wrong")  # The last one applies only if the expected outcomes are known.
 _HOLDS = ("equal", "untouched", "clean")
+_NOTIFIED_S = 120
 
 
 @contextmanager
@@ -148,3 +148,32 @@ def write_report(folder: Path, document: dict[str, Any], key: Path) -> None:
     (folder / "report.json").write_bytes(content)
     (folder / "report.json.sig").write_text(signer_of(key)(TAG + content).hex() + "\n")
     (folder / "report.html").write_text(page_of(document), "utf-8")
+
+
+def witness_goals(scenario: Scenario, journal: Sequence[Mapping[str, Any]]) -> list[tuple[str, int, int | None]]:
+    """Return the name, target and result of each notification goal. Without a failover, the results are unknown.
+
+    The goals are about notifications and reruns, and are computed from the drill's journal.
+    """
+
+    def lines(kind: str) -> list[Mapping[str, Any]]:
+        return [row for row in journal if row["do"] == kind]
+
+    if checks := lines("readiness"):
+        return [("unready", 0, len({problem for row in checks for problem in row["problems"]}))]
+    if not lines("witness"):
+        return []
+    trials, reruns = lines("trial"), [row["job"] for row in lines("rerun")]
+    notified = {row["job"]: row["received"] for row in reversed(lines("notified"))}
+    delays = [notified[row["failing"]] - row["since"] for row in trials if row["failing"] in notified]
+    wanted = scenario.goals.notified_ms
+    if wanted is None:
+        waits = sum(seconds(step.wait) + seconds(step.every) * (step.times - 1) for step in scenario.steps)
+        wanted = round((_NOTIFIED_S + waits) * 1000)
+    rows = [
+        ("unnotified", 0, len(trials) - len(delays)),
+        ("not_rerun_once", 0, sum(reruns.count(row["failing"]) != 1 for row in trials)),
+        ("healthy_touched", 0, sum(row["healthy"] in notified or row["healthy"] in reruns for row in trials)),
+        ("notified_ms", wanted, max(delays, default=None) if len(delays) == len(trials) else None),
+    ]
+    return [(figure, target, found if trials else None) for figure, target, found in rows]

@@ -21,18 +21,21 @@ from finality.core.errors import DependencyError, FinalityError, Retry, UsageErr
 from finality.core.interfaces import Clock
 from finality.core.metrics import Figure
 from finality.features.alerts.checkpoints import UNWANTED
+from finality.features.alerts.http_post import receiver_route
 from finality.features.alerts.notification import moment
 from finality.features.alerts.rate_limited_sender import Senders
 from finality.features.alerts.receiver_delivery import ReceiverHealth
 from finality.features.alerts.service import Alerting
 from finality.features.self_monitoring.checks import check_collectors, check_log_time, check_processes, failure_findings
-from finality.features.self_monitoring.heartbeat import call_heartbeat
 from finality.features.self_monitoring.monitor_liveness import PRESENCES, Presence, missing_parts, sender_of
 from finality.features.self_monitoring.notifier import SYSTEM_ALERTS, Notifier
 from finality.features.self_monitoring.probe import Place, Probe
 from finality.features.self_monitoring.problem_grouping import Finding, group_findings
 from finality.host.shared_resources import Shared
 from finality.kafka.client.read_to_end import end_offsets
+from finality.options import AlertOptions
+from finality.outbound.http_messages import Request, RequestFailed
+from finality.outbound.request import send
 from finality.runtime.failure_alerts import FAILURES, describe_error
 from finality.runtime.login_watch import LOGIN_WATCH
 from finality.runtime.service_log import SERVICE_LOG
@@ -48,6 +51,7 @@ _STEP_S = 1.0
 _CHECK_S = 20.0
 _HANDOVER_S = 5.0  # A new sender waits this long for the earlier one to notice, and to record what it has sent.
 _STUCK_S = 60.0  # A validator whose loop has not run for this long is not working.
+_TIMEOUT_S = 10.0
 
 
 class _Outbox(NamedTuple):
@@ -248,7 +252,7 @@ class Monitor:
             self._beat_fault = ""
             return
         if self._probe.has_come_out(self._outbox.cursors) and self._can_notify():
-            self._beat_fault = call_heartbeat(options) if options.receivers else "no receiver is configured"
+            self._beat_fault = _call_heartbeat(options) if options.receivers else "no receiver is configured"
             self._beat_at = self._beat_at if self._beat_fault else self._now()
         with suppress(DependencyError):  # The probe then counts as lost.
             self._probe.send_if_due(self._site(), self._now())
@@ -287,3 +291,15 @@ class Monitor:
 
     def _seconds(self) -> float:
         return self._clock.monotonic_ns() / 1e9
+
+
+def _call_heartbeat(options: AlertOptions) -> str:
+    """Return why the call failed, or "". The URL is a secret, so the text never contains it.
+
+    The call goes to `alerts.heartbeat_url`, so that an outside monitor can raise the alarm when the calls stop.
+    """
+    try:
+        response = send(Request("GET", options.heartbeat_url), receiver_route(options), _TIMEOUT_S, max_bytes=0)
+    except RequestFailed as error:
+        return str(error).replace(options.heartbeat_url, "***")
+    return "" if response.is_success else f"HTTP {response.status}"

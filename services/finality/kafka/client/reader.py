@@ -16,7 +16,7 @@ An integrity fault is permanent: every later `poll` raises it again. A client th
 from __future__ import annotations
 
 import threading
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from contextlib import suppress
 from functools import partial
 from typing import Literal
@@ -28,7 +28,6 @@ from finality.core.interfaces import Clock, End
 from finality.core.records import Record
 from finality.kafka.client.connection import KafkaSettings, open_consumer
 from finality.kafka.client.errors import translate
-from finality.kafka.client.stall import StallCheck
 from finality.kafka.client.watch import GONE, TopicWatch
 
 __all__ = ["CONSUMER", "LASTING", "Isolation", "KafkaReader", "Start", "record_of"]
@@ -51,6 +50,8 @@ CONSUMER: dict[str, object] = {
 LASTING: dict[str, object] = {"fetch.wait.max.ms": 1_000}  # A record ends this wait, but a seek does not.
 _OUT_OF_RANGE = (KafkaError._AUTO_OFFSET_RESET, KafkaError.OFFSET_OUT_OF_RANGE, KafkaError._LOG_TRUNCATION)
 _DIAGNOSE_S = 5.0
+_FIRST_PATIENCE_NS = 20 * 10**9
+_LONGEST_PATIENCE_NS = 640 * 10**9
 
 
 def record_of(message: Message, partition: int, offset: int) -> Record:
@@ -113,7 +114,7 @@ class KafkaReader:
         config = {**CONSUMER, **LASTING, "isolation.level": isolation}
         self._open_consumer = partial(open_consumer, settings, f"{topic}.reader", config)
         self._consumer, self.events = self._open_consumer()
-        self._stall = StallCheck()
+        self._stall = _StallCheck()
 
     @property
     def topic_id(self) -> str:
@@ -288,3 +289,37 @@ class KafkaReader:
             f"{self._where}, partition {partition}: record {offset} has leader epoch {epoch}, but an earlier one has "
             f"{self._epochs[partition]}; the log has been replaced, so compare with the other site",
         )
+
+
+class _StallCheck:
+    """Detects a stalled consumer.
+
+    A stalled consumer has stopped fetching although the brokers have records for it. After a broker outage, librdkafka
+    can leave a partition waiting without ever reporting an error. The timeout doubles with each stall at one position,
+    so that a slow fetch can finish.
+    """
+
+    def __init__(self) -> None:
+        self._waiting: dict[int, tuple[int, int, int]] = {}  # by partition: the position, since when, and the timeout
+
+    def is_stalled(self, positions: Mapping[int, int], ends: Mapping[int, End], skipped: Callable[[int], int]) -> bool:
+        """Whether the consumer is stalled. Call this when it has returned all of its buffered records.
+
+        Time is measured between the brokers' responses, so an outage alone is not a stall. `skipped` returns the offset
+        up to which the consumer has passed transaction markers and aborted records in a partition.
+        """
+        is_stalled = False
+        for partition, end in ends.items():
+            position = positions[partition]
+            waiting = self._waiting.get(partition)
+            if end.offset <= position:
+                self._waiting.pop(partition, None)
+            elif waiting is None or waiting[0] != position:
+                self._waiting[partition] = (position, end.fetched_at, _FIRST_PATIENCE_NS)
+            elif end.fetched_at - waiting[1] >= waiting[2]:
+                patience = waiting[2]
+                if skipped(partition) < end.offset:
+                    patience = min(2 * patience, _LONGEST_PATIENCE_NS)
+                    is_stalled = True
+                self._waiting[partition] = (position, end.fetched_at, patience)
+        return is_stalled

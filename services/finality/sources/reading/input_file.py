@@ -24,7 +24,6 @@ from pathlib import Path, PosixPath
 from typing import IO, Any, NamedTuple, cast
 
 from finality.core.errors import DependencyError, UsageError
-from finality.sources.reading.compression_bombs import CountedReader, within_ratio
 from finality.sources.reading.unsupported_formats import refuse_packed, shown_path
 
 __all__ = ["InputFile", "fetch", "open_input"]
@@ -39,6 +38,10 @@ _MARKS = (  # UTF-32 comes first, because its byte order mark starts with that o
     (codecs.BOM_UTF16_BE, "utf-16-be"),
 )
 
+MAX_RATIO = 500  # Job events compress 10 to 100 times, and gzip's own maximum is about 1,000.
+_ALLOWED = 2 << 20  # Consecutive bytes that may exceed the ratio.
+_STEP = 512
+
 
 class InputFile(PosixPath):
     """A path that opens its file only once.
@@ -46,7 +49,7 @@ class InputFile(PosixPath):
     It works as a normal path, and this package's readers reuse the open file.
     """
 
-    limits_expansion = False  # Whether a compression bomb is rejected; see `compression_bombs.py`.
+    limits_expansion = False  # Whether a compression bomb is rejected; see `_within_ratio`.
     _opening: _Opening | None = None
     _begun: _Begun | None = None
 
@@ -202,8 +205,8 @@ def _as_utf8(path: InputFile, pieces: Iterator[bytes]) -> BufferedIOBase:
     if head.startswith((_GZIP, _ZSTD)):
         unpack = _from_gzip if head.startswith(_GZIP) else _from_zstd
         if path.limits_expansion:
-            counted = CountedReader(_Pieces(pieces), _CHUNK)
-            pieces = within_ratio(path, counted, unpack(path, counted))
+            counted = _CountedReader(_Pieces(pieces), _CHUNK)
+            pieces = _within_ratio(path, counted, unpack(path, counted))
         else:
             pieces = unpack(path, BufferedReader(_Pieces(pieces), _CHUNK))
         head, pieces = _look(path, pieces)
@@ -272,3 +275,33 @@ def _recoded(pieces: Iterator[bytes], coding: str) -> Iterator[bytes]:
             yield text.encode()
     if text := decoder.decode(b"", final=True):
         yield text.encode()
+
+
+class _CountedReader(BufferedReader):
+    """Counts the compressed bytes. It hands them out in small steps, so that the count is close to what was used."""
+
+    count = 0
+
+    def read(self, size: int | None = -1) -> bytes:
+        """Read at most `size` bytes."""
+        piece = super().read(_STEP if size is None or size < 0 else min(size, _STEP))
+        self.count += len(piece)
+        return piece
+
+
+def _within_ratio(path: Path, packed: _CountedReader, pieces: Iterator[bytes]) -> Iterator[bytes]:
+    """Yield decompressed chunks, holding them back while the ratio is exceeded. Raises `UsageError` for a bomb."""
+    held: list[bytes] = []
+    size = begin = 0
+    for piece in pieces:
+        held.append(piece)
+        size += len(piece)
+        if size <= (packed.count - begin) * MAX_RATIO:
+            yield from held
+            held, size, begin = [], 0, packed.count
+        elif size > _ALLOWED:
+            raise UsageError(
+                f"{shown_path(path)}: it expands more than {MAX_RATIO} times, like a compression bomb; if you trust "
+                "the file, unpack it first"
+            )
+    yield from held

@@ -4,12 +4,13 @@ from __future__ import annotations
 
 import re
 from collections import Counter
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from itertools import islice
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
 import orjson
+from msgspec.structs import replace
 
 from finality.core.errors import Rejected, UsageError
 from finality.sources.base import Reading
@@ -26,13 +27,16 @@ from finality.sources.reading.unsupported_formats import shown_path
 from finality.sources.registry import SOURCES, build, detect
 from finality.sources.suggesting.columns import columns_of, keyed_in, lists_in, quoted
 from finality.sources.suggesting.guess_fields import Guess
-from finality.sources.suggesting.id_trials import tested_lines
+from finality.sources.suggesting.id_uniqueness import RunIdentity
 from finality.sources.suggesting.matching_preset import preset_for
 
 __all__ = ["MAX_SAMPLES", "name_from", "suggest_for_file", "suggest_source"]
 
 MAX_SAMPLES = 1_000
 _MAX_BYTES = 16 << 20
+_MOST_PARTS = 4  # the maximum number of columns in a composite ID
+# This share of IDs must be reused before a time is added to the ID, because a few reuses are just restarts.
+_OFTEN = 0.2
 
 
 def name_from(text: str) -> str:
@@ -155,7 +159,7 @@ def _inferred(samples: list[dict[str, Any]], is_csv: bool) -> list[str]:
         guesses = {path: Guess(items) for path, items in lists.items()}
         for path, inner in sorted(guesses.items(), key=lambda pair: pair[1].status is None):
             if inner.id is not None and (inner.status is not None or guess.id is None):
-                return [*lines, f"each: {quoted(path)}", *tested_lines(inner, lists[path], is_csv, _compiled)]
+                return [*lines, f"each: {quoted(path)}", *_tested_lines(inner, lists[path], is_csv, _compiled)]
     if guess.id is None:
         names = ", ".join(column.path[:30] for column in columns_of(samples)[:4]) or "none"
         raise NoSuggestion(f"no field looks like a run's id (found: {names}); see docs/sources/MAPPING.md to write one")
@@ -165,7 +169,7 @@ def _inferred(samples: list[dict[str, Any]], is_csv: bool) -> list[str]:
             lines.append(f'where: {{{quoted(guess.id.path)}: "*"}}  # CHECK: records without this field are skipped.')
             samples = [sample for row, sample in enumerate(samples) if row not in others]
             guess = Guess(samples)
-    return lines + tested_lines(guess, samples, is_csv, _compiled)
+    return lines + _tested_lines(guess, samples, is_csv, _compiled)
 
 
 def _are_ids(members: list[dict[str, Any]], samples: list[dict[str, Any]]) -> bool:
@@ -185,3 +189,59 @@ def _compiled(lines: list[str]) -> Declared:
     head = ["apiVersion: finality.dev/v1alpha1", "kind: Source", "metadata: {name: draft}", "spec:"]
     text = "\n".join([*head, *(f"  {line}" for line in lines), ""])
     return compile_source(load_source_documents(text, "the suggested document")[0])
+
+
+class _Trial(NamedTuple):
+    paths: tuple[str, ...]
+    merged: int
+    jobs: int
+    unfinished: int
+    rejected: int
+
+
+def _tested_lines(
+    guess: Guess, samples: Sequence[dict[str, Any]], is_csv: bool, compiled: Callable[[list[str]], Declared]
+) -> list[str]:
+    """Return the spec's YAML lines with the best ID. `compiled` compiles such lines into a source for the trials.
+
+    Drafts of the mapping are run on the samples, to find the ID that gives one job for each run.
+    """
+
+    def tried(paths: tuple[str, ...]) -> _Trial:
+        source, identity, rejected = compiled(guess.with_id(paths).lines(is_csv)), RunIdentity(), 0
+        for row, sample in enumerate(samples):
+            try:
+                for event in source.map_decoded(sample, (), None, -1).events:
+                    phase = "SUCCEEDED" if guess.has_unread_ending(row) else event.phase
+                    identity.take(replace(event, phase=phase, series=guess.subject_of(row)))
+            except Rejected:
+                rejected += 1
+        return _Trial(paths, len(identity.merged()), identity.jobs, identity.unfinished(), rejected)
+
+    assert guess.id is not None
+    best = first = tried((guess.id.path,))
+
+    def best_of(options: list[tuple[str, ...]]) -> _Trial | None:
+        """Pick the best finer ID. It must separate runs, but not one run's records, which leaves many jobs
+        unfinished.
+        """
+        found = []
+        for trial in map(tried, options):
+            is_whole = trial.unfinished - first.unfinished <= max(1, (trial.jobs - first.jobs) // 4)
+            if is_whole and trial.rejected <= first.rejected and trial.jobs > best.jobs:
+                if not trial.merged:
+                    return trial
+                found.append(trial)
+        return min(found, key=lambda one: one.merged / one.jobs, default=None)
+
+    others, subjects, qualifiers, times = guess.alternatives()
+    while best.merged and len(best.paths) < _MOST_PARTS:
+        is_often = best.merged >= _OFTEN * best.jobs
+        options: list[tuple[str, ...]] = [(path,) for path in others if best is first]
+        options += [(path, *best.paths) for path in subjects if path not in best.paths]
+        options += [(*best.paths, path) for path in (*qualifiers, *times) if is_often and path not in best.paths]
+        better = best_of(options)
+        if better is None or (better.merged and better.paths[-1] in qualifiers):
+            break
+        best = better
+    return guess.with_id(best.paths).lines(is_csv, best.merged)

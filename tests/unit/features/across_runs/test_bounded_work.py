@@ -6,7 +6,7 @@ import pytest
 
 from finality.core.contracts.document import After
 from finality.features.across_runs import evidence_sender
-from finality.features.across_runs.history_cache import StepHistory
+from finality.features.across_runs.evidence_sender import StepHistory
 from finality.features.across_runs.upstream_and_follow_up import after_finding
 from finality.index.runs import LATEST, Run
 from support.across_runs.dependent_runs import MINUTE, SECOND, contract, run

@@ -4,8 +4,8 @@ from random import Random
 
 import pytest
 
-from finality.features.causes.heat_map import heat_map
 from finality.features.causes.host_lists import members_of
+from finality.features.causes.report import heat_map
 from finality.features.causes.run_table import Miss, Observation, RunTable
 from finality.features.causes.sample import Sample
 from finality.features.causes.search import search

@@ -21,7 +21,7 @@ from finality.core.notes import Notes
 from finality.core.records import COMMAND, FORCED, KIND, Record
 from finality.features.contracts import admission
 from finality.features.contracts import apply as contracts
-from finality.features.contracts.related_contracts import Neighbours
+from finality.features.contracts.admission import Neighbours
 from finality.features.rollouts.rollout_state import Ledger
 from finality.site import await_command, contract_commands
 from finality.site.audit.trail import Trail

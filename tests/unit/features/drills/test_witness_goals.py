@@ -5,8 +5,8 @@ from __future__ import annotations
 import pytest
 
 from finality.core.alerts import Failure
-from finality.features.drills.notification_goals import witness_goals
-from finality.features.drills.production.notification_readiness import readiness_problems
+from finality.features.drills.production.lifecycle import readiness_problems
+from finality.features.drills.report import witness_goals
 from finality.features.drills.scenario import read_scenario
 from finality.site.changes.process_reports import ProcessReport
 from finality.verify.drill_report.observed_notifications import Witnessed

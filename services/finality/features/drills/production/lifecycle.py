@@ -7,13 +7,12 @@ from __future__ import annotations
 
 import shutil
 import time
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Collection, Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
 from finality.core.errors import Failed, FinalityError
 from finality.features.drills.journal import Journal
-from finality.features.drills.production.notification_readiness import readiness_problems
 from finality.features.drills.production.plan import Plan
 from finality.features.drills.production.save_source_records import Places, keep_sources, read_upto
 from finality.features.drills.production.saved_records import Extent, extent_of, keep_logs
@@ -25,11 +24,11 @@ from finality.kafka.client.connection import KafkaSettings
 from finality.kafka.client.read_to_end import describe
 from finality.kafka.setup.whole_namespace import settings_of, topic_names
 from finality.site.active_site import leading_site
-from finality.site.changes.process_reports import processes_of
+from finality.site.changes.process_reports import ProcessReport, processes_of
 from finality.site.open_site import open_site
 from finality.verify.drill_report.read_report_folder import MOST_BYTES, MOST_LINES
 
-__all__ = ["conduct_real"]
+__all__ = ["conduct_real", "readiness_problems"]
 
 
 def conduct_real(plan: Plan, out: Path, key: Path | None, tell: Callable[[str], None]) -> tuple[dict[str, Any], Path]:
@@ -149,3 +148,21 @@ class _Drill:
             except FinalityError as error:
                 seen = {"not seen": f"{when}: {error}"}
             self._journal.note("around", when=when, site=name, seen=seen)
+
+
+def readiness_problems(reports: Mapping[str, Sequence[ProcessReport]], receivers: Collection[str]) -> list[str]:
+    """Return one sentence for each receiver or action that is missing or disabled at a site.
+
+    The reports are the status reports of the sites' processes. `reports` is keyed by site. `receivers` are those in the
+    drill's own configuration.
+    """
+    everyone = [report for rows in reports.values() for report in rows]
+    receivers = {*receivers, *(name for report in everyone for name in report.receivers)}
+    actions = {name for report in everyone for name in report.actions}
+    found = {row.text for report in everyone for row in report.failures if row.name == "RECEIVER_DISABLED"}
+    for site, rows in reports.items():
+        for name in receivers.difference(*(report.receivers for report in rows)):
+            found.add(f"no running validator at {site} reports the receiver {name}")
+        for name in actions.difference(*(report.actions for report in rows)):
+            found.add(f"no running executor at {site} reports the action {name}")
+    return sorted(found)
