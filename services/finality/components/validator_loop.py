@@ -130,11 +130,6 @@ class Validator:
         """Whether this process holds the lease of its site, which may be a standby. Any thread may call this."""
         return self._lease.is_held()
 
-    @property
-    def minds(self) -> bool:
-        """Whether the schedule checker has results about expected runs that are not written yet."""
-        return self._tasks is not None and self._tasks.schedules.is_behind
-
     def step(self) -> int:
         """Update the job index, and run the tasks that are due.
 

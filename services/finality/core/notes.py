@@ -44,10 +44,6 @@ class Note(msgspec.Struct, frozen=True):
     ends: _Nanoseconds = "0"
     v: int = 1
 
-    def has_ended(self, now: int) -> bool:
-        """Return whether the record has expired at `now` (ns UTC)."""
-        return 0 < int(self.ends) <= now
-
 
 _decoder = msgspec.json.Decoder(Note)
 
@@ -161,13 +157,6 @@ class Notes:
         at = max(now, known.at + 1 if known else 0)  # another machine's clock may be ahead
         note = Note(str(at), says, str(at + FORGOTTEN_NS if says is None else ends), version)
         self.read(_SAID, key, bytes(memoryview(encode(note))))  # The copy drops the encoder's spare capacity.
-
-    def one(self, kind: str, ident: str, form: type[_T], now: int) -> _T | None:
-        """Return the current document with this kind and ID, or None if it is absent, expired, or has another version
-        or type.
-        """
-        entry = self._entry(note_key(kind, ident))
-        return None if entry is None or entry.has_ended(now) else entry.decode(form)
 
     def count(self, kind: str, now: int) -> int:
         """Count the documents of a kind that are neither deleted nor expired. Any thread may call this."""

@@ -65,7 +65,7 @@ def test_a_slot_without_a_run_gets_an_outcome_and_a_run_gets_its_slot(site: Serv
     wanted = {f"acme/canonical/expected/run/nightly@{moment(slot)}" for slot in (slots[0], slots[2])}
     try:
         until(lambda: wanted <= site.outcomes().keys(), lambda: f"{wanted}; there is {site.outcomes()}", service.step)
-        until(lambda: not service.minds, "all to be told", service.step)
+        until(lambda: service._tasks is None or not service._tasks.schedules.is_behind, "all to be told", service.step)
     finally:
         service.close()
     outcomes = site.outcomes()

@@ -73,11 +73,6 @@ class OutcomeFilter:
             layers[-1].put(places)
         layers[-1].used_at = now
 
-    def may_hold(self, tenant: str, key: str) -> bool:
-        """Whether the job may have an outcome. False means that it certainly has none."""
-        places = _places(key)
-        return any(layer.holds(places) for layer in self._layers.get(tenant, ()))
-
     def layers(self) -> Iterator[tuple[str, int, Layer]]:
         """Yield each layer with its tenant and its number."""
         for tenant, layers in list(self._layers.items()):

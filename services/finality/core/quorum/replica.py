@@ -111,7 +111,6 @@ class Replica:
         self.quarantine: Quarantine | None = None
         self.counts: Counter[str] = Counter()
         self.log_records = 0  # accepted log records, the position in a copied log
-        self.term_offset = -1
         self._version = self.genesis.fold_version
         self._ahead: deque[AcceptedBlock] = deque()  # accepted blocks that the fold has not reached yet
         self._inputs = bytearray()  # prefixes of this replica's input hashes, from position `_inputs_from` on
@@ -225,8 +224,6 @@ class Replica:
         self.log_records += 1
         if answer.index != before.index:
             self._compare(record, before)
-        else:
-            self.term_offset = record.offset
         return True
 
     def _compare(self, record: Record, before: LogTip) -> None:

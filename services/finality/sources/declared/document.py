@@ -6,7 +6,6 @@ A document is valid when it has the structure of `schema.py` and compiles. Files
 from __future__ import annotations
 
 import codecs
-import json
 from math import isfinite
 from typing import Any
 
@@ -14,7 +13,7 @@ import msgspec
 from msgspec import inspect
 
 from finality.core.contracts.check import Check, Fault, Place
-from finality.core.contracts.kubernetes_resources import TenantOf, add_resource_fields
+from finality.core.contracts.kubernetes_resources import TenantOf
 from finality.core.contracts.read_yaml import MAX_FILE, _placed, _Reader, _Refused, fastest_parser
 from finality.core.errors import DependencyError, Rejected
 from finality.formats.document_files import Readable, content_of
@@ -33,7 +32,6 @@ __all__ = [
     "encode_document",
     "load_source_documents",
     "read_source_documents",
-    "source_schema",
 ]
 
 MAX_DOCUMENT_BYTES = 32_768
@@ -153,25 +151,3 @@ def decode_document(encoded: bytes) -> SourceDocument:
     if document is None:
         raise SourceError(faults)
     return document
-
-
-def source_schema() -> bytes:
-    """The content of `schemas/source.schema.json`."""
-    made = msgspec.json.schema(SourceDocument)
-    add_resource_fields(made["$defs"], "SourceDocument")
-    schema = {
-        "$schema": "https://json-schema.org/draft/2020-12/schema",
-        "$id": "https://finality.dev/schemas/source.schema.json",
-        "title": "Source finality.dev/v1alpha1",
-        **_without_null(made),
-    }
-    return (json.dumps(schema, indent=2, ensure_ascii=False) + "\n").encode()
-
-
-def _without_null(value: Any) -> Any:
-    """Remove null from a JSON Schema, because a Source document omits a key that has no value."""
-    if isinstance(value, list):
-        return [_without_null(item) for item in value if item != {"type": "null"}]
-    if isinstance(value, dict):
-        return {key: _without_null(item) for key, item in value.items() if item is not None}
-    return value

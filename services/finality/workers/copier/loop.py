@@ -13,7 +13,7 @@ with its entry. Otherwise it is as soon as the target has started an epoch on it
 
 from __future__ import annotations
 
-from collections import Counter, deque
+from collections import deque
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from itertools import groupby
@@ -201,9 +201,6 @@ class Copier:
         self._log = Stream("log", ports.target_log, ports.log_appender, ports.clock)
         self._tails = dict(tails)
         self._lanes = {partition: self._lane(partition, source, found) for partition, found in tails.items()}
-        self._copies = [
-            pair for lane in self._lanes.values() for pair in (("input", lane.input.copy), ("log", lane.log.copy))
-        ]
         self._inspected_at = self._heard_at = ports.clock.monotonic_ns()
         self._round_at = 0
         self._left_in = inf  # the earliest epoch in which it stopped copying a partition
@@ -269,11 +266,6 @@ class Copier:
             return self._options.poll_s
         return self._options.quiet_s
 
-    @property
-    def marks(self) -> dict[int, tuple[int, int]]:
-        """The input position and the number of log records that are confirmed at the target, by partition."""
-        return {partition: (tails.input.place, tails.log.place) for partition, tails in self._tails.items()}
-
     def figures(self) -> list[Figure]:
         """Return the service's metrics."""
         now, found = self._ports.clock.monotonic_ns(), []
@@ -285,16 +277,6 @@ class Copier:
                     found.append(Figure("finality_copy_lag_records", lacks, (topic, place)))
             since = min(lane.input.fresh.at, lane.log.fresh.at)
             found.append(Figure("finality_copy_age_seconds", (now - since) / 1e9, (place,)))
-        return found
-
-    @property
-    def ignored(self) -> Counter[str]:
-        """The counts of unaccepted records by topic, side and reason, such as `input.target.COPY_REPEAT` for
-        duplicates.
-        """
-        found: Counter[str] = Counter()
-        for kind, copy in self._copies:
-            found.update({f"{kind}.{reason}": count for reason, count in copy.ignored.items()})
         return found
 
     def close(self) -> None:

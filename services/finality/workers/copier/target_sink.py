@@ -31,14 +31,13 @@ _REFUSALS = 3  # how often a record may be written and not accepted before COPY_
 
 
 class Stream:
-    """Writes one topic of the target. `drops` counts discarded producers, and `last_error` is the latest cause."""
+    """Writes one topic of the target. `last_error` is the latest reason why a producer was discarded."""
 
     def __init__(self, topic: str, reader: RecordReader, appender: Appender, clock: Clock) -> None:
         self.topic = topic
         self.reader = reader
         self.appender = appender
         self.clock = clock
-        self.drops = 0
         self.last_error = ""
         self._sinks: dict[int, StreamSink] = {}
 
@@ -60,7 +59,6 @@ class Stream:
             said = self._sinks[partition].delivered(list(reports))
             error = error or said
         if error:
-            self.drops += 1
             self.last_error = error
             self.appender.reset()
             now = self.clock.monotonic_ns()

@@ -4,9 +4,15 @@ from __future__ import annotations
 
 from hashlib import sha256
 
-from finality.api.stream.outcome_bloom_filter import HASHES, Layer, OutcomeFilter
+from finality.api.stream.outcome_bloom_filter import HASHES, Layer, OutcomeFilter, _places
 
 KEYS = [f"acme/canonical/prod/nightly/{number}" for number in range(20_000)]
+
+
+def may_hold(outcomes: OutcomeFilter, tenant: str, key: str) -> bool:
+    """As the filter itself looks before it adds a key."""
+    places = _places(key)
+    return any(layer.holds(places) for owner, _, layer in outcomes.layers() if owner == tenant)
 
 
 def by_the_description(key: str, layers: list[Layer]) -> bool:
@@ -26,13 +32,13 @@ def test_what_was_added_is_in_it_and_little_else_over_several_layers() -> None:
     outcomes = OutcomeFilter()
     for key in KEYS[:15_000]:
         outcomes.add("acme", key)
-    assert all(outcomes.may_hold("acme", key) for key in KEYS[:15_000])
-    wrong = sum(outcomes.may_hold("acme", key) for key in KEYS[15_000:])
+    assert all(may_hold(outcomes, "acme", key) for key in KEYS[:15_000])
+    wrong = sum(may_hold(outcomes, "acme", key) for key in KEYS[15_000:])
     assert wrong < 30, "of 5,000"
-    assert not outcomes.may_hold("umbra", KEYS[0]), "another tenant's jobs are in another filter"
+    assert not may_hold(outcomes, "umbra", KEYS[0]), "another tenant's jobs are in another filter"
     layers = [layer for tenant, _, layer in outcomes.layers() if tenant == "acme"]
     assert [number for _, number, _ in outcomes.layers()] == [0, 1, 2]
-    assert [by_the_description(key, layers) for key in KEYS] == [outcomes.may_hold("acme", key) for key in KEYS]
+    assert [by_the_description(key, layers) for key in KEYS] == [may_hold(outcomes, "acme", key) for key in KEYS]
 
 
 def test_a_job_that_is_told_again_takes_no_room() -> None:
@@ -50,4 +56,4 @@ def test_the_filter_stops_growing_once_jobs_leave_the_retention() -> None:
     for now in range(60_000):
         outcomes.add("acme", f"job-{now}")
     assert sum(layer.jobs for _, _, layer in outcomes.layers()) < 45_000
-    assert all(outcomes.may_hold("acme", f"job-{number}") for number in range(58_000, 60_000))
+    assert all(may_hold(outcomes, "acme", f"job-{number}") for number in range(58_000, 60_000))

@@ -15,7 +15,8 @@ from finality.cli.main import command_line
 from finality.core.contracts.contract import ContractError, compile_contract, contract_of_tree
 from finality.core.contracts.json_schema import contract_schemas
 from finality.core.contracts.read_yaml import load_contract, load_contracts
-from finality.sources.declared.document import encode_document, load_source_documents, source_schema
+from finality.sources.declared.document import encode_document, load_source_documents
+from support.source_schema import source_schema
 
 HEAD = "apiVersion: finality.dev/v1alpha1\nkind: StatefulJob\n"
 OLD = HEAD + "metadata: {name: etl, tenant: batch}\nspec:\n  compensations:\n    - {on: VIOLATED, action: rerun}\n"

@@ -14,11 +14,11 @@ from finality.sources.declared.document import (
     encode_document,
     load_source_documents,
     read_source_documents,
-    source_schema,
 )
 from finality.sources.declared.presets import preset_names, preset_text
 from finality.sources.declared.schema import Csv, RecordType, Spec, Take
 from support.records.declared_sources import document_text, source_of
+from support.source_schema import source_schema
 from support.tree import ROOT
 
 GUIDE = (ROOT / "docs" / "sources" / "MAPPING.md").read_text("utf-8")
