@@ -263,6 +263,8 @@ class ContractSchedule:
             timetable.recall(rival for rival in rivals if period.timetable_of(rival) is timetable)
         follows_gap = run.is_ending and ends_earlier_slot(timetable, self._unjudged_in(period, run), run)
         period.timetable.began(run._replace(follows_gap=True) if follows_gap else run)
+        if timetable.emptied:  # A report that is read again must not decide its slot twice.
+            timetable.emptied -= {*self._record.missed_by(run), *self._record.unjudged_for(run)}
         return period.has_slot(timetable.filled_by(run) or 0)
 
     def _restart_interval(self, period: Period, run: Run) -> None:

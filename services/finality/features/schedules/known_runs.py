@@ -63,7 +63,9 @@ def with_stored_start(jobs: IndexReader, run: Run) -> Run:
         return run
     stored = row.run
     may_reuse_key = stored.outcome and stored.time_ns < run.at - DAY
-    if may_reuse_key:
+    # A new validator reads an hour back, so it has this run's first start. The index has only its creation.
+    has_first_start = run.has_start_time and run.at < min(stored.start_ns, stored.created_ns + DAY // 24)
+    if may_reuse_key or has_first_start:
         return run
     if start := _first_start(stored):
         return run._replace(at=start, is_ending=False, created=0) if start < run.at else run

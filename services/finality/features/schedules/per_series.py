@@ -77,6 +77,7 @@ class PerSeries(Timetable):
             return
         if run.at >= self.upto - SILENCE or self._silent_from(run.at) > self.upto:
             self._add(run.owner, run.at, max(run.at, self.upto))
+            self.of(run).known_from = max(run.at, self.upto)
 
     def retire(self, owner: Owner) -> None:
         """Stop expecting runs of a series, with these `splitBy` values, until it runs again."""
@@ -105,6 +106,7 @@ class PerSeries(Timetable):
         if timetable is not self._whole:
             self._whole.span = self.span
             self._whole.began(run)
+            self._whole.emptied.clear()
         if not run.is_unscheduled:
             self._note_start(run)
             if (owed := self._owed.get(run.owner.key)) is not None:
@@ -154,6 +156,7 @@ class PerSeries(Timetable):
         found = [miss for miss in self._whole.misses(log_time, blind_until) if miss[0] < first]
         timetables = [self._whole, *(owed.timetable for owed in self._owed.values())]
         for owed in list(self._owed.values()):
+            found += [(slot, owed.owner) for slot in owed.timetable.take_emptied(blind_until)]
             for slot in owed.timetable.decide(log_time, blind_until):
                 if slot > owed.starts[0] and not self._has_aged(owed, slot):
                     found.append((slot, owed.owner))

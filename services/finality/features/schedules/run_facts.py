@@ -51,6 +51,8 @@ class Run(NamedTuple):
     - `open_since`: for a run without a reported start, since when the job index has it as open, or 0.
     - `reported`: when the event that gave it `at` was stored.
     - `follows_gap`: it reported only its end, and may have started for a slot that was not judged.
+    - `certified_start`: a start between `at` and the end of the ending that gave `at`, or 0. The fold shows that one.
+    - `change`: the run before and after a report that corrected its start or trigger, from the input alone.
     """
 
     job: str
@@ -74,6 +76,8 @@ class Run(NamedTuple):
     reported: int = 0
     follows_gap: bool = False
     lacks_success: bool = False
+    certified_start: int = 0
+    change: tuple[Run, Run] | None = None
 
     @property
     def owner(self) -> Owner:

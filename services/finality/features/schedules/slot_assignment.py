@@ -65,7 +65,7 @@ def assign(claims: Iterable[Claim], filled: Mapping[int, Claim]) -> dict[int, Cl
 def claim_of(contract: Contract, schedule: Schedule, run: Run) -> Claim:
     """Return the slots that a run can fill. One without a start tries those at its creation first."""
     by_ending = _reports_end(contract)
-    starts = [run.created, run.at] if run.created and not by_ending else [run.at]
+    starts = [run.created, run.at] if run.created and not by_ending else [run.certified_start or run.at, run.at]
     if run.slot:
         is_on_time = any(run.slot - schedule.grace <= at <= closing_time(contract, schedule, run.slot) for at in starts)
         near = slots_for(schedule, run.slot) if is_on_time else ()
@@ -78,7 +78,7 @@ def claim_of(contract: Contract, schedule: Schedule, run: Run) -> Claim:
         if awaiting := tuple(slot for slot in before if run.at <= closing_time(contract, schedule, slot)):
             return Claim(Rank.STARTED, run.at, run.job, awaiting)
         return Claim(Rank.ENDED_LATE, run.at, run.job, _around(schedule, run.at, 32 * _DAY, 1)[0])
-    found = [slot for at in starts for slot in slots_for(schedule, at, run.is_ending and at == run.at)]
+    found = [slot for at in dict.fromkeys(starts) for slot in slots_for(schedule, at, run.is_ending and at == run.at)]
     slots = tuple(dict.fromkeys(slot for slot in found if slot <= run.at or not run.follows_gap))
     is_early_ending = run.is_ending and bool(slots) and run.at < slots[0]
     return Claim(Rank.ENDED_EARLY if is_early_ending else Rank.STARTED, starts[0], run.job, slots)

@@ -26,6 +26,7 @@ from finality.core.job_key import JobKey, parse_job_key
 from finality.core.jobs.describing.description import MAX_TEXT
 from finality.core.jobs.finished_jobs import FinishedJobs
 from finality.features.schedules.run_facts import Run
+from finality.features.schedules.slot_assignment import SKEW
 from finality.index.series_members import is_placeholder_key, member_of
 
 __all__ = ["Begun", "BegunRuns", "PackedRuns", "is_rerun", "selectors_of"]
@@ -34,6 +35,7 @@ _WAITING = ("", "PENDING", "PAUSED", "UNKNOWN")
 _KEPT = 100_000  # open jobs of contracts with a schedule, and as many that have ended
 _KEPT_OTHERS = 20_000  # jobs that a later name or series may bring under such a contract
 _DROPPED_AT_ONCE = 1_024
+_KEPT_STARTS = 4
 _REQUEST_ID = re.compile("[0-9a-f]{32}")
 _DAY = 86_400 * 10**9
 Facts = TypeVar("Facts")
@@ -93,6 +95,7 @@ class _Known(msgspec.Struct, array_like=True, gc=False):
     has_start_time: bool = False
     at: int = 0
     reported: int = 0
+    starts: tuple[tuple[int, int], ...] = ()  # the earliest starts, each with its end if that came in the same event
 
 
 _said = msgspec.json.Decoder(_Said)
@@ -198,25 +201,28 @@ class BegunRuns:
 
     @staticmethod
     def _begun(known: _Known, said: _Said, arrived: int, now: int) -> Begun | None:
+        was_ending = known.at != known.start
+        could_fill = known.has_begun and not known.is_unscheduled
+        had_trigger = known.has_trigger
         is_news = _merge(known, said, arrived, now) or not known.has_begun
         contract: Contract | None = known.contract
         if contract is None or contract.expect is None or not is_news:
             return None
+        is_ending = not known.start or 0 < known.end < known.start - SKEW  # A start after an end is a retry's.
         if contract.expect.success_every:
             at = known.success or known.start or known.end
         else:
-            at = 0 if is_rerun(known.labels) else known.start or known.end
+            at = 0 if is_rerun(known.labels) else known.end if is_ending else known.start
         if not at or is_placeholder_key(said.job):
             return None
         labels = member_of(said.job, known.labels, contract.split_by).labels if contract.split_by else ()
         if not known.end and any(name not in known.labels for name, _ in labels) and contract.expect.per == "series":
             return None  # A later event may still say whose run this is.
         is_repeat = known.has_begun and at == known.at
-        known.at = at
         known.reported = known.reported if is_repeat else now
         run = Run(
             *(said.job, at, known.slot, known.is_scheduled, known.series, known.is_unscheduled, is_repeat),
-            is_ending=not known.start,
+            is_ending=is_ending,
             is_cancelled=known.is_cancelled,
             name=known.name,
             labels=tuple((name, value[:MAX_TEXT]) for name, value in labels),
@@ -228,7 +234,16 @@ class BegunRuns:
             end=known.end,
             reported=known.reported,
             lacks_success=bool(contract.expect.success_every) and not known.success,
+            certified_start=max((start for start, _ in known.starts if at < start <= known.starts[0][1]), default=0),
         )
+        is_retry = (
+            said.attempt > 1 or int(said.start or 0) > at or 0 < known.end < int(said.start or said.end or said.at or 0)
+        )
+        if could_fill and not is_retry and (not is_repeat or known.has_trigger != had_trigger):
+            had_cause = had_trigger and run.has_other_cause
+            before = run._replace(at=known.at, is_ending=was_ending, has_other_cause=had_cause)
+            run = run._replace(change=(before, run))
+        known.at = at
         known.has_begun = True
         return Begun(contract.tenant, contract.name, run)
 
@@ -279,7 +294,7 @@ def _merge(known: _Known, said: _Said, arrived: int, now: int) -> bool:
         known.waited_until = max(known.waited_until, first(said.at))
     known.is_cancelled = said.phase == "CANCELLED" or (known.is_cancelled and said.phase not in ENDED)
     if said.phase in ENDED:
-        known.end = known.end or first(said.end, said.at)
+        known.end = min(filter(None, (known.end, first(said.end, said.at))), default=0)
     if said.phase == (known.contract.target_phase if known.contract else "SUCCEEDED"):
         known.success = first(said.end, said.at)
     if said.start or (said.phase not in _WAITING and said.phase not in ENDED):
@@ -287,6 +302,9 @@ def _merge(known: _Known, said: _Said, arrived: int, now: int) -> bool:
         # The start of a later attempt says nothing about the first one, which followed the job's creation.
         created = said.created if said.attempt > 1 and not known.start and is_time(said.created) else ""
         known.start = min(filter(None, (known.start, first(created, said.start, said.at))), default=0)
+    if said.start:
+        end = first(said.end, said.at) if said.phase in ENDED and not said.attempt else 0
+        known.starts = tuple(sorted({*known.starts, (first(said.start), end)})[:_KEPT_STARTS])
     return bool(said.start) or said.phase not in _WAITING
 
 

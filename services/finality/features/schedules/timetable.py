@@ -20,6 +20,7 @@ from finality.features.schedules.slot_assignment import Claim, Rank, assign, cla
 __all__ = ["AT_ONCE", "Owner", "Placed", "Run", "Timetable"]
 
 _KEPT = 300  # The job index is asked about runs before the latest ones.
+_REREAD = 3_600 * 10**9  # A new validator reads the runs of the slots this long before its checkpoint.
 AT_ONCE = 1_000  # slots that one call decides
 
 
@@ -42,6 +43,7 @@ class Timetable:
     - `upto`: all slots at or before this time (ns UTC) are decided.
     - `span`: only the slots after the first time, and up to the second, are expected.
     - `unjudged`: see `decide`. The caller empties it.
+    - `emptied`: decided slots that have lost their run. Only slots after `known_from` have all their runs in memory.
     - `series`: the series of the last run that filled a slot.
     - `since`: when the current interval of `Intervals` started, or else 0.
     - `lacks_starts`: the last run reported no start.
@@ -62,6 +64,8 @@ class Timetable:
         self._moved: dict[str, tuple[Run, Claim]] = {}
         self._due: int | None = None  # the first slot after `upto`, once it is known
         self.unjudged: list[int] = []
+        self.emptied: set[int] = set()
+        self.known_from = upto - _REREAD
         self.series = ""
         self.lacks_starts = self.is_changed = False
 
@@ -75,6 +79,8 @@ class Timetable:
 
     def began(self, run: Run) -> int | None:
         """Record a run's start, and return the slot that it fills. Return None if it fills none or already had it."""
+        if run.change:
+            return self._correct(run._replace(change=None), *run.change)
         if run.is_unscheduled:
             return None
         self._note_start(run)
@@ -136,6 +142,7 @@ class Timetable:
         for job in list(islice(self._runs, max(0, len(self._runs) - _KEPT))):
             slot = self._slot_of(self._runs[job][1])
             if slot <= self.upto:
+                self.known_from = max(self.known_from, slot)
                 self._filled.pop(slot, None)
                 del self._runs[job]
         return found
@@ -156,7 +163,13 @@ class Timetable:
 
         `PerSeries` overrides this to return the series that missed each slot.
         """
-        return [(slot, None) for slot in self.decide(log_time, blind_until)]
+        return [(slot, None) for slot in self.take_emptied(blind_until) + self.decide(log_time, blind_until)]
+
+    def take_emptied(self, blind_until: int) -> list[int]:
+        """Return and forget the emptied slots, except those that missing input may have filled."""
+        slots = sorted(slot for slot in self.emptied if slot - self.grace > blind_until)
+        self.emptied.clear()
+        return slots
 
     def start_at(self, first: int) -> None:
         """Start checking slots at the time `first`. A dry run knows that time only after it has read all runs."""
@@ -167,7 +180,7 @@ class Timetable:
         """Return the earliest log time at which the next slot can count as missed."""
         if self._due is None:
             self._due = next(self.schedule.slots(self.upto), NEVER)
-        return self.closes_at(self._due)
+        return self.closes_at(min([self._due, *self.emptied]))
 
     def decide(self, log_time: int, blind_until: int = 0) -> list[int]:
         """Return the slots that have stayed empty up to `log_time`.
@@ -192,6 +205,20 @@ class Timetable:
         hidden = [slot for slot in empty if blind_until and slot - self.grace <= blind_until]
         self.unjudged += hidden
         return empty[len(hidden) :]
+
+    def _correct(self, run: Run, before: Run, after: Run) -> int | None:
+        """Place a run again, and note the decided slots that this empties.
+
+        Only the input can empty a slot, because the job index has only an estimate of a retried run's first start.
+        """
+        lost = set() if run.is_unscheduled and before.has_other_cause else set(self._claim(before).slots)
+        lost.difference_update(() if run.is_unscheduled else self._claim(after).slots)
+        lost.update(self._filled if lost else ())  # Another run may move up, and leave its own slot.
+        if run.is_unscheduled and run.job in self._runs:
+            self._place(run, Claim(Rank.STARTED, run.at, run.job, ()))
+        slot = self.began(run)
+        self.emptied.update(one for one in lost - self._filled.keys() if self.known_from < one <= self.upto)
+        return slot
 
     def _note_start(self, run: Run) -> None:
         self.is_changed |= self.lacks_starts != run.is_ending
@@ -229,6 +256,7 @@ class Timetable:
             self._filled.pop(slot, None)
         changes = assign([claim, *again], self._filled)
         self._filled.update(changes)
+        self.emptied.difference_update(changes)
         for slot, holder in changes.items():
             if before.get(holder.job) != slot:
                 moved = self._runs[holder.job][0]
