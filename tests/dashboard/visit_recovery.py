@@ -47,7 +47,9 @@ def recovery(browser: Browser, base: str) -> list[str]:
 
     user.follow("Alerts")
     expect(page.locator("#alerts li .badge")).to_have_text(["Failed", "Recovered"])
-    expect(page.locator("#ended li")).to_have_text([re.compile("Recovered.*vacuum.*Ended .* after .*lock timeout")])
+    expect(page.locator("#ended li")).to_have_text(
+        [re.compile("Recovered.*vacuum.*Ended .* was open for .*lock timeout")]
+    )
     _look(user, "alerts")
     user.follow("Details", "#ended")
     user.sees("#error", "lock timeout")

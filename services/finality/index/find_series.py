@@ -13,7 +13,7 @@ from finality.index.runs import RunState
 from finality.index.search_text import searchable
 from finality.index.series_table import STATUS_OF, find_series_id
 from finality.index.timeline.records import MET
-from finality.index.verdict_table import IS_PLAIN, verdicts_of
+from finality.index.verdict_table import IS_PLAIN, decode_verdict, verdicts_of
 
 __all__ = [
     "Period",
@@ -22,6 +22,7 @@ __all__ = [
     "SeriesRow",
     "count_series",
     "find_series",
+    "merged_jobs",
     "periods_of",
     "recent_runs",
     "series_where",
@@ -120,6 +121,13 @@ def _recent(base: Database, series: int, runs: list[Any]) -> list[RecentRun]:
     job, key, state, at = base.execute(f"select id, key, state, at {_JOBS} order by at desc", (series,)).fetchone()
     category = verdicts_of(base, rows_by_id(base, [job]))[0].category
     return [RecentRun(key, "succeeded" if category in MET else state, at, None, category == "missed")]
+
+
+def merged_jobs(base: Database, tenant: str, name: str, limit: int) -> dict[str, str]:
+    """Map the series' latest jobs that count as part of a missed slot or of its late run to the job that is counted."""
+    sql = "select verdict from verdicts where series = ? and category = '' order by at desc limit ?"
+    verdicts = (decode_verdict(text) for (text,) in base.execute(sql, (find_series_id(base, tenant, name), limit)))
+    return {verdict.execution.job: verdict.partner for verdict in verdicts if verdict.partner}
 
 
 def periods_of(base: Database, tenant: str, name: str, bounds: Sequence[int]) -> list[Period]:

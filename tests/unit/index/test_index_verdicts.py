@@ -7,7 +7,7 @@ from contextlib import closing
 import pytest
 
 from finality.core.contracts.contract import compile_contract
-from finality.index.find_series import SeriesQuery
+from finality.index.find_series import SeriesQuery, merged_jobs
 from finality.index.read_index import IndexReader
 from finality.index.rows import rows_by_key
 from finality.index.tables import open_tables
@@ -70,6 +70,9 @@ def answers(path, keys):
             }
         ((series,), _) = jobs.series(SeriesQuery(), 1)
         counts = jobs.outcomes_since(("acme", "nightly"), [0], 2**62)[0]
+        merged = jobs.ask(merged_jobs, "acme", "load", 100)
+    assert set(keys) - set(merged) == {run.key for run in series.runs}
+    assert set(merged.values()) == {one.execution.job for one in verdicts if one.partner and one.is_counted}
     successes = [one.success for one in verdicts if one.success]
     misses = [one.miss for one in verdicts if one.miss]
     assert standing == {miss.job for miss in misses if not any(recovers(success, miss) for success in successes)}

@@ -165,6 +165,8 @@ class SeriesDetail(msgspec.Struct, kw_only=True):
     - `actions`: the action requests for the last 30 runs.
     - `members`: the 100 most urgent members (combinations of instance and `splitBy` labels).
     - `successor`: a new series that runs at the scheduled times that this one is missing, as after a rename.
+    - `merged`: a missed slot and its late run are two jobs but one run. For the last 100 such runs, this maps the key
+      of the job that `series.runs` leaves out to the key of the other one.
     """
 
     series: Series
@@ -174,3 +176,4 @@ class SeriesDetail(msgspec.Struct, kw_only=True):
     actions: list[SeriesAction]
     members: list[SeriesMember] = []
     successor: str = ""
+    merged: dict[str, str] = {}

@@ -27,10 +27,12 @@ from finality.core.contracts.descriptive_fields import MAX_OWNER
 from finality.features.series.documents import SharedSeries
 from finality.features.series.profile import parse_labels
 from finality.features.series.rename_detection import successor_of
+from finality.index.find_series import merged_jobs
 from finality.index.read_index import SeriesRuns
 
 __all__ = ["Name", "series_routes"]
 
+_MERGED = 100
 _MEMBERS = 100
 _WEEKS = 12
 _IDLE_DAYS = 28  # The calendar of a series that has stopped ends this long after its last run.
@@ -98,6 +100,7 @@ def series_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
             limits=limits_of(latest.expected, overview.contracts.get((tenant, latest.contract[0]))),
             members=[member_of_row(member, overview) for member in overview.members(tenant, name, _MEMBERS)],
             successor=successor_of(overview.jobs, tenant, name),
+            merged=backend.runs.index.ask(merged_jobs, tenant, name, _MERGED),
             actions=[
                 SeriesAction(job=run.key, order=order_of(*found))
                 for run in row.runs

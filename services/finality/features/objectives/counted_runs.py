@@ -47,6 +47,12 @@ class CountedRun:
         return self.entries[-1][1]
 
     @property
+    def judged_row(self) -> Row:
+        """The entry that says which requirements were not met. It is that of the late run, if that one has missed."""
+        run = self.late if self.late is not None and self.late.category == "missed" else self
+        return run.entries[-1][0]
+
+    @property
     def outcome(self) -> str:
         """The run's current outcome.
 

@@ -111,7 +111,7 @@ def _run(run: CountedRun, link: str) -> tuple[object, ...]:
     (row, entry), counts_as = run.entries[-1], COUNTS_AS.get(run.category, "neither")
     outcome = run.outcome if run.category == "without_contract" else entry.outcome or OPEN
     about = (entry.job, entry.display_name, iso(entry.ended), outcome, counts_as, entry.contract[1])
-    return (*about, unmet_text(row), run_url(link, entry.job), *_proof(row))
+    return (*about, unmet_text(run.judged_row), run_url(link, entry.job), *_proof(row))
 
 
 def _account(run: CountedRun, inputs: ReportInputs) -> tuple[object, ...]:

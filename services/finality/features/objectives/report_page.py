@@ -180,7 +180,7 @@ def _run(run: CountedRun, link: str) -> list[Part]:
     if run.late is not None:
         name.append(element("div", "Reported late as ", element("code", run.late.run.job)))
     outcome = run.outcome + (f", at first {run.first_outcome}" if run.first_outcome != run.outcome else "")
-    return [name, _time(iso(run.time)), outcome, users(unmet_text(row)), proof]
+    return [name, _time(iso(run.time)), outcome, users(unmet_text(run.judged_row)), proof]
 
 
 def _chart(row: Compliance, report: ComplianceReport) -> Element:

@@ -83,6 +83,14 @@ function charts({ days, zone: used, limits }, jobs) {
       metrics.length > METRICS ? `, and ${METRICS} of ${metrics.length} metrics.` : '.')))
 }
 
+/** Lists a missed slot and its late run as one run. If the slot is the one that counts, `late` has the run's key. */
+function onePerRun(jobs, merged) {
+  const listed = new Set(jobs.map((job) => job.key))
+  const partners = new Map(Object.entries(merged).filter(([, counted]) => listed.has(counted)))
+  const lateRuns = new Map([...partners].map(([other, counted]) => [counted, other]))
+  return jobs.filter((job) => !partners.has(job.key)).map((job) => (job.state === 'missed' ? { ...job, late: lateRuns.get(job.key) } : job))
+}
+
 function draw(data) {
   const { detail, jobs } = data
   const last = statusRun(detail.series)
@@ -95,7 +103,7 @@ function draw(data) {
     memberPart(detail),
     riskPart(data.risks),
     alertPart(data),
-    section('runs', 'Runs', runTable('Newest first', jobs.slice(0, LISTED), placeAmong(detail.members)),
+    section('runs', 'Runs', runTable('Newest first', onePerRun(jobs, detail.merged).slice(0, LISTED), placeAmong(detail.members)),
       element('p', {}, element('a', { href: `/jobs${query({ tenant, series: name })}` }, 'Search and export all runs'))),
     destinationPart(ownScope, data.destinations, data.session),
     dependencyPart(tenant, name, data.graph),

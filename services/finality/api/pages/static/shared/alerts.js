@@ -65,7 +65,7 @@ function pastProblem({ cause, root, closable, error }) {
 
 /** When an alert recovered and will close, or when it ended. */
 function progress({ recovered, closes, opened, ended, dismissal }) {
-  if (ended) return ['Ended ', relative(ended), ` after ${duration(Math.max(Date.parse(ended) - Date.parse(opened), 0))}`, dismissal ? [', because ', users(dismissal)] : null, '.']
+  if (ended) return ['Ended ', relative(ended), dismissal ? [', because ', users(dismissal)] : null, `. The alert was open for ${duration(Math.max(Date.parse(ended) - Date.parse(opened), 0))}.`]
   if (!closes) return ['Recovered ', relative(recovered), '; stays open while a related series is failing.']
   return ['Recovered ', relative(recovered), '; closes ', Date.parse(closes) > Date.now() ? ['at ', timeOfDay(closes)] : 'in a moment', ' unless it fails again.']
 }

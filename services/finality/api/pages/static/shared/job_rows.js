@@ -14,6 +14,7 @@ export function origin(job) {
 
 /** Why a run needs attention, in one line: its source's error message, or else its first unmet requirement. */
 export function cause(job) {
+  if (job.late) return ['No run was reported in time. ', element('a', { href: pathOf(job.late) }, 'View the late run')]
   if (job.state === 'missed') return 'The expected run never started.'
   if (job.state === 'succeeded' || job.state === 'running') return null
   if (job.error) return users(job.error)
