@@ -122,7 +122,20 @@ def missed_values(browser: Browser, base: str) -> list[str]:
     _look(user, "renamed")
     user.follow("Details", "#alerts")
     user.sees(".notice", "the new series sync-v2")
+    _report_late_run(user)
     return user.wrong
+
+
+def _report_late_run(user: Member) -> None:
+    """The missed slot and the run that started after its grace period are one row."""
+    now = user.wait(0)["now"]
+    user.report("sync", "2", "SUCCEEDED", start=now - 10**9, end=now)
+    user.wait(60)
+    user.open("/series?tenant=beta&name=sync")
+    expect(user.page.locator("#runs tbody .badge")).to_have_text(["Missed", "Succeeded"])
+    _look(user, "late-run")
+    user.follow("View the late run")
+    assert user.page.url.endswith("2")
 
 
 def destinations(browser: Browser, base: str) -> list[str]:
