@@ -129,7 +129,11 @@ def missed_values(browser: Browser, base: str) -> list[str]:
 def _report_late_run(user: Member) -> None:
     """The missed slot and the run that started after its grace period are one row."""
     now = user.wait(0)["now"]
-    user.report("sync", "2", "SUCCEEDED", start=now - 10**9, end=now)
+    times = {"slot": str(now - now % (600 * 10**9)), "start": str(now - 10**9), "end": str(now)}
+    event = {"job": "beta/script/default/run/sync@2", "series": "sync", "phase": "SUCCEEDED", **times}
+    headers = {"authorization": f"Bearer {user.token}"}
+    answer = user.context.request.post(f"{user.base}/api/v1/events/canonical", data=event, headers=headers)
+    assert answer.ok, answer.text()
     user.wait(60)
     user.open("/series?tenant=beta&name=sync")
     expect(user.page.locator("#runs tbody .badge")).to_have_text(["Missed", "Succeeded"])
