@@ -134,7 +134,8 @@ def _places(site: OpenSite) -> tuple[list[Path | RemoteIndex], list[str]]:
 @contextmanager
 def _site_index(site: OpenSite) -> Iterator[IndexReader]:
     """Yield an up-to-date job index: the shared one, a local service's, or else a temporary one built from the log."""
-    hidden, (places, services) = redacted_at(site), _places(site)
+    hidden = redacted_at(site)
+    places, services = _places(site)
     for place in places:
         with closing(IndexReader(place)) as jobs:
             with Bar("waiting for the job index") as bar:
@@ -152,10 +153,12 @@ def _site_index(site: OpenSite) -> Iterator[IndexReader]:
         note(f"the job index of {name} cannot be used from here; --api is faster, and may have older runs")
     with closing(JobIndex(site.context, site.name, None)) as index:
         with Bar("reading the certified log") as bar:
-            records, advanced = 0, time.monotonic()
+            records = 0
+            advanced = time.monotonic()
             while index.jobs.catching_up:
                 if count := index.step():
-                    records, advanced = records + count, time.monotonic()
+                    records += count
+                    advanced = time.monotonic()
                 elif time.monotonic() - advanced > _STALLED_S:
                     raise DependencyError(f"Kafka at site {site.name} stopped responding; check it, and retry")
                 bar.show(records, f"{records:,} records")

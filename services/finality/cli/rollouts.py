@@ -131,7 +131,8 @@ def _backtest(target: Target, versions: Sequence[Contract], history: str, points
     stable, new = (preview_history(target, [one], history)[0] for one in versions)
     counts = [one.comparison.after for one in (stable, new)]
     runs = max(sum(count for outcome, count in after.items() if outcome != OPEN) for after in counts)
-    stable_missed, new_missed = _missed(stable.comparison), _missed(new.comparison)
+    stable_missed = _missed(stable.comparison)
+    new_missed = _missed(new.comparison)
     runs = max(runs, stable_missed, new_missed)
     typer.echo(
         f"backtest: {comparison(stable_missed, new_missed, runs) if runs else 'no run has ended in this period'}"
@@ -172,7 +173,8 @@ def _show_status(status: RolloutStatus, now_ms: int) -> None:
 
 
 def _lines(rollout: Rollout, now_ms: int) -> Iterator[str]:
-    plan, found = rollout.plan, rollout.measurement
+    plan = rollout.plan
+    found = rollout.measurement
     yield f"started:  {moment(plan.started_ms)} by {plan.by}"
     if rollout.ended_ms is not None:
         yield f"ended:    {moment(rollout.ended_ms)} by {rollout.ended_by or 'an unknown user'}; {rollout.reason}"

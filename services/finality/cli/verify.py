@@ -190,7 +190,8 @@ def show_comparison(site: str, against: str, verdicts: list[dict[str, Any]], jso
 
 
 def _summarize_comparison(site: str, against: str, verdicts: Verdicts) -> None:
-    compared, missing = _total(verdicts, "compared"), _total(verdicts, "missing")
+    compared = _total(verdicts, "compared")
+    missing = _total(verdicts, "missing")
     if not compared:
         note(f"{against} and {site} hold no entry in common, so nothing was compared")
     elif all(row.get("compared", 0) == row["index"] and _compared_word(row) == "equal" for row in verdicts):

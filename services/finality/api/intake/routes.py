@@ -259,7 +259,8 @@ class _DeclaredIntake:
         """The canonical records of a request. Raises `UsageError` if any record is invalid; none may be sent then."""
         carried = [(name, text.encode()) for name, text in headers.items() if name not in _PRIVATE_HEADERS]
         carried += [pair for pair in cloudevent_headers(media, headers) if pair[0].startswith("ce_")]
-        tenant, now = source.document.metadata.tenant, time_ns() // 10**6
+        tenant = source.document.metadata.tenant
+        now = time_ns() // 10**6
         found: list[Sent] = []
         number = 0
         for number, value in enumerate(values_in(media, body, has_arrays=True), 1):

@@ -142,7 +142,8 @@ def _relative_finding(run: Run, quantity: str, term: Relative, target: str, hist
     if len(earlier) < last:  # Most series need only the short query.
         earlier = list(_earlier(run, quantity, target, history, _MOST_SCANNED))
     earlier = earlier[:last]
-    shown, oldest = _shown(quantity, value), earlier[-1][0] if earlier else ""
+    shown = _shown(quantity, value)
+    oldest = earlier[-1][0] if earlier else ""
     if len(earlier) < least:
         return Finding(f"{shown}; {len(earlier)} of {counted(least, 'earlier run')} known", oldest, "NO_HISTORY")
     usual = median(number for _, number in earlier)
@@ -171,7 +172,8 @@ def _value(run: Run, quantity: str) -> Fraction | None:
     if quantity.startswith("metrics."):
         text = run.metrics.get(quantity.removeprefix("metrics."))
         return None if text is None else Fraction(text)
-    begin, end = run.start if quantity == "runTime" else run.created, run.reported_end_ns
+    begin = run.start if quantity == "runTime" else run.created
+    end = run.reported_end_ns
     return Fraction(end - int(begin)) if begin and end is not None and end >= int(begin) else None
 
 

@@ -168,7 +168,8 @@ def _upstream(run: Run, series: str, is_in_period: Callable[[Run], bool], since:
 
     The search extends a few runs before `since`, because a long run can start before the period and end in it.
     """
-    start, own = run.began, _preferred_member(run, series, history)
+    start = run.began
+    own = _preferred_member(run, series, history)
 
     def runs(span: tuple[int, int], limit: int) -> Sequence[Run]:
         if own is None:

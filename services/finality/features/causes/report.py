@@ -50,9 +50,11 @@ _FIELDS = ("message", "reason")
 _TWICE = 2 / 3
 # The actual values of an `after` requirement when the upstream run itself went wrong.
 _UPSTREAM_MISSED = ("FAILED", "VIOLATED", "EXPIRED", "UNPROVEN", "its scheduled run never started")
-_ROWS, _COLUMNS = 20, 36  # of the heat map
+_ROWS = 20  # of the heat map
+_COLUMNS = 36
 _STEPS_S = (1, 5, 15, 60, 300, 900, 1_800, 3_600, 2 * 3_600, 6 * 3_600, 12 * 3_600, 86_400, 7 * 86_400)
-_NODES, _SERIES = 20, 12  # in the table of failed writes
+_NODES = 20  # in the table of failed writes
+_SERIES = 12
 _MOST_CELLS = 10_000
 _BY_CODE = "usage_write_errors_"
 
@@ -73,7 +75,8 @@ def report_of(
     Misses that another miss caused are left out. `threshold` is the wait that counts as scheduling drift, in ns. `by`
     is the label for the heat map: "" chooses one, and None leaves the map out.
     """
-    patterns, write_errors = Patterns(threshold), _WriteErrors()
+    patterns = Patterns(threshold)
+    write_errors = _WriteErrors()
     left_out: Counter[str] = Counter()
     table = RunTable(_runs(jobs, patterns, write_errors, left_out), most)
     report = report_of_table(table)
@@ -279,14 +282,16 @@ def heat_map(table: RunTable, label: str) -> HeatMap:
     times = [time for time in table.ended if time != NO_TIME]
     if not times:
         return HeatMap(label=label, times=[], rows=[], more=0)
-    least, most = min(times), max(times)
+    least = min(times)
+    most = max(times)
     wanted = (most - least) // (_COLUMNS - 1) // 10**9 + 1
     step = 10**9 * next((step for step in _STEPS_S if step >= wanted), -(-wanted // 86_400) * 86_400)
     first = least // step * step
     columns = (most - first) // step + 1
     values = table.values_of(label)
     members = members_of if is_host_label(label) else lambda value: (value,)
-    jobs, missed = _counts(values, members), _counts(compress(values, table.missed), members)
+    jobs = _counts(values, members)
+    missed = _counts(compress(values, table.missed), members)
     shown = nsmallest(_ROWS, jobs, key=lambda value: (-missed[value], -jobs[value], value))
     rows = {value: HeatRow(value=value, jobs=[0] * columns, missed=[0] * columns) for value in shown}
     for value, time, flag in zip(values, table.ended, table.missed, strict=True):
@@ -315,14 +320,16 @@ class _WriteErrors:
         if place not in self._cells and len(self._cells) < _MOST_CELLS:
             self._cells[place] = WriteErrorCell(node=place[0], series=series, example=run.job, codes={})
         if (cell := self._cells.get(place)) is not None:
-            cell.errors, cell.jobs = cell.errors + errors, cell.jobs + 1
+            cell.errors += errors
+            cell.jobs += 1
             for name in run.metrics:
                 if name.startswith(_BY_CODE) and (code := name.removeprefix(_BY_CODE)) != "EPIPE":
                     cell.codes[code] = cell.codes.get(code, 0) + int(amount(run.metrics, name))
 
     def map(self) -> WriteErrorMap | None:
         """The nodes and series with the most errors, or None if there were no errors."""
-        by_node, by_series = Counter[str](), Counter[str]()
+        by_node = Counter[str]()
+        by_series = Counter[str]()
         for cell in self._cells.values():
             by_node[cell.node] += cell.errors
             by_series[cell.series] += cell.errors

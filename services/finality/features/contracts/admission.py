@@ -36,7 +36,8 @@ __all__ = ["MOST", "Admission", "Neighbours", "admit", "faults_alone", "faults_b
 MOST = 1_000  # contracts of a tenant
 _SPEC = "spec"
 _Key = tuple[str, str]
-_WILDCARD, _PREDICATES = ("wildcard", ""), ("predicates", "")
+_WILDCARD = ("wildcard", "")
+_PREDICATES = ("predicates", "")
 
 
 def faults_alone(contract: Contract) -> list[Fault]:

@@ -163,7 +163,8 @@ def witness_goals(scenario: Scenario, journal: Sequence[Mapping[str, Any]]) -> l
         return [("unready", 0, len({problem for row in checks for problem in row["problems"]}))]
     if not lines("witness"):
         return []
-    trials, reruns = lines("trial"), [row["job"] for row in lines("rerun")]
+    trials = lines("trial")
+    reruns = [row["job"] for row in lines("rerun")]
     notified = {row["job"]: row["received"] for row in reversed(lines("notified"))}
     delays = [notified[row["failing"]] - row["since"] for row in trials if row["failing"] in notified]
     wanted = scenario.goals.notified_ms

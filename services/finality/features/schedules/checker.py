@@ -401,7 +401,8 @@ class _WakeQueue:
     def __init__(
         self, known_until: Callable[[Contract, int], int], held_by: Callable[[Contract], Hashable] = lambda row: None
     ) -> None:
-        self._known_until, self._held_by = known_until, held_by
+        self._known_until = known_until
+        self._held_by = held_by
         self._heaps: dict[tuple[str, str | None, Hashable], tuple[Contract, list[tuple[int, str]]]] = {}
         self._times: dict[str, int] = {}  # Any other entry of the heaps is outdated.
         self._earliest = NEVER

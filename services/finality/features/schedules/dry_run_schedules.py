@@ -141,7 +141,8 @@ def _zone_hint(missed: Sequence[int], starts: Sequence[int], zone: str) -> str:
 
     `starts` are the starts of the runs that filled no slot. Times are in ns.
     """
-    ordered, counts = sorted(starts), Counter[int]()
+    ordered = sorted(starts)
+    counts = Counter[int]()
     for slot in missed:
         at = bisect_left(ordered, slot)
         near = {(start - slot + _QUARTER // 3) // _QUARTER for start in ordered[max(0, at - 1) : at + 1]}

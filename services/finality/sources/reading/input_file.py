@@ -298,7 +298,9 @@ def _within_ratio(path: Path, packed: _CountedReader, pieces: Iterator[bytes]) -
         size += len(piece)
         if size <= (packed.count - begin) * MAX_RATIO:
             yield from held
-            held, size, begin = [], 0, packed.count
+            held = []
+            size = 0
+            begin = packed.count
         elif size > _ALLOWED:
             raise UsageError(
                 f"{shown_path(path)}: it expands more than {MAX_RATIO} times, like a compression bomb; if you trust "

@@ -208,7 +208,9 @@ def _tested_lines(
     """
 
     def tried(paths: tuple[str, ...]) -> _Trial:
-        source, identity, rejected = compiled(guess.with_id(paths).lines(is_csv)), RunIdentity(), 0
+        source = compiled(guess.with_id(paths).lines(is_csv))
+        identity = RunIdentity()
+        rejected = 0
         for row, sample in enumerate(samples):
             try:
                 for event in source.map_decoded(sample, (), None, -1).events:
