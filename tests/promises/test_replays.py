@@ -78,7 +78,7 @@ def test_a_tape_stays_within_the_limits_of_the_promise(tape):
 
 def views(verdict="missed", status="failing", jobs=1, late_run=True):
     """Both tenants have a slot whose late run has failed. The arguments change the second tenant's answers."""
-    found = Views(0, [], [], [], [], {})
+    found = Views(0, [], [], [], [], {}, {})
     for tenant, own in ((IN_ORDER, ("missed", "failing", 1, False)), (DISORDERED, (verdict, status, jobs, late_run))):
         keys = (f"{tenant}/slot", f"{tenant}/run") if own[3] else (f"{tenant}/run",)
         found.report.append(ReportRow(keys, tenant, "load", 0, own[0]))
