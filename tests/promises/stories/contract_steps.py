@@ -88,6 +88,10 @@ def roll_out(player, contract, is_aborted=False, through="dashboard"):
     return True
 
 
+class NoQuietMomentError(Exception):
+    """A contract's series are due so close together that the judge could not tell which version a run has."""
+
+
 def wait_between_runs(player, contract, schedule=None):
     """Wait for a moment at which a change cannot be simultaneous with the start of a run or with a slot."""
 
@@ -107,7 +111,7 @@ def wait_between_runs(player, contract, schedule=None):
         )
 
     if not (yield from player.wait_for(is_between, 900)):
-        raise AssertionError(f"There was no quiet moment for a change of {contract.name}.")
+        raise NoQuietMomentError(contract.name)
 
 
 def _is_early(contract):

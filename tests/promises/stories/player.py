@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+from contextlib import suppress
 from dataclasses import replace
 from datetime import datetime
 from math import floor, inf
@@ -14,6 +15,7 @@ from promises.model import TENANTS, Attempt, Company, Intent, Run
 from promises.receivers import Receiver, system_receiver, usual_receivers
 from promises.reporters import import_history
 from promises.stories import alert_steps, contract_steps, run_steps, series_steps, site_steps, slot_steps
+from promises.stories.contract_steps import NoQuietMomentError
 from promises.stories.design import TEAM_LABEL, WITHIN_S, ZONE
 from promises.stories.fates import EDGE_S, USUAL, USUAL_S, Fate, build_further_attempt
 from promises.stories.jobs import DOUBT_S, Contract
@@ -78,8 +80,9 @@ class Player(Day):
     def play(self):
         yield from self._set_up()
         for step in self.story.steps:
-            if (yield from STEPS[step.name](self, self.contracts[step.contract], **step.options)) is not False:
-                self.played.add(step.name)
+            with suppress(NoQuietMomentError):  # The step is left out, like any other that does not fit.
+                if (yield from STEPS[step.name](self, self.contracts[step.contract], **step.options)) is not False:
+                    self.played.add(step.name)
         yield from self.wait_for(
             lambda: not any(job.fates and job.next_slot < self.now + 300 for job in self.jobs), 300
         )
