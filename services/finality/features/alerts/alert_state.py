@@ -208,7 +208,6 @@ class StoredAlert(msgspec.Struct, omit_defaults=True):
     profile: Profile = NO_PROFILE  # Silences and filters select the alert by this.
     root_profile: Profile | None = None  # It is set if the root has another owner or runbook than `profile`.
     resumed: int = 0  # When delivery began again, if a stop of the site outlasted the time for retries.
-    duplicates: int = 0  # How many of its jobs are the same run as another.
 
     def copy(self) -> StoredAlert:
         """A copy that can be changed without affecting this alert."""

@@ -87,8 +87,7 @@ def _is_about_one_job(news: AlertNotification, root: BrokenJob) -> bool:
 def _extent(news: AlertNotification, root: BrokenJob) -> str:
     if others := news.affected_count - any(map(root.is_of, news.affected)):
         return f" ({others:,} more series affected)"
-    misses = news.number - news.duplicates
-    return f" ({misses:,} misses)" if misses > 1 and not news.is_incident else ""
+    return f" ({news.number:,} misses)" if news.number > 1 and not news.is_incident else ""
 
 
 def _count(news: AlertNotification) -> list[str]:

@@ -236,8 +236,9 @@ def test_a_missed_slot_and_its_late_run_are_one_miss(watched):
     shown = titles(site, MINUTE)
     (alert,) = site.case.alerting.outbox.alerts.values()
 
-    assert alert.count == 2
-    assert not any("misses" in title for title in (*shown, news_of(alert, alert.turn, True, "").title))
+    assert alert.count == 1
+    assert shown == ["Update: load (default) failed: OSError: disk full"]
+    assert news_of(alert, alert.turn, True, "").title == "load (default) failed: OSError: disk full"
 
     site.run("load", "FAILED", "default", slot=str(slot))
     titles(site, MINUTE)

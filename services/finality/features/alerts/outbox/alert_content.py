@@ -39,7 +39,7 @@ class _Digest(NamedTuple):
 def describe_alert(alert: StoredAlert, misses: Collection[Miss]) -> None:
     """Set an alert's display fields from its misses. Earlier releases rely on the same fields after a rollback."""
     runs = _without_budgets(misses)
-    counted = [miss for miss in runs if _counts(miss)] or runs
+    counted = _one_per_run([miss for miss in runs if _counts(miss)] or _last_to_leave(runs))
     digest = _digest(counted, runs, lambda miss: False)
     alert.root = digest.root
     alert.worst = digest.jobs
@@ -51,7 +51,6 @@ def describe_alert(alert: StoredAlert, misses: Collection[Miss]) -> None:
     if not alert.is_summary:
         alert.jobs = {short_name(miss.run.job): miss.fingerprint for miss in counted[-KNOWN:]}
         alert.more = sum(1 + miss.replaced for miss in counted) - len(alert.jobs)
-        alert.duplicates = _duplicates(counted)
         alert.since = max(miss.missed for miss in runs)
     alert.most = max(alert.most, alert.count)
 
@@ -87,7 +86,7 @@ def _described(
     if not (own := [miss for miss in own if miss.turn >= first_turn or is_new(miss)]):
         return news
     runs = _without_budgets(own)
-    shown = [miss for miss in runs if not message.open or _counts(miss) or is_new(miss)] or runs
+    shown = _one_per_run([miss for miss in runs if not message.open or _counts(miss) or is_new(miss)] or runs)
     digest, has_news = _digest(shown, _without_budgets(misses), is_new), any(map(is_new, own))
     profile = combined([miss.profile for miss in runs])
     budgets = {miss.contract: miss.run.text for miss in own if miss.cause == "BUDGET"}
@@ -98,7 +97,6 @@ def _described(
         news = news._replace(contract=contract, cause=cause, series=series, part=alert.id)
     return news._replace(
         number=len(digest.series) if alert.is_summary else sum(1 + miss.replaced for miss in shown),
-        duplicates=_duplicates(shown),
         jobs=digest.jobs if (message.open or has_news) and alert.cause != "NOT_JUDGED" else (),
         root=digest.root,
         profiles=digest.profiles,
@@ -117,11 +115,21 @@ def _described(
     )
 
 
-def _duplicates(misses: list[Miss]) -> int:
-    """Count the records that describe the same run as another of these. A missed slot has only one late run."""
+def _one_per_run(misses: list[Miss]) -> list[Miss]:
+    """Leave out a missed slot if its late run is among these records, and a rerun if its original job is."""
     jobs = {miss.run.job for miss in misses}
     linked = [miss for miss in misses if miss.same_run in jobs and miss.same_run != miss.run.job]
-    return len({miss.same_run if is_placeholder_key(miss.same_run) else miss.run.job for miss in linked})
+    repeated = {miss.same_run if is_placeholder_key(miss.same_run) else miss.run.job for miss in linked}
+    return [miss for miss in misses if miss.run.job not in repeated] or misses
+
+
+def _last_to_leave(ended: list[Miss]) -> list[Miss]:
+    """Return what an open alert shows once all its misses have ended.
+
+    If the last one has aged, the alert is not shown as recovered, so it must not name a series that is well again.
+    """
+    has_aged = max(ended, key=lambda miss: miss.ended).why == "aged"
+    return [miss for miss in ended if miss.why == "aged"] if has_aged else ended
 
 
 def _failing_ms(misses: list[Miss], opened: int) -> int | None:
@@ -205,8 +213,9 @@ def _roots(misses: list[Miss]) -> dict[str, Miss]:
     parents = {miss.parent for miss in misses}
     current = {(miss.incident, miss.run.job) for miss in misses if not miss.is_key_reused}
     misses = [miss for miss in misses if not miss.is_key_reused or (miss.incident, miss.run.job) not in current]
+    distinct = {miss.key for miss in _one_per_run(misses)}
 
     def order(miss: Miss) -> tuple[int, ...]:
-        return bool(miss.upstream), miss.is_skipped, miss.run.job in parents, miss.missed
+        return miss.key not in distinct, bool(miss.upstream), miss.is_skipped, miss.run.job in parents, miss.missed
 
     return {miss.incident: miss for miss in sorted(misses, key=order, reverse=True)}
