@@ -11,11 +11,12 @@ _WEEK = 7 * 86_400
 
 
 def answer(status, met=0, missed=0, neither=0):
-    """All views follow from the status and the verdicts."""
+    """All views follow from the status and the verdicts. In these cases, either all misses stand or none does."""
     is_firing = status != "ok"
     return {
         "status": status,
-        "is_firing": is_firing,
+        "firing_runs": missed if is_firing else 0,
+        "names_missed_slot": status == "late",
         "is_open_at_receiver": is_firing,
         "listed_runs": met + missed + neither,
         "success_rate": met / (met + missed),
@@ -99,6 +100,17 @@ def failure_whose_start_is_reported_late(team):
     return answer("failing", missed=1)
 
 
+def start_that_empties_a_slot(team, is_in_order):
+    """The ending seems to fill the slot, but the run began long before it."""
+    team.apply_contract(expect=_HOURLY, deadline="20m")
+    reports = [("RUNNING", {"start": team.hour - 40}), ("SUCCEEDED", {"end": team.hour + 10})]
+    team.wait_until(team.hour + 10)
+    for phase, times in reports if is_in_order else reversed(reports):
+        team.report("early", phase, **times)
+        team.wait(0 if is_in_order else 60)
+    return answer("late", met=1, missed=1)
+
+
 def success_that_started_after_its_grace_period(team):
     _miss_a_slot(team)
     team.finish("own", "SUCCEEDED", slot=team.hour, labels=_SCHEDULED)
@@ -137,6 +149,8 @@ CASES = {
     "early-success-reported-late": partial(success_reported_late, start_s=-5),
     "early-success-reported-late-with-its-slot": partial(success_reported_late, start_s=-5, names_slot=True),
     "failure-whose-start-is-reported-late": failure_whose_start_is_reported_late,
+    "start-before-a-slot": partial(start_that_empties_a_slot, is_in_order=True),
+    "start-before-a-slot-reported-after-the-ending": partial(start_that_empties_a_slot, is_in_order=False),
     "success-that-started-after-its-grace-period": success_that_started_after_its_grace_period,
     "make-up-run-fails-after-a-late-success": make_up_run_fails_after_a_late_success,
     "make-up-run-fails-just-after-a-late-success": partial(make_up_run_fails_after_a_late_success, after_s=0.5),

@@ -72,10 +72,12 @@ class Team(Teams):
         (series,) = views.series
         (budget,) = views.objectives
         verdicts = Counter(row.verdict for row in views.report)
+        firing = views.firing("acme", SERIES)
         kinds = [one["type"].rpartition(".")[2] for one in self.sent("acme") if one["data"]["cause"] != "BUDGET"]
         return {
             "status": series["status"],
-            "is_firing": bool(views.firing("acme", SERIES)),
+            "firing_runs": sum(alert["jobs"] for alert in firing),
+            "names_missed_slot": any(" slot" in alert["title"] for alert in firing),
             "is_open_at_receiver": kinds.count("opened") > kinds.count("resolved"),
             "listed_runs": len(series["runs"]),
             "success_rate": series["success_rate"],

@@ -60,6 +60,7 @@ class Execution(msgspec.Struct, frozen=True, array_like=True, gc=False):
     request: str = ""  # The action request that started it, if no other job lists it as a rerun.
     empty_slot: EmptySlot | None = None
     needs_scheduler: bool = False  # It is a missed slot that a push can neither fill nor recover.
+    is_start_reported: bool = False  # `first_start` is a reported start, and no substitute for one.
 
 
 class MissFacts(NamedTuple):

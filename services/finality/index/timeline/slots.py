@@ -53,6 +53,8 @@ def _belongs_to(run: Execution, slot: Execution, requests: Container[str]) -> bo
         return False
     if empty.rule == "make-up":
         return slot.request in requests
+    if empty.rule == "calendar" and run.is_start_reported and run.first_start < empty.since:
+        return False  # It is too early, even if it was marked with this slot before its start was known.
     if run.trigger not in UNSCHEDULED and run.slot // _MINUTE == slot.slot // _MINUTE:  # Keys have no seconds either.
         return True
     was_unknown = run.reported > empty.closes

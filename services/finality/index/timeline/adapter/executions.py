@@ -68,6 +68,7 @@ def execution_of(entries: Sequence[Run], contract_of: ContractOf = lambda versio
         request=last.labels.get(ORDER_LABEL, "") if last.uncounted else "",
         empty_slot=empty and empty._replace(since=_storable(empty.since), closes=_storable(empty.closes)),
         needs_scheduler=is_placeholder and NEEDS_SCHEDULER in last.metrics,
+        is_start_reported=bool(last.start) and (last.attempts or 1) == 1,
     )
 
 
