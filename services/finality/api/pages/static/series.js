@@ -55,7 +55,7 @@ function alertPart({ detail: { series }, alerts, silences, session }) {
 
 function memberPart({ members }) {
   if (members.length < 2) return null
-  const title = ({ instance, labels }) => [instance, ...Object.entries(labels).map((pair) => pair.join('='))].filter(Boolean).join(', ')
+  const title = ({ instance, labels }) => [instance, ...Object.entries(labels).map((pair) => pair.join('='))].filter(Boolean).join(', ') || 'the whole series'
   const row = (member) => [title(member), [element('a', { href: pathOf(member.run.key) }, users(title(member))),
     runBadge(member.run), relative(member.run.time), cause(member.run)], `${member.run.key} ${member.run.state}`]
   return section('members', 'Where it runs', table('Each fails and recovers by itself', ['Instance and labels', 'Status', 'Run', 'Problem'], members.map(row)))
