@@ -9,38 +9,44 @@ import gc
 import json
 import sqlite3
 import time
+from collections import Counter
 from contextlib import closing, contextmanager
+from functools import partial
 
 from finality.accelerator import ACCELERATOR
+from finality.features.alerts.rules.misses_from_entries import Problems
+from finality.features.alerts.service import Alerting
+from finality.index.job_index import JobIndex
 from promises.releases.stored_site import SECOND
 
 _TIMED = ("validator", "api")
 _OVERVIEW = ("series", "summary?broken=false", "job-alerts")
 _OVERVIEWS = 10
 _FAILING_EVERY = 10
-_ENTRIES = 12  # They take two minutes, so each measurement has the same periodic tasks.
+_ENTRIES = 24  # in each round and series
 _ENTRY_S = 10
+_HISTORY_S = 600  # The alert rules have read the imported entries after this long.
 
 
 class _Clock:
-    """Sums the CPU time of the steps of the timed services."""
+    """Sums the CPU time of the method `step` of some objects or classes, which must not call each other."""
 
-    def __init__(self, site):
+    def __init__(self, owners):
         self._seconds = 0.0
-        for service in _services(site):
-            service.step = self._timed(service.step)
+        for owner in owners:
+            owner.step = self._timed(owner.step)
 
     def cost_of(self, work):
-        gc.collect()
         before = self._seconds
         work()
         return self._seconds - before
 
     def _timed(self, step):
-        def timed_step():
+        def timed_step(*arguments):
             began = time.process_time()
-            step()
+            result = step(*arguments)
             self._seconds += time.process_time() - began
+            return result
 
         return timed_step
 
@@ -50,16 +56,18 @@ def compare(site):
     sizes = _sizes(site)
     names = [f"load-{number}" for number in range(sizes["series"])]
     _apply(site, names)
-    clock = _Clock(site)
+    clock = _Clock(_services(site))
     with _timed_services_held(site):
         _certify(site, _history(site, names, sizes["imported"], every_s=86_400))
     total = len(names) * sizes["imported"]
+    gc.collect()
     costs = {"import": clock.cost_of(lambda: _wait_for_index(site, total))}
 
     with _timed_services_held(site):
         for number in range(sizes["waiting"]):
             _certify(site, _runs_now(site, names, number))
     total += len(names) * sizes["waiting"]
+    gc.collect()
     costs["backlog"] = clock.cost_of(lambda: (_wait_for_index(site, total), site.site.wait(60)))
     assert any(one["type"] == "finality.alert.opened" for one in site.sent("acme"))
 
@@ -68,7 +76,11 @@ def compare(site):
 
 
 def grow(site):
-    """The cost of an entry, above that of the idle site. Each round has a short series of its own."""
+    """The cost of an entry in the index, the alert rules and the outbox, above that of the idle site.
+
+    Each round has a short series of its own. The two series and the idle site take turns, so that a busy machine slows
+    them all. The periodic tasks are not timed, because their variation is greater than the cost of an entry.
+    """
     sizes = _sizes(site)
     short_names = [f"short-{number}" for number in range(sizes["rounds"])]
     _apply(site, ["long", *short_names])
@@ -76,14 +88,19 @@ def grow(site):
         _certify(site, _history(site, ["long"], sizes["long"], every_s=60))
         _certify(site, _history(site, short_names, sizes["short"], every_s=60))
     _wait_for_index(site, sizes["long"] + len(short_names) * sizes["short"])
-    clock = _Clock(site)
-    _add_entries(site, "long", "warm-up")
+    site.site.wait(_HISTORY_S)
+    clock = _Clock((JobIndex, Problems, Alerting))
     costs = {"long": [], "short": []}
+    gc.collect()
+    gc.disable()
     for short in short_names:
-        idle = clock.cost_of(lambda: site.site.wait(_ENTRIES * _ENTRY_S))
-        for size, name in (("long", "long"), ("short", short)):
-            busy = clock.cost_of(lambda name=name, short=short: _add_entries(site, name, short))
-            costs[size].append((busy - idle) / _ENTRIES)
+        seconds = Counter()
+        for number in range(_ENTRIES):
+            for size, name in (("long", "long"), ("short", short)):
+                seconds[size] += clock.cost_of(partial(_add_entry, site, name, short, number))
+            seconds["idle"] += clock.cost_of(partial(site.site.wait, _ENTRY_S))
+        for size, own in costs.items():
+            own.append((seconds[size] - seconds["idle"]) / _ENTRIES)
     _write(site, costs)
 
 
@@ -184,8 +201,7 @@ def _overview_s(site, series, number):
     return time.process_time() - began
 
 
-def _add_entries(site, series, prefix):
+def _add_entry(site, series, prefix, number):
     """Every fourth run fails, and the next one recovers it."""
-    for number in range(_ENTRIES):
-        _produce(site, [_event(series, f"{prefix}-{number}", site.now, number % 4 == 0)])
-        site.site.wait(_ENTRY_S)
+    _produce(site, [_event(series, f"{prefix}-{number}", site.now, number % 4 == 0)])
+    site.site.wait(_ENTRY_S)
