@@ -58,7 +58,7 @@ def after_finding(
         return Finding("the time zone is unknown to the validator", "", "UNKNOWN")
     has_ended = upstream is not None and upstream.phase in ENDED
     needed = run.time_ns
-    if (upstream is None or not (upstream.outcome or has_ended)) and known < needed:
+    if not has_ended and known < needed:  # Only the ticks up to that time show whether a gap can hide an ending.
         return needed
     if known < LATEST and (_is_undated(upstream) if upstream else _is_settling_undated(run, term.series, history)):
         return known + 1

@@ -36,3 +36,13 @@ def test_a_start_that_arrived_after_the_gap_shows_that_the_sender_retries(stored
     assert (
         after_finding(run, After(series="up", within="1h"), "UTC", OneRun(upstream), LATEST, has_gap).actual == actual
     )
+
+
+@pytest.mark.parametrize("outcome", ["", "EXPIRED"])
+def test_an_upstream_run_without_an_ending_decides_nothing_until_the_gaps_are_known(outcome):
+    upstream = Run(job="t/s/i/run/up", outcome=outcome, phase="RUNNING", start=str(990 * SECOND))
+    run = Run(job="t/s/i/run/down", phase="SUCCEEDED", start=str(1_110 * SECOND), time=str(1_200 * SECOND))
+    term = After(series="up", within="1h")
+    assert after_finding(run, term, "UTC", OneRun(upstream), 900 * SECOND) == run.time_ns
+    found = after_finding(run, term, "UTC", OneRun(upstream), run.time_ns, lambda since, until: GAP)
+    assert (found.actual, found.verdict) == (MAY_BE_LOST, "UNKNOWN")
