@@ -15,6 +15,9 @@ from promises.truth import Miss, note_undated_upstream_failures, truth_of, undec
 MINUTE = 60
 SKEW_S = 5  # The times of the company and of Finality may differ by this much for one event.
 _ANSWER_S = 15  # for a request's backoff and the executor's answer
+_SHORTEST_GAP_S = 5
+_SENDERS_WAIT_S = 10  # After a gap, timers wait this long for senders to retry.
+_POSTPONED_S = 5  # A timer that has to wait is tried again after this long.
 _ROUNDING_S = 0.002
 
 
@@ -131,7 +134,7 @@ class Case:
         return True
 
     def _in_log_time(self, truth):
-        """An open run misses `runTime` only if the log still has it as RUNNING when its timer is due (ADR 64)."""
+        """An open run misses `runTime` only if the log still has it as RUNNING when its timer fires (ADR 64)."""
         if not any(self._has_left_running_first(miss) for miss in truth.misses):
             return truth
         return undecided(truth, "run-time-in-log-time")
@@ -151,7 +154,10 @@ class Case:
         if attempt is None or attempt.ending != "hung" or not miss.run.terms.run_time < miss.run.terms.deadline == inf:
             return False
         last = attempt.reports[-1]
-        return last.kind not in ("RUNNING", "start") and last.arrived < self.after(miss.known, SKEW_S, miss)
+        gaps = self.gaps(miss.known - _SENDERS_WAIT_S, miss.known + SKEW_S)
+        waits = [gap.end + _SENDERS_WAIT_S + _POSTPONED_S for gap in gaps if gap.end - gap.begin > _SHORTEST_GAP_S]
+        fires = max([miss.known, *waits])
+        return last.kind not in ("RUNNING", "start") and last.arrived < self.after(fires, SKEW_S, miss)
 
     def _histories_by_run(self):
         found = defaultdict(dict)
