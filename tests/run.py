@@ -72,9 +72,9 @@ def ci() -> list[Group]:
     patient = pytest("not chaos", hung_s=4500)
     due = chosen_suites(ROOT)
     print(f"Heavy suites: {', '.join(f'{name} ({why})' for name, why in due.items()) or 'none'}", flush=True)
-    resting = [path for name, suite in SUITES.items() if name not in due for path in suite.tests]
-    ignored = [f"--ignore={path}" for path in (*NEVER_RETRIED, DEMO, COMPOSE, *APART, *resting)]
-    servers = ["tests", *ignored, f"--deselect={ONE_JOB}"]
+    resting = [f"--ignore={path}" for name, suite in SUITES.items() if name not in due for path in suite.tests]
+    ignored = [f"--ignore={path}" for path in (*NEVER_RETRIED, DEMO, COMPOSE, *APART)]
+    servers = ["tests", *ignored, *resting, f"--deselect={ONE_JOB}"]
     alone = pytest("not chaos and (not slow or slow(also_in_python=True))")
     seeds = [str(BIN / "finality"), "simulate", "--seeds", "20"]
     return [
@@ -88,7 +88,7 @@ def ci() -> list[Group]:
         Group("python-alone", [*ALONE, *alone], 40, after=("demo",), tests=FOLDING, nice=YIELDING),
         Group("python-seeds", [*ALONE, *seeds], 60, after=("python-alone",), nice=LAST),
         Group("servers", usual, 60, after=("demo", "containers"), tests=servers, workers=SERVER_WORKERS),
-        Group("promises", patient, 75, after=("demo",), tests=["tests/promises"], nice=YIELDING),
+        Group("promises", patient, 75, after=("demo",), tests=["tests/promises", *resting], nice=YIELDING),
         # The simulator has no timeouts, so it can live on the time that the other groups leave.
         Group("simulation", patient, 80, after=("python-seeds",), tests=["tests/simulation"], nice=LAST),
     ]

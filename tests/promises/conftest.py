@@ -1,4 +1,4 @@
-"""The days and stories that CI plays. They are played once, and several test files read the results."""
+"""The days and stories that the tests play. They are played once, and several test files read the results."""
 
 from pathlib import Path
 
@@ -6,14 +6,14 @@ import pytest
 
 from promises.processes import play
 
+FIRST_SEEDS = 5
 # In seed 12, a run reports its ending after its slot was missed. In seed 53, a run starts during an outage and hangs.
 # In the last three, an upstream run hangs through an outage, a dependant's wait for evidence ends in an outage, and a
 # failover loses the job of a missed slot.
 # The seeds from 770,000 have a rerun that fails late, a root that is cancelled in a gap, and a miss during a failover.
 # In seed 500,043, the new site has not yet certified its first entry when its validator completes a failover.
 # In 500,085, a failover loses the reports of a rerun. In 500,093, the rerun of an overdue run fails after a recovery.
-DAYS = (
-    *range(1, 6),
+REGRESSION_DAYS = (
     12,
     53,
     770_016,
@@ -38,18 +38,22 @@ DAYS = (
     101_000_432,  # a make-up run succeeds after the late run of its slot has failed
     101_000_469,  # an upstream miss joins an alert that has had five updates
 )
-STORY_SEEDS = 5
 SAVED = Path(__file__).with_name("saved")
 
 
 @pytest.fixture(scope="session")
 def days(tmp_path_factory):
-    return play(tmp_path_factory.mktemp("days"), "--only", "days", "--seed", *DAYS)
+    return play(tmp_path_factory.mktemp("days"), "--only", "days", "--seeds", FIRST_SEEDS)
 
 
 @pytest.fixture(scope="session")
 def stories(tmp_path_factory):
-    """The first stories, and the saved ones, in which rarer bugs have appeared."""
-    folder = tmp_path_factory.mktemp("stories")
-    results = play(folder, "--only", "stories", "--seeds", STORY_SEEDS)
+    return play(tmp_path_factory.mktemp("stories"), "--only", "stories", "--seeds", FIRST_SEEDS)
+
+
+@pytest.fixture(scope="session")
+def regressions(tmp_path_factory):
+    """The days and the saved stories in which rarer bugs have appeared."""
+    folder = tmp_path_factory.mktemp("regressions")
+    results = play(folder, "--only", "days", "--seed", *REGRESSION_DAYS)
     return results + play(folder, "--story", *sorted(SAVED.glob("*.json")))

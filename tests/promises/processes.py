@@ -19,7 +19,7 @@ def play(folder, *words):
     """The results of `make promises` with these options."""
     file = folder / "results.json"
     file.unlink(missing_ok=True)
-    done = python("-m", "promises.run", "--processes", 1, "--shrink", 0, "--json", file, *words)
+    done = python("-m", "promises.run", "--shrink", 0, "--json", file, *words)
     assert file.exists(), done.stderr.decode()
     results = json.loads(file.read_text())
     assert done.returncode == any(result["violations"] for result in results)

@@ -14,9 +14,9 @@ from support.tree import ROOT
 
 
 @pytest.fixture(scope="module")
-def used(days, stories):
+def used(days, stories, regressions):
     """What the company really did. A step that was drawn but did not apply does not count."""
-    results = [result["used"] for result in (*days, *stories)]
+    results = [result["used"] for result in (*days, *stories, *regressions)]
     return {name: {item for result in results for item in result[name]} for name in results[0]}
 
 

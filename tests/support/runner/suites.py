@@ -1,4 +1,4 @@
-"""The suites that need a heavy outside system, and which of them a CI run includes.
+"""The suites that need a heavy outside system or much CPU time, and which of them a CI run includes.
 
 A suite is due if its tests or its code differ from its last recorded pass. The suite with the oldest pass is
 due as well, because a change elsewhere can break it too. Only a new pass in `suites.json` ends either (ADR 38).
@@ -30,6 +30,9 @@ class Suite(NamedTuple):
 
 _STACK = tuple(f"tests/stack/test_stack{part}.py" for part in ("", "_failures", "_jars", "_servers"))
 _AIRFLOW = tuple(f"tests/producers/test_{name}.py" for name in ("airflow_actions", "airflow_sensor", "real_clients"))
+_REGRESSIONS = tuple(
+    f"tests/promises/test_{name}.py" for name in ("regressions", "company_coverage", "judge", "replays")
+)
 _RELAYS = ("client/relaying.py", "client/dagster_relay.py", "client/prefect_relay.py")
 _LOGINS = ("connection_check", "errors", "logins", "msk_login", "oidc_login", "shared_token", "token_client")
 SUITES = {
@@ -91,6 +94,8 @@ SUITES = {
         ("../../compose.yaml", "../../deploy/compose", "../../deploy/image", "../../deploy/local-images"),
     ),
     "registry": Suite(("tests/systems/registry",), ("features/topics",)),
+    # These tests are deterministic, and any change to the source or to the simulated company makes them due.
+    "regressions": Suite(_REGRESSIONS, (".", "../../tests/promises", "../../schemas")),
     "rollouts": Suite(
         ("tests/systems/rollouts",),
         ("features/rollouts", "api/rollouts", "site/audit", "features/alerts/audit_notifications.py"),
@@ -114,7 +119,8 @@ SUITES = {
         ("features/collectors", "sources/temporal.py", "features/collectors/collector_lag.py"),
     ),
 }
-LONG_SUITES = ("game-day", "kubelet", "guest", "browser", "stack", "airflow", "kubernetes")  # They start first.
+# These start first.
+LONG_SUITES = ("game-day", "regressions", "kubelet", "guest", "browser", "stack", "airflow", "kubernetes")
 # The agent's tests measure the machine's load, so they run alone. The other two also change the machine's cgroups.
 HOLDS = {"agent": tuple(SUITES), "kubelet": ("cgroups",), "slurm": ("cgroups",)}
 
