@@ -15,7 +15,8 @@ from finality.index.timeline.verdicts import judge
 
 __all__ = ["is_attempt_of", "late_run_of", "slot_of"]
 
-_MINUTE = 60 * 10**9
+_SECOND = 10**9
+_MINUTE = 60 * _SECOND
 
 
 def slot_of(run: Execution, slots: Iterable[Execution], requests: Container[str]) -> Execution | None:
@@ -23,11 +24,13 @@ def slot_of(run: Execution, slots: Iterable[Execution], requests: Container[str]
 
     `requests` has the IDs of the requests for make-up runs that the run's own slot can have caused.
     """
+    found = [slot for slot in slots if _belongs_to(run, slot, requests)]
 
-    def distance(slot: Execution) -> tuple[bool, bool, int, str]:
-        return bool(slot.request), run.slot != slot.slot, abs(run.first_start - slot.slot), slot.job
+    def distance(slot: Execution) -> tuple[bool, bool, bool, int, str]:
+        is_taken = any(_follows_late_run(other, slot) for other in found)
+        return bool(slot.request), run.slot != slot.slot, is_taken, abs(run.first_start - slot.slot), slot.job
 
-    return min((slot for slot in slots if _belongs_to(run, slot, requests)), key=distance, default=None)
+    return min(found, key=distance, default=None)
 
 
 def late_run_of(runs: Iterable[Execution]) -> Execution | None:
@@ -43,6 +46,14 @@ def is_attempt_of(rerun: Execution, original: Execution) -> bool:
     if judge(original).category not in ("missed", "not_judged"):
         return False
     return not rerun.has_ended or (original.is_in_gap and judge(rerun).miss is not None)
+
+
+def _follows_late_run(slot: Execution, older: Execution) -> bool:
+    """Whether an interval overlaps an older one out of step, which shows that the older one has got its run."""
+    empty = slot.empty_slot
+    if empty is None or empty.rule not in ("every", "successEvery") or slot.contract != older.contract:
+        return False
+    return slot.reported > older.reported and (slot.slot - older.slot) % (slot.slot - empty.since + _SECOND) != 0
 
 
 def _belongs_to(run: Execution, slot: Execution, requests: Container[str]) -> bool:
