@@ -1,5 +1,8 @@
 """An interval counts from the start of the last run, even if that run was reported after its slot was missed."""
 
+import random
+from itertools import pairwise
+
 import pytest
 
 from support.across_runs.dependent_runs import MINUTE, SECOND, run
@@ -53,3 +56,55 @@ def test_a_report_counts_no_miss_for_an_interval_that_had_a_run(watched, kind, s
     site.send_events(run("db", "late", start, start + SECOND))
     site.wait(2 * MINUTE)
     assert counted(site) == categories
+
+
+def deliver(site, reports):
+    """Report runs, each as the minute of its arrival and that of its start. Return the minutes of the empty slots."""
+    for arrival, started in sorted(reports):
+        if site.time < MIDNIGHT + arrival * MINUTE:
+            site.until(MIDNIGHT + arrival * MINUTE)
+        site.send_events(run("db", started, MIDNIGHT + started * MINUTE, MIDNIGHT + started * MINUTE))
+    site.wait(MINUTE)
+    slots = [int(entry["slot"]) for entry in site.said.values() if entry.get("reason") == "NEVER_BEGAN"]
+    return sorted((slot - MIDNIGHT) // MINUTE for slot in slots)
+
+
+@pytest.mark.parametrize("per", ["contract", "series"])
+@pytest.mark.parametrize("kind", ["every", "successEvery"])
+@pytest.mark.parametrize(
+    ("reports", "slots", "misses"),
+    [
+        pytest.param([(118, 118), (160, 36)], [61, 96], 1, id="reveals a miss"),
+        pytest.param([(110, 110), (160, 36)], [61], 0, id="the next run was within its grace period"),
+        pytest.param([(118, 118), (160, 36), (170, 65)], [61, 96], 0, id="a further report repairs the revealed miss"),
+        pytest.param([(118, 118), (160, 36), (160, 65)], [61], 0, id="both reports arrive together"),
+        pytest.param([(94, 8), (128, 11), (134, 134)], [61, 68, 71], 1, id="two reports each move the interval"),
+        pytest.param([(150, 36), (160, 135)], [61, 96, 121], 1, id="reveals a miss before itself"),
+        pytest.param([(190, 190), (200, 50)], [61, 121], 1, id="a standing miss is not doubled"),
+        pytest.param([(145, 65), (170, 170)], [61, 121], 1, id="nor by a run in the grace period of an older slot"),
+    ],
+)
+def test_a_late_report_leaves_the_misses_of_a_punctual_one(watched, per, kind, reports, slots, misses):
+    site = watched(db={"expect": {kind: "1h", "grace": "20m", "per": per}})
+    assert deliver(site, [(1, 1), *reports]) == slots
+    assert counted(site).count("missed") == misses
+
+
+def test_a_revealed_miss_is_not_repeated_after_a_restart(watched):
+    site = watched(db={"expect": {"every": "1h", "grace": "20m"}})
+    deliver(site, [(1, 1), (118, 118), (130, 36)])
+    site.restart_schedules(rereads=True)
+    assert deliver(site, [(140, 36), (170, 170)]) == [61, 96]
+    assert counted(site).count("missed") == 1
+
+
+@pytest.mark.parametrize("seed", range(20))
+def test_the_order_of_the_reports_from_a_short_silence_does_not_change_the_number_of_misses(watched, seed):
+    rng = random.Random(seed)
+    kind = rng.choice(["every", "successEvery"])
+    site = watched(db={"expect": {kind: "1h", "grace": "20m", "per": rng.choice(["contract", "series"])}})
+    late = rng.sample(range(2, 81, 2), rng.randint(1, 3))
+    last = rng.randrange(101, 141, 2)  # An odd minute keeps it off the very end of a grace period.
+    deliver(site, [(1, 1), (last, last), *((rng.randrange(82, 170), started) for started in late)])
+    in_order = sum(after - before > 80 for before, after in pairwise(sorted([1, *late, last])))
+    assert counted(site).count("missed") == in_order
