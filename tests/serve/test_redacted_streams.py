@@ -5,7 +5,7 @@ from urllib.request import urlopen
 
 import grpc
 
-from finality.api.stream.messages import SERVICE, message
+from finality.api.stream.server import SERVICE, message
 from serve.own_topics import command
 from serve.served import request, write_config
 from serve.team_site import document

@@ -11,7 +11,7 @@ import time
 
 import grpc
 
-from finality.api.stream.messages import SERVICE, message
+from finality.api.stream.server import SERVICE, message
 from finality.kafka.client.connection import open_admin
 from finality.kafka.setup.whole_namespace import topic_names
 from finality.lab.demo import packaged

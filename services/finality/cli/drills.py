@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import sys
 from datetime import UTC, datetime
 from pathlib import Path
 from typing import Annotated, Any
@@ -9,16 +10,16 @@ from typing import Annotated, Any
 import typer
 
 from finality.cli.context import context_of
-from finality.cli.drills_for_real import run_for_real
 from finality.cli.output import show_json, show_table
 from finality.cli.progress import Bar
 from finality.cli.stack import ended_by_signals
 from finality.core.errors import Failed, IntegrityFault, UsageError
 from finality.features.drills.past_reports import REPORTS, WATCHED, past_drills
 from finality.runtime.stderr_messages import note
+from finality.settings import Context
 from finality.verify.drill_report import check_report
 
-__all__ = ["OUT", "app", "verify_command"]
+__all__ = ["OUT", "app", "run_for_real", "verify_command"]
 
 OUT = REPORTS
 app = typer.Typer(no_args_is_help=True, help="Run failover drills and verify their signed reports.")
@@ -201,3 +202,33 @@ def _key_of(text: str) -> str:
             f"{text} does not contain a public key of 64 hex digits; run 'finality drills key' to print one"
         )
     return found
+
+
+def run_for_real(
+    scenario: str, context: Context, first: str, confirm: str, out: Path, key: Path | None
+) -> tuple[dict[str, Any], Path]:
+    """Run the drill, and return the report and its folder.
+
+    `confirm` is the site that will be active afterwards. If it is empty, the user is prompted for it.
+    """
+    from finality.features.drills.production.lifecycle import conduct_real
+    from finality.features.drills.production.plan import plan_of, require_harmless
+    from finality.features.drills.production.saved_records import require_room
+    from finality.features.drills.scenario import read_scenario
+
+    told = read_scenario(scenario)
+    require_harmless(told)
+    if not confirm and not sys.stdin.isatty():
+        raise UsageError(
+            "--for-real needs confirmation, but this is not a terminal; add --confirm SITE with the site that will be "
+            "active afterwards"
+        )
+    plan = plan_of(told, context, first)
+    require_room(out, plan.extent)
+    for line in [*plan.lines, f"report: {out}"]:
+        note(line)
+    typed = confirm or typer.prompt("Type the name of the site that will be active afterwards", err=True)
+    if typed != plan.last:
+        raise UsageError(f"{plan.last} would be active afterwards, not {typed}; nothing was changed")
+    with ended_by_signals("interrupted; no service was stopped"), Bar("drill") as bar:
+        return conduct_real(plan, out, key, bar.say if bar.live else note)

@@ -8,18 +8,18 @@ after which the stored input has no gap. The result says which entries got which
 from __future__ import annotations
 
 import json
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from itertools import chain, islice
 from typing import Any, NamedTuple
 
 from finality.core.log.accept_input import Home
 from finality.core.quorum.snapshot import Snapshot, Unreadable
+from finality.core.quorum.state_topic import CommitRecord
 from finality.core.records import Record
-from finality.verify.check_snapshots import Claims, snapshot_fault
 from finality.verify.refold import Refold
 from finality.verify.refold.find_first_difference import damage_in, difference_of
-from finality.verify.refold.hashing import stream_of
+from finality.verify.refold.hashing import digest_of, stream_of
 from finality.verify.refold.validate_certified_log import HEAD_WINDOW, LogWalk, walk_from_head
 from finality.verify.refold.validate_records import Input, Log, LogRow, Rule, rules_of
 
@@ -105,7 +105,7 @@ class _Verification:
     def __init__(self, genesis: bytes, partition: int, home: Home, stored: Stored) -> None:
         self._genesis, self._partition, self._home, self._stored = genesis, partition, home, stored
         self._stream = stream_of(genesis, partition)
-        self._claims = Claims(self._stream)
+        self._claims = _Claims(self._stream)
         self._differences: list[dict[str, Any]] = []
         self._walks: list[LogWalk] = []
         self._recomputed: list[tuple[int, int]] = []
@@ -192,7 +192,7 @@ class _Verification:
         try:
             refold.resume(snapshot.items(), marker.index, marker.chain, after)
         except ValueError as error:
-            self._differences.append(snapshot_fault(snapshot.origin, str(error), marker))
+            self._differences.append(_snapshot_fault(snapshot.origin, str(error), marker))
             return None
         return _Recomputation(refold, run, marker.offset + 1)
 
@@ -260,3 +260,85 @@ def _voter_sets(commands: Sequence[bytes]) -> list[tuple[Rule, ...]]:
             except ValueError:
                 continue  # The fold rejected it too.
     return found
+
+
+def _snapshot_fault(origin: str, reason: str, marker: CommitRecord | None = None) -> dict[str, Any]:
+    """Build the report item (class SNAPSHOT) for a damaged snapshot.
+
+    Its index is 0 if the snapshot's commit record is unreadable.
+    """
+    index, position = (0, 0) if marker is None else (marker.index, marker.position)
+    place = {"index": index, "position": position, "ordinal": 0, "class": "SNAPSHOT"}
+    return {**place, "certified": "", "computed": "", "detail": f"{origin} is damaged: {reason}"}
+
+
+class _Claim(NamedTuple):
+    marker: CommitRecord
+    origin: str
+
+
+class _Claims:
+    """Checks one partition's snapshots against its log. Each must have the digest of the entry at its position.
+
+    `faults` lists the differences, and `certified` counts the snapshots that matched. `voter_sets` has the voters of
+    the oldest snapshot, and `last_index` is the highest index of any snapshot.
+    """
+
+    def __init__(self, stream: bytes) -> None:
+        self._stream = stream
+        self._open: defaultdict[int, list[_Claim]] = defaultdict(list)  # by index
+        self._digest: tuple[int, str] = (0, "")  # of the last digest entry, with its position
+        self._matched: set[tuple[int, bytes, str]] = set()
+        self.faults: list[dict[str, Any]] = []
+        self.voter_sets: list[tuple[Rule, ...]] = []
+        self.certified = self.last_index = 0
+
+    def add(self, snapshot: Snapshot | Unreadable) -> bool:
+        """Register a snapshot for comparison with the log.
+
+        Return False, and record a fault, if it is unreadable or its items do not match its digest.
+        """
+        if isinstance(snapshot, Unreadable):
+            self.faults.append(_snapshot_fault(*snapshot))
+            return False
+        marker = snapshot.marker
+        try:
+            if marker.tip is None or marker.tip.stream != self._stream:
+                raise ValueError("it belongs to another installation or partition")
+            if digest_of(snapshot.items()) != (marker.digest, marker.items):
+                raise ValueError("its items do not match its digest")
+        except ValueError as error:
+            self.faults.append(_snapshot_fault(snapshot.origin, str(error), marker))
+            return False
+        if not self.voter_sets:
+            rows = [{"site": r.site, "voters": r.voters, "quorum": r.quorum, "keys": r.keys} for r in marker.tip.sites]
+            self.voter_sets.append(rules_of(rows))
+        self._open[marker.index].append(_Claim(marker, snapshot.origin))
+        self.last_index = max(self.last_index, marker.index)
+        return True
+
+    def compare(self, rows: Sequence[LogRow]) -> bool:
+        """Compare the entries of an accepted block with the registered snapshots. Return whether they certify one."""
+        before = self.certified
+        for row in rows if self._open else ():
+            if row.entry.startswith(b'{"digest":'):
+                self._digest = (row.position, json.loads(row.entry)["digest"])
+            for marker, origin in self._open.pop(row.index, ()):
+                if row.chain == marker.chain and self._digest == (marker.position, marker.digest):
+                    self.certified += 1
+                    self._matched.add((marker.index, marker.chain, marker.digest))
+                else:
+                    self.faults.append(_snapshot_fault(origin, "the log certifies a different state", marker))
+        return self.certified > before
+
+    def is_certified(self, marker: CommitRecord) -> bool:
+        """Whether the log has confirmed this snapshot."""
+        return (marker.index, marker.chain, marker.digest) in self._matched
+
+    def require_reached(self, log: Log) -> None:
+        """Record a fault if the log ends before a snapshot, because a snapshot is only taken of certified entries."""
+        beyond = min((index for index in self._open if index > log.index), default=0)
+        if beyond:
+            detail = f"the log ends at index {log.index}, but {self._open[beyond][0].origin} was taken at {beyond}"
+            place = {"index": log.index + 1, "position": log.position, "ordinal": 0, "class": "LOG"}
+            self.faults.append({**place, "certified": "", "computed": "", "detail": detail})

@@ -13,7 +13,7 @@ from typing import Any
 import grpc
 import pytest
 
-from finality.api.stream.messages import SERVICE, message
+from finality.api.stream.server import SERVICE, message
 from finality.components.validator import validator_of
 from finality.lab.stack import Stack
 from finality.settings import load_context

@@ -18,7 +18,7 @@ from finality.api.caller_identity import Visitor
 from finality.api.documents import Job
 from finality.api.http.job_responses import job_of
 from finality.api.http.serve import Server
-from finality.api.stream.messages import message_of
+from finality.api.stream.server import message_of
 from finality.cli.series import app
 from finality.client import Finality
 from finality.core.contracts.read_yaml import load_contract

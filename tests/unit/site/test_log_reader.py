@@ -15,7 +15,7 @@ from finality.core.log.genesis import decode_genesis
 from finality.core.log.read_entries import CertifiedEntry, LogStart, LogView
 from finality.core.names import Names
 from finality.core.records import Record
-from finality.features.drills.pending_work_tracker import Followed
+from finality.features.drills.run import Followed
 from finality.index import follow_log
 from finality.lab.log_progress import Tally
 from finality.settings import Context

@@ -18,18 +18,18 @@ from finality.api.backend.freshness import Freshness
 from finality.api.backend.kafka_reachability import KafkaContact
 from finality.api.backend.notes import DirectNoteStore, NoteStore
 from finality.api.backend.runs import FollowedRunStore
-from finality.api.backend.site_stall import SiteStall
 from finality.api.backend.status import FollowedStatusStore
 from finality.api.change_feed import ChangeFeed
 from finality.api.http.change_stream import Changes
 from finality.api.http.limits import CAUSES_RUNS, CAUSES_S, VERIFY_S
 from finality.api.placement.placer_client import PlacerLink
 from finality.api.verify_subprocess import VerifyBeside
+from finality.clock import NS_PER_MS, NS_PER_S, SystemClock
 from finality.core.errors import Retry
 from finality.core.names import Names
 from finality.core.notes import Notes
 from finality.features.placement.decision_documents import Placement
-from finality.features.self_monitoring.monitor_liveness import has_receivers
+from finality.features.self_monitoring.monitor_liveness import PRESENCES, has_receivers
 from finality.host.shared_resources import Shared
 from finality.index.redacting_reader import RedactingReader
 from finality.kafka.client.connection import KafkaSettings
@@ -46,6 +46,8 @@ _ANALYSIS_CPU_S = 60
 _CHECK_CPU_S = 30
 _CATCH_UP_S = 5.0
 _CATCH_UP_PAUSE_S = 0.02
+_STALL_CHECK_NS = NS_PER_S
+_STALL_DETECTION_S = 30.0  # A leader reports a stall after about 10 seconds, and a monitor reads that within 20 more.
 
 
 class ServedBackend(Backend):
@@ -117,7 +119,7 @@ class FollowingBackend(ServedBackend):
         self.job_index = shared.index()
         self._contact = KafkaContact(self._ask_own_site, self._pool, self.job_index.heard_s)
         self._active_site: tuple[str, KafkaContact] | None = None  # This is set while another site is active.
-        self._stall = SiteStall()
+        self._stall = _SiteStall()
         self._feed = ChangeFeed(notes.redacted)
         self._verifier = VerifyBeside(settings, shared.site, VERIFY_S)
 
@@ -249,3 +251,38 @@ class _OtherSite(Backend):
         The API's cached copy can only be confirmed as current for its own site, whose Kafka may even be down.
         """
         return (self._direct_notes if freshness is Freshness.CURRENT else self._home_notes).read(freshness)
+
+
+class _SiteStall:
+    """Tracks how long the monitors have reported a stalled site.
+
+    Events then wait for results, as they do while Redis or a majority of the voters is down. One thread calls `watch`,
+    and any thread may call `age_s`.
+    """
+
+    def __init__(self) -> None:
+        self._clock = SystemClock()
+        self._check_at_ns = 0
+        self._since_ns: int | None = None
+
+    def watch(self, notes: Notes, site: str) -> None:
+        """Check whether a live monitor of the active site reports `STALLED`, and record since when.
+
+        Checks at most once a second.
+        """
+        elapsed_ns = self._clock.monotonic_ns()
+        if elapsed_ns < self._check_at_ns:
+            return
+        self._check_at_ns = elapsed_ns + _STALL_CHECK_NS
+        now_ns = self._clock.wall_ns()
+        presences = PRESENCES.view(notes, now_ns).items()
+        monitors = [row for _, row in presences if row.site == site and row.is_alive(now_ns // NS_PER_MS)]
+        if not any(finding.name == "STALLED" for row in monitors for finding in row.findings):
+            self._since_ns = None
+        elif self._since_ns is None:
+            self._since_ns = elapsed_ns
+
+    def age_s(self) -> float:
+        """Return for about how long results have been missing, or 0."""
+        since_ns = self._since_ns
+        return 0.0 if since_ns is None else _STALL_DETECTION_S + (self._clock.monotonic_ns() - since_ns) / NS_PER_S

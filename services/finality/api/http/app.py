@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from functools import partial
+from math import ceil
 from typing import Any
 
 from litestar import Litestar, Request, Router
@@ -12,10 +13,12 @@ from litestar.openapi.plugins import JsonRenderPlugin
 from litestar.openapi.spec import Components, Server
 
 from finality.api.access.session_routes import SignIn
+from finality.api.backend.freshness import track_staleness
 from finality.api.backend.server_backend import ServedBackend
 from finality.api.caller_identity import Access
 from finality.api.declarations.operation import all_operations
 from finality.api.documents import (
+    STALE_HEADER,
     AcknowledgementAsked,
     ApprovalAsked,
     ContractText,
@@ -25,11 +28,10 @@ from finality.api.documents import (
 )
 from finality.api.documents.settings import ReceiverTestRequest, TokenRequest
 from finality.api.http.auth_guard import doorkeeper
-from finality.api.http.error_responses import HANDLERS
+from finality.api.http.error_responses import HANDLERS, VISITOR
 from finality.api.http.job_key_routing import KeyPaths
 from finality.api.http.limits import BODY
 from finality.api.http.security_schemes import SCHEMES, VISITORS
-from finality.api.http.stale_header import StaleHeader
 from finality.api.nodes.routes import node_routes
 from finality.api.placement.policy_routes import PolicyAsked, policy_routes
 from finality.api.placement.routes import placement_routes
@@ -76,7 +78,7 @@ def build_app(backend: ServedBackend, access: Access, more: Sequence[Any] = (), 
     return KeyPaths(
         [Router(ROOT, route_handlers=handlers, guards=[doorkeeper(access)]), policies, *public, *more],
         exception_handlers=HANDLERS,
-        middleware=[partial(StaleHeader, outage_s=backend.stale_s)],
+        middleware=[partial(_StaleHeader, outage_s=backend.stale_s)],
         on_startup=[backend.changes.attach],
         openapi_config=OpenAPIConfig(
             title="Finality",
@@ -141,3 +143,29 @@ def _order_path_parameters(app: Litestar) -> None:
         for operation in filter(None, (item.get, item.head, item.post, item.put, item.delete)):
             parameters: list[Any] = operation.parameters or []
             parameters.sort(key=lambda row: path.index(f"{{{row.name}}}") if row.param_in == "path" else len(path))
+
+
+class _StaleHeader:
+    """ASGI middleware that adds the `Finality-Stale-Seconds` header if an authenticated caller gets stale data.
+
+    During an outage, every response gets it, because neither the job index nor the notes topic is updated.
+    """
+
+    def __init__(self, app: Any, outage_s: Callable[[], float]) -> None:
+        self._app = app
+        self._outage_s = outage_s
+
+    async def __call__(self, scope: Any, receive: Any, send: Any) -> None:
+        """Pass the request on, and add the header to its response if that is needed."""
+
+        async def send_with_age(message: Any) -> None:
+            if message["type"] == "http.response.start" and VISITOR in scope["state"]:
+                outage_s = self._outage_s()
+                if outage_s or staleness.age_s is not None:
+                    age_s = ceil(max(outage_s, staleness.age_s or 0.0))
+                    header = (STALE_HEADER.lower().encode(), str(age_s).encode())
+                    message = {**message, "headers": [*message["headers"], header]}
+            await send(message)
+
+        with track_staleness() as staleness:
+            await self._app(scope, receive, send_with_age)

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+import hmac
+from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass
 from time import time_ns
 from typing import Any
@@ -25,7 +26,6 @@ from finality.api.intake.bodies import BODY, MAX_EVENTS, cloudevent_headers, gun
 from finality.api.intake.kafka_producer import Outbox
 from finality.api.intake.rate_buckets import RateBuckets
 from finality.api.intake.request_to_records import BATCH, JSON, LINES, Foreign, Sent, records_in, values_in
-from finality.api.intake.webhook_signatures import is_signed
 from finality.clock import SystemClock
 from finality.core.errors import Rejected, UsageError
 from finality.core.event import encode_event
@@ -42,7 +42,7 @@ from finality.sources.declared.mapping import Declared
 from finality.sources.for_tenant import TenantSources
 from finality.sources.registry import SOURCES, build, pin
 
-__all__ = ["BODY", "Accepted", "body_of", "intake_routes"]
+__all__ = ["BODY", "Accepted", "body_of", "intake_routes", "is_signed"]
 
 _UNREAD = ResponseSpec(
     Problem, generate_examples=False, description="The content type is not supported. Send JSON.", media_type=PROBLEM
@@ -276,3 +276,22 @@ class _DeclaredIntake:
         if not number and media != BATCH:
             raise UsageError("the request body contains no events")
         return found
+
+
+def is_signed(source: str, secrets: Iterable[str], headers: Mapping[str, str], body: bytes) -> bool:
+    """Whether the request is signed with one of these secrets, in the scheme of `source`.
+
+    GitHub signs the body, and GitLab sends the secret itself. Both are compared in constant time with every configured
+    secret, so that a secret can be rotated without losing a delivery. Header names are lower case.
+
+    Source: GitHub, "Validating webhook deliveries"; GitLab, "Webhooks".
+    """
+    if source == "github":
+        said = headers.get("x-hub-signature-256", "").encode()
+        proofs = [f"sha256={hmac.new(secret.encode(), body, 'sha256').hexdigest()}".encode() for secret in secrets]
+    elif source == "gitlab":
+        said = headers.get("x-gitlab-token", "").encode()
+        proofs = [secret.encode() for secret in secrets]
+    else:
+        return False
+    return any(hmac.compare_digest(said, proof) for proof in proofs)

@@ -22,16 +22,20 @@ from finality.api.http.change_stream import Changes, news_of
 from finality.api.http.job_responses import job_of
 from finality.api.http.limits import STREAMS
 from finality.api.http.stream_catch_up import MissedJobs
-from finality.api.stream.messages import SERVICE, message, message_of
 from finality.api.stream.outcome_bloom_filter import HASHES, OutcomeFilter
 from finality.core.errors import DependencyError, FinalityError
 from finality.index.read_index import IndexReader
 from finality.runtime.certificates import check_certificate
-from finality.runtime.serve_grpc import GrpcServer
+from finality.runtime.serve_grpc import GrpcServer, messages_of
 from finality.runtime.telemetry.http_endpoints import Address
 
-__all__ = ["StreamServer", "Streamed"]
+__all__ = ["SERVICE", "StreamServer", "Streamed", "message", "message_of"]
 
+SERVICE = "finality.v1.Validator"
+message = messages_of("validator", "finality.v1")
+_SHARED = ("key", "phase", "outcome", "contract", "expected", "actual", "delta", "due", "marks", "ended", "changed")
+_NAMES = ("display_name", "series", "labels", "message", "url")
+_Job = message("Job")
 _PART = 256 * 1024  # bytes of the filter in one message
 _REACHED_S = 120.0  # How long a resumed stream waits for the index to reach its position.
 _job = msgspec.json.Decoder(Job)
@@ -137,3 +141,8 @@ def _parts(outcomes: OutcomeFilter, visitor: Visitor) -> Iterator[Any]:
                 yield _FilterPart(
                     tenant=tenant, layer=number, size=layer.size, hashes=HASHES, offset=offset, content=content
                 )
+
+
+def message_of(job: Job) -> Any:
+    """Convert a job to its protobuf message."""
+    return _Job(partition=job.partition, index=job.index, **{name: getattr(job, name) for name in _SHARED + _NAMES})

@@ -14,7 +14,6 @@ from typing import Annotated, Literal
 import msgspec
 from msgspec import Meta
 
-from finality.core.contracts.agent_fields import Cores, CpuQuota, PriorityClass
 from finality.core.contracts.descriptive_fields import Description, Owner, Runbook, Severity
 from finality.core.contracts.field_types import (
     DURATION,
@@ -79,6 +78,24 @@ __all__ = [
 API_VERSION: Literal["finality.dev/v1alpha1"] = "finality.dev/v1alpha1"
 KIND: Literal["StatefulJob"] = "StatefulJob"
 BUILT_IN = "default"  # This reserved name is for the contract of the jobs that no other contract selects.
+
+# The types of the fields under `agent`. The fold checks their shape, and only the node agent uses them.
+_PriorityClass = Annotated[
+    Literal["critical", "normal", "batch"],
+    Meta(description="The job's share of a busy CPU, and the order in which jobs are frozen when memory runs short."),
+]
+_CpuQuota = Annotated[
+    str,
+    Meta(
+        pattern=r"^[1-9][0-9]{0,5}%$",
+        description="The most CPU time that the job may use, where 100% is one core.",
+        extra={"hint": "a whole percentage of one core, such as 50% or 200%"},
+    ),
+]
+_Cores = Annotated[
+    tuple[Annotated[int, Meta(ge=0, le=8191)], ...],
+    Meta(min_length=1, max_length=256, description="The numbers of the only cores on which the job may run."),
+]
 
 
 class Level(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True, rename="camel"):
@@ -267,9 +284,9 @@ class AgentRules(Level, frozen=True):
     A job counts as hung after `hangTimeout` without activity. Needs fold version 3.
     """
 
-    priority_class: PriorityClass = "normal"
-    cpu_quota: CpuQuota | None = None
-    pinned_cores: Cores | None = None
+    priority_class: _PriorityClass = "normal"
+    cpu_quota: _CpuQuota | None = None
+    pinned_cores: _Cores | None = None
     hang_timeout: Duration | None = None
 
 

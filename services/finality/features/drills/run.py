@@ -8,17 +8,17 @@ from __future__ import annotations
 import shutil
 import time
 from collections.abc import Callable, Mapping
-from contextlib import closing
+from contextlib import closing, suppress
 from pathlib import Path
 from typing import NamedTuple
 
-from finality.core.errors import Failed, FinalityError
+from finality.core.errors import DependencyError, Failed, FinalityError
+from finality.core.log.source_offsets import marks_of
 from finality.core.names import Names
 from finality.core.plurals import counted
 from finality.features.drills.journal import Journal
 from finality.features.drills.load import Load
 from finality.features.drills.notification_check import Witness
-from finality.features.drills.pending_work_tracker import Followed
 from finality.features.drills.scenario import ScenarioFile
 from finality.features.drills.servers import DrillServers
 from finality.features.drills.service_supervisor import Services
@@ -27,15 +27,17 @@ from finality.features.drills.topic_dumps import keep_topics, write_rows
 from finality.kafka.client.connection import KafkaSettings
 from finality.kafka.notes_tail import NotesTail
 from finality.kafka.setup.whole_namespace import settings_of
-from finality.site.open_site import open_site
+from finality.site.log_reader import LogReader, open_log
+from finality.site.open_site import OpenSite, open_site
 from finality.site.setup import apply_setup
 
-__all__ = ["Drill", "Seen"]
+__all__ = ["Drill", "Followed", "Seen"]
 
 _SETTLED_S = 20.0  # After this long without new records, a missing outcome is not expected any more.
 _UNREAD_S = 180.0  # The same for unread events. Ingest may have to restart and wait for its consumer group.
 _LONGEST_S = 600.0
 _WITNESS_S = 120.0
+_BATCH = 5_000
 
 
 class Seen(NamedTuple):
@@ -189,3 +191,52 @@ class Drill:
             return f"the records of {site} could not be kept: {error}"
         self._journal.note("topics", site=site, ids=ids)
         return ""
+
+
+class Followed:
+    """Tracks the work that the active site still has to process during a drill.
+
+    `missing` has the jobs that lack their expected outcome. `unread` has the last offset of each source partition that
+    is not fully ingested. Neither decides the verdict, which comes from the saved records.
+    """
+
+    def __init__(
+        self, site: OpenSite, truth: Mapping[str, tuple[str, str]], sources: Mapping[tuple[str, int], int]
+    ) -> None:
+        partitions = range(site.genesis.partitions)
+        self._log = LogReader(*open_log(site, dict.fromkeys(partitions)))
+        self._input = site.reader("input", dict.fromkeys(partitions, 0))
+        self._truth = truth
+        self.missing = {job for job, words in truth.items() if words[1]}
+        self.unread = dict(sources)
+        self.moved_at = time.monotonic()
+
+    def step(self) -> None:
+        """Read the next records."""
+        with suppress(DependencyError):  # The next step retries.
+            for read in self._log.poll(_BATCH, 0.05):
+                for entry in read.entries:
+                    self._hear(entry.decoded())
+                    self.moved_at = time.monotonic()
+            for place, at in marks_of(self._input.poll(_BATCH, 0.05)).items():
+                self.moved_at = time.monotonic()
+                if at.offset >= self.unread.get(place, at.offset + 1):
+                    del self.unread[place]
+
+    def idle_s(self) -> float:
+        """Return the seconds since the last new record."""
+        return time.monotonic() - self.moved_at
+
+    def close(self) -> None:
+        """Close the connections."""
+        self._log.close()
+        self._input.close()
+
+    def _hear(self, entry: Mapping[str, object]) -> None:
+        job = str(entry.get("job", ""))
+        if entry["kind"] in ("delta", "outcome", "amendment") and job in self._truth:
+            words = str(entry.get("phase", "")), str(entry.get("outcome", ""))
+            if words == self._truth[job] or not self._truth[job][1]:
+                self.missing.discard(job)
+            else:
+                self.missing.add(job)

@@ -10,23 +10,26 @@ import time
 from collections.abc import Callable, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
+from fnmatch import fnmatchcase
 from pathlib import Path
 from typing import Any, NamedTuple, Protocol
 
 import msgspec
 
+from finality.core.contracts.parse_durations import parse_written_duration
 from finality.core.errors import FinalityError
 from finality.core.interfaces import Clock
 from finality.core.metrics import Figure
 from finality.core.names import Names
 from finality.core.plurals import counted
-from finality.features.scaling.decide_fleet_size import Governor, Seen
+from finality.core.results.success_rate import Achieved
+from finality.features.scaling.decide_fleet_size import Governor, Limits, Seen
 from finality.features.scaling.decisions import Decision, FleetState
 from finality.features.scaling.fleet_store import FleetMemory
-from finality.features.scaling.observations import limits_of, seen_by
 from finality.features.scaling.pools import Pools
 from finality.host.shared_resources import Shared
 from finality.index.job_index import Subscriber
+from finality.index.read_index import IndexReader, JobKind
 from finality.index.write_index import Change
 from finality.kafka.client.connection import KafkaSettings
 from finality.kafka.unread_sources import behind
@@ -36,7 +39,7 @@ from finality.runtime.service_log import SERVICE_LOG
 from finality.settings import Context
 from finality.site.roles import statuses_of
 
-__all__ = ["Asked", "ScalingService", "Server", "Workers"]
+__all__ = ["Asked", "ScalingService", "Server", "Workers", "limits_of", "seen_by", "takes"]
 
 _LOOK_S = 0.1
 _NEAR = 1_000  # With a lag of more log records than this, the state of the jobs is unknown.
@@ -44,6 +47,8 @@ _SOON_S = 30.0  # the time allowed for catching up
 _STATUS_S = 15.0
 _LAG_S = 5.0
 _CALM_S = 60.0
+_BUSY = ("RUNNING", "CANCELLING")
+_WAITING = ("PENDING", "RETRYING")
 
 
 class Workers(Protocol):
@@ -274,3 +279,56 @@ class ScalingService:
                 f"{name} keeps {counted(decision.after, 'worker')}: the state of its jobs is unknown",
                 **said,
             )
+
+
+def limits_of(options: FleetOptions) -> Limits:
+    """Convert a fleet's options to the `Limits` that scaling decisions use, with durations in seconds."""
+
+    def seconds(text: str) -> float:
+        return parse_written_duration(text) / 1e9
+
+    return Limits(
+        least=options.least,
+        most=options.most,
+        places=options.places,
+        out_below=options.out_below,
+        falling=options.out_falling,
+        in_above=options.in_above,
+        in_for_s=seconds(options.in_for),
+        few=options.few,
+        cooldown_s=seconds(options.cooldown),
+        comes_s=seconds(options.comes),
+    )
+
+
+def _fits(name: str, patterns: Sequence[str]) -> bool:
+    return not patterns or any(fnmatchcase(name, pattern) for pattern in patterns)
+
+
+def takes(options: FleetOptions, kind: JobKind) -> bool:
+    """Whether the fleet's workers run jobs of this kind."""
+    return (
+        _fits(kind.tenant, options.tenants)
+        and _fits(kind.source, options.sources)
+        and _fits(kind.contract, options.contracts)
+    )
+
+
+def seen_by(options: FleetOptions, jobs: IndexReader, second: Callable[[], int], unread: Callable[[], int]) -> Seen:
+    """Observe a fleet. Raises `DependencyError` if Kafka or the index does not respond.
+
+    `second` returns the end of the window in seconds of log time. `unread` returns the consumer lag, for a fleet that
+    runs one of Finality's own services.
+    """
+    busy = waiting = met = missed = 0
+    if options.service:
+        busy = -(-unread() // options.records)
+    for kind, phase, count in () if options.service else jobs.open_jobs():
+        if takes(options, kind):
+            busy += count * (phase in _BUSY)
+            waiting += count * (phase in _WAITING)
+    until = second()
+    for kind, found in jobs.achieved(until - parse_written_duration(options.window) // 10**9, until).items():
+        if takes(options, kind):
+            met, missed = met + found.met, missed + found.missed
+    return Seen(busy, waiting, Achieved(met, missed))

@@ -1,7 +1,7 @@
 """Switchover, failover and failback: the ways to make another site active.
 
-`preconditions.py` checks the preconditions, `epoch_command.py` writes the epoch command, and `progress.py` reads the
-progress from the logs. `run.py` combines these steps, and resumes wherever an earlier attempt stopped.
+`preconditions.py` checks the preconditions, and `epoch_command.py` writes the epoch command. `run.py` combines these
+steps, reads the progress from the logs, and resumes wherever an earlier attempt stopped.
 """
 
 from finality.site.takeover.preconditions import TakeoverRequest

@@ -14,17 +14,50 @@ from collections.abc import Callable, Iterator
 
 from finality.core.errors import UsageError
 from finality.verify.drill_report.active_site_history import Home
-from finality.verify.drill_report.chain_hashes import Chain
 from finality.verify.drill_report.read_topic_dumps import Place, Record, places_of
 from finality.verify.drill_report.start_positions import Since
 from finality.verify.refold import Refold
 from finality.verify.refold.hashing import stream_of
 from finality.verify.refold.validate_records import Input, Log, LogRow, accept_log, accept_record, copy_position
 
-__all__ = ["Partition", "Site"]
+__all__ = ["Chain", "Partition", "Site"]
 
 MOST_DIGESTED = 300_000_000  # limits the work, because the untrusted genesis sets the digest interval
 TakeEntry = Callable[[bytes], None]
+_HASH = 32  # bytes
+
+
+class Chain:
+    """The chain hashes from position `first`, whose hash is given, to position `last`.
+
+    Each covers all earlier ones, so two logs can be compared by binary search.
+    """
+
+    def __init__(self, first: int, value: bytes) -> None:
+        self.first = self.last = first
+        self._values = bytearray(value)
+
+    def add(self, value: bytes) -> None:
+        """Append the next hash."""
+        self._values += value
+        self.last += 1
+
+    def at(self, place: int) -> bytes:
+        """Return the hash at a position, or b"" if it is not known."""
+        begin = (place - self.first) * _HASH
+        return bytes(self._values[begin : begin + _HASH]) if begin >= 0 else b""
+
+    def shared(self, other: Chain) -> int:
+        """Return the last position at which both chains agree, or else the position before their overlap."""
+        high = min(self.last, other.last)
+        low = min(max(self.first, other.first) - 1, high)
+        while low < high:
+            middle = (low + high + 1) // 2
+            if self.at(middle) == other.at(middle):
+                low = middle
+            else:
+                high = middle - 1
+        return low
 
 
 class Site:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from array import array
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from itertools import groupby
 from operator import itemgetter
 
@@ -15,9 +15,10 @@ from finality.verify.drill_report.journal import JOURNAL, Journal
 from finality.verify.drill_report.read_report_folder import Folder
 from finality.verify.drill_report.read_site_logs import Partition, Site
 from finality.verify.drill_report.read_topic_dumps import Record, Stream, records
-from finality.verify.drill_report.resume_from_state import resumed_refolds
 from finality.verify.drill_report.start_positions import Since, since_of
 from finality.verify.refold import Refold
+from finality.verify.refold.commands import LARGEST
+from finality.verify.refold.validate_certified_log import LogWalk
 
 __all__ = ["Sources", "read_sites", "site_names"]
 
@@ -46,7 +47,7 @@ def read_sites(folder: Folder, commands: Commands, journal: Journal, jobs: Jobs)
         since = _since(journal, commands, home[0])
         refolds: Iterable[Refold | None] = [None] * commands.partitions
         if leads and all(there) and since:
-            refolds = resumed_refolds(folder, commands.genesis, home, since)
+            refolds = _resumed_refolds(folder, commands.genesis, home, since)
         elif leads and all(there):
             refolds = (Refold(commands.genesis, number, *home) for number in range(commands.partitions))
         for number, refold in enumerate(refolds):
@@ -111,3 +112,32 @@ class Sources:
                 unread = self.unread[row.epoch]
                 if unread is not None and record.timestamp <= row.at and record.offset not in known[row.old]:
                     self.unread[row.epoch] = unread + 1
+
+
+def _resumed_refolds(folder: Folder, genesis: bytes, home: Home, since: Sequence[Since]) -> Iterator[Refold | None]:
+    """Yield a `Refold` for each partition, resumed from the state saved in the drill report, or None for each if the
+    report has no state.
+
+    Raises `Failed` for an invalid file.
+    """
+    name = f"raw/{home[0]}/state.ndjson.gz"
+    if name not in folder.files:
+        yield from [None] * len(since)
+        return
+    groups = groupby(folder.rows(name), lambda row: row[0])
+    for partition, place in enumerate(since):
+        refold = Refold(genesis, partition, *home)
+        try:
+            number, group = next(groups)
+            _, index, chain = next(group)
+            if number != partition or type(index) is not int or not 0 <= index <= LARGEST:
+                raise ValueError
+            items = [item.encode() for _, item in group]
+            refold.resume(items, index, bytes.fromhex(chain), place.input)
+            if sorted(refold.state_items()) != sorted(items):
+                raise ValueError
+        except (StopIteration, ValueError, TypeError, LookupError, AttributeError):
+            raise Failed(f"{name} does not hold a valid state of partition {partition}") from None
+        refold.follow(LogWalk(place.log, home, place.log_records))
+        refold.first = place.log.index + 1  # Earlier entries are covered by the chain values of the later ones.
+        yield refold

@@ -10,9 +10,8 @@ import grpc
 import pytest
 
 from finality.api.caller_identity import Visitor
-from finality.api.stream.messages import SERVICE, message
 from finality.api.stream.outcome_bloom_filter import Layer, OutcomeFilter
-from finality.api.stream.server import Streamed, StreamServer
+from finality.api.stream.server import SERVICE, Streamed, StreamServer, message
 from finality.core.errors import UsageError
 from finality.core.job_key import parse_job_key
 from finality.runtime.telemetry.http_endpoints import Address

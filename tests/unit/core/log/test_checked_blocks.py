@@ -6,10 +6,9 @@ import pytest
 from msgspec.structs import replace
 
 from bench.path_records import borg_log
-from finality.core.log import block_validation_cache, read_entries
+from finality.core.log import read_entries
 from finality.core.log.accept_input import Home
-from finality.core.log.block_validation_cache import CheckedBlocks
-from finality.core.log.read_entries import LogView
+from finality.core.log.read_entries import CheckedBlocks, LogView
 
 
 @pytest.fixture(scope="module")
@@ -20,8 +19,8 @@ def history():
 @pytest.fixture
 def checks(monkeypatch):
     monkeypatch.setattr(read_entries, "CHECKED", CheckedBlocks())
-    monkeypatch.setattr(block_validation_cache, "accept_decoded", Mock(wraps=block_validation_cache.accept_decoded))
-    return block_validation_cache.accept_decoded
+    monkeypatch.setattr(read_entries, "accept_decoded", Mock(wraps=read_entries.accept_decoded))
+    return read_entries.accept_decoded
 
 
 def read(view, records):

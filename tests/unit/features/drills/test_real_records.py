@@ -7,7 +7,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from finality.cli.drills_for_real import run_for_real
+from finality.cli.drills import run_for_real
 from finality.core.errors import DependencyError
 from finality.core.names import Names
 from finality.core.records import Record

@@ -9,7 +9,7 @@ from finality.features.drills.production.lifecycle import readiness_problems
 from finality.features.drills.report import witness_goals
 from finality.features.drills.scenario import read_scenario
 from finality.site.changes.process_reports import ProcessReport
-from finality.verify.drill_report.observed_notifications import Witnessed
+from finality.verify.drill_report.journal import Witnessed
 
 START = [{"do": "witness"}, {"do": "trial", "failing": "bad", "healthy": "good", "since": 1_000}]
 RERUN, NOTIFIED = {"do": "rerun", "job": "bad"}, {"do": "notified", "job": "bad", "received": 8_000}

@@ -5,18 +5,25 @@ If the drill fails midway, the report is still written and says so. A message gi
 
 from __future__ import annotations
 
+import re
 import shutil
 import time
 from collections.abc import Callable, Collection, Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
-from finality.core.errors import Failed, FinalityError
+from finality.core.errors import DependencyError, Failed, FinalityError
+from finality.core.log.accept_input import Home
 from finality.features.drills.journal import Journal
-from finality.features.drills.production.plan import Plan
-from finality.features.drills.production.save_source_records import Places, keep_sources, read_upto
+from finality.features.drills.production.plan import PATIENCE_S, Move, Plan
+from finality.features.drills.production.save_source_records import (
+    Places,
+    ends_of,
+    keep_sources,
+    read_upto,
+    unread_before,
+)
 from finality.features.drills.production.saved_records import Extent, extent_of, keep_logs
-from finality.features.drills.production.steps import Steps
 from finality.features.drills.report import KEY, new_folder, report_of, signing_key, write_report
 from finality.features.drills.report_checkpoint_file import STATE_FILE, state_rows
 from finality.features.drills.topic_dumps import Written, write_rows
@@ -25,10 +32,17 @@ from finality.kafka.client.read_to_end import describe
 from finality.kafka.setup.whole_namespace import settings_of, topic_names
 from finality.site.active_site import leading_site
 from finality.site.changes.process_reports import ProcessReport, processes_of
+from finality.site.fork.progress import ProgressLines
 from finality.site.open_site import open_site
+from finality.site.takeover import TakeoverRequest, take_over
+from finality.site.takeover.failback import fail_back
+from finality.site.takeover.failback_steps import FailbackSteps
 from finality.verify.drill_report.read_report_folder import MOST_BYTES, MOST_LINES
 
-__all__ = ["conduct_real", "readiness_problems"]
+__all__ = ["Steps", "conduct_real", "readiness_problems"]
+
+_LOOK_S = 1.0
+_NUMBER = re.compile(r"[0-9.]+")  # Numbers are ignored when messages are compared, because they change while waiting.
 
 
 def conduct_real(plan: Plan, out: Path, key: Path | None, tell: Callable[[str], None]) -> tuple[dict[str, Any], Path]:
@@ -166,3 +180,97 @@ def readiness_problems(reports: Mapping[str, Sequence[ProcessReport]], receivers
         for name in actions.difference(*(report.actions for report in rows)):
             found.add(f"no running executor at {site} reports the action {name}")
     return sorted(found)
+
+
+class Steps:
+    """Runs the switchovers and failbacks of a production drill with the ordinary commands, one after the other.
+
+    Operators or their process supervisor start the services that a command lists. Each step gives them the same time
+    for that. `leads` is the last known active site. `ends` has the end offsets of each site's source topics, once
+    `settle` has run.
+    """
+
+    def __init__(self, plan: Plan, journal: Journal) -> None:
+        self.leads = plan.first
+        self._context = plan.context
+        self._plan = plan
+        self._journal = journal
+        self.ends: dict[str, Places] = {}
+
+    def run(self) -> None:
+        """Run all planned switchovers and failbacks. Raises `Failed` if one does not finish in time."""
+        for move in self._plan.moves:
+            self._ask_for(f"before {move.to} becomes active", f"ingest --from {self.leads} --site {move.to}")
+            time.sleep(move.wait_s)
+            self._move(move)
+
+    def settle(self) -> None:
+        """Wait until ingest has read the source topics to their current ends.
+
+        A timeout is not an error, because the report shows what is missing.
+        """
+        sites = [open_site(self._context, name) for name in self._context.sites]
+        ends = [ends_of(site) for site in sites]
+
+        def unread() -> str:
+            try:
+                rows = [unread_before(site, places) for site, places in zip(sites, ends, strict=True)]
+            except DependencyError as error:
+                return str(error)
+            topics = [topic for row in rows for topic in row]
+            return f"ingest has not read all of {', '.join(sorted(set(topics)))} yet" if topics else ""
+
+        self._wait(unread)
+        self.ends = {site.name: places for site, places in zip(sites, ends, strict=True)}
+
+    def _move(self, move: Move) -> None:
+        old = self.leads
+        self._journal.note("failback" if move.is_return else "takeover", to=move.to, kind="planned")
+        self._journal.tell(f"asking {move.to} to take over from {old}")
+        if move.is_return:
+            progress = ProgressLines(self._journal.tell)
+            way = FailbackSteps(self._context, move.to, PATIENCE_S, self._lead, creates=False, progress=progress)
+            fail_back(way, self._say)
+        else:
+            trouble = self._wait(lambda: self._refusal(move.to))
+            if trouble:
+                raise Failed(f"{move.to} could not take over within {PATIENCE_S / 60:.0f} minutes: {trouble}")
+            self._lead(Home(move.to, 0))
+        self.leads = move.to
+        self._ask_for("from now on", f"ingest --site {move.to}", f"copier --from {move.to} --site {old}")
+
+    def _ask_for(self, when: str, *services: str) -> None:
+        """Print the services that the operator must start."""
+        self._say(f"required {when}, unless already running ('finality serve' starts these automatically):")
+        for words in services:
+            self._say(f"  start: finality run {words}")
+
+    def _lead(self, home: Home) -> None:
+        take_over(self._context, TakeoverRequest(planned=True, forced=False, to=home.site), PATIENCE_S, self._say)
+
+    def _refusal(self, to: str) -> str:
+        """Return why a switchover would be rejected now, or ""."""
+        try:
+            take_over(
+                self._context, TakeoverRequest(planned=True, forced=False, to=to), 0, lambda line: None, dry_run=True
+            )
+        except (Failed, DependencyError) as error:
+            return str(error)
+        return ""
+
+    def _wait(self, trouble: Callable[[], str]) -> str:
+        """Poll `trouble` until it is empty or the time is up, and return its last result.
+
+        Each new result is printed.
+        """
+        deadline, known = time.monotonic() + PATIENCE_S, ""
+        while (answer := trouble()) and time.monotonic() < deadline:
+            if _NUMBER.sub("", answer) != known:
+                known = _NUMBER.sub("", answer)
+                self._say(f"{answer}; waiting up to {PATIENCE_S / 60:.0f} minutes")
+            time.sleep(_LOOK_S)
+        return answer
+
+    def _say(self, line: str) -> None:
+        self._journal.note("said", line=line)
+        self._journal.tell(line)
