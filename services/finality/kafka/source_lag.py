@@ -39,6 +39,7 @@ from finality.core.errors import DependencyError, FinalityError, Retry
 from finality.core.interfaces import Clock, Log, log_of
 from finality.kafka.client.connection import KafkaSettings, open_consumer
 from finality.kafka.client.errors import translate
+from finality.kafka.client.group_reader import committed_rows
 from finality.kafka.client.reader import CONSUMER
 from finality.kafka.client.shared_admin import shared_admin
 from finality.kafka.client.watch import Edge, ask_offsets, offsets_at_once
@@ -244,10 +245,7 @@ class _Round:
         """
         if not places:
             return {}
-        rows = self._consumer.committed([TopicPartition(*place) for place in places], timeout=_CALL_S)
-        for row in rows:
-            if row.error is not None:
-                raise KafkaException(row.error)
+        rows = committed_rows(self._consumer, [TopicPartition(*place) for place in places], _CALL_S)
         stands = {(row.topic, row.partition): row.offset for row in rows}
         now = self._clock.monotonic_ns()
         before = self._ends if now - self._ends_at < self._young_ns else {}

@@ -13,6 +13,7 @@ from confluent_kafka import KafkaException, TopicPartition
 from finality.kafka.client.concurrent_calls import map_concurrently
 from finality.kafka.client.connection import KafkaSettings, open_consumer
 from finality.kafka.client.errors import translate
+from finality.kafka.client.group_reader import committed_rows
 from finality.kafka.client.read_to_end import describe, read_to_end
 from finality.kafka.client.reader import CONSUMER
 from finality.kafka.client.watermarks import watermarks_of
@@ -60,10 +61,7 @@ def behind(settings: KafkaSettings, group: str, prefix: str) -> list[tuple[str, 
             if name.startswith(prefix)
             for partition in topic.partitions
         ]
-        rows = consumer.committed(places, timeout=_CALL_S) if places else []
-        for row in rows:
-            if row.error is not None:
-                raise KafkaException(row.error)
+        rows = committed_rows(consumer, places, _CALL_S) if places else []
         found = []
         for row, (start, end) in zip(rows, watermarks_of(settings, consumer, rows, _CALL_S), strict=True):
             if max(row.offset, start) < end:

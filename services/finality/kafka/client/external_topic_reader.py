@@ -8,9 +8,8 @@ from time import sleep
 
 from confluent_kafka import Consumer, KafkaException, TopicPartition
 
-from finality.core.errors import DependencyError, IntegrityFault
+from finality.core.errors import DependencyError
 from finality.core.interfaces import RawRecord, SourcePartition
-from finality.core.plurals import counted
 from finality.kafka.client.connection import KafkaSettings
 from finality.kafka.client.errors import translate
 from finality.kafka.client.group_reader import KafkaGroupReader, Stood
@@ -116,11 +115,3 @@ class ExistingTopicReader(KafkaGroupReader):
 
     def _standing_in(self, place: SourcePartition, committed: int, first: int) -> int:
         return standing_of(place, committed, first, self._floor, self._stood)
-
-    def _overtaken(self, place: SourcePartition, resume: int, first: int) -> IntegrityFault:
-        return IntegrityFault(
-            "RETENTION_OVERTOOK",
-            f"topic {place.topic}, partition {place.partition} starts at {first}, but ingest was at {resume}: "
-            f"retention deleted {counted(first - resume, 'unread offset')}; recover the records elsewhere if you can, "
-            f"then run: finality sources close-gap {place.topic} {place.partition}",
-        )

@@ -40,7 +40,7 @@ from finality.kafka.client.topic_ids import TopicIds
 from finality.kafka.client.trailing_markers import TrailingMarkers
 from finality.kafka.client.watermarks import watermarks_of
 
-__all__ = ["GroupProgress", "KafkaGroupReader", "Stood", "committed_offset", "progress_of"]
+__all__ = ["GroupProgress", "KafkaGroupReader", "Stood", "committed_offset", "committed_rows", "progress_of"]
 
 Stood = Callable[[str, int], int | None]  # the offset after the last record read from (topic ID, partition), or None
 
@@ -299,7 +299,7 @@ class KafkaGroupReader:
         if not partitions:
             return []
         starts = []
-        committed = _committed(consumer, partitions)
+        committed = committed_rows(consumer, partitions)
         owed = self._owed()  # The previous owner can only add offsets beyond those that it committed.
         topics = sorted({row.topic for row in partitions})
         ids = dict(zip(topics, map_concurrently(self._ids.ask_during_rebalance, topics), strict=True))
@@ -354,12 +354,14 @@ class KafkaGroupReader:
                 self._closed.append(place)
 
 
-def _committed(consumer: Consumer, partitions: list[TopicPartition]) -> list[TopicPartition]:
+def committed_rows(
+    consumer: Consumer, partitions: list[TopicPartition], timeout_s: float = _CALL_S
+) -> list[TopicPartition]:
     """Return the group's committed offsets.
 
     A failed lookup raises, so that it is never mistaken for a missing offset.
     """
-    rows = consumer.committed(partitions, timeout=_CALL_S)
+    rows = consumer.committed(partitions, timeout=timeout_s)
     for row in rows:
         if row.error is not None:
             raise KafkaException(row.error)
@@ -406,7 +408,7 @@ def committed_offset(settings: KafkaSettings, group: str, topic: str, topic_id: 
     # It reads offsets, but joins no group.
     consumer, _ = open_consumer(settings, group, {**CONSUMER, "group.id": group})
     try:
-        row = _committed(consumer, [TopicPartition(topic, partition)])[0]
+        row = committed_rows(consumer, [TopicPartition(topic, partition)])[0]
     except KafkaException as error:
         raise translate(error, f"topic {topic} at {settings.servers}") from None
     finally:

@@ -10,7 +10,7 @@ from __future__ import annotations
 import atexit
 import threading
 from collections.abc import Iterator
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager
 from time import monotonic
 from typing import NamedTuple
 
@@ -18,7 +18,7 @@ from confluent_kafka import Consumer, KafkaException
 from confluent_kafka.admin import ClusterMetadata  # type: ignore[attr-defined]
 
 from finality.kafka.client.connection import KafkaSettings, open_consumer
-from finality.kafka.client.reader import CONSUMER, Isolation
+from finality.kafka.client.reader import CONSUMER, Isolation, close_quietly
 
 __all__ = ["borrowed", "quick_metadata"]
 
@@ -81,16 +81,11 @@ class _Pool:
                     self._is_watched = False
                     return
             while unused:
-                _close(unused.pop())
+                close_quietly(unused.pop())
 
 
 _POOL = _Pool()
 atexit.register(_POOL.close)
-
-
-def _close(consumer: Consumer) -> None:
-    with suppress(KafkaException, RuntimeError):
-        consumer.close()
 
 
 @contextmanager
@@ -98,7 +93,7 @@ def _lent(row: _Idle) -> Iterator[Consumer]:
     try:
         yield row.consumer
     except BaseException:
-        _close(row.consumer)
+        close_quietly(row.consumer)
         raise
     _POOL.give(row._replace(since=monotonic()))
 

@@ -30,7 +30,7 @@ from finality.kafka.client.connection import KafkaSettings, open_consumer
 from finality.kafka.client.errors import translate
 from finality.kafka.client.watch import GONE, TopicWatch
 
-__all__ = ["CONSUMER", "LASTING", "Isolation", "KafkaReader", "Start", "record_of"]
+__all__ = ["CONSUMER", "LASTING", "Isolation", "KafkaReader", "Start", "close_quietly", "record_of"]
 
 Isolation = Literal["read_uncommitted", "read_committed"]
 Start = int | Literal["beginning"]
@@ -69,7 +69,8 @@ def record_of(message: Message, partition: int, offset: int) -> Record:
     )
 
 
-def _close_quietly(consumer: Consumer) -> None:
+def close_quietly(consumer: Consumer) -> None:
+    """Close a consumer, and ignore its errors."""
     with suppress(KafkaException, RuntimeError):
         consumer.close()
 
@@ -186,7 +187,7 @@ class KafkaReader:
         with suppress(FinalityError):  # The next stall tries again.
             self._consumer, self.events = self._open_consumer()
             self._stale = True
-            threading.Thread(target=_close_quietly, args=(stuck,), name="close-consumer", daemon=True).start()
+            threading.Thread(target=close_quietly, args=(stuck,), name="close-consumer", daemon=True).start()
 
     def _resolve(self, starts: Mapping[int, Start], timeout_s: float) -> dict[int, int]:
         if all(isinstance(start, int) for start in starts.values()):
