@@ -51,7 +51,6 @@ __all__ = [
     "Verified",
     "accepted_of",
     "begins_with_seed",
-    "certified_state",
     "is_being_seeded",
     "plain_tails",
     "recover",
@@ -192,23 +191,17 @@ class Verified(NamedTuple):
     state: State
 
 
-def verified_state(settings: KafkaSettings, names: Names, genesis: bytes, home: Home, partition: int) -> Verified | str:
+def verified_state(
+    settings: KafkaSettings, names: Names, genesis: bytes, home: Home, partition: int, needs_input: bool = True
+) -> Verified | str:
     """Verify a site's last saved state as for a restart, and return it or the reason why it is unusable.
 
-    Raises `IntegrityFault` (LOG_SHRUNK) as `recover` does.
+    Unless `needs_input` is false, the input log must reach back to the state. Raises `IntegrityFault` (LOG_SHRUNK) as
+    `recover` does.
     """
     contents = Contents()
-    answer = _Site(settings, names, genesis, home, (partition,)).start(partition, contents)
-    return answer if isinstance(answer, str) else Verified(answer[0], answer[1].block, contents, answer[1].state)
-
-
-def certified_state(
-    settings: KafkaSettings, names: Names, genesis: bytes, home: Home, partition: int
-) -> Verified | str:
-    """Verify a site's saved state like `verified_state`, but do not require the input log to reach back to it."""
-    contents = Contents()
     site = _Site(settings, names, genesis, home, (partition,))
-    site.needs_input = False
+    site.needs_input = needs_input
     answer = site.start(partition, contents)
     return answer if isinstance(answer, str) else Verified(answer[0], answer[1].block, contents, answer[1].state)
 

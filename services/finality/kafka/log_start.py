@@ -17,7 +17,7 @@ from finality.core.names import Names
 from finality.core.quorum.state_topic import CommitRecord, decode_commit
 from finality.kafka.client.connection import KafkaSettings
 from finality.kafka.client.read_to_end import last_records, start_offsets
-from finality.kafka.load_state import Verified, begins_with_seed, certified_state
+from finality.kafka.load_state import Verified, begins_with_seed, verified_state
 from finality.kafka.read_backwards import blocks_before
 
 __all__ = ["last_commit", "last_state", "resume_log"]
@@ -37,7 +37,7 @@ def last_state(
     Raises `IntegrityFault` with RETENTION_OVERTOOK if a needed state is missing, and with LOG_SHRUNK as `recover` does.
     Raises `DependencyError` while the site is being seeded.
     """
-    found = certified_state(settings, names, genesis, home, partition)
+    found = verified_state(settings, names, genesis, home, partition, needs_input=False)
     if not isinstance(found, str):
         return found
     if not needed:

@@ -14,10 +14,10 @@ from typing import NamedTuple
 
 from confluent_kafka import KafkaException
 
-from finality.core.errors import DependencyError, FinalityError, Rejected, Retry
+from finality.core.errors import DependencyError, FinalityError, Rejected
 from finality.core.records import Headers, Record
 from finality.core.results.dead_letter import REPLAY, Letter, SourceOffset, is_event, limited_events, raw_headers
-from finality.kafka.client.appender import KafkaAppender
+from finality.kafka.client.appender import KafkaAppender, append_waiting
 from finality.kafka.client.concurrent_calls import map_concurrently
 from finality.kafka.client.connection import KafkaSettings, open_admin
 from finality.kafka.client.errors import translate
@@ -127,7 +127,8 @@ def _send(
             else:
                 own = [*more, (REPLAY, origin.header)]
                 for one in found:
-                    _append(appender, target, one, [pair for pair in one.headers if pair[0] not in dict(own)] + own)
+                    headers = [pair for pair in one.headers if pair[0] not in dict(own)] + own
+                    append_waiting(appender, target, one.key, one.value, headers)
                 done.append(Sent(places, topic, target, ""))
         if appender.flush(_TIMEOUT_S) or any(report.error for report in appender.poll()):
             raise DependencyError(
@@ -137,15 +138,6 @@ def _send(
         records.close()
         appender.close()
     return done
-
-
-def _append(appender: KafkaAppender, target: int, record: Record, headers: Headers) -> None:
-    while True:
-        try:
-            appender.append(target, record.key, record.value, headers)
-            return
-        except Retry:
-            appender.flush(0.1)
 
 
 def _sent_before(

@@ -6,11 +6,11 @@ import time
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 
-from finality.core.errors import DependencyError, Rejected, Retry, UsageError
+from finality.core.errors import DependencyError, Rejected, UsageError
 from finality.core.job_key import partition_of
 from finality.core.plurals import counted
 from finality.core.records import HISTORY
-from finality.kafka.client.appender import KafkaAppender
+from finality.kafka.client.appender import KafkaAppender, append_waiting
 from finality.kafka.client.read_to_end import describe
 from finality.site.changes.fold_switch import FoldSwitch
 from finality.site.open_site import OpenSite
@@ -55,7 +55,7 @@ def send_files(
                 time.sleep(max(0, sent / rate - (time.monotonic() - began)))
             target = partition_of(_key_of(reader, reading), partitions)
             try:
-                _append(appender, target, reading._replace(value=value, headers=(*reading.headers, *marks)))
+                append_waiting(appender, target, None, value, (*reading.headers, *marks))
             except Rejected as refusal:
                 too_large.append(f"{reading.where}: {refusal.detail}")
                 continue
@@ -70,16 +70,6 @@ def send_files(
     yield sent
     if too_large:
         raise UsageError(f"{too_large[0]}; {counted(len(too_large), 'oversized record')} skipped, all others were sent")
-
-
-def _append(appender: KafkaAppender, target: int, reading: Reading) -> None:
-    """Queue a record, and wait while the producer's queue is full. Raises `Rejected` if it is too large."""
-    while True:
-        try:
-            appender.append(target, None, reading.value, reading.headers)
-            return
-        except Retry:
-            appender.flush(0.1)
 
 
 def _key_of(source: Source, reading: Reading) -> bytes:

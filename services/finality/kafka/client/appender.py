@@ -42,7 +42,7 @@ from finality.kafka.client.errors import TopicAbsent, error_of, meaning, transla
 
 _Note = tuple[int, KafkaError | None, Message]  # the ticket (0 = the partition's next one) and the client's report
 
-__all__ = ["DEFAULT_MAX_BYTES", "KafkaAppender", "record_bytes"]
+__all__ = ["DEFAULT_MAX_BYTES", "KafkaAppender", "append_waiting", "record_bytes"]
 
 DEFAULT_MAX_BYTES = 1_048_588  # Kafka's own default of max.message.bytes
 # A broker processes a connection's requests in order. Without a limit, a slow one gets a request for almost every
@@ -236,3 +236,15 @@ def _is_lasting(error: KafkaError) -> bool:
     """Whether the same record would be rejected again. A missing topic may be unknown to only one broker."""
     found = meaning(error.code())
     return found.disposition in (Disposition.REJECT, Disposition.HALT) and found.error is not TopicAbsent
+
+
+def append_waiting(
+    appender: KafkaAppender, partition: int, key: bytes | None, value: bytes | None, headers: Headers
+) -> None:
+    """Queue a record, and wait while the producer's queue is full. Raises `Rejected` if it is too large."""
+    while True:
+        try:
+            appender.append(partition, key, value, headers)
+            return
+        except Retry:
+            appender.flush(0.1)

@@ -13,7 +13,7 @@ from finality.core.errors import IntegrityFault
 from finality.core.log.accept_blocks import Block, decode_log_record
 from finality.core.log.read_entries import CertifiedEntry, entries_of
 from finality.core.records import COPY, Record
-from finality.site.fork.epoch_start import Opening
+from finality.site.fork.epoch_start import Opening, first_offset
 from finality.site.fork.partition_reader import Partition
 from finality.verify import FarLog
 
@@ -104,7 +104,8 @@ def _entries_behind(old: Partition, stream: bytes, shared: SharedLog) -> Iterato
     """Yield each outcome entry after the shared index once."""
     if shared.old <= shared.number:
         return
-    index, first = shared.number, _offset_of(old, stream, shared.number + 1)
+    index = shared.number
+    first = first_offset(old, lambda record: record.last if isinstance(record, Block) else None, index + 1)
     for record in old.read(first, old.end):
         block = decode_log_record(record.value)
         if not isinstance(block, Block) or not block.first <= index + 1 <= block.last or COPY in dict(record.headers):
@@ -119,19 +120,3 @@ def _outcomes_in(record: Record, stream: bytes) -> Iterator[CertifiedEntry]:
     if isinstance(block, Block):
         rows = (row for row in entries_of(block, stream, record.offset) if any(word in row.entry for word in _SAYS))
         yield from (row for row in rows if row.decoded()["kind"] != "delta")  # A label can be named `kind` too.
-
-
-def _offset_of(log: Partition, stream: bytes, index: int) -> int:
-    """The offset of the block with an index."""
-    low, high = log.start, log.end
-    while low < high:
-        middle = place = (low + high) // 2
-        block = None
-        while place < high and not isinstance(block, Block):
-            block = decode_log_record(log.at(place).value)
-            place += 1
-        if not isinstance(block, Block) or block.last >= index:
-            high = middle
-        else:
-            low = place
-    return low

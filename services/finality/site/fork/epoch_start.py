@@ -8,17 +8,17 @@ the result recomputes the chain values. All I/O goes through the `Partition` tha
 from __future__ import annotations
 
 import struct
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from typing import Any, NamedTuple
 
 from finality.core.errors import IntegrityFault
-from finality.core.log.accept_blocks import Block, Leader, decode_log_record
+from finality.core.log.accept_blocks import Block, Leader, LogRecord, decode_log_record
 from finality.core.log.read_entries import CertifiedEntry, entries_of
 from finality.core.log.source_offsets import Marks
 from finality.core.records import COPY, Coordinate, Record
 from finality.site.fork.partition_reader import Partition
 
-__all__ = ["Certified", "Opening", "find_opening"]
+__all__ = ["Certified", "Opening", "find_opening", "first_offset"]
 
 _REACHES = (64, 4_096)  # How many records are read on each side of the boundary.
 _OPERATIONS = (b'"op":"epoch"', b'"op":"sources"')
@@ -69,7 +69,7 @@ def find_opening(log: Partition, stream: bytes, epoch: int) -> Opening | None:
 
     Raises `IntegrityFault` (RETENTION_OVERTOOK) if retention has deleted it.
     """
-    middle = _first_of(log, epoch)
+    middle = first_offset(log, lambda record: None if record is None else record.epoch, epoch)
     found = None
     for reach in _REACHES:
         first, upto = max(log.start, middle - reach), min(log.end, middle + reach)
@@ -88,22 +88,6 @@ def _has_passed(log: Partition, first: int, epoch: int) -> bool:
     rows = (decode_log_record(record.value) for record in log.read(log.start, min(log.end, first + _REACHES[0])))
     epochs = [row.epoch for row in rows if isinstance(row, Block)]
     return bool(epochs) and min(epochs) >= epoch
-
-
-def _first_of(log: Partition, epoch: int) -> int:
-    """Return the first offset that reaches the epoch, as far as single records show it."""
-    low, high = log.start, log.end
-    while low < high:
-        middle = place = (low + high) // 2
-        record = None
-        while place < high and record is None:
-            record = decode_log_record(log.at(place).value)
-            place += 1
-        if record is None or record.epoch >= epoch:
-            high = middle
-        else:
-            low = place
-    return low
 
 
 def _opening_in(records: Iterable[Record], stream: bytes, epoch: int) -> Opening | None:
@@ -156,3 +140,19 @@ def _before(links: dict[int, _Link], block: Block, epoch: int) -> Certified | No
             return link.place
         first, previous = link.first, link.previous
     return None
+
+
+def first_offset(log: Partition, value_of: Callable[[LogRecord | None], int | None], least: int) -> int:
+    """Find by binary search the first offset that reaches `least`. Records whose value is None are passed over."""
+    low, high = log.start, log.end
+    while low < high:
+        middle = place = (low + high) // 2
+        value = None
+        while place < high and value is None:
+            value = value_of(decode_log_record(log.at(place).value))
+            place += 1
+        if value is None or value >= least:
+            high = middle
+        else:
+            low = place
+    return low
