@@ -15,7 +15,7 @@ from finality.core.contracts.contract_set import ContractSet, Place
 from finality.core.errors import UsageError
 from finality.core.log.commands import CommandRecord
 from finality.features.contracts.admission import Admission, admit
-from finality.features.contracts.files import FileContract, contract_files, load, load_all, read_all
+from finality.features.contracts.files import FileContract, load, load_all, read_all
 from finality.site.active_site import give_commands
 from finality.site.audit.changes import tree_differences
 from finality.site.contract_commands import last_commands
@@ -29,7 +29,6 @@ __all__ = [
     "applied_set",
     "apply_all",
     "apply_contract",
-    "contract_files",
     "differences",
     "load",
     "load_all",

@@ -51,9 +51,8 @@ class ExistingTopicReader(KafkaGroupReader):
         floor: Floor,
         over_gaps: Callable[[str, int, int], int],
         stood: Stood,
-        session_ms: int = 10_000,
     ) -> None:
-        super().__init__(settings, group, "", (), over_gaps, session_ms, stood)
+        super().__init__(settings, group, "", (), over_gaps, stood=stood)
         self._floor = floor
         self._wanted = []
         self._uncommitted: dict[SourcePartition, int] = {}  # the starting offsets that the group has not stored yet

@@ -18,16 +18,14 @@ from finality.core.contracts.read_yaml import MAX_FILE, _placed, _Reader, _Refus
 from finality.core.errors import DependencyError, Rejected
 from finality.formats.document_files import Readable, content_of
 from finality.sources.declared.mapping import compile_source
-from finality.sources.declared.schema import Metadata, SourceDocument, Spec
+from finality.sources.declared.schema import Metadata, SourceDocument
 from finality.sources.declared.validation_errors import SourceError
 from finality.sources.reading.payload import json_value
 
 __all__ = [
     "MAX_DOCUMENT_BYTES",
-    "Metadata",
     "SourceDocument",
     "SourceError",
-    "Spec",
     "decode_document",
     "encode_document",
     "load_source_documents",
