@@ -12,7 +12,7 @@ from msgspec.structs import replace
 from finality.api.declarations import actions as operations
 from finality.api.declarations.jobs import checked_key
 from finality.cli.context import context_of
-from finality.cli.output import note, plain, show_json, show_table
+from finality.cli.output import AsJson, note, plain, show_json, show_table
 from finality.cli.target import Target, with_target
 from finality.clock import moment_of
 from finality.core.errors import DependencyError, Failed, UsageError
@@ -29,7 +29,6 @@ __all__ = ["app"]
 app = typer.Typer(
     no_args_is_help=True, help="Check, test and pause the actions that run when a job misses its contract."
 )
-AsJson = Annotated[bool, typer.Option("--json", help="Print one JSON document.")]
 _Request = Annotated[str, typer.Argument(help="ID of the request, as shown by 'finality actions list --waiting'.")]
 _Comment = Annotated[str, typer.Option(help="Reason for the decision. The first 500 characters are kept.")]
 _Owner = Annotated[str, typer.Option(help="Who decides. Default: the current user.")]

@@ -9,7 +9,7 @@ import typer
 
 from finality.api.declarations import alerts as operations
 from finality.cli.destinations import try_destination
-from finality.cli.output import note, plain, show_json, show_table
+from finality.cli.output import AsJson, note, plain, show_json, show_table
 from finality.cli.target import Target, routed, with_target
 from finality.client import Finality
 from finality.clock import NS_PER_MS, SystemClock, moment_of
@@ -29,7 +29,6 @@ __all__ = ["app"]
 
 app = typer.Typer(no_args_is_help=True, help="List, explain, acknowledge, silence, close and test job alerts.")
 
-AsJson = Annotated[bool, typer.Option("--json", help="Print one JSON document.")]
 _Id = Annotated[str, typer.Argument(metavar="ID", help="ID of the job alert.")]
 _NO_RECIPIENTS_ADVICE = "name a #channel or a mail address to test, or add a table [alerts.receivers.NAME]"
 _OPTIONAL_COLUMNS = (

@@ -9,7 +9,7 @@ import msgspec
 import typer
 
 from finality.api.documents.settings import ALL, CreatedToken, TokenList, TokenRequest
-from finality.cli.output import note, plain, show_json, show_table
+from finality.cli.output import AsJson, note, plain, show_json, show_table
 from finality.cli.target import Target, routed, with_target
 from finality.client import Finality
 
@@ -18,8 +18,6 @@ __all__ = ["app"]
 app = typer.Typer(no_args_is_help=True, help="Manage access to the HTTP API.")
 token = typer.Typer(no_args_is_help=True, help="Create, list and revoke API tokens.")
 app.add_typer(token, name="token")
-
-AsJson = Annotated[bool, typer.Option("--json", help="Print one JSON document.")]
 
 
 class Role(StrEnum):

@@ -9,7 +9,7 @@ import typer
 from msgspec.structs import astuple
 
 from finality.api.declarations.sources import SourceChange, apply_sources, list_sources, remove_source
-from finality.cli.output import plain, show_json, show_table
+from finality.cli.output import AsJson, plain, show_json, show_table
 from finality.cli.target import Target, with_target
 from finality.clock import rfc3339
 from finality.core.contracts.write_yaml import write_yaml
@@ -21,7 +21,6 @@ from finality.runtime.stderr_messages import note
 
 __all__ = ["add_commands"]
 
-_Json = Annotated[bool, typer.Option("--json", help="Print one JSON document.")]
 _Tenant = Annotated[str, typer.Option(help="Tenant of the Source.")]
 _SHOWN_TOPICS = 5
 
@@ -37,7 +36,7 @@ def apply(
     target: Target,
     files: Annotated[list[Path] | None, typer.Argument(help="Files with Source documents.")] = None,
     more: Annotated[list[Path] | None, typer.Option("--file", "-f", help="Another such file.")] = None,
-    as_json: _Json = False,
+    as_json: AsJson = False,
 ) -> None:
     """Activate Source documents for ingest and HTTP intake, without a restart.
 
@@ -58,7 +57,7 @@ def remove(
     tenant: Annotated[
         str, typer.Option(help="Tenant of the Source. Default: the token's only tenant, or 'default'.")
     ] = "",
-    as_json: _Json = False,
+    as_json: AsJson = False,
 ) -> None:
     """Stop reading a Source. Its jobs stay, and its topics are not changed.
 
@@ -72,7 +71,7 @@ def show(
     target: Target,
     name: Annotated[str, typer.Argument(help="Name of a Source. Default: list all of them.")] = "",
     tenant: _Tenant = "",
-    as_json: _Json = False,
+    as_json: AsJson = False,
 ) -> None:
     """List the applied Sources, or print one of them with its versions.
 

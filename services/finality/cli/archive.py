@@ -10,7 +10,7 @@ import typer
 from finality.cli.archive_option import LOCATION_HELP, archive_options
 from finality.cli.archive_versions import report_versions
 from finality.cli.context import context_of
-from finality.cli.output import note, show_json, show_table
+from finality.cli.output import AsJson, note, show_json, show_table
 from finality.cli.progress import Bar
 from finality.cli.run import Service, run
 from finality.clock import rfc3339
@@ -32,7 +32,6 @@ app = typer.Typer(
     ),
 )
 Location = Annotated[str, typer.Option(help=LOCATION_HELP)]
-Json = Annotated[bool, typer.Option("--json", help="Print one JSON document.")]
 
 
 @app.command()
@@ -60,7 +59,7 @@ def write(
 
 
 @app.command()
-def status(ctx: typer.Context, location: Location = "", json: Json = False) -> None:
+def status(ctx: typer.Context, location: Location = "", json: AsJson = False) -> None:
     """List what an archive holds, its gaps, and its deleted or replaced files. This needs no Kafka.
 
     Example: finality archive status --location s3://audit/finality
@@ -85,7 +84,7 @@ def status(ctx: typer.Context, location: Location = "", json: Json = False) -> N
 def restore(
     ctx: typer.Context,
     location: Location = "",
-    json: Json = False,
+    json: AsJson = False,
     accept_deleted: Annotated[
         bool, typer.Option("--accept-deleted", help="Restore what remains although files were deleted.")
     ] = False,

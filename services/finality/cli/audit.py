@@ -9,7 +9,7 @@ import msgspec
 import typer
 
 from finality.api.declarations.site import list_changes
-from finality.cli.output import note, plain, show_json
+from finality.cli.output import AsJson, note, plain, show_json
 from finality.cli.target import Target, with_target
 from finality.core.plurals import counted
 from finality.features.alerts.notification import iso
@@ -50,7 +50,7 @@ def audit(
     by: Annotated[str, typer.Option(help="Only changes by users whose name contains this text.")] = "",
     since: Annotated[str, typer.Option(help="A duration such as 7d, or a time.")] = "",
     limit: Annotated[int, typer.Option(help="The largest number of changes to show.", min=1, max=100_000)] = 50,
-    as_json: Annotated[bool, typer.Option("--json", help="Print one JSON document.")] = False,
+    as_json: AsJson = False,
 ) -> None:
     """List who changed what, such as a contract or a token, or reran a job, newest first.
 

@@ -21,7 +21,7 @@ from finality.features.causes.run_timestamps import MOST_THRESHOLD_MS
 from finality.features.contracts.files import load_all
 from finality.sources.files import FileRecords
 
-__all__ = ["AsJson", "Contracts", "Files", "Offline", "Source", "Threshold", "threshold_of"]
+__all__ = ["Contracts", "Files", "Offline", "Source", "Threshold", "threshold_of"]
 
 Files = Annotated[
     list[Path] | None, typer.Argument(help="Files of job events to read instead of a site; - = standard input.")
@@ -33,7 +33,6 @@ Source = Annotated[
     str, typer.Option(help="Only this source. For files, it replaces the detection.", autocompletion=source_names)
 ]
 Threshold = Annotated[str, typer.Option(help="A longer wait after a scheduling decision counts as scheduling drift.")]
-AsJson = Annotated[bool, typer.Option("--json", help="Print one JSON document.")]
 
 
 def threshold_of(text: str) -> int:

@@ -9,8 +9,8 @@ from typing import Annotated
 import msgspec
 import typer
 
-from finality.cli.cause_options import AsJson, Contracts, Files, Offline, Source, Threshold, threshold_of
-from finality.cli.output import note, plain, show_json, show_table
+from finality.cli.cause_options import Contracts, Files, Offline, Source, Threshold, threshold_of
+from finality.cli.output import AsJson, note, plain, show_json, show_table
 from finality.cli.progress import Bar
 from finality.cli.source_documents import MappingFile
 from finality.cli.sources import Zone

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Annotated
 import msgspec
 import typer
 
-from finality.cli.output import note, plain, show_json, show_table
+from finality.cli.output import AsJson, note, plain, show_json, show_table
 from finality.cli.progress import Bar
 from finality.core.errors import FinalityError
 from finality.core.plurals import counted
@@ -29,7 +29,7 @@ def check_build(
     entries: Annotated[
         int, typer.Option(help="How many recent entries of each partition to compare.", min=1, max=10**9)
     ] = 100_000,
-    as_json: Annotated[bool, typer.Option("--json", help="Print one JSON document.")] = False,
+    as_json: AsJson = False,
 ) -> None:
     """Run this build as a learner on a growing share of partitions. Exits with 1 if it computes anything differently.
 

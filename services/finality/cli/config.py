@@ -7,7 +7,7 @@ from typing import Annotated
 
 import typer
 
-from finality.cli.output import note, plain, show_json
+from finality.cli.output import AsJson, note, plain, show_json
 from finality.components.reloading.validate import check_files, check_values
 from finality.components.serve.components_by_role import select
 from finality.core.errors import Failed, UsageError
@@ -45,7 +45,7 @@ def check(
     skip_files: Annotated[
         bool, typer.Option("--skip-files", help="Do not check keys, certificates, actions and plugins, as in CI.")
     ] = False,
-    as_json: Annotated[bool, typer.Option("--json", help="Print one JSON document.")] = False,
+    as_json: AsJson = False,
 ) -> None:
     """Check the settings, the files that they name, and your own rules. Needs no Kafka.
 

@@ -12,7 +12,7 @@ import typer
 
 from finality.api.declarations.contracts import resolve_namespace
 from finality.cli.namespaces import tenants_of
-from finality.cli.output import note, plain, show_json, show_table
+from finality.cli.output import AsJson, note, plain, show_json, show_table
 from finality.cli.progress import Bar
 from finality.cli.recorded_jobs import rules_of, short_error, show_filled
 from finality.cli.source_documents import MappingFile, declared_source, mapping_warnings
@@ -75,7 +75,7 @@ def dry_run(
     limit: Annotated[
         int, typer.Option(help="Maximum number of unmet jobs to list, or of changes with --history; 0 = all.", min=0)
     ] = 50,
-    as_json: Annotated[bool, typer.Option("--json", help="Print one JSON document.")] = False,
+    as_json: AsJson = False,
     mapping: MappingFile = None,
     history: History = "",
     allow: Annotated[

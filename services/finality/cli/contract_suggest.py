@@ -13,7 +13,7 @@ import typer
 
 from finality.cli.contract_dry_run import MOST_RUNS, EventFiles, History, Source, check_input
 from finality.cli.namespaces import tenants_of
-from finality.cli.output import note, plain, show_json
+from finality.cli.output import AsJson, note, plain, show_json
 from finality.cli.progress import Bar
 from finality.cli.recorded_jobs import rules_of
 from finality.cli.source_documents import MappingFile, declared_source, mapping_warnings
@@ -46,7 +46,7 @@ def suggest(
     zone: Annotated[str, typer.Option(help="Time zone of the schedules, and of recorded times without one.")] = "",
     source: Source = "",
     mapping: MappingFile = None,
-    as_json: Annotated[bool, typer.Option("--json", help="Print one JSON document.")] = False,
+    as_json: AsJson = False,
     dependencies: Annotated[
         bool, typer.Option("--dependencies", help="Also suggest 'after' from the datasets in OpenLineage files.")
     ] = False,

@@ -18,7 +18,7 @@ from finality.cli.contract_dry_run import dry_run
 from finality.cli.contract_suggest import suggest
 from finality.cli.destinations import set_contract
 from finality.cli.namespaces import tenants_of
-from finality.cli.output import show_json, show_notes, show_table
+from finality.cli.output import AsJson, show_json, show_notes, show_table
 from finality.cli.target import Target, with_target
 from finality.core.contracts.contract import Contract, Fault
 from finality.core.contracts.write_yaml import write_yaml
@@ -43,7 +43,6 @@ def _contracts() -> None:
 
 Files = Annotated[list[Path], typer.Argument(help="Contract files, YAML or JSON, or folders of them.")]
 MAX_LINE = 300  # characters of a fault
-AsJson = Annotated[bool, typer.Option("--json", help="Print one JSON document.")]
 Tenant = Annotated[str, typer.Option(help="Tenant of the contract. Default: the token's only tenant, or 'default'.")]
 Wait = Annotated[
     float, typer.Option(help="Seconds to wait until every partition has processed the command; 0 = do not wait.")

@@ -9,7 +9,7 @@ from typing import Annotated
 import typer
 
 from finality.api.declarations import dead_letters as operations
-from finality.cli.output import plain, show_json, show_table
+from finality.cli.output import AsJson, plain, show_json, show_table
 from finality.cli.target import Target, with_target
 from finality.core.errors import DependencyError, Failed
 from finality.core.plurals import counted
@@ -22,7 +22,6 @@ _SHOWN = 2_000
 
 _Code = Annotated[str, typer.Option(help="Only this error code, such as BAD_ROW.")]
 _Topic = Annotated[str, typer.Option(help="Only records from this source topic or source.")]
-_Json = Annotated[bool, typer.Option("--json", help="Print one JSON document.")]
 
 
 @app.command("list")
@@ -32,7 +31,7 @@ def list_letters(
     code: _Code = "",
     topic: _Topic = "",
     limit: Annotated[int, typer.Option(help="Maximum number to show; 0 = all.", min=0)] = 50,
-    json: _Json = False,
+    json: AsJson = False,
 ) -> None:
     """List dead letters with their error code, position and source.
 
@@ -59,7 +58,7 @@ def show(
     target: Target,
     place: Annotated[str, typer.Argument(help="PARTITION:INDEX, as shown by 'dead-letters list'.")],
     save: Annotated[Path | None, typer.Option(help="Write the raw bytes to this file.")] = None,
-    json: _Json = False,
+    json: AsJson = False,
 ) -> None:
     """Show a dead letter's error, its raw bytes and how to fix it.
 
@@ -101,7 +100,7 @@ def replay(
     ] = "",
     source: Annotated[str, typer.Option(help="Parse the records as this source, regardless of their topic.")] = "",
     again: Annotated[bool, typer.Option("--again", help="Include records that were already replayed.")] = False,
-    json: _Json = False,
+    json: AsJson = False,
 ) -> None:
     """Send the raw records of dead letters again, after you have fixed the cause.
 

@@ -9,7 +9,7 @@ import msgspec
 import typer
 
 from finality.cli.context import context_of
-from finality.cli.output import plain, show_json
+from finality.cli.output import AsJson, plain, show_json
 from finality.cli.placements import show_placement
 from finality.clock import show_moment
 from finality.core.errors import DependencyError, UsageError
@@ -38,7 +38,7 @@ def show(
     job: Annotated[str, typer.Option(help="Only placements of this job key, claim ID or NAMESPACE/POD.")] = "",
     tenant: Annotated[str, typer.Option(help="Only placements of this tenant.")] = "",
     limit: Annotated[int, typer.Option(help="Maximum number to show, newest first.", min=1)] = 10,
-    as_json: Annotated[bool, typer.Option("--json", help="Print one JSON document.")] = False,
+    as_json: AsJson = False,
 ) -> None:
     """Show the scaling and placement decisions of the last seven days, with their inputs, rules and results.
 

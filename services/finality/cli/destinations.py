@@ -8,7 +8,7 @@ import msgspec
 import typer
 
 from finality.api.declarations import destinations as operations
-from finality.cli.output import plain, show_json, show_table
+from finality.cli.output import AsJson, plain, show_json, show_table
 from finality.cli.target import Target, with_target
 from finality.core.errors import Failed, UsageError
 from finality.features.alerts.try_receivers import Tried
@@ -32,7 +32,7 @@ def set_contract(
     notify: Notify = None,
     tenant: Annotated[str, typer.Option(help="Tenant of the contract. Default: the only one that has it.")] = "",
     reason: Annotated[str, typer.Option(help="The reason, for the audit trail.")] = "",
-    as_json: Annotated[bool, typer.Option("--json", help="Print one JSON document.")] = False,
+    as_json: AsJson = False,
 ) -> None:
     """Choose the Slack channels and mail addresses that get all alerts of a contract.
 

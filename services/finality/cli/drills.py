@@ -10,7 +10,7 @@ from typing import Annotated, Any
 import typer
 
 from finality.cli.context import context_of
-from finality.cli.output import show_json, show_table
+from finality.cli.output import AsJson, show_json, show_table
 from finality.cli.progress import Bar
 from finality.cli.stack import ended_by_signals
 from finality.core.errors import Failed, IntegrityFault, UsageError
@@ -25,7 +25,6 @@ OUT = REPORTS
 app = typer.Typer(no_args_is_help=True, help="Run failover drills and verify their signed reports.")
 
 Out = Annotated[Path, typer.Option("--out", help="Folder for drill reports.")]
-AsJson = Annotated[bool, typer.Option("--json", help="Print one JSON document.")]
 
 
 @app.command("list")

@@ -8,7 +8,7 @@ import msgspec
 import typer
 
 from finality.api.declarations.series import excuse_job, withdraw_excuse
-from finality.cli.output import plain, show_json
+from finality.cli.output import AsJson, plain, show_json
 from finality.cli.target import Target, with_target
 
 __all__ = ["excuse"]
@@ -20,7 +20,7 @@ def excuse(
     key: Annotated[str, typer.Argument(help="The job key.")],
     reason: Annotated[str, typer.Option(help="The reason, which is shown beside the outcome and in the audit trail.")],
     undo: Annotated[bool, typer.Option("--undo", help="Withdraw the excuse instead.")] = False,
-    as_json: Annotated[bool, typer.Option("--json", help="Print one JSON document.")] = False,
+    as_json: AsJson = False,
 ) -> None:
     """Excuse a run that missed its contract. Its alert closes, and its outcome does not change.
 

@@ -9,8 +9,8 @@ import msgspec
 import typer
 
 from finality.api.declarations.jobs import unknown_job_text
-from finality.cli.cause_options import AsJson, Contracts, Files, Offline, Source, Threshold, threshold_of
-from finality.cli.output import plain, show_json, show_table
+from finality.cli.cause_options import Contracts, Files, Offline, Source, Threshold, threshold_of
+from finality.cli.output import AsJson, plain, show_json, show_table
 from finality.cli.placements import show_placement
 from finality.cli.source_documents import MappingFile
 from finality.cli.sources import Zone

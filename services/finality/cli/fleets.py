@@ -8,7 +8,7 @@ from typing import Annotated
 import typer
 
 from finality.cli.context import context_of
-from finality.cli.output import plain, show_json, show_table
+from finality.cli.output import AsJson, plain, show_json, show_table
 from finality.clock import show_moment
 from finality.core.contracts.parse_durations import parse_written_duration
 from finality.core.errors import UsageError
@@ -26,9 +26,7 @@ _COLUMNS = ("fleet", "workers", "mode", "since")
 
 
 @app.command("list")
-def show(
-    ctx: typer.Context, as_json: Annotated[bool, typer.Option("--json", help="Print one JSON document.")] = False
-) -> None:
+def show(ctx: typer.Context, as_json: AsJson = False) -> None:
     """Show the desired number of workers for each fleet.
 
     Example: finality fleets list

@@ -10,7 +10,7 @@ import msgspec
 import typer
 
 from finality.api.declarations.folders import FolderChanges, apply_folder, compare_folder
-from finality.cli.output import note, plain, show_json, show_notes
+from finality.cli.output import AsJson, note, plain, show_json, show_notes
 from finality.cli.target import Target, with_target
 from finality.core.errors import DependencyError
 from finality.core.plurals import counted
@@ -20,11 +20,10 @@ __all__ = ["apply", "diff"]
 
 _Paths = Annotated[list[Path], typer.Option("--file", "-f", help="A folder or file of contracts, Sources, policies.")]
 _Prune = Annotated[bool, typer.Option("--prune", help="Also remove what these tenants have, but the files do not.")]
-_Json = Annotated[bool, typer.Option("--json", help="Print one JSON document.")]
 
 
 @with_target(site=False)
-def diff(target: Target, paths: _Paths, prune: _Prune = False, as_json: _Json = False) -> None:
+def diff(target: Target, paths: _Paths, prune: _Prune = False, as_json: AsJson = False) -> None:
     """Show what 'finality apply' would change. Exits with 1 if there are changes.
 
     Example: finality diff -f finality/ --prune
@@ -48,7 +47,7 @@ def apply(
     wait: Annotated[
         float, typer.Option(help="Seconds to wait for all partitions; 0 = do not wait.", min=0, max=3_600)
     ] = 30,
-    as_json: _Json = False,
+    as_json: AsJson = False,
 ) -> None:
     """Apply the contracts, Sources and policies in a folder. Changes nothing unless all of them are valid.
 

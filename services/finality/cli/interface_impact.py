@@ -11,7 +11,7 @@ import typer
 
 from finality.cli.context import context_of
 from finality.cli.namespaces import tenants_of
-from finality.cli.output import note, plain, show_json
+from finality.cli.output import AsJson, note, plain, show_json
 from finality.core.contracts.contract import Contract
 from finality.core.errors import UsageError
 from finality.core.plurals import counted
@@ -28,9 +28,8 @@ if TYPE_CHECKING:
     from finality.features.topics.source_versions import Applied
     from finality.kafka.notes_topic import SharedNotes
 
-__all__ = ["AsJson", "Messages", "applied_source", "impact", "read_interface", "site_notes"]
+__all__ = ["Messages", "applied_source", "impact", "read_interface", "site_notes"]
 
-AsJson = Annotated[bool, typer.Option("--json", help="Print one JSON document.")]
 Messages = Annotated[
     list[str] | None,
     typer.Option(

@@ -8,8 +8,8 @@ from typing import Annotated, Any
 
 import typer
 
-from finality.cli.interface_impact import AsJson, Messages, applied_source, impact, read_interface, site_notes
-from finality.cli.output import note, plain, show_json, show_table
+from finality.cli.interface_impact import Messages, applied_source, impact, read_interface, site_notes
+from finality.cli.output import AsJson, note, plain, show_json, show_table
 from finality.clock import rfc3339
 from finality.core.errors import UsageError
 from finality.features.topics.interfaces.impact import impact_of

@@ -20,7 +20,7 @@ from finality.cli.excuses import excuse
 from finality.cli.explain import explain
 from finality.cli.open_jobs import close as close_jobs
 from finality.cli.open_jobs import limit as limit_jobs
-from finality.cli.output import plain, show_json, show_notes, show_table
+from finality.cli.output import AsJson, plain, show_json, show_notes, show_table
 from finality.cli.recorded_jobs import short_error, show_filled
 from finality.cli.redact import redact
 from finality.cli.target import Target, with_target
@@ -181,7 +181,7 @@ def _standing(job: Mapping[str, Any]) -> str:
 def show(
     target: Target,
     key: Annotated[str, typer.Argument(help="Job key: tenant/source/instance/kind/id.")],
-    json: Annotated[bool, typer.Option("--json", help="Print one JSON document.")] = False,
+    json: AsJson = False,
 ) -> None:
     """Show a job's outcome, requirements and proof. The JSON also has its history.
 
@@ -278,12 +278,11 @@ _Key = Annotated[str, typer.Argument(help="Job key: tenant/source/instance/kind/
 _Wait = Annotated[
     float, typer.Option(help="Seconds to wait until the job's partition has processed the command; 0 = do not wait.")
 ]
-_Json = Annotated[bool, typer.Option("--json", help="Print one JSON document.")]
 
 
 @app.command()
 @with_target()
-def quarantine(target: Target, key: _Key, wait: _Wait = 30, json: _Json = False) -> None:
+def quarantine(target: Target, key: _Key, wait: _Wait = 30, json: AsJson = False) -> None:
     """Quarantine a job whose events are disputed.
 
     The job gets no outcome and triggers no action until it is released. Its events are kept.
@@ -295,7 +294,7 @@ def quarantine(target: Target, key: _Key, wait: _Wait = 30, json: _Json = False)
 
 @app.command()
 @with_target()
-def release(target: Target, key: _Key, wait: _Wait = 30, json: _Json = False) -> None:
+def release(target: Target, key: _Key, wait: _Wait = 30, json: AsJson = False) -> None:
     """Release a job from quarantine and evaluate its events.
 
     Example: finality jobs release default/google-borg/default/job/6251639640

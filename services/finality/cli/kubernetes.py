@@ -2,12 +2,10 @@
 
 from __future__ import annotations
 
-from typing import Annotated
-
 import typer
 
 from finality.cli.context import context_of
-from finality.cli.output import show_json
+from finality.cli.output import AsJson, show_json
 from finality.core.plurals import counted
 from finality.runtime.stderr_messages import note
 
@@ -22,9 +20,7 @@ def group() -> None:
 
 
 @app.command()
-def release(
-    ctx: typer.Context, as_json: Annotated[bool, typer.Option("--json", help="Print one JSON document.")] = False
-) -> None:
+def release(ctx: typer.Context, as_json: AsJson = False) -> None:
     """Remove Finality's finalizer from all Jobs in the watched namespaces.
 
     Run this after you have stopped the collector permanently. Otherwise those Jobs can never be deleted.

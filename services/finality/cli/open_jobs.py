@@ -7,7 +7,7 @@ from typing import Annotated
 import typer
 
 from finality.api.declarations import open_jobs as operations
-from finality.cli.output import plain, show_json, show_notes, show_table
+from finality.cli.output import AsJson, plain, show_json, show_notes, show_table
 from finality.cli.target import Target, with_target
 from finality.core.contracts.quantity import format_duration
 from finality.core.errors import Failed
@@ -21,7 +21,6 @@ _SHOWN = 50
 _SECOND = 1_000_000_000
 
 _Wait = Annotated[float, typer.Option(help="Seconds to wait until a command is processed; 0 = do not wait.", min=0)]
-_Json = Annotated[bool, typer.Option("--json", help="Print one JSON document.")]
 
 
 @with_target()
@@ -32,7 +31,7 @@ def close(
     tenant: Annotated[str, typer.Option(help="With --older-than: only jobs of this tenant.")] = "",
     dry_run: Annotated[bool, typer.Option("--dry-run", help="Only list the jobs that would be closed.")] = False,
     wait: _Wait = 30,
-    json: _Json = False,
+    json: AsJson = False,
 ) -> None:
     """Close open jobs whose ending will never arrive.
 
@@ -69,7 +68,7 @@ def limit(
         int | None, typer.Argument(help="Maximum number of open jobs; 0 removes the limit.", min=0, max=MAX_INT)
     ] = None,
     wait: _Wait = 30,
-    json: _Json = False,
+    json: AsJson = False,
 ) -> None:
     """Show or set a tenant's limit on open jobs.
 

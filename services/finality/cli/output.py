@@ -8,8 +8,9 @@ from __future__ import annotations
 import json
 import sys
 from collections.abc import Collection, Sequence
-from typing import Any
+from typing import Annotated, Any
 
+import typer
 from rich.cells import cell_len
 from rich.console import Console
 from rich.table import Table
@@ -17,8 +18,9 @@ from rich.text import Text
 
 from finality.runtime.stderr_messages import note
 
-__all__ = ["note", "plain", "show_json", "show_notes", "show_table"]
+__all__ = ["AsJson", "note", "plain", "show_json", "show_notes", "show_table"]
 
+AsJson = Annotated[bool, typer.Option("--json", help="Print one JSON document.")]
 _GAP = 2
 _LEAST_CELL = 24
 _LEAST_REMARK = 12

@@ -7,7 +7,7 @@ from typing import Annotated
 
 import typer
 
-from finality.cli.output import show_json
+from finality.cli.output import AsJson, show_json
 from finality.cli.progress import Bar
 from finality.cli.site_option import chosen_site
 from finality.cli.sources import source_names
@@ -26,7 +26,7 @@ def replay(
     ],
     site: Annotated[str, typer.Option(help="Site to use. Default: the active site.")] = "",
     rate: Annotated[float, typer.Option(help="Records per second; 0 = no limit.")] = 0,
-    as_json: Annotated[bool, typer.Option("--json", help="Print one JSON document.")] = False,
+    as_json: AsJson = False,
     history: Annotated[bool, typer.Option("--history", help="Import the runs without alerts or actions.")] = False,
 ) -> None:
     """Send recorded events to a source topic.

@@ -13,7 +13,7 @@ import typer
 from finality.api.declarations import rollouts as operations
 from finality.cli.check_build import check_build
 from finality.cli.contract_dry_run import preview_history, unmet_text
-from finality.cli.output import note, plain, show_json, show_notes, show_table
+from finality.cli.output import AsJson, note, plain, show_json, show_notes, show_table
 from finality.cli.target import Target, with_target
 from finality.core.contracts.contract import Contract, compile_contract
 from finality.core.contracts.quantity import format_duration
@@ -31,7 +31,6 @@ __all__ = ["app"]
 app = typer.Typer(help="Roll out a changed contract step by step, or check a new release.", no_args_is_help=True)
 _Name = Annotated[str, typer.Argument(help="Name of the contract.")]
 _Tenant = Annotated[str, typer.Option(help="Tenant of the contract. Default: the token's only tenant, or 'default'.")]
-_Json = Annotated[bool, typer.Option("--json", help="Print one JSON document.")]
 _EXAMPLES = 5
 _SILENT_MS = 300_000
 
@@ -74,7 +73,7 @@ def start(
 @app.command()
 @with_target(site=False)
 def status(
-    target: Target, tenant: Annotated[str, typer.Option(help="Only this tenant.")] = "", as_json: _Json = False
+    target: Target, tenant: Annotated[str, typer.Option(help="Only this tenant.")] = "", as_json: AsJson = False
 ) -> None:
     """Show the running and the latest rollouts, and which revision each consumer of a bundle runs.
 

@@ -12,7 +12,7 @@ from finality.api.declarations import series as operations
 from finality.api.documents import Series, SeriesPage
 from finality.api.documents.series import AwaitedSeries, SeriesStatus
 from finality.cli.destinations import Notify, show_destinations
-from finality.cli.output import note, plain, show_json, show_table
+from finality.cli.output import AsJson, note, plain, show_json, show_table
 from finality.cli.series_monitor import monitor
 from finality.cli.target import Target, routed, with_target
 from finality.client import Finality
@@ -30,7 +30,6 @@ app = typer.Typer(no_args_is_help=True, help="List, monitor, describe, pause, re
 _STATUSES = get_args(SeriesStatus)
 _MOST = 1_000_000  # series
 _COLUMNS = ("series", "tenant", "status", "last run (UTC)", "success", "typical", "next run (UTC)", "message")
-_Json = Annotated[bool, typer.Option("--json", help="Print one JSON document.")]
 _Name = Annotated[str, typer.Argument(help="Exact name of the series.")]
 _Tenant = Annotated[str, typer.Option(help="Tenant of the series. Default: the only one that has it.")]
 _Reason = Annotated[str, typer.Option(help="The reason, for the audit trail.")]
@@ -51,7 +50,7 @@ def list_series(
         list[str] | None, typer.Option(help="Only series with this label, as name=value. Repeatable.")
     ] = None,
     retired: Annotated[bool, typer.Option("--retired", help="List the retired series instead of the others.")] = False,
-    as_json: _Json = False,
+    as_json: AsJson = False,
 ) -> None:
     """List series, failing first, with their last run, success rate, typical duration and next run.
 
@@ -79,7 +78,7 @@ def list_series(
 
 @app.command()
 @with_target()
-def show(target: Target, name: _Name, tenant: _Tenant = "", as_json: _Json = False) -> None:
+def show(target: Target, name: _Name, tenant: _Tenant = "", as_json: AsJson = False) -> None:
     """Show a series' owner, runbook, labels and destinations, and whether it is paused, retired or shared.
 
     Example: finality series show billing.export
@@ -107,7 +106,7 @@ def set_series(
     label: Annotated[list[str] | None, typer.Option(help="A label, as name=value. Repeatable.")] = None,
     notify: Notify = None,
     reason: _Reason = "",
-    as_json: _Json = False,
+    as_json: AsJson = False,
 ) -> None:
     """Set a series' owner, description, runbook, severity, labels or destinations.
 
@@ -136,7 +135,7 @@ def pause(
     duration: Annotated[str, typer.Option("--for", help="How long the pause lasts, from 1m to 366d.")],
     tenant: _Tenant = "",
     reason: _Reason = "",
-    as_json: _Json = False,
+    as_json: AsJson = False,
 ) -> None:
     """Expect no runs of a series for a while. A run that fails still alerts.
 
@@ -147,7 +146,7 @@ def pause(
 
 @app.command()
 @with_target()
-def resume(target: Target, name: _Name, tenant: _Tenant = "", reason: _Reason = "", as_json: _Json = False) -> None:
+def resume(target: Target, name: _Name, tenant: _Tenant = "", reason: _Reason = "", as_json: AsJson = False) -> None:
     """End the pause or the retirement of a series, so that its next run is expected.
 
     Example: finality series resume billing.export
@@ -157,7 +156,7 @@ def resume(target: Target, name: _Name, tenant: _Tenant = "", reason: _Reason = 
 
 @app.command()
 @with_target()
-def retire(target: Target, name: _Name, reason: _Reason, tenant: _Tenant = "", as_json: _Json = False) -> None:
+def retire(target: Target, name: _Name, reason: _Reason, tenant: _Tenant = "", as_json: AsJson = False) -> None:
     """Close a series' alerts and remove it from the overview. Its history stays, and a new run brings it back.
 
     Example: finality series retire billing.export --tenant acme --reason "replaced by billing.sync"
@@ -168,7 +167,7 @@ def retire(target: Target, name: _Name, reason: _Reason, tenant: _Tenant = "", a
 @app.command()
 @with_target()
 def share(
-    target: Target, name: _Name, others: _Others, tenant: _Tenant = "", reason: _Reason = "", as_json: _Json = False
+    target: Target, name: _Name, others: _Others, tenant: _Tenant = "", reason: _Reason = "", as_json: AsJson = False
 ) -> None:
     """Let other tenants see a series' status and require it in their contracts.
 
@@ -180,7 +179,7 @@ def share(
 @app.command()
 @with_target()
 def unshare(
-    target: Target, name: _Name, others: _Others, tenant: _Tenant = "", reason: _Reason = "", as_json: _Json = False
+    target: Target, name: _Name, others: _Others, tenant: _Tenant = "", reason: _Reason = "", as_json: AsJson = False
 ) -> None:
     """Stop sharing a series. The other tenants' next runs that require it become UNPROVEN.
 
@@ -191,7 +190,7 @@ def unshare(
 
 @app.command()
 @with_target()
-def shared(target: Target, as_json: _Json = False) -> None:
+def shared(target: Target, as_json: AsJson = False) -> None:
     """List the series that are shared with your tenants, with their status.
 
     Example: finality series shared

@@ -14,7 +14,7 @@ import typer
 
 from finality.api.declarations import monitors as operations
 from finality.api.declarations.monitors import Monitor
-from finality.cli.output import note, plain, show_json
+from finality.cli.output import AsJson, note, plain, show_json
 from finality.cli.target import Target, with_target
 from finality.core.errors import Failed, UsageError
 from finality.settings import local_server_of
@@ -42,7 +42,7 @@ def monitor(
     ] = None,
     tenant: Annotated[str, typer.Option(help="Tenant of the series. Default: the only one that has it.")] = "",
     yes: Annotated[bool, typer.Option("--yes", help="Apply the proposal without asking.")] = False,
-    as_json: Annotated[bool, typer.Option("--json", help="Print one JSON document.")] = False,
+    as_json: AsJson = False,
 ) -> None:
     """Propose a contract and a destination for a series, and apply them once you agree.
 

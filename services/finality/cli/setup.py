@@ -9,7 +9,7 @@ from typing import Annotated
 import typer
 
 from finality.cli.context import context_of
-from finality.cli.output import show_json, show_table
+from finality.cli.output import AsJson, show_json, show_table
 from finality.core.errors import Failed, UsageError
 from finality.core.hashing import stream_id
 from finality.core.names import PLAIN_TOPICS
@@ -69,7 +69,7 @@ def apply(
     no_create: Annotated[
         bool, typer.Option("--no-create", help="Do not create topics; wait for an administrator to create them.")
     ] = False,
-    json: Annotated[bool, typer.Option("--json", help="Print one JSON document.")] = False,
+    json: AsJson = False,
 ) -> None:
     """Create the topics and the genesis record at every site. It is safe to run this again.
 
@@ -101,7 +101,7 @@ def plan(
     partitions: Annotated[int, typer.Option(help="Number of input partitions.")] = 8,
     generation: Annotated[int, typer.Option(help="Topic generation; see 'finality site failback'.", min=1)] = 1,
     principal: Principals = None,
-    json: Annotated[bool, typer.Option("--json", help="Print one JSON document.")] = False,
+    json: AsJson = False,
 ) -> None:
     """Print the topics and ACLs that 'setup apply --acls' would create. Contacts no server.
 
@@ -185,7 +185,7 @@ def check(
     ctx: typer.Context,
     acls: Annotated[bool, typer.Option("--acls", help="Also check the Kafka ACLs of each service.")] = False,
     principal: Principals = None,
-    json: Annotated[bool, typer.Option("--json", help="Print one JSON document.")] = False,
+    json: AsJson = False,
 ) -> None:
     """Compare topics, settings and servers with the plan.
 

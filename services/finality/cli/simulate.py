@@ -9,7 +9,7 @@ from typing import Annotated, Any
 import typer
 
 from finality import __version__
-from finality.cli.output import show_json, show_table
+from finality.cli.output import AsJson, show_json, show_table
 from finality.core.errors import Failed, UsageError
 from finality.core.plurals import counted
 from finality.lab.simulation.failures.plan import KINDS, ON_DEMAND
@@ -32,7 +32,7 @@ def simulate(
     ] = None,
     until_broken: Annotated[bool, typer.Option("--until-broken", help="Stop at the first seed that fails.")] = False,
     processes: Annotated[int, typer.Option(help="Number of processes; 0 = one per core.")] = 0,
-    as_json: Annotated[bool, typer.Option("--json", help="Print one JSON document.")] = False,
+    as_json: AsJson = False,
 ) -> None:
     """Test the services against faults in a deterministic simulation.
 

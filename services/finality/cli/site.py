@@ -10,7 +10,7 @@ from msgspec.structs import replace
 
 from finality.cli import site_changes
 from finality.cli.context import context_of
-from finality.cli.output import show_json, show_table
+from finality.cli.output import AsJson, show_json, show_table
 from finality.cli.site_failback import failback
 from finality.cli.site_fork import fork
 from finality.cli.site_option import chosen_site
@@ -51,7 +51,7 @@ Blind = Annotated[bool, typer.Option("--blind", help="Skip the check that the vo
 @app.command()
 def lag(
     ctx: typer.Context,
-    json: Annotated[bool, typer.Option("--json", help="Print one JSON document.")] = False,
+    json: AsJson = False,
 ) -> None:
     """Show the replication lag of each standby site.
 

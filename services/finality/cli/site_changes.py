@@ -7,7 +7,7 @@ from typing import Annotated
 import typer
 
 from finality.cli.context import context_of
-from finality.cli.output import show_json
+from finality.cli.output import AsJson, show_json
 from finality.cli.site_option import chosen_site
 from finality.core.errors import Failed
 from finality.core.names import Names
@@ -21,7 +21,6 @@ from finality.site.setup import source_names
 __all__ = ["accept_loss", "add", "rebuild", "remove"]
 
 Site = Annotated[str, typer.Argument(help="Name of the site.", metavar="SITE")]
-Json = Annotated[bool, typer.Option("--json", help="Print one JSON document.")]
 NoCreate = Annotated[
     bool, typer.Option("--no-create", help="Do not create topics; wait for an administrator to create them.")
 ]
@@ -29,7 +28,7 @@ Wait = Annotated[float, typer.Option(help="Seconds to wait until the active site
 _ACLS = "if Kafka uses ACLs, run 'finality setup apply --acls'"
 
 
-def add(ctx: typer.Context, site: Site, no_create: NoCreate = False, wait: Wait = 30, json: Json = False) -> None:
+def add(ctx: typer.Context, site: Site, no_create: NoCreate = False, wait: Wait = 30, json: AsJson = False) -> None:
     """Add a standby site, or replace a site's cluster with an empty one.
 
     Describe the site in the configuration first. Once it is started, it receives the whole retained certified log.
@@ -43,7 +42,7 @@ def add(ctx: typer.Context, site: Site, no_create: NoCreate = False, wait: Wait 
     note(f"next: start it with 'finality serve --site {site}', and restart the other sites with the new configuration")
 
 
-def rebuild(ctx: typer.Context, site: Site, no_create: NoCreate = False, json: Json = False) -> None:
+def rebuild(ctx: typer.Context, site: Site, no_create: NoCreate = False, json: AsJson = False) -> None:
     """Replicate a standby site again, into new topics.
 
     Use this when the standby was away for longer than the input's retention. Its old topics are kept.
@@ -64,7 +63,7 @@ def remove(
         bool, typer.Option("--force", help="Remove it even if it is unreachable or holds unread events.")
     ] = False,
     wait: Wait = 30,
-    json: Json = False,
+    json: AsJson = False,
 ) -> None:
     """Remove a standby site from the installation. Its topics are not deleted.
 
@@ -101,7 +100,7 @@ def accept_loss(
     ctx: typer.Context,
     site: Annotated[str, typer.Option(help="Site to use. Default: the active site.")] = "",
     dry_run: Annotated[bool, typer.Option("--dry-run", help="Only list what was lost.")] = False,
-    json: Json = False,
+    json: AsJson = False,
 ) -> None:
     """Let a site continue after retention deleted records that its services had not processed.
 

@@ -7,7 +7,7 @@ from typing import Annotated, Any
 import typer
 
 from finality.cli.context import context_of
-from finality.cli.output import show_json
+from finality.cli.output import AsJson, show_json
 from finality.core.log.accept_input import Home
 from finality.core.plurals import counted
 from finality.runtime.stderr_messages import note
@@ -30,7 +30,7 @@ def failback(
     wait: Annotated[
         float, typer.Option(help="Seconds to wait for it to catch up, and again for it to become active.", min=0)
     ] = 60,
-    json: Annotated[bool, typer.Option("--json", help="Print one JSON document.")] = False,
+    json: AsJson = False,
 ) -> None:
     """Make the original site active again after a switchover or failover.
 

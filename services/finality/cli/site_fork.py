@@ -11,7 +11,7 @@ from typing import Annotated, Any, TextIO
 import typer
 
 from finality.cli.context import context_of
-from finality.cli.output import plain, show_json, show_table
+from finality.cli.output import AsJson, plain, show_json, show_table
 from finality.core.errors import DependencyError, Failed
 from finality.core.plurals import counted
 from finality.core.records import Record
@@ -32,7 +32,7 @@ def fork(
     save: Annotated[
         Path | None, typer.Option(help="Write the records that only the old site has to this file.")
     ] = None,
-    json: Annotated[bool, typer.Option("--json", help="Print one JSON document.")] = False,
+    json: AsJson = False,
 ) -> None:
     """List the records that were not replicated before a takeover, and whether they were recovered.
 

@@ -8,7 +8,7 @@ import typer
 from msgspec.structs import asdict
 
 from finality.api.declarations.site import show_site_status
-from finality.cli.output import note, plain, show_json, show_table
+from finality.cli.output import AsJson, note, plain, show_json, show_table
 from finality.cli.target import Target, with_target
 from finality.core.errors import AccessDenied, DependencyError, Failed, IntegrityFault
 from finality.core.plurals import counted
@@ -34,7 +34,7 @@ Fold version 4 corrects these wrong results. Upgrade all processes, and then run
 def status(
     target: Target,
     site: Annotated[str, typer.Option(help="Only this site. Default: all sites.")] = "",
-    json: Annotated[bool, typer.Option("--json", help="Print one JSON document.")] = False,
+    json: AsJson = False,
 ) -> None:
     """Show partition progress, voter health, the settings of each process, and open system alerts.
 

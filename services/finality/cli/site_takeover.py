@@ -7,7 +7,7 @@ from typing import Annotated, Any
 import typer
 
 from finality.cli.context import context_of
-from finality.cli.output import show_json
+from finality.cli.output import AsJson, show_json
 from finality.runtime.stderr_messages import note
 from finality.site.takeover import TakeoverRequest, take_over
 
@@ -16,7 +16,6 @@ __all__ = ["failover", "switchover", "takeover"]
 _To = Annotated[str, typer.Option(help="The site to make active. Default: the other site.")]
 _Wait = Annotated[float, typer.Option(help="Seconds to wait until every partition has a leader.", min=0)]
 _DryRun = Annotated[bool, typer.Option("--dry-run", help="Run all checks without changing anything.")]
-_Json = Annotated[bool, typer.Option("--json", help="Print one JSON document.")]
 
 
 def switchover(
@@ -25,7 +24,7 @@ def switchover(
     behind: Annotated[int, typer.Option(help="Largest replication lag to accept, in records.", min=0)] = 10_000,
     wait: _Wait = 60,
     dry_run: _DryRun = False,
-    json: _Json = False,
+    json: AsJson = False,
 ) -> None:
     """Make the standby site active while both sites are running. No data is lost.
 
@@ -48,7 +47,7 @@ def failover(
     ] = False,
     wait: _Wait = 60,
     dry_run: _DryRun = False,
-    json: _Json = False,
+    json: AsJson = False,
 ) -> None:
     """Make the standby site active because the active site is down or unreachable.
 
@@ -80,7 +79,7 @@ def takeover(
     ] = 10_000,
     wait: Annotated[float, typer.Option(help="Seconds to wait until every partition has a leader.", min=0)] = 60,
     dry_run: Annotated[bool, typer.Option("--dry-run", help="Run all checks without changing anything.")] = False,
-    json: Annotated[bool, typer.Option("--json", help="Print one JSON document.")] = False,
+    json: AsJson = False,
 ) -> None:
     """Make another site active: a switchover (--planned) or a failover (--forced).
 

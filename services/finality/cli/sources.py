@@ -13,7 +13,7 @@ import typer
 from finality.api.declarations.sources import close_source_gap
 from finality.cli.applied_sources import add_commands
 from finality.cli.namespaces import tenants_of
-from finality.cli.output import plain, show_json
+from finality.cli.output import AsJson, plain, show_json
 from finality.cli.progress import Bar
 from finality.cli.recorded_jobs import rules_of, show_filled
 from finality.cli.source_documents import MappingFile, declared_source, mapping_warnings, preset, suggest
@@ -52,7 +52,7 @@ def source_names(begin: str) -> list[str]:
 
 
 @app.command("list")
-def list_sources(as_json: Annotated[bool, typer.Option("--json", help="Print one JSON document.")] = False) -> None:
+def list_sources(as_json: AsJson = False) -> None:
     """List each source's input format, event ordering and job identity.
 
     Example: finality sources list
@@ -74,7 +74,7 @@ def check(
     ] = "",
     zone: Zone = "",
     limit: Annotated[int, typer.Option(help="Maximum number of jobs to show; 0 = all.", min=0)] = 20,
-    as_json: Annotated[bool, typer.Option("--json", help="Print one JSON document.")] = False,
+    as_json: AsJson = False,
     mapping: MappingFile = None,
 ) -> None:
     """Parse files and show how each job ended, with conflicts and unknown statuses. Needs no Kafka.
@@ -135,7 +135,7 @@ def close_gap(
     target: Target,
     source: Annotated[str, typer.Argument(help="Last part of the source topic's name, or an existing topic.")],
     partition: Annotated[int, typer.Argument(help="Partition of that topic.", min=0)],
-    as_json: Annotated[bool, typer.Option("--json", help="Print one JSON document.")] = False,
+    as_json: AsJson = False,
 ) -> None:
     """Acknowledge source records that retention deleted before ingest read them.
 

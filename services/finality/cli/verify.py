@@ -17,7 +17,7 @@ import typer
 from finality.cli.archive_option import archive_options
 from finality.cli.archive_versions import report_versions
 from finality.cli.context import context_of
-from finality.cli.output import show_json, show_table
+from finality.cli.output import AsJson, show_json, show_table
 from finality.cli.progress import Bar
 from finality.cli.site_option import chosen_site
 from finality.core.errors import IntegrityFault, UsageError
@@ -56,7 +56,7 @@ def verify(
     site: Annotated[str, typer.Option(help="Site to use. Default: the active site.")] = "",
     partition: Annotated[int, typer.Option(help="Only this partition. Default: all.")] = -1,
     against: Annotated[str, typer.Option(help="Compare with the certified log of this site instead.")] = "",
-    json: Annotated[bool, typer.Option("--json", help="Print one JSON document.")] = False,
+    json: AsJson = False,
     archive: Annotated[
         str, typer.Option(help="Verify the archive in this folder or s3://BUCKET/PREFIX instead, without Kafka.")
     ] = "",
