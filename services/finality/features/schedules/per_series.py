@@ -16,6 +16,7 @@ from finality.index.series_members import SILENCE, SILENT_SLOTS
 __all__ = ["MOST_OWNERS", "OwnerNote", "PerSeries", "owners_of", "timetable_for"]
 
 MOST_OWNERS = 1_000
+_LATEST_REPORT = 3_600 * 10**9  # An older first run is an import, and makes no decided slot a miss.
 _MOST_BYTES = 400_000  # The size limit for the names of a contract's series, which are stored in one record.
 
 
@@ -59,9 +60,10 @@ class PerSeries(Timetable):
         self._keeps_rhythm = keeps_rhythm
         self._whole = timetable_of(contract, upto, since, keeps_rhythm)
         self._owed: dict[object, _Owed] = {}
+        self._reopens_from = upto  # A late first run must not decide the slots up to this time again.
         self._wake_at, self._bytes, self.is_full = self._whole.wake_time(), 0, False
         for owner, last, own_since in owners:
-            self._add(owner, last * 10**6, own_since * 10**6)
+            self._add(owner, last * 10**6, own_since * 10**6, upto)
         self.since = self._earliest_interval()
 
     def notes(self) -> tuple[OwnerNote, ...]:
@@ -72,16 +74,22 @@ class PerSeries(Timetable):
         )
 
     def enrol(self, run: Run) -> None:
-        """Start expecting runs of a run's series, unless the run was manual or is too old to show that it is in use."""
+        """Start expecting runs of a run's series, unless the run was manual or is too old to show that it is in use.
+
+        A first run that is reported late has the effect that it would have had in time, also on decided slots.
+        """
         if run.is_unscheduled or not run.owner.key[0] or run.owner.key in self._owed:
             return
         if run.at >= self.upto - SILENCE or self._silent_from(run.at) > self.upto:
-            self._add(run.owner, run.at, max(run.at, self.upto))
-            self.of(run).known_from = max(run.at, self.upto)
+            is_import = run.is_history or run.at < self.upto - _LATEST_REPORT
+            upto = self.upto if is_import else min(self.upto, max(run.at, self._reopens_from))
+            self._add(run.owner, run.at, max(run.at, upto), upto)
+            self.of(run).known_from = max(run.at, upto)
 
     def retire(self, owner: Owner) -> None:
         """Stop expecting runs of a series, with these `splitBy` values, until it runs again."""
         if (owed := self._owed.pop(owner.key, None)) is not None:
+            self._reopens_from = max(self._reopens_from, self.upto)
             self._bytes -= len(ascii(owed.owner))
             self.is_changed, self.is_full = True, False
 
@@ -154,6 +162,7 @@ class PerSeries(Timetable):
         self._whole.moved()  # This lets it forget the runs that have a timetable of their own.
         first = min((owed.starts[0] for owed in self._owed.values()), default=NEVER)
         found = [miss for miss in self._whole.misses(log_time, blind_until) if miss[0] < first]
+        self._reopens_from = max([self._reopens_from, *(slot for slot, _ in found)])
         timetables = [self._whole, *(owed.timetable for owed in self._owed.values())]
         for owed in list(self._owed.values()):
             found += [(slot, owed.owner) for slot in owed.timetable.take_emptied(blind_until)]
@@ -171,11 +180,11 @@ class PerSeries(Timetable):
         self._wake_at = min(one.wake_time() for one in timetables)
         return sorted(found, key=lambda miss: miss[0])
 
-    def _add(self, owner: Owner, last: int, since: int) -> None:
+    def _add(self, owner: Owner, last: int, since: int, upto: int) -> None:
         if len(self._owed) >= MOST_OWNERS or self._bytes > _MOST_BYTES:
             self.is_full = True
             return
-        timetable = timetable_of(self.contract, self.upto, since if self.upto else 0, self._keeps_rhythm)
+        timetable = timetable_of(self.contract, upto, since if upto else 0, self._keeps_rhythm)
         self._owed[owner.key] = _Owed(owner, timetable, [last])
         self._bytes += len(ascii(owner))
         self._wake_at, self.is_changed = min(self._wake_at, timetable.wake_time()), True

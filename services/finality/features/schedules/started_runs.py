@@ -61,6 +61,7 @@ class _Said(msgspec.Struct, gc=False):
     created: str = ""
     end: str = ""
     ends_children: bool = False
+    history: bool | None = None
     labels: dict[str, str] = {}
     name: str = ""
     phase: str = ""
@@ -235,6 +236,7 @@ class BegunRuns:
             reported=known.reported,
             lacks_success=bool(contract.expect.success_every) and not known.success,
             certified_start=max((start for start, _ in known.starts if at < start <= known.starts[0][1]), default=0),
+            is_history=bool(said.history),
         )
         is_retry = (
             said.attempt > 1 or int(said.start or 0) > at or 0 < known.end < int(said.start or said.end or said.at or 0)
