@@ -277,8 +277,15 @@ class Company:
         near = [run for run in slotted if 0 <= run.due - time < 60]  # The key has no seconds.
         near += [run for run in slotted if abs(run.due - time) < self.period / 2]  # An interval's slot can drift.
         near += [run for run in slotted if not self.period and _is_early_for(run, time)]
+        near += [run for run in slotted if self._follows_lost_run(run) and 0 < time - run.due < run.terms.period]
         owed = (run for run in near if not (suffix and series) or run.series.name == series)
         return next((run for run in owed if (run.series.tenant, run.terms.name) == (tenant, contract)), None)
+
+    def _follows_lost_run(self, run):
+        """Whether an empty interval began while no report could arrive. The site then counts it from a later time."""
+        began = run.due - run.terms.period
+        is_in_gap = any(fault.stops_intake and fault.begin <= began <= fault.end for fault in self.faults)
+        return run.terms.is_rolling and not run.started_by("scheduler") and is_in_gap
 
 
 def _is_reported_in_time(run):
