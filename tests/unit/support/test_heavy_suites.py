@@ -23,7 +23,8 @@ def test_a_suite_stays_due_until_a_pass_is_recorded(tmp_path, monkeypatch):
     code.write_text("second")
     record_pass("dbt", digest_of(tmp_path, "dbt"), record)
     record_failure("slurm", record)
-    assert chosen_suites(tmp_path, record) == {"agent": "oldest pass", "registry": "changed", "slurm": "changed"}
+    changed = dict.fromkeys(("registry", "regressions", "slurm"), "changed")
+    assert chosen_suites(tmp_path, record) == {"agent": "oldest pass"} | changed
 
 
 def test_every_source_package_is_exercised():
