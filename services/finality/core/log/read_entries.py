@@ -41,7 +41,8 @@ class CheckedBlocks:
     """
 
     def __init__(self, limit: int = 8_000_000) -> None:
-        self._limit, self._size = limit, 0
+        self._limit = limit
+        self._size = 0
         self._results: OrderedDict[tuple[bytes, LogTip, Home, bool], tuple[LogTip, bytes]] = OrderedDict()
 
     def accept(

@@ -269,7 +269,8 @@ def _gaps_of(
         if gap.verdict == "drift":
             gap.kind, gap.evidence = _classified(jobs, run, since, after.time, moves)
         elif before.kind == "created" and before.time == after.time:
-            gap.verdict, gap.evidence = "unknown", _NO_CREATION
+            gap.verdict = "unknown"
+            gap.evidence = _NO_CREATION
         elif gap.verdict == "unknown":
             gap.evidence = "the source reports whole seconds, which is too coarse for this gap"
         found.append(gap)

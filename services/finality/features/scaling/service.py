@@ -330,5 +330,6 @@ def seen_by(options: FleetOptions, jobs: IndexReader, second: Callable[[], int],
     until = second()
     for kind, found in jobs.achieved(until - parse_written_duration(options.window) // 10**9, until).items():
         if takes(options, kind):
-            met, missed = met + found.met, missed + found.missed
+            met += found.met
+            missed += found.missed
     return Seen(busy, waiting, Achieved(met, missed))

@@ -144,7 +144,8 @@ def _before(links: dict[int, _Link], block: Block, epoch: int) -> Certified | No
 
 def first_offset(log: Partition, value_of: Callable[[LogRecord | None], int | None], least: int) -> int:
     """Find by binary search the first offset that reaches `least`. Records whose value is None are passed over."""
-    low, high = log.start, log.end
+    low = log.start
+    high = log.end
     while low < high:
         middle = place = (low + high) // 2
         value = None

@@ -263,7 +263,8 @@ class Steps:
 
         Each new result is printed.
         """
-        deadline, known = time.monotonic() + PATIENCE_S, ""
+        deadline = time.monotonic() + PATIENCE_S
+        known = ""
         while (answer := trouble()) and time.monotonic() < deadline:
             if _NUMBER.sub("", answer) != known:
                 known = _NUMBER.sub("", answer)
