@@ -86,7 +86,9 @@ def _described(
     if not (own := [miss for miss in own if miss.turn >= first_turn or is_new(miss)]):
         return news
     runs = _without_budgets(own)
-    shown = _one_per_run([miss for miss in runs if not message.open or _counts(miss) or is_new(miss)] or runs)
+    shown = [miss for miss in runs if not message.open or _counts(miss) or is_new(miss)] or runs
+    counted = {miss.key: 1 + miss.replaced for miss in _one_per_run(shown)}
+    shown = [miss for miss in shown if miss.key in counted or is_new(miss)]  # A message names each job that is news.
     digest, has_news = _digest(shown, _without_budgets(misses), is_new), any(map(is_new, own))
     profile = combined([miss.profile for miss in runs])
     budgets = {miss.contract: miss.run.text for miss in own if miss.cause == "BUDGET"}
@@ -96,7 +98,7 @@ def _described(
         contract, cause, series = message.labels
         news = news._replace(contract=contract, cause=cause, series=series, part=alert.id)
     return news._replace(
-        number=len(digest.series) if alert.is_summary else sum(1 + miss.replaced for miss in shown),
+        number=len(digest.series) if alert.is_summary else sum(counted.values()),
         jobs=digest.jobs if (message.open or has_news) and alert.cause != "NOT_JUDGED" else (),
         root=digest.root,
         profiles=digest.profiles,
