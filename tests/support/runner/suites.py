@@ -127,10 +127,12 @@ HOLDS = {"agent": tuple(SUITES), "kubelet": ("cgroups",), "slurm": ("cgroups",)}
 
 def suite_groups() -> list[Group]:
     """The heavy suites, each with servers of its own."""
-    return [
+    groups = [
         Group(name, pytest("not chaos"), 40, tests=SUITES[name].tests, holds=(name, *HOLDS.get(name, ())))
         for name in dict.fromkeys((*LONG_SUITES, *SUITES))
     ]
+    patient = {"command": pytest("not chaos", hung_s=3_000), "minutes": 55}  # One test plays all saved cases.
+    return [group._replace(**patient) if group.name == "regressions" else group for group in groups]
 
 
 def digest_of(root: Path, name: str) -> str:
