@@ -83,12 +83,12 @@ def ci() -> list[Group]:
         Group("containers", usual, 45, after=("install",), tests=[COMPOSE]),
         # The demo and the image build take both cores. After that, the container tests often wait.
         Group("apart", usual, 45, after=("install", "demo"), tests=APART),
-        Group("slow", slow, 75, after=("demo",), tests=UNITS, nice=YIELDING),
+        Group("slow", slow, 80, after=("demo",), tests=UNITS, nice=YIELDING),
         # The other groups use the accelerator if it is installed.
         Group("python-alone", [*ALONE, *alone], 40, after=("demo",), tests=FOLDING, nice=YIELDING),
         Group("python-seeds", [*ALONE, *seeds], 60, after=("python-alone",), nice=LAST),
-        Group("servers", usual, 60, after=("demo", "containers"), tests=servers, workers=SERVER_WORKERS),
-        Group("promises", patient, 75, after=("demo",), tests=["tests/promises", *resting], nice=YIELDING),
+        Group("servers", usual, 75, after=("demo", "containers"), tests=servers, workers=SERVER_WORKERS),
+        Group("promises", patient, 80, after=("demo",), tests=["tests/promises", *resting], nice=YIELDING),
         # The simulator has no timeouts, so it can live on the time that the other groups leave.
         Group("simulation", patient, 80, after=("python-seeds",), tests=["tests/simulation"], nice=LAST),
     ]
