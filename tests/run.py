@@ -77,6 +77,8 @@ def ci() -> list[Group]:
     servers = ["tests", *ignored, *resting, f"--deselect={ONE_JOB}"]
     alone = pytest("not chaos and (not slow or slow(also_in_python=True))")
     seeds = [str(BIN / "finality"), "simulate", "--seeds", "20"]
+    # The simulator has no timeouts, so it can live on the time that the other groups leave.
+    simulation = Group("simulation", patient, 80, after=("python-seeds",), tests=["tests/simulation"], nice=LAST)
     return [
         Group("demo", usual, 15, tests=[DEMO]),
         Group("install", [sys.executable, str(ROOT / "tests" / "support" / "runner" / "install.py")], 25),
@@ -89,8 +91,7 @@ def ci() -> list[Group]:
         Group("python-seeds", [*ALONE, *seeds], 60, after=("python-alone",), nice=LAST),
         Group("servers", usual, 75, after=("demo", "containers"), tests=servers, workers=SERVER_WORKERS),
         Group("promises", patient, 80, after=("demo",), tests=["tests/promises", *resting], nice=YIELDING),
-        # The simulator has no timeouts, so it can live on the time that the other groups leave.
-        Group("simulation", patient, 80, after=("python-seeds",), tests=["tests/simulation"], nice=LAST),
+        *([simulation] if "simulation" in due else []),
     ]
 
 

@@ -102,6 +102,7 @@ SUITES = {
     ),
     "schedules": Suite(("tests/systems/schedules",), ("features/schedules/calendar",)),
     "settings": Suite(("tests/systems/settings",), ("components/reloading", "host", "plugins")),
+    "simulation": Suite(("tests/simulation",), (".", "lab/simulation/failures")),  # It is deterministic too.
     "slurm": Suite(("tests/systems/slurm",), ("features/collectors", "sources/slurm", "features/actions/targets")),
     "spark": Suite(
         ("tests/systems/spark",),

@@ -23,7 +23,7 @@ def test_a_suite_stays_due_until_a_pass_is_recorded(tmp_path, monkeypatch):
     code.write_text("second")
     record_pass("dbt", digest_of(tmp_path, "dbt"), record)
     record_failure("slurm", record)
-    changed = dict.fromkeys(("registry", "regressions", "slurm"), "changed")
+    changed = dict.fromkeys(("registry", "regressions", "simulation", "slurm"), "changed")
     assert chosen_suites(tmp_path, record) == {"agent": "oldest pass"} | changed
 
 
