@@ -21,9 +21,9 @@ from finality.index.rows import kept_rows
 from finality.index.runs import Run
 from finality.index.series_table import find_series_id
 from finality.index.timeline.adapter.executions import ContractOf, execution_of, is_plain, split_runs
-from finality.index.timeline.records import Execution
-from finality.index.timeline.slots import late_run_of
-from finality.index.timeline.verdicts import Verdict, judge, judge_rerun, judge_slot
+from finality.index.timeline.records import EmptySlot, Execution
+from finality.index.timeline.slots import late_run_of, prevents
+from finality.index.timeline.verdicts import Verdict, judge, judge_rerun, judge_slot, judge_void_slot
 from finality.index.verdict_table import COLUMNS, decode_verdict
 
 __all__ = ["delete_verdicts", "judge_jobs"]
@@ -73,7 +73,8 @@ class _Judging:
     def __init__(self, base: Database, contract_of: ContractOf) -> None:
         self._base = base
         self._contract_of = contract_of
-        self._leads: set[int] = set()  # the missed slots whose late run may have changed
+        self._slots: set[int] = set()  # the missed slots that got new rows
+        self._filled: set[int] = set()  # the missed slots whose late run may have changed
         self.written: set[int] = set()
 
     def judge(self, changed: Sequence[ChangedJob]) -> None:
@@ -107,7 +108,13 @@ class _Judging:
 
     def join(self, leads: Iterable[int]) -> None:
         """Judge these missed slots again with their late runs, and all whose jobs have changed."""
-        for lead in sorted(self._leads.union(leads)):
+        filled = self._filled.union(leads)
+        overlapping: set[int] = set()
+        for lead in sorted(self._slots | filled):
+            slot = self._join(lead)
+            if slot is not None and slot.is_interval and lead in filled:
+                overlapping.update(job for (job,) in self._base.execute(_overlapping(slot), (lead,)))
+        for lead in sorted(overlapping - self._slots - filled):
             self._join(lead)
 
     def _choose_leads(self, jobs: Sequence[int], missed: MissedSlots) -> None:
@@ -127,8 +134,9 @@ class _Judging:
                 self.delete([job])
                 self._insert(zip(runs, leads, strict=True))
 
-    def _join(self, lead: int) -> None:
-        """Judge a job together with those that belong to it: the late run of a missed slot, and unlisted reruns."""
+    def _join(self, lead: int) -> EmptySlot | None:
+        """Judge a job together with its late run and its unlisted reruns. Return its slot, if it is a missed one."""
+        slot = None
         sql = "select job, number, lead, verdict from verdicts where job = ? or lead = ? order by number"
         rows = self._base.execute(sql, (lead, lead)).fetchall()
         stored = {(job, number): decode_verdict(text) for job, number, _, text in rows}
@@ -138,15 +146,25 @@ class _Judging:
             own = stored[job, number].execution
             verdicts |= {row: judge_rerun(run, own) for row, run in runs.items() if run.request}
             if own.empty_slot is not None and own_lead is None:
+                slot = own.empty_slot
                 verdicts[job, number] = judge(own)
                 late = late_run_of(run for run in runs.values() if not run.request)
                 for row in [row for row, run in runs.items() if run is late]:
                     verdicts[job, number], verdicts[row] = judge_slot(own, runs[row])
+                if late is None and slot.is_interval and (run := self._preventing(lead, own, slot)):
+                    verdicts[job, number] = judge_void_slot(own, run)
         sql = "update verdicts set category = ?, missed = ?, verdict = ? where job = ? and number = ?"
         self._base.executemany(
             sql, [(*_verdict_columns(new), *row) for row, new in verdicts.items() if new != stored[row]]
         )
         self.written.update(job for job, _ in verdicts)
+        return slot
+
+    def _preventing(self, job: int, own: Execution, slot: EmptySlot) -> Execution | None:
+        """Return the first run in the window of an interval's slot, among those that belong to other slots."""
+        sql = f"select verdict from verdicts where lead in ({_overlapping(slot)})"
+        runs = (decode_verdict(text).execution for (text,) in self._base.execute(sql, (job,)))
+        return late_run_of(run for run in runs if not run.request and prevents(run, own))
 
     def _runs_of(self, job: int) -> list[_StoredRun]:
         runs = []
@@ -163,7 +181,7 @@ class _Judging:
     def delete(self, jobs: Sequence[int]) -> None:
         """Delete the rows of these jobs. `join` must follow."""
         found = self._base.execute(f"select job, lead from verdicts where job in ({sql_list(jobs)})").fetchall()
-        self._leads.update(lead for _, lead in found if lead is not None)
+        self._filled.update(lead for _, lead in found if lead is not None)
         self._base.executemany("delete from verdicts where job = ?", {(job,) for job, _ in found})
 
     def _insert(self, runs: Iterable[tuple[_StoredRun, int | None]]) -> None:
@@ -172,10 +190,18 @@ class _Judging:
             rows.append(_columns(one, lead))
             self.written.add(one.job)
             if lead is not None:
-                self._leads.add(lead)
+                self._filled.add(lead)
             if one.execution.empty_slot is not None:
-                self._leads.add(one.job)
+                self._slots.add(one.job)
         self._base.executemany(_INSERT, rows)
+
+
+def _overlapping(slot: EmptySlot) -> str:
+    """Return SQL for the missed slots whose windows overlap that of a slot. The parameter is that slot's job."""
+    return (
+        "select other.job from verdicts as own cross join verdicts as other on other.tenant = own.tenant "
+        "and other.contract = own.contract and other.until >= own.since and other.since <= own.until where own.job = ?"
+    ) + (" and other.series = own.series" if slot.is_of_member else "")
 
 
 def _columns(one: _StoredRun, lead: int | None) -> tuple[Any, ...]:

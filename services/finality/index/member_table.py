@@ -112,7 +112,7 @@ def _standings(base: Database, jobs: Sequence[tuple[int, RunState]]) -> list[Sta
         missed, stands, text = found.fetchone() or (None, 0, "")
         if stands:
             standings[job] = standings[job]._replace(miss=decode_verdict(text).miss)
-        elif missed is not None:
+        elif missed is not None or (text and decode_verdict(text).is_void):
             standings[job] = Standing(job, "succeeded")
     return list(standings.values())
 

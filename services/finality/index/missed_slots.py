@@ -16,7 +16,7 @@ from finality.index.timeline.records import Execution
 from finality.index.timeline.slots import is_attempt_of, slot_of
 from finality.index.verdict_table import decode_verdict
 
-__all__ = ["MissedSlots", "jobs_near"]
+__all__ = ["MissedSlots", "jobs_near", "void_slots"]
 
 _LONGEST_DELAY = 7 * DAY  # between a miss and its rerun
 _MAX_MISSES = 1_000  # An unlisted rerun is compared with this many of its contract's latest misses.
@@ -44,6 +44,13 @@ def jobs_near(base: Database, place: _Place, runs: Sequence[tuple[int | None, Ex
             spans.append([since, until])
     for found in base.execute_each(_NEAR, [(*place, *span) * 3 for span in spans]):
         yield from (row for row in found if is_any_series or row[1] in wanted)
+
+
+def void_slots(base: Database, place: _Place, run: Execution) -> list[str]:
+    """Return the keys of the slots that a run may have made void."""
+    sql = f"select verdict from verdicts {_OWN} and until >= ? and since <= ? and missed is null"
+    found = base.execute(sql, (*place, run.first_start, max(run.first_start, run.attempts[-1].at)))
+    return [verdict.execution.job for (text,) in found if (verdict := decode_verdict(text)).is_void]
 
 
 class MissedSlots:

@@ -100,7 +100,8 @@ class Recoveries:
         """Decide again which misses stand, and return their members. The jobs `judged` have new verdicts."""
         base = self._base
         replaced = sql_list(job.id for job in self._changed if not job.is_new)
-        rows = base.execute(f"{_MISSES} where job in ({sql_list(judged)}) and missed is not null").fetchall()
+        sql = f"{_MISSES} where job in ({sql_list(judged)}) and (missed is not null or stands > 0)"
+        rows = base.execute(sql).fetchall()
         rows += base.execute(f"{_MISSES} where recovered_by in ({replaced})").fetchall()
         places = {job.place for jobs in self._successes.values() for job in jobs}
         sql = f"{_MISSES} where stands = {BY_CONTRACT} and tenant = ? and contract = ?"
@@ -127,9 +128,9 @@ class Recoveries:
         """Decide the misses of one member. Its latest success usually decides all of them."""
         misses = {row: miss for row, verdict in verdicts.items() if (miss := verdict.miss)}
         member = next(iter(verdicts.values())).execution.member
-        since = min(miss.at for miss in misses.values())
+        since = min((miss.at for miss in misses.values()), default=0)
         latest = next(self._of_member(series, member, since, is_latest=True), None)
-        changes: dict[tuple[int, int], tuple[int, int | None]] = {}
+        changes: dict[tuple[int, int], tuple[int, int | None]] = dict.fromkeys(verdicts, (0, None))
         for row, miss in misses.items():
             found = latest if latest and recovers(latest[1], miss) else None
             if found is None and (miss.partner or miss.is_slot or (latest and latest[1].started >= miss.at)):

@@ -126,16 +126,19 @@ class PeriodJobs:
     def joined(self, contract: Place) -> Iterator[tuple[JobEntries, int, str]]:
         """Yield the runs that are a part of another, each with its last entry's number and the key of its missed slot.
 
-        That key is "" for a rerun.
+        That key is "" for a rerun and for a void slot.
         """
         sql = (
-            "select job, number, verdict from verdicts indexed by verdicts_by_contract "
-            "where tenant = ? and contract = ? and counted >= ? and counted < ? and lead is not null order by 1, 2"
+            "select job, number, lead, verdict from verdicts indexed by verdicts_by_contract "
+            "where tenant = ? and contract = ? and counted >= ? and counted < ? "
+            "and (lead is not null or (until is not null and missed is null)) order by 1, 2"
         )
         span = (self.span[0] - _LATEST_REPORT, self.span[1] + _LATEST_REPORT)
-        for job, number, text in self._base.execute(sql, (*contract, *span)).fetchall():
+        for job, number, lead, text in self._base.execute(sql, (*contract, *span)).fetchall():
             verdict = decode_verdict(text)
-            if verdict.partner or not verdict.is_counted:
+            if verdict.is_void:
+                yield self._entries(job), number, ""
+            elif lead is not None and (verdict.partner or not verdict.is_counted):
                 yield self._entries(job), number, verdict.partner
 
     def placeholders(self, contract: Place, span: Span) -> Iterator[JobEntries]:

@@ -15,9 +15,10 @@ from finality.core.jobs.compensation import command_id
 from finality.core.jobs.job import Job
 from finality.index.series_members import EXPECTED
 
-__all__ = ["NEEDS_SCHEDULER", "contract_of_slot", "owner_suffix", "request_ids", "slot_id", "slot_key"]
+__all__ = ["NEEDS_SCHEDULER", "SILENT_SINCE", "contract_of_slot", "owner_suffix", "request_ids", "slot_id", "slot_key"]
 
 NEEDS_SCHEDULER = "finality.needs_scheduler"  # A slot has this metric if a push can neither fill nor recover it.
+SILENT_SINCE = "finality.silent_since"  # A run from this second on would have prevented a slot that is out of step.
 
 
 def contract_of_slot(job: str) -> str:

@@ -26,7 +26,7 @@ class ReleasedRuns(ContractRuns):
     def _join(self) -> None:
         jobs = self._jobs
         for job, _, slot in jobs.joined(self._place):
-            if not slot or not is_placeholder_key(slot):  # Unlisted reruns, and the runs of slots that a failover lost.
+            if not is_placeholder_key(slot or job.rows[-1].run.job):  # a rerun, or the run of a slot that was lost
                 self._take(slot, job)
         for placeholder in jobs.placeholders(self._place, (jobs.span[0] - _LATEST_REPORT, jobs.span[1])):
             missed = placeholder.rows[-1].run

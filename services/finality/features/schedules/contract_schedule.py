@@ -24,7 +24,7 @@ from finality.features.schedules.known_runs import (
     runs_between,
     with_stored_start,
 )
-from finality.features.schedules.missed_run_events import is_selected, missed_run, under_version
+from finality.features.schedules.missed_run_events import is_selected, missed_run, out_of_step, under_version
 from finality.features.schedules.outage_slots import (
     NotJudged,
     SlotRecord,
@@ -120,7 +120,7 @@ class ContractSchedule:
         if (jobs := self._shared.jobs) is None:
             return run, []
         run = with_stored_start(jobs, run)
-        timetable = self.periods.of_run(run).timetable_of(run)
+        timetable = self._timetable_of(self.periods.of_run(run), run)
         period = timetable.unknown_period(run)
         return run, list(runs_between(jobs, timetable.contract, run, period)) if period else []
 
@@ -250,7 +250,7 @@ class ContractSchedule:
             if period.is_open and bool(period.timetable.expect.success_every) != run.is_success:
                 continue  # After such an edit, the old and the new version each read the run in their own way.
             if period.timetable.schedule.is_rolling:
-                self._restart_interval(period, run)
+                self._restart_interval(period, run, rivals)
             elif filled is None and self._fills(period, period.with_former_grace(run), rivals):
                 filled = period
         return filled
@@ -267,19 +267,26 @@ class ContractSchedule:
             timetable.emptied -= {*self._record.missed_by(run), *self._record.unjudged_for(run)}
         return period.has_slot(timetable.filled_by(run) or 0)
 
-    def _restart_interval(self, period: Period, run: Run) -> None:
+    def _restart_interval(self, period: Period, run: Run, rivals: list[Run]) -> None:
         """Restart a rolling interval. A late report can also end one that was recorded as missed or not judged."""
-        timetable = period.timetable
-        timetable.began(run)
-        if run.lacks_success:
-            return
+        if isinstance(period.timetable, PerSeries):
+            period.timetable.enrol(run)
+        timetable = self._timetable_of(period, run)
+        timetable.recall(rival for rival in rivals if period.timetable_of(rival) is timetable)
+        since = timetable.since
+        period.timetable.began(run)
+        self.is_changed |= timetable.since != since
         waiting = self._unjudged_in(period, run)
-        unjudged = interval_filled_late(timetable, waiting, run)
-        if slot := unjudged or min((slot for slot in self._record.missed_by(run) if run.at < slot), default=0):
-            timetable.count_from(run, slot)
-            self.is_changed = True
-        if unjudged:
+        if not run.lacks_success and (unjudged := interval_filled_late(timetable, waiting, run)):
             self._remove_unjudged(waiting[unjudged])
+
+    def _timetable_of(self, period: Period, run: Run) -> Timetable:
+        """Return a run's timetable, which knows the empty slots that the checkpoint lists."""
+        timetable = period.timetable_of(run)
+        if timetable.schedule.is_rolling and run.at <= timetable.closes_at(timetable.upto):
+            slots = (*self._record.missed_by(run), *self._record.unjudged_for(run))
+            timetable.recall_slots(slot for slot in slots if self.periods.of_slot(slot) is period)
+        return timetable
 
     def _unjudged_in(self, period: Period, run: Run) -> dict[int, GapSlot]:
         rows = self._record.unjudged_for(run)
@@ -341,6 +348,9 @@ class ContractSchedule:
         series = event.get("series") or event["name"]
         if series and not timetable.expect.success_every and self._scheduled.has_scheduled(series):
             event["metrics"] = event.get("metrics", {}) | {NEEDS_SCHEDULER: "1"}
+        own = timetable.of(Run("", slot, series=owner.series, name=owner.name, labels=owner.labels)) if owner else None
+        if since := (own or timetable).added_since(slot):
+            event = out_of_step(event, since)
         if self._shared.series is not None:
             with suppress(Retry):  # A busy index must not delay the miss. Alerting looks for the labels again.
                 return self._shared.series.labelled(contract, event, self._selectors)

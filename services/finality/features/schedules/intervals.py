@@ -2,18 +2,20 @@
 
 from __future__ import annotations
 
-from bisect import bisect_left
-from collections import deque
+from bisect import bisect_left, insort
+from collections.abc import Iterable
 from heapq import heappop, heappush
 from itertools import pairwise
 
 from finality.core.contracts.contract import Contract
 from finality.features.schedules.calendar.compiled import schedule_of
+from finality.features.schedules.calendar.days_off import NEVER
 from finality.features.schedules.timetable import AT_ONCE, Placed, Run, Timetable
 
 __all__ = ["Intervals", "timetable_of"]
 
-_MINUTE = 60 * 10**9
+_SECOND = 10**9
+_MINUTE = 60 * _SECOND
 _KEPT = 100  # A late report is compared with this many of the latest runs, and as many empty slots.
 
 
@@ -22,13 +24,19 @@ class Intervals(Timetable):
 
     An interval that has ended by `upto` is not a miss. The next one starts at `upto`, because a shorter interval must
     not apply to the past. With `keeps_rhythm`, it starts where the last one ended.
+
+    A missed slot cannot be withdrawn, but the job index stops counting it once a run is known in its window. After a
+    late report, the timetable therefore only adds the slots that are lacking between two runs. An added slot is out of
+    step with the others, so its window begins at the earlier run, and any further run in that time takes it back.
     """
 
     def __init__(self, contract: Contract, upto: int, since: int = 0, keeps_rhythm: bool = False) -> None:
         super().__init__(contract, upto)
         self._runs_ahead: list[int] = []  # a heap of the times of runs that `decide` has not reached
         self._run_times: list[int] = []  # sorted
-        self._empty: deque[int] = deque(maxlen=_KEPT)  # in the order in which they were decided
+        self._windows: dict[int, int] = {}  # For each empty slot, only a run from this time on can have prevented it.
+        self._added: set[int] = set()
+        self._counts_from = 0  # the start of the next slot's window, if a late report has moved that slot out of step
         self._restart(since or upto)
         if self._end <= upto and not keeps_rhythm:
             self._restart(upto)
@@ -41,17 +49,32 @@ class Intervals(Timetable):
             self.series = run.series or self.series
             if not run.lacks_success:
                 heappush(self._runs_ahead, run.at)
-        if not run.lacks_success and run.at not in self._run_times:
+        if not run.lacks_success:
             self._insert(run.at)
+            if run.reported > self.resumed_at + self.grace:  # The last validator has dealt with earlier reports.
+                self._recount(run.at)
 
-    def count_from(self, run: Run, slot: int) -> None:
-        """Count the next interval from a run that was reported after its slot, and not from the slot."""
-        slot = self._repaired_by(run.at) or slot
-        is_its_run = run.at < slot < self.schedule.due_after(run.at - run.at % 10**9)
-        if self.since == slot and is_its_run and (self.expect.success_every or not run.is_unscheduled):
-            self._restart(run.at)
-            next_minute = slot - slot % _MINUTE + _MINUTE  # Two slots in one minute would get the same job key.
-            self._restart(self.since + max(0, next_minute - self._end))
+    def recall(self, runs: Iterable[Run]) -> None:
+        """Add the stored runs that are not in memory, so that no slot is added where they have run."""
+        for run in runs:
+            at = run.succeeded if self.expect.success_every else 0 if run.is_unscheduled else run.at
+            if at:
+                self._insert(at)
+
+    def recall_slots(self, slots: Iterable[int]) -> None:
+        """Add the empty slots from the checkpoint."""
+        for slot in slots:
+            self._windows.setdefault(slot, slot - self.schedule.interval + _SECOND)
+
+    def unknown_period(self, run: Run) -> tuple[int, int] | None:
+        """Return the time from a late run until the runs in memory begin, or None."""
+        if run.at >= self.known_from or not self._is_in_a_window(run.at):
+            return None
+        return run.at - self.schedule.interval, self.upto + self.grace  # An earlier start can have a later success.
+
+    def added_since(self, slot: int) -> int:
+        """Return the start of a slot's window if the slot is out of step with the others, or else 0."""
+        return self._windows[slot] if slot in self._added else 0
 
     def placed(self, run: Run) -> Placed:
         """Give a cancelled run its start in place of a slot, if it restarts the interval."""
@@ -78,9 +101,7 @@ class Intervals(Timetable):
 
     def take_emptied(self, blind_until: int) -> list[int]:
         """Return and forget the slots that late reports have revealed, unless input of their interval is missing."""
-        slots = super().take_emptied(blind_until + self.schedule.interval)
-        self._empty.extend(slots)
-        return slots
+        return super().take_emptied(blind_until + self.schedule.interval)
 
     def decide(self, log_time: int, blind_until: int = 0) -> list[int]:
         """Return the ends of the intervals that passed without a run up to `log_time`; see `Timetable.decide`."""
@@ -91,41 +112,64 @@ class Intervals(Timetable):
             if self._end + self.grace > log_time:
                 self.upto = max(self.upto, log_time - self.grace)
                 break
-            if self._end > self.resumed_at:
+            if self._end > self.resumed_at or self._counts_from:
                 (self.unjudged if 0 < self.since <= blind_until else missed).append(self._end)
-                self._empty.append(self._end)
+                self._record(self._end, self._counts_from)
             self.upto = max(self.upto, self._end)
             self._restart(self._end)
         return missed
 
     def _insert(self, at: int) -> None:
-        """Record the time of a run, and look for a miss on either side of it that `decide` has passed over."""
-        self.emptied = {slot for slot in self.emptied if not self._is_in_time(at, slot)}
+        if at not in self._run_times:
+            insort(self._run_times, at)
+        if len(self._run_times) > _KEPT:
+            self.known_from = max(self.known_from, self._run_times.pop(0))
+        for slot in [slot for slot in self.emptied if self._is_in_window(at, slot)]:
+            self.emptied.remove(slot)
+            del self._windows[slot]
+
+    def _recount(self, at: int) -> None:
+        """Add the slots that are lacking on either side of a run that was reported after its slot."""
         place = bisect_left(self._run_times, at)
-        self._run_times.insert(place, at)
-        is_too_old = place == 0 and len(self._run_times) > _KEPT  # The run that followed it may be forgotten.
-        for before, after in pairwise([] if is_too_old else self._run_times[max(0, place - 1) : place + 2]):
-            if after - before > self.schedule.interval and (repaired := self._repaired_by(before)):
-                due = self.schedule.due_after(before - before % 10**9)
-                # A miss cannot be withdrawn, so one that still stands between the two runs takes the place of `due`.
-                has_miss = any(max(before, repaired) < slot < after - self.grace for slot in self._empty)
-                has_same_key = any(slot // _MINUTE == due // _MINUTE for slot in self._empty)
-                if due < min(self.since, after - self.grace) and not (has_miss or has_same_key):
-                    self.emptied.add(due)
-        del self._run_times[:-_KEPT]
+        times = [*self._run_times, NEVER][max(0, place - 1) : place + 2]
+        is_late = at in times and (self._is_in_a_window(at) or 0 < self._counts_from <= at < self.since)
+        for before, after in pairwise(times) if is_late else ():
+            if before == at or self._is_in_a_window(before):
+                self._add_lacking(before - before % _SECOND, after)
 
-    def _repaired_by(self, at: int) -> int:
-        """Return the empty slot to which the job index gives a run at this time (see `slot_of`), or 0."""
-        slots = [slot for slot in self._empty if self._is_in_time(at, slot)]
-        in_step = (slot for slot in slots if (slots[-1] - slot) % self.schedule.interval == 0)
-        return min(in_step, key=lambda slot: abs(slot - at), default=0)
+    def _add_lacking(self, before: int, after: int) -> None:
+        interval = self.schedule.interval
+        standing = sum(before < since and slot + self.grace < after for slot, since in self._windows.items())
+        if after > self.upto + self.grace:  # `decide` has not reached the next run, and will find the remaining slots.
+            if self.since != before + standing * interval:
+                self._restart(before + standing * interval)
+                self._counts_from = before + _SECOND if standing or self._end <= self.resumed_at else 0
+            return
+        for slot in range(before + interval, after - self.grace, interval)[standing:][:_KEPT]:
+            while slot in self._windows:
+                slot -= _SECOND
+            self.emptied.add(slot)
+            self._record(slot, before + _SECOND)
 
-    def _is_in_time(self, at: int, slot: int) -> bool:
-        return slot - self.schedule.interval + 10**9 <= at <= slot + self.grace
+    def _record(self, slot: int, since: int) -> None:
+        """Remember an empty slot. `since` is the start of its window if it is out of step, and otherwise 0."""
+        if since or any(other != slot and other // _MINUTE == slot // _MINUTE for other in self._windows):
+            self._added.add(slot)
+        self._windows[slot] = since or slot - self.schedule.interval + _SECOND
+        for oldest in sorted(self._windows.keys() - self.emptied)[: max(0, len(self._windows) - _KEPT)]:
+            self._added.discard(oldest)
+            del self._windows[oldest]
+
+    def _is_in_a_window(self, at: int) -> bool:
+        return any(self._is_in_window(at, slot) for slot in self._windows)
+
+    def _is_in_window(self, at: int, slot: int) -> bool:
+        return self._windows[slot] <= at <= slot + self.grace
 
     def _restart(self, at: int) -> None:
         # The checkpoint stores it in ms, and a resumed timetable must compute the same slots.
-        self.since = at - at % 10**9
+        self.since = at - at % _SECOND
+        self._counts_from = 0
         self._end = self.schedule.due_after(self.since)
 
 

@@ -127,6 +127,7 @@ def runs_between(jobs: IndexReader, contract: Contract, run: Run, period: tuple[
             name=stored.name,
             labels=member_of(stored.job, stored.labels, contract.split_by).labels,
             seen=run.seen,
+            succeeded=(stored.ended or 0) if stored.phase in contract.target_phases else 0,
             has_other_cause=trigger not in ("", "scheduled", *UNSCHEDULED),
         )
 

@@ -11,9 +11,18 @@ from finality.features.schedules.example_job import example_job, example_series
 from finality.features.schedules.expected_runs import moment
 from finality.features.schedules.timetable import Owner, Timetable
 from finality.index.series_members import EXPECTED
-from finality.index.slot_keys import slot_key
+from finality.index.slot_keys import SILENT_SINCE, slot_key
 
-__all__ = ["NO_START_ADVICE", "is_selected", "missed_job", "missed_run", "needs_start", "under_version", "with_seconds"]
+__all__ = [
+    "NO_START_ADVICE",
+    "is_selected",
+    "missed_job",
+    "missed_run",
+    "needs_start",
+    "out_of_step",
+    "under_version",
+    "with_seconds",
+]
 
 NO_START_ADVICE = "set 'expect.reports: end' and a deadline, so that an ending fills the slot that it follows"
 _PHASES = ("FAILED", "SKIPPED")  # A placeholder takes the first that its contract does not allow.
@@ -68,6 +77,13 @@ def missed_run(timetable: Timetable, slot: int, others: SelectorIndex, owner: Ow
     if contract.finish_by:  # A make-up run is an attempt of this job, and has the same finish time.
         event["metrics"] = {FINISH_METRIC: str(timetable.schedule.finish_time(slot, slot) // 10**9)}
     return event | ({"series": series} if series else {}) | {"message": message}
+
+
+def out_of_step(event: dict[str, Any], since: int) -> dict[str, Any]:
+    """Mark a slot that a late report has added. Its key gets seconds, because its minute may have another slot."""
+    minute, _, suffix = event["job"].rpartition("Z")
+    metrics = event.get("metrics", {}) | {SILENT_SINCE: str(since // 10**9)}
+    return event | {"job": f"{minute}:{int(event['slot']) // 10**9 % 60:02}Z{suffix}", "metrics": metrics}
 
 
 def with_seconds(time: int) -> str:

@@ -129,11 +129,9 @@ class PerSeries(Timetable):
         for timetable in (self._whole, *(owed.timetable for owed in self._owed.values())):
             timetable.use(contract)
 
-    def count_from(self, run: Run, slot: int) -> None:
-        """Count the next interval of a run's series from that run, which was reported after its slot."""
-        timetable = self.of(run)
-        timetable.count_from(run, slot)
-        self._wake_at = min(self._wake_at, timetable.wake_time())
+    def added_since(self, slot: int) -> int:
+        """Return the start of the window of a slot of the whole contract that is out of step, or 0."""
+        return self._whole.added_since(slot)
 
     def closes_at(self, slot: int) -> int:
         """Return the time at which an empty slot counts as missed."""

@@ -52,6 +52,7 @@ class Run(NamedTuple):
     - `reported`: when the event that gave it `at` was stored.
     - `follows_gap`: it reported only its end, and may have started for a slot that was not judged.
     - `certified_start`: a start between `at` and the end of the ending that gave `at`, or 0. The fold shows that one.
+    - `succeeded`: for a stored run, when it succeeded, or 0.
     - `is_history`: the sender has marked the event as imported.
     - `change`: the run before and after a report that corrected its start or trigger, from the input alone.
     """
@@ -78,6 +79,7 @@ class Run(NamedTuple):
     follows_gap: bool = False
     lacks_success: bool = False
     certified_start: int = 0
+    succeeded: int = 0
     is_history: bool = False
     change: tuple[Run, Run] | None = None
 

@@ -96,8 +96,12 @@ class Timetable:
             self.series = run.series or self.series
         return None if slot == before else slot
 
-    def count_from(self, run: Run, slot: int) -> None:
-        """Record that a run was on time for a decided slot. That matters only to `Intervals`."""
+    def recall_slots(self, slots: Iterable[int]) -> None:
+        """Add the empty slots from the checkpoint. They matter only to `Intervals`."""
+
+    def added_since(self, slot: int) -> int:
+        """Return 0, because only `Intervals` has slots that are out of step."""
+        return 0
 
     def recall(self, runs: Iterable[Run]) -> None:
         """Add stored runs that are not in memory, so that their slots count as taken."""

@@ -39,6 +39,11 @@ class EmptySlot(NamedTuple):
     closes: int
     is_of_member: bool
 
+    @property
+    def is_interval(self) -> bool:
+        """Whether the slot is the end of a rolling interval."""
+        return self.rule in ("every", "successEvery")
+
 
 class Execution(msgspec.Struct, frozen=True, array_like=True, gc=False):
     """What one job has done under its key, with its attempts in order. A key that is used again has several."""

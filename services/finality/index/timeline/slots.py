@@ -13,10 +13,9 @@ from finality.index.timeline.records import Execution
 from finality.index.timeline.standing import has_other_cause
 from finality.index.timeline.verdicts import judge
 
-__all__ = ["is_attempt_of", "late_run_of", "slot_of"]
+__all__ = ["is_attempt_of", "late_run_of", "prevents", "slot_of"]
 
-_SECOND = 10**9
-_MINUTE = 60 * _SECOND
+_MINUTE = 60 * 10**9
 
 
 def slot_of(run: Execution, slots: Iterable[Execution], requests: Container[str]) -> Execution | None:
@@ -26,9 +25,8 @@ def slot_of(run: Execution, slots: Iterable[Execution], requests: Container[str]
     """
     found = [slot for slot in slots if _belongs_to(run, slot, requests)]
 
-    def distance(slot: Execution) -> tuple[bool, bool, bool, int, str]:
-        is_taken = any(_follows_late_run(other, slot) for other in found)
-        return bool(slot.request), run.slot != slot.slot, is_taken, abs(run.first_start - slot.slot), slot.job
+    def distance(slot: Execution) -> tuple[bool, bool, int, str]:
+        return bool(slot.request), run.slot != slot.slot, abs(run.first_start - slot.slot), slot.job
 
     return min(found, key=distance, default=None)
 
@@ -48,12 +46,9 @@ def is_attempt_of(rerun: Execution, original: Execution) -> bool:
     return not rerun.has_ended or (original.is_in_gap and judge(rerun).miss is not None)
 
 
-def _follows_late_run(slot: Execution, older: Execution) -> bool:
-    """Whether an interval overlaps an older one out of step, which shows that the older one has got its run."""
-    empty = slot.empty_slot
-    if empty is None or empty.rule not in ("every", "successEvery") or slot.contract != older.contract:
-        return False
-    return slot.reported > older.reported and (slot.slot - older.slot) % (slot.slot - empty.since + _SECOND) != 0
+def prevents(run: Execution, slot: Execution) -> bool:
+    """Whether a run shows that an interval was not missed. One run can show that for several overlapping intervals."""
+    return slot.empty_slot is not None and slot.empty_slot.is_interval and _belongs_to(run, slot, ())
 
 
 def _belongs_to(run: Execution, slot: Execution, requests: Container[str]) -> bool:

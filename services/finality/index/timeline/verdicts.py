@@ -8,7 +8,7 @@ from finality.index.series_members import Member
 from finality.index.timeline.records import MET, Attempt, Category, Execution, MissFacts, Success
 from finality.index.timeline.standing import recovers
 
-__all__ = ["Verdict", "judge", "judge_rerun", "judge_slot"]
+__all__ = ["Verdict", "judge", "judge_rerun", "judge_slot", "judge_void_slot"]
 
 _FAILURES = ("missed", "not_judged", "waiting")
 
@@ -17,7 +17,8 @@ class Verdict(msgspec.Struct, frozen=True, array_like=True, gc=False):
     """The verdict on a run, as one of its jobs carries it.
 
     A missed slot and its late run are each other's `partner` and have the same category. Exactly one job of a run has
-    `is_counted`, and lists show that one.
+    `is_counted`, and lists show that one. A slot `is_void` if its partner has prevented it but fills another
+    slot. It is then no miss.
     """
 
     execution: Execution
@@ -26,13 +27,14 @@ class Verdict(msgspec.Struct, frozen=True, array_like=True, gc=False):
     partner: str = ""
     missed_at: int = 0  # For an unlisted rerun, the time of the miss for which it was started.
     open_run: tuple[Member, int] | None = None
+    is_void: bool = False
 
     @property
     def miss(self) -> MissFacts | None:
         """The job's own miss, whether or not it stands."""
         own = self.execution
         last, first = _deciding_attempts(own)
-        if last.result not in _FAILURES:
+        if last.result not in _FAILURES or self.is_void:
             return None
         return MissFacts(
             job=own.job,
@@ -100,6 +102,11 @@ def judge_slot(slot: Execution, late: Execution) -> tuple[Verdict, Verdict]:
     return Verdict(slot, category, not is_late_counted, late.job, 0, open_run), Verdict(
         late, category, is_late_counted, slot.job
     )
+
+
+def judge_void_slot(slot: Execution, run: Execution) -> Verdict:
+    """Judge the slot of an interval that was not missed after all, although the run fills another slot."""
+    return Verdict(slot, judge(run).category, False, run.job, is_void=True)
 
 
 def _deciding_attempts(execution: Execution) -> tuple[Attempt, Attempt]:

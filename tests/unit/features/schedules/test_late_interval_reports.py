@@ -6,7 +6,7 @@ from itertools import pairwise
 import pytest
 
 from support.across_runs.dependent_runs import MINUTE, SECOND, run
-from support.across_runs.run_counts import counted
+from support.across_runs.run_counts import counted, seen
 from support.across_runs.watched_site import MIDNIGHT
 
 
@@ -81,13 +81,25 @@ def deliver(site, reports):
         pytest.param([(94, 8), (128, 11), (134, 134)], [61, 68, 71], 1, id="two reports each move the interval"),
         pytest.param([(150, 36), (160, 135)], [61, 96, 121], 1, id="reveals a miss before itself"),
         pytest.param([(190, 190), (200, 50)], [61, 121], 1, id="a standing miss is not doubled"),
-        pytest.param([(145, 65), (170, 170)], [61, 121], 1, id="nor by a run in the grace period of an older slot"),
+        pytest.param([(145, 65), (170, 170)], [61, 121, 125], 1, id="one run prevents two slots"),
     ],
 )
 def test_a_late_report_leaves_the_misses_of_a_punctual_one(watched, per, kind, reports, slots, misses):
     site = watched(db={"expect": {kind: "1h", "grace": "20m", "per": per}})
     assert deliver(site, [(1, 1), *reports]) == slots
     assert counted(site).count("missed") == misses
+
+
+@pytest.mark.parametrize(
+    ("phase", "expected"), [("SUCCEEDED", (["recovered"], "ok", ["repaired"])), ("FAILED", ([], "failing", ["missed"]))]
+)
+def test_a_run_that_prevented_two_slots_leaves_neither_as_a_miss(watched, phase, expected):
+    site = watched(db={"expect": {"every": "1h", "grace": "20m"}})
+    site.until(MIDNIGHT + 145 * MINUTE)
+    assert seen(site) == (["VIOLATED"], "late", ["missed", "missed"])
+    site.send_events(run("db", "late", MIDNIGHT + 75 * MINUTE, MIDNIGHT + 76 * MINUTE, phase=phase))
+    site.wait(MINUTE)
+    assert seen(site) == expected
 
 
 def test_a_revealed_miss_is_not_repeated_after_a_restart(watched):
@@ -98,13 +110,31 @@ def test_a_revealed_miss_is_not_repeated_after_a_restart(watched):
     assert counted(site).count("missed") == 1
 
 
-@pytest.mark.parametrize("seed", range(20))
-def test_the_order_of_the_reports_from_a_short_silence_does_not_change_the_number_of_misses(watched, seed):
+@pytest.mark.parametrize("seed", range(40))
+def test_late_reports_leave_as_many_misses_as_punctual_ones(watched, seed):
     rng = random.Random(seed)
     kind = rng.choice(["every", "successEvery"])
-    site = watched(db={"expect": {kind: "1h", "grace": "20m", "per": rng.choice(["contract", "series"])}})
-    late = rng.sample(range(2, 81, 2), rng.randint(1, 3))
-    last = rng.randrange(101, 141, 2)  # An odd minute keeps it off the very end of a grace period.
-    deliver(site, [(1, 1), (last, last), *((rng.randrange(82, 170), started) for started in late)])
-    in_order = sum(after - before > 80 for before, after in pairwise(sorted([1, *late, last])))
-    assert counted(site).count("missed") == in_order
+    interval, grace = rng.choice([(60, 30), (120, 300), (3_600, 1_200), (3_600, 4_000)])
+    expect = {kind: f"{interval}s", "grace": f"{grace}s", "per": rng.choice(["contract", "series"])}
+    site = watched(db={"expect": expect})
+    end = 7 * interval + grace + 15
+    starts = {10, *rng.sample(range(20, end - grace - 20, 10), rng.randint(2, 6))}
+    steps = [(start + 1 if start == 10 or rng.random() < 0.3 else rng.randint(start, end), start) for start in starts]
+    restarts = [(rng.randint(20, end), 0)] * (seed % 2)
+    for time, start in sorted([*steps, *restarts, *((time, -1) for time in range(interval, end, interval))]):
+        if site.time < MIDNIGHT + (time - 6) * SECOND:
+            site.until(MIDNIGHT + time * SECOND)
+        if start == 0:
+            site.restart_schedules(rereads=True)
+        elif start > 0:
+            site.tick(MIDNIGHT + time * SECOND)
+            site.send_events(run("db", start, MIDNIGHT + start * SECOND, MIDNIGHT + start * SECOND))
+    site.until(MIDNIGHT + (end + 7) * SECOND)
+    site.send_events(run("db", "last", site.time, site.time))
+    site.wait(10 * SECOND)
+    site.wait(10 * SECOND)
+    times = [*sorted(starts), end + 7]
+    misses = sum(len(range(before + interval, after - grace, interval)) for before, after in pairwise(times))
+    categories = counted(site)
+    assert (categories.count("missed"), len(categories)) == (misses, misses + len(times))
+    assert site.series("db").status == "ok"

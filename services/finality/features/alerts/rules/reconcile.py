@@ -13,6 +13,7 @@ from finality.features.alerts.earlier_attempts.corrections import awaits_check
 from finality.features.alerts.outbox.miss_records import Miss
 from finality.features.alerts.outbox.state_machine import Outbox
 from finality.features.alerts.service import Alerting
+from finality.index.missed_slots import void_slots
 from finality.index.read_index import IndexReader, Row
 from finality.index.recoveries import RunStanding, find_recovery, standing_of_job
 from finality.index.runs import Run
@@ -70,7 +71,8 @@ class Reconciler:
         slots = misses.find("failing slot", (run.tenant, run.contract[0]))
         found = self._jobs.ask(standing_of_job, run.job) if in_series or in_contract or slots else None
         if found is not None and (partner := found.verdict.partner):
-            records += [miss for miss in misses.find("subject", partner) if not miss.why]
+            others = self._jobs.ask(void_slots, (run.tenant, run.contract[0]), found.verdict.execution)
+            records += [miss for job in (partner, *others) for miss in misses.find("subject", job) if not miss.why]
             if not run.miss:
                 self._alerting.outbox.link(partner, run.job)  # The misses of its dependants join that one.
         if found is not None and (success := found.verdict.success):
@@ -109,7 +111,9 @@ class Reconciler:
             return
         found = self._run_of(miss)
         run = found.row.run if found else Run()
-        if found and run.outcome and found.verdict.miss is None and (is_checked or not awaits_check(run)):
+        if found and found.verdict.is_void:
+            outbox.end([] if miss.why else [miss], "recovered", self._alerting.now())
+        elif found and run.outcome and found.verdict.miss is None and (is_checked or not awaits_check(run)):
             ended = run.earlier.missed_ns if run.earlier is not None and run.earlier.clears_misses else 0
             ended = success.ended if (success := found.verdict.success) else ended
             outbox.repaired(run.job, _position(found.row), self._alerting.now(), run.attempts, ended // 10**6)

@@ -13,7 +13,7 @@ from finality.core.jobs.entry_flags import GAP_IN_REPORTS
 from finality.index.rows import Row
 from finality.index.runs import LATEST, Run
 from finality.index.series_members import DAY, is_placeholder_key
-from finality.index.slot_keys import NEEDS_SCHEDULER
+from finality.index.slot_keys import NEEDS_SCHEDULER, SILENT_SINCE
 from finality.index.timeline.adapter.earlier_results import pending_cause
 from finality.index.timeline.adapter.time_limits import missed_limit
 from finality.index.timeline.records import Attempt, EmptySlot, Execution, Result
@@ -163,6 +163,8 @@ def _empty_slot(first: Run, contract_of: ContractOf) -> EmptySlot:
     grace = parse_duration(expect.grace)
     if interval := expect.success_every or (not expect.start_at and expect.every):
         since = slot - parse_duration(interval) + _SECOND  # An interval starts at a whole second.
+        if (added := first.metrics.get(SILENT_SINCE, "")).isdigit():
+            since = int(added) * _SECOND
         return EmptySlot("successEvery" if expect.success_every else "every", since, slot + grace, is_of_member)
     if not closes and expect.reports == "end":
         closes = max(slot + max(grace, contract.deadline or 0), finish_time(first.metrics.get(FINISH_METRIC)) or 0)
