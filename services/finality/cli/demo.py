@@ -9,7 +9,7 @@ import shlex
 import sys
 import time
 from collections.abc import Callable, Iterator, Mapping
-from contextlib import contextmanager, suppress
+from contextlib import closing, contextmanager, suppress
 from pathlib import Path
 from typing import Annotated, Any
 
@@ -200,8 +200,7 @@ def demo(
     with _own_stack(keep) as stack:
         context = load_context(str(stack.context_path))
         apply_setup(context, _PARTITIONS, "events", _SITE, memory_days=3650)
-        wires = _Wires(context, open_site(context, _SITE), stack.home)
-        try:
+        with closing(_Wires(context, open_site(context, _SITE), stack.home)) as wires:
             with Bar("") as bar:
                 ports = wires.ports(before_verify=bar.stop)
                 report = Demo(ports, bar.say if bar.live else note, _Screen(bar).show, began, data).run()
@@ -221,8 +220,6 @@ def demo(
                 for name in SERVICES:
                     wires.start(name)
                 _linger(stack, keep, dashboard)
-        finally:
-            wires.close()
 
 
 @contextmanager

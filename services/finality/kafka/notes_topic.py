@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import Iterable, Mapping
+from contextlib import closing
 from time import monotonic
 from typing import Protocol
 
@@ -63,7 +64,7 @@ def write_notes(sites: Mapping[str, KafkaSettings], names: Names, notes: Notes) 
         deadline = monotonic() + _TIMEOUT_S
         appender = KafkaAppender(settings, names.notes, message_timeout_s=_TIMEOUT_S)
         where = f"topic {names.notes} at {settings.servers}"
-        try:
+        with closing(appender):
             while lacking := notes.lacking(site, time.time_ns()):
                 if monotonic() > deadline:
                     raise DependencyError(f"{where}: the write was not confirmed in time; run the command again")
@@ -74,8 +75,6 @@ def write_notes(sites: Mapping[str, KafkaSettings], names: Names, notes: Notes) 
                 if errors:
                     raise DependencyError(f"{where} did not accept the record ({errors[0]}); run the command again")
                 _read_all(notes, site, settings, names)
-        finally:
-            appender.close()
 
 
 def _read_all(notes: Notes, site: str, settings: KafkaSettings, names: Names) -> int:

@@ -10,6 +10,7 @@ becomes empty.
 from __future__ import annotations
 
 from collections.abc import Collection
+from contextlib import closing
 from time import monotonic, sleep
 from typing import NamedTuple
 
@@ -120,16 +121,13 @@ def resume_plain(
         )
 
     deadline = monotonic() + timeout_s
-    sink = KafkaTransactionSink(settings, topic, partition, transactional_id, emptied)
-    try:
+    with closing(KafkaTransactionSink(settings, topic, partition, transactional_id, emptied)) as sink:
         while monotonic() < deadline:
             if any(report.place == mark.place and not report.afresh for report in sink.poll()):
                 return
             if sink.ready:
                 sink.submit((mark,))
             sleep(0.02)
-    finally:
-        sink.close()
     raise DependencyError(
         f"topic {topic} at {settings.servers} did not accept the resume marker within {timeout_s:g} s; run the "
         "command again"

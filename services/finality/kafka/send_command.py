@@ -7,6 +7,7 @@ command took that number first, the command is renumbered and appended again.
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from contextlib import closing
 from time import monotonic
 
 from finality.core.errors import DependencyError
@@ -41,8 +42,7 @@ def copy_control(
     `upto` is the (epoch, number) of the last command to copy. This is safe to repeat. Raises `DependencyError`.
     """
     known, read = read_control(target, names), ControlLog()
-    appender = KafkaAppender(target, names.control, message_timeout_s=_TIMEOUT_S)
-    try:
+    with closing(KafkaAppender(target, names.control, message_timeout_s=_TIMEOUT_S)) as appender:
         for record in read_to_end(source, names.control, 0):
             before = read.last
             read.read(record)
@@ -51,8 +51,6 @@ def copy_control(
                 appender.append(0, None, record.value, record.headers, record.timestamp)
         if appender.flush(_TIMEOUT_S) or any(report.error for report in appender.poll()):
             raise DependencyError(f"{names.control} at {target.servers} did not accept the command; run it again")
-    finally:
-        appender.close()
 
 
 def append_command(
@@ -82,8 +80,7 @@ def append_commands(
     """
     done: dict[int, Numbered] = {}
     waiting, deadline = list(range(len(builds))), monotonic() + timeout_s
-    appender = KafkaAppender(settings, names.control, message_timeout_s=timeout_s)
-    try:
+    with closing(KafkaAppender(settings, names.control, message_timeout_s=timeout_s)) as appender:
         while waiting and monotonic() < deadline:
             epoch, number = follow_control(settings, names.control).log.last
             values = _batch([builds[index] for index in waiting[:MAX_BATCH]], epoch, number)
@@ -100,8 +97,6 @@ def append_commands(
                     done[index], deadline = found, monotonic() + timeout_s
                     stored(index, found)
             waiting = [index for index in waiting if index not in done]
-    finally:
-        appender.close()
     if waiting:
         raise DependencyError(
             f"topic {names.control} at {settings.servers}: the command was not confirmed within {timeout_s:.0f} s; it "

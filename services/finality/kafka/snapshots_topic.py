@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Iterator
+from contextlib import closing
 from hashlib import sha256
 
 from finality.core.errors import DependencyError, UsageError
@@ -83,15 +84,13 @@ def write_snapshot(settings: KafkaSettings, names: Names, partition: int, snapsh
     data, name = snapshot.data, sha256(snapshot.data).hexdigest()
     starts = range(0, len(data), _PART)
     appender = KafkaAppender(settings, names.snapshots, max_bytes=write_limit("snapshots"), message_timeout_s=30)
-    try:
+    with closing(appender):
         for number, at in enumerate(starts):
             appender.append(partition, f"{name} {number} {len(starts)}".encode(), data[at : at + _PART], ())
             unanswered = appender.flush(_PATIENCE_S)
             error = next((report.error for report in appender.poll() if report.error), "")
             if unanswered or error:
                 raise DependencyError(f"topic {names.snapshots} did not accept a record ({error or 'no response'})")
-    finally:
-        appender.close()
 
 
 def last_snapshot_at(settings: KafkaSettings, names: Names, partition: int) -> int:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import Sequence
+from contextlib import closing
 
 from finality.core.names import Names
 from finality.redis.redis_service import RedisService
@@ -21,8 +22,7 @@ def remove_keys(
     """
     what = ["lease", "prop", "jobs", *(f"vote:{voter}" for voter in voters)]
     keys = [names.redis(site, partition, one) for partition in range(partitions) for one in what]
-    service = RedisService(url, options, time.monotonic)
-    try:
+    with closing(RedisService(url, options, time.monotonic)) as service:
         for command in ("DEL", "EXISTS"):
             answers = None
             for _ in range(service.tries + 1):
@@ -33,5 +33,3 @@ def remove_keys(
             if answers is None:
                 return keys
         return [key for key, answer in zip(keys, answers or (), strict=True) if answer]
-    finally:
-        service.close()

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 import time
+from contextlib import closing
 from typing import Any, NamedTuple
 
 from finality.redis.server_connection import RedisOptions, Server
@@ -32,9 +33,6 @@ def facts_of(url: str, options: RedisOptions) -> ServerFacts:
 
 def _ask(url: str, options: RedisOptions, command: str) -> list[Any]:
     """Run a command and return its array reply, or [] if it fails."""
-    server = Server(url, options, time.monotonic)
-    try:
+    with closing(Server(url, options, time.monotonic)) as server:
         answers = server.finish() if server.begin((), server.pack([(command,)]), 1) else None
-    finally:
-        server.close()
     return answers[0] if answers and isinstance(answers[0], list) else []

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from contextlib import closing
 from typing import Any
 
 from finality.core.errors import IntegrityFault
@@ -31,12 +32,9 @@ def _compare(site: OpenSite, other: OpenSite, partition: int) -> dict[str, Any]:
     start = start_offsets(site.kafka, topic, (partition,))[partition]
     end = end_offsets(site.kafka, topic, (partition,))[partition]
     near, records = _log_of(other, partition)
-    picker = RecordPicker(site.kafka, topic, partition)
-    try:
+    with closing(RecordPicker(site.kafka, topic, partition)) as picker:
         far = FarLog(near.tip.stream, start, end, picker.read)
         return compare_logs(near, records, far)
-    finally:
-        picker.close()
 
 
 def _log_of(site: OpenSite, partition: int) -> tuple[LogTail, Iterator[Record]]:

@@ -10,6 +10,7 @@ It has all open jobs, and the finished ones within its memory period.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
+from contextlib import closing
 from typing import Any, NamedTuple
 
 from finality.core.errors import FinalityError
@@ -130,8 +131,7 @@ def latest_entries(site: OpenSite, is_wanted: Callable[[str], bool] = lambda key
     """The latest certified entry of every job whose key is wanted."""
     words = LatestEntries({}, [], "", {})
     trouble = "" if site.context.outputs.job_table else _OFF
-    model = read_model_of(site)
-    try:
+    with closing(read_model_of(site)) as model:
         for partition in range(site.genesis.partitions):
             mark: Checkpoint | None = None
             found: dict[str, tuple[int, LatestEntry]] = {}
@@ -153,8 +153,6 @@ def latest_entries(site: OpenSite, is_wanted: Callable[[str], bool] = lambda key
                     words.jobs[job] = (partition, word)
             words.resume[partition] = scan.position
             words.coverage.append(Coverage(partition, true_to, end, mark.since if mark is not None else 0))
-    finally:
-        model.close()
     return words._replace(trouble=trouble)
 
 
@@ -306,15 +304,12 @@ def _entries_at(
     site: OpenSite, partition: int, mark: Checkpoint, offsets: tuple[int, ...], name: bytes
 ) -> dict[int, CertifiedEntry]:
     found: dict[int, CertifiedEntry] = {}
-    picker = RecordPicker(site.kafka, site.names.topic("log"), partition)
-    try:
+    with closing(RecordPicker(site.kafka, site.names.topic("log"), partition)) as picker:
         for offset in offsets:
             block = decode_log_record(picker.read(offset).value)
             if not isinstance(block, Block):
                 raise _Unfit(f"it points to offset {offset} of partition {partition}, where there is no block")
             found |= {row.number: row for row in entries_of(block, mark.tip.stream, offset) if speaks_of(row, name)}
-    finally:
-        picker.close()
     return found
 
 

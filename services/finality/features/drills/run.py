@@ -166,15 +166,13 @@ class Drill:
         site = open_site(self._ground.place.context, self._operator.leads)
         log = Followed(site, self._load.truth() | self._witness.truth, self._load.last_offsets())
         began = time.monotonic()
-        try:
+        with closing(log):
             while (log.missing or log.unread) and time.monotonic() - began < _LONGEST_S:
                 if log.idle_s() > (_UNREAD_S if log.unread else _SETTLED_S):
                     break
                 log.step()
                 self._services.tend()
                 self._show(Seen(self._load.acknowledged, len(log.missing)))
-        finally:
-            log.close()
 
     def _keep(self, site: str) -> str:
         """Save all of a site's records or none. Return the error, or "".

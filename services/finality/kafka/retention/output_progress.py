@@ -8,7 +8,7 @@ projector was killed after its last report, and the index is a lower bound.
 from __future__ import annotations
 
 from collections.abc import Mapping
-from contextlib import suppress
+from contextlib import closing, suppress
 
 import msgspec
 
@@ -53,13 +53,10 @@ def append_progress(appender: KafkaAppender, reports: Mapping[Output, Published]
 
 def write_progress(settings: KafkaSettings, names: Names, reports: Mapping[Output, Published]) -> None:
     """Write reports and wait for their acknowledgement. Raises `DependencyError`."""
-    appender = KafkaAppender(settings, names.progress, message_timeout_s=_TIMEOUT_S)
-    try:
+    with closing(KafkaAppender(settings, names.progress, message_timeout_s=_TIMEOUT_S)) as appender:
         append_progress(appender, reports)
         if appender.flush(_TIMEOUT_S) or any(report.error for report in appender.poll()):
             raise DependencyError(
                 f"topic {names.progress} at {settings.servers} did not accept the write; check the permissions, and "
                 "run the command again"
             )
-    finally:
-        appender.close()

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
+from contextlib import closing
 from itertools import chain, islice
 
 from finality.core.errors import DependencyError, IntegrityFault, UsageError
@@ -86,7 +87,7 @@ class Refill:
 
     def _write(self, kind: str, topic: str, partition: int, records: Iterable[Record]) -> None:
         appender = KafkaAppender(self.settings, topic, max_bytes=copy_limit(kind), linger_ms=5, gapless=True)
-        try:
+        with closing(appender):
             size = 0
             for count, record in enumerate(records, 1):
                 appender.append(partition, record.key, record.value, record.headers, max(record.timestamp, 0))
@@ -95,8 +96,6 @@ class Refill:
                     size = 0
                     self._flush(appender, topic)
             self._flush(appender, topic)
-        finally:
-            appender.close()
 
     def _flush(self, appender: KafkaAppender, topic: str) -> None:
         unanswered = appender.flush(_PATIENCE_S)

@@ -7,6 +7,7 @@ before and after the copy: an interrupted copy continues where it stopped, and n
 from __future__ import annotations
 
 from collections.abc import Callable
+from contextlib import closing
 from time import monotonic
 from typing import NamedTuple
 
@@ -75,10 +76,8 @@ class LogCopy:
                 message_timeout_s=_PATIENCE_S,
                 linger_ms=5,
             )
-            try:
+            with closing(appender):
                 self._append(appender)
-            finally:
-                appender.close()
         if self._landed < 0:
             raise DependencyError(
                 f"topic {self._topic} at {self._target.settings.servers}, partition {self._partition}: "

@@ -22,6 +22,7 @@ contains anything else is never touched, and only `seed` records are ever delete
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator
+from contextlib import closing
 from time import monotonic, sleep
 
 from msgspec.structs import replace
@@ -125,8 +126,7 @@ class Seeder:
             )
         require_rights(self._target.settings, {self._target.names.topic(kind): _RIGHTS[kind] for kind in _RIGHTS})
         self._require_peace(partition)
-        sink = self._open_state(partition, lambda held: None)
-        try:
+        with closing(self._open_state(partition, lambda held: None)) as sink:
             if _await_place(sink, partition, _PATIENCE_S * 2):
                 return 0
             probe.at("seed.input", partition)
@@ -137,8 +137,6 @@ class Seeder:
             here = replace(marker, offset=offset, block_offset=block_offset)
             sink.submit(_flush(here, found.contents.rows()))
             _await_place(sink, partition, _WRITE_S)
-        finally:
-            sink.close()
         return marker.position
 
     def _require_peace(self, partition: int) -> None:
@@ -226,14 +224,11 @@ def _seeds(partition: int, end: int) -> list[Record]:
 
 
 def _append(settings: KafkaSettings, kind: str, topic: str, records: Iterable[Record]) -> None:
-    appender = KafkaAppender(settings, topic, max_bytes=copy_limit(kind), message_timeout_s=_PATIENCE_S)
-    try:
+    with closing(KafkaAppender(settings, topic, max_bytes=copy_limit(kind), message_timeout_s=_PATIENCE_S)) as appender:
         for record in records:
             appender.append(record.partition, record.key, record.value, record.headers, record.timestamp)
         left = appender.flush(_PATIENCE_S)
         errors = sorted({report.error for report in appender.poll() if report.error})
-    finally:
-        appender.close()
     if left or errors:
         why = ", ".join(errors) or "no response"
         raise DependencyError(f"topic {topic} at {settings.servers}: the initial state was not acknowledged ({why})")
