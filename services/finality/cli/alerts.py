@@ -64,7 +64,7 @@ def show(target: Target, as_json: AsJson = False) -> None:
     """
     rows = target.run(operations.list_job_alerts)
     if as_json:
-        show_json({"alerts": msgspec.to_builtins(rows)})
+        show_json({"alerts": rows})
         return
     cells = [_alert_cells(row) for row in sorted(rows, key=lambda row: "recovered" in row)]
     columns = [name for name in _COLUMNS if name not in _OPTIONAL_COLUMNS or any(row[name] for row in cells)]
@@ -113,7 +113,7 @@ def why(
     """
     found = target.run(operations.explain_notifications, job)
     if as_json:
-        show_json(msgspec.to_builtins(found))
+        show_json(found)
         return
     typer.echo(found.text)
     for row in found.notifications:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from typing import Annotated
 
-import msgspec
 import typer
 
 from finality.cli.archive_option import LOCATION_HELP, archive_options
@@ -68,7 +67,7 @@ def status(ctx: typer.Context, location: Location = "", json: AsJson = False) ->
     versions = report_versions(store)
     streams = [describe_stream(store, stream) for stream in require_streams(store)]
     if json:
-        show_json({"location": store.location, "streams": streams, "versions": msgspec.to_builtins(versions)})
+        show_json({"location": store.location, "streams": streams, "versions": versions})
         return
     parts = [(stream["stream"], row) for stream in streams for row in stream["partitions"]]
     counts = ("partition", "input_records", "log_records", "snapshots")

@@ -6,7 +6,6 @@ import time
 from collections.abc import Iterable
 from typing import Annotated
 
-import msgspec
 import typer
 
 from finality.cli.cause_options import Contracts, Files, Offline, Source, Threshold, threshold_of
@@ -67,7 +66,7 @@ def causes(
     else:
         report = target.run(_find_causes, query, threshold)
     if as_json:
-        show_json(msgspec.to_builtins(report))
+        show_json(report)
     else:
         _show(report)
     if report.truncated:

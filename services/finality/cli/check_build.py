@@ -6,7 +6,6 @@ from collections import Counter
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Annotated
 
-import msgspec
 import typer
 
 from finality.cli.output import AsJson, note, plain, show_json, show_table
@@ -58,8 +57,7 @@ def check_build(
             break
     is_equal = not any(row.differences for row in results)
     if as_json:
-        rows = msgspec.to_builtins(results)
-        show_json({"ok": is_equal, "site": handle.name, "partitions": rows, "unchecked": total - len(results)})
+        show_json({"ok": is_equal, "site": handle.name, "partitions": results, "unchecked": total - len(results)})
     elif not is_equal:
         _show_heat_map(results)
     if not is_equal:

@@ -142,7 +142,7 @@ def _on_files(contracts: Sequence[Contract], records: FileRecords, limit: int, a
     notes = [*rehearsal.schedules.notes, *doubts, *left_out_of_files(contracts)]
     if as_json:
         numbers = {"by_outcome": counts, "jobs": len(rehearsal.said), "selected": len(results), "rejected": rejected}
-        more = {"notes": notes, "warnings": warnings, "objectives": msgspec.to_builtins(objectives)}
+        more = {"notes": notes, "warnings": warnings, "objectives": objectives}
         present = {name: rows for name, rows in more.items() if rows}
         show_json({**numbers, "results": results, **present} | ({} if results else {"names": rehearsal.names()}))
     else:
@@ -196,7 +196,7 @@ def _show_preview(found: Preview, counts: dict[str, int], limit: int, as_json: b
     if as_json:
         numbers = {"by_outcome": counts, "jobs": found.jobs, "selected": selected, "rejected": found.rejected}
         more = {"results": found.results, "notes": found.notes, "objectives": found.objectives}
-        show_json(msgspec.to_builtins(numbers | more | {"history": found.comparison}))
+        show_json(numbers | more | {"history": found.comparison})
     else:
         _print_comparison(found.comparison, limit)
         _print_objectives(found.objectives)

@@ -89,7 +89,7 @@ def suggest(
     if output is not None:
         _write(found, output)
     if as_json:
-        show_json(msgspec.to_builtins(found))
+        show_json(found)
     elif output is None:
         typer.echo("---\n".join(one.text for one in found.contracts), nl=False)
     _summarize(found, has_runs=crontab is None)

@@ -5,7 +5,6 @@ from __future__ import annotations
 import time
 from typing import Annotated
 
-import msgspec
 import typer
 
 from finality.cli.context import context_of
@@ -64,7 +63,7 @@ def show(
             }
             for name, at, row in found
         ]
-        show_json({"decisions": rows} | ({"placements": msgspec.to_builtins(placements)} if is_placed else {}))
+        show_json({"decisions": rows} | ({"placements": placements} if is_placed else {}))
         return
     for name, at, row in found:
         typer.echo("\n".join(map(plain, _picture(name, at, row).split("\n"))))

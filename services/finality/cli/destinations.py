@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from typing import Annotated
 
-import msgspec
 import typer
 
 from finality.api.declarations import destinations as operations
@@ -44,7 +43,7 @@ def set_contract(
         raise UsageError("there is nothing to set; use --notify")
     found = target.run(operations.set_destinations, tenant, notify, contract=name, reason=reason)
     if as_json:
-        show_json(msgspec.to_builtins(found))
+        show_json(found)
     else:
         names = ", ".join(row.destination for row in found.destinations)
         typer.echo(plain(f"contract {name} notifies {names or 'only the matching receivers'}"))

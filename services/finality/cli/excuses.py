@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from typing import Annotated
 
-import msgspec
 import typer
 
 from finality.api.declarations.series import excuse_job, withdraw_excuse
@@ -28,6 +27,6 @@ def excuse(
     """
     found = target.run(withdraw_excuse, key, reason) if undo else target.run(excuse_job, key, reason)
     if as_json:
-        show_json(msgspec.to_builtins(found))
+        show_json(found)
     else:
         typer.echo(plain(f"withdrew the excuse of {found.job}" if undo else f"excused {found.job}: {found.reason}"))

@@ -5,7 +5,6 @@ from __future__ import annotations
 from datetime import datetime
 from typing import Annotated
 
-import msgspec
 import typer
 
 from finality.api.declarations.jobs import unknown_job_text
@@ -53,7 +52,7 @@ def explain(
     else:
         found = target.run(_explain_run, key, threshold)
     if as_json:
-        show_json(msgspec.to_builtins(found))
+        show_json(found)
     else:
         _show(found)
 

@@ -6,7 +6,6 @@ from collections import Counter
 from pathlib import Path
 from typing import Annotated
 
-import msgspec
 import typer
 
 from finality.api.declarations.folders import FolderChanges, apply_folder, compare_folder
@@ -66,6 +65,6 @@ def apply(
 def _finish(plan: FolderChanges, as_json: bool) -> None:
     show_notes(plan.warnings)
     if as_json:
-        show_json({"documents": msgspec.to_builtins(plan.documents)})
+        show_json({"documents": plan.documents})
     counts = Counter(step.state for step in plan.documents)
     note(f"{counts['new']} new, {counts['changed']} changed, {counts['removed']} removed, {counts['same']} unchanged")

@@ -10,6 +10,7 @@ import sys
 from collections.abc import Collection, Sequence
 from typing import Annotated, Any
 
+import msgspec
 import typer
 from rich.cells import cell_len
 from rich.console import Console
@@ -33,8 +34,9 @@ _COLOURS = {  # These colour whole cells, only on a terminal, and never with NO_
 
 
 def show_json(document: Any) -> None:
-    """Print one JSON document."""
-    sys.stdout.write(json.dumps(document, indent=1, sort_keys=True, ensure_ascii=False) + "\n")
+    """Print one JSON document, which may contain structs."""
+    text = json.dumps(document, indent=1, sort_keys=True, ensure_ascii=False, default=msgspec.to_builtins)
+    sys.stdout.write(text + "\n")
 
 
 def show_notes(lines: Sequence[str]) -> None:

@@ -66,7 +66,7 @@ def report(
     if check and target.stale_s is not None:
         raise DependencyError("--check needs current data, but the API cannot reach Kafka; retry when it can")
     if as_json:
-        show_json(msgspec.to_builtins(found))
+        show_json(found)
     else:
         show_figures(found)
     if warning := coverage_note(found):

@@ -6,7 +6,6 @@ import time
 from contextlib import ExitStack
 from pathlib import Path
 
-import msgspec
 import typer
 
 from finality.cli.direct_access import DirectBackend
@@ -33,7 +32,7 @@ def check_report(ctx: typer.Context, site: str, path: Path, as_json: bool) -> No
             report, backend.opened(), notes, notices, now, lambda count: bar.show(count, f"{count:,} entries")
         )
     if as_json:
-        show_json(msgspec.to_builtins(result))
+        show_json(result)
     elif result.ok:
         tenants = "all" if report.scope.tenants is None else ", ".join(report.scope.tenants)
         typer.echo(f"The report matches the certified log of site {result.site}: {counted(result.runs, 'run')}.")

@@ -7,7 +7,6 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import Annotated
 
-import msgspec
 import typer
 
 from finality.api.declarations import rollouts as operations
@@ -81,7 +80,7 @@ def status(
     """
     found = target.run(operations.list_rollouts, tenant)
     if as_json:
-        show_json(msgspec.to_builtins(found))
+        show_json(found)
     else:
         _show_status(found, time.time_ns() // 10**6)
 

@@ -67,7 +67,7 @@ def list_series(
     )
     found = page.series
     if as_json:
-        show_json(msgspec.to_builtins({"series": found[:most], "more": len(found) > most, "awaited": page.awaited}))
+        show_json({"series": found[:most], "more": len(found) > most, "awaited": page.awaited})
         return
     show_table(_COLUMNS, [*map(_row, found[:most]), *map(_awaited_row, page.awaited)])
     if len(found) > most:
@@ -197,7 +197,7 @@ def shared(target: Target, as_json: AsJson = False) -> None:
     """
     found = target.run(_list_shared_series)
     if as_json:
-        show_json({"series": msgspec.to_builtins(found)})
+        show_json({"series": found})
     else:
         show_table(_COLUMNS[:3], [(row.name, row.tenant, row.status or "-") for row in found])
 
@@ -227,7 +227,7 @@ def _show(series: SeriesSettings, as_json: bool) -> None:
     rows["notify"] = ", ".join(series.notify)
     rows |= {"shared with": ", ".join(series.shared_with), "required by": ", ".join(series.downstream)}
     if as_json:
-        show_json(msgspec.to_builtins(series))
+        show_json(series)
     else:
         typer.echo("\n".join(f"{name:12} {plain(text)}" for name, text in rows.items() if text))
     if series.successor and period is None:

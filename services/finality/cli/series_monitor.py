@@ -9,7 +9,6 @@ from pathlib import Path
 from typing import Annotated
 from zoneinfo import ZoneInfo, ZoneInfoNotFoundError
 
-import msgspec
 import typer
 
 from finality.api.declarations import monitors as operations
@@ -74,7 +73,7 @@ def monitor(
             version="" if yes else found.version,
         )
     if as_json:
-        show_json(msgspec.to_builtins(found))
+        show_json(found)
     if not found.is_applied:
         raise Failed("nothing was applied; repeat the command with --yes to apply this proposal")
     note(plain(f"{name} is now monitored by the contract {found.contract}"))

@@ -11,7 +11,6 @@ from functools import partial
 from pathlib import Path
 from typing import Annotated, Any
 
-import msgspec
 import typer
 
 from finality.cli.archive_option import archive_options
@@ -117,9 +116,7 @@ def _verify_archive(options: ArchiveOptions, site: str, partition: int, json: bo
     if json:
         rows = [{"stream": stream.name, "site": stream.site, "partitions": verdicts} for stream, verdicts in results]
         is_ok = not versions.damaged and all(row["ok"] for _, verdicts in results for row in verdicts)
-        show_json(
-            {"ok": is_ok, "archive": options.location, "streams": rows, "versions": msgspec.to_builtins(versions)}
-        )
+        show_json({"ok": is_ok, "archive": options.location, "streams": rows, "versions": versions})
     versions.require_intact(store.location)
     for stream, verdicts in results:
         _raise_difference(f"stream {stream.name}", verdicts)
