@@ -29,11 +29,6 @@ class Role(StrEnum):
     PRODUCER = "producer"
 
 
-@app.callback()
-def _api() -> None:
-    """Manage access to the HTTP API."""
-
-
 @token.command()
 @with_target(site=False)
 def add(

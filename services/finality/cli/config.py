@@ -24,14 +24,6 @@ __all__ = ["app"]
 app = typer.Typer(no_args_is_help=True, help="Validate the configuration file.")
 
 
-@app.callback()
-def _group() -> None:
-    """Keep `config` a command group.
-
-    Without a callback, Typer would turn a group with one command into that command.
-    """
-
-
 @app.command()
 def check(
     ctx: typer.Context,

@@ -36,11 +36,6 @@ __all__ = ["app"]
 app = typer.Typer(no_args_is_help=True, help="Check, apply and inspect contracts, which define what jobs must achieve.")
 
 
-@app.callback()
-def _contracts() -> None:
-    """Check, apply and inspect contracts, which define what jobs must achieve."""
-
-
 Files = Annotated[list[Path], typer.Argument(help="Contract files, YAML or JSON, or folders of them.")]
 MAX_LINE = 300  # characters of a fault
 Tenant = Annotated[str, typer.Option(help="Tenant of the contract. Default: the token's only tenant, or 'default'.")]

@@ -14,11 +14,6 @@ __all__ = ["app"]
 app = typer.Typer(no_args_is_help=True, help="Maintain a Kubernetes cluster that Finality watches.")
 
 
-@app.callback()
-def group() -> None:
-    """Maintain a Kubernetes cluster that Finality watches."""
-
-
 @app.command()
 def release(ctx: typer.Context, as_json: AsJson = False) -> None:
     """Remove Finality's finalizer from all Jobs in the watched namespaces.
