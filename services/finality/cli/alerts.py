@@ -276,16 +276,7 @@ def silences(target: Target, as_json: AsJson = False) -> None:
             ident,
             row.tenant,
             row.contract,
-            ", ".join(
-                filter(
-                    None,
-                    (
-                        row.series,
-                        row.series_owner and f"owned by {row.series_owner}",
-                        *map("=".join, row.labels.items()),
-                    ),
-                )
-            ),
+            _scope(row),
             "on" if row.until(now) else "off",
             _when(row),
             row.owner,
@@ -335,6 +326,11 @@ def _send_test_alerts(client: Finality, receiver: str) -> list[Tried]:
     if not names:
         raise UsageError(f"the site has no receiver with recipients of its own; {_NO_RECIPIENTS_ADVICE}")
     return [Tried(*msgspec.structs.astuple(row)) for name in names for row in client.test_receiver(name).answers]
+
+
+def _scope(row: Silence) -> str:
+    owned = row.series_owner and f"owned by {row.series_owner}"
+    return ", ".join(filter(None, (row.series, owned, *map("=".join, row.labels.items()))))
 
 
 def _when(row: Silence) -> str:

@@ -12,7 +12,7 @@ import typer
 
 from finality.api.declarations.contracts import resolve_namespace
 from finality.cli.namespaces import tenants_of
-from finality.cli.output import AsJson, note, plain, show_json, show_table
+from finality.cli.output import AsJson, note, plain, show_json, show_notes, show_table
 from finality.cli.progress import Bar
 from finality.cli.recorded_jobs import rules_of, short_error, show_filled
 from finality.cli.source_documents import MappingFile, declared_source, mapping_warnings
@@ -150,8 +150,7 @@ def _on_files(contracts: Sequence[Contract], records: FileRecords, limit: int, a
         _print_objectives(objectives)
     for line in rehearsal.schedules.notes if as_json else notes:
         note(line)
-    for line in warnings:
-        note(plain(line))
+    show_notes(warnings)
     return _Findings(counts, results, rejected + records.partly_read, records.unknown_statuses)
 
 
@@ -202,8 +201,7 @@ def _show_preview(found: Preview, counts: dict[str, int], limit: int, as_json: b
         _print_objectives(found.objectives)
         period = f"from {found.comparison.since} until {found.comparison.until}"
         note(f"{selected:,} of {counted(found.jobs, 'run', grouped=True)} {period} selected")
-    for line in found.notes:
-        note(plain(line))
+    show_notes(found.notes)
 
 
 def _print_comparison(found: Comparison, limit: int) -> None:

@@ -13,7 +13,7 @@ import typer
 
 from finality.cli.contract_dry_run import MOST_RUNS, EventFiles, History, Source, check_input
 from finality.cli.namespaces import tenants_of
-from finality.cli.output import AsJson, note, plain, show_json
+from finality.cli.output import AsJson, note, plain, show_json, show_notes
 from finality.cli.progress import Bar
 from finality.cli.recorded_jobs import rules_of
 from finality.cli.source_documents import MappingFile, declared_source, mapping_warnings
@@ -173,8 +173,7 @@ def _summarize(found: Suggestions, has_runs: bool) -> None:
     for reason, names in reasons.items():
         more = f" and {len(names) - _NAMED:,} more (--json lists them all)" if len(names) > _NAMED else ""
         note(plain(f"skipped because {reason}: {', '.join(names[:_NAMED])}{more}"))
-    for line in found.notes:
-        note(plain(line))
+    show_notes(found.notes)
     if not has_runs:
         note(f"{counted(len(found.contracts), 'contract')} suggested; the crontab was not changed")
         return

@@ -38,6 +38,8 @@ app = typer.Typer(no_args_is_help=True, help="Check, apply and inspect contracts
 
 Files = Annotated[list[Path], typer.Argument(help="Contract files, YAML or JSON, or folders of them.")]
 MAX_LINE = 300  # characters of a fault
+_CONTRACT_FIELDS = ("expected", "name", "tenant", "version")
+_FAULT_FIELDS = ("line", "path", "reason", "suggestion", "warning")
 Tenant = Annotated[str, typer.Option(help="Tenant of the contract. Default: the token's only tenant, or 'default'.")]
 Wait = Annotated[
     float, typer.Option(help="Seconds to wait until every partition has processed the command; 0 = do not wait.")
@@ -76,24 +78,8 @@ def _solved(found: FileContract) -> FileContract:
 
 
 def _row(path: Readable, contract: Contract | None, faults: list[Fault]) -> dict[str, Any]:
-    known = None
-    if contract is not None:
-        known = {
-            "expected": contract.expected,
-            "name": contract.name,
-            "tenant": contract.tenant,
-            "version": contract.version,
-        }
-    rows = [
-        {
-            "line": fault.line,
-            "path": fault.path,
-            "reason": fault.reason,
-            "suggestion": fault.suggestion,
-            "warning": fault.warning,
-        }
-        for fault in faults
-    ]
+    known = None if contract is None else {name: getattr(contract, name) for name in _CONTRACT_FIELDS}
+    rows = [{name: getattr(fault, name) for name in _FAULT_FIELDS} for fault in faults]
     return {"contract": known, "faults": rows, "file": str(path)}
 
 

@@ -7,7 +7,7 @@ from typing import Annotated
 
 import typer
 
-from finality.api.declarations.jobs import unknown_job_text
+from finality.api.declarations.jobs import checked_key, unknown_job_text
 from finality.cli.cause_options import Contracts, Files, Offline, Source, Threshold, threshold_of
 from finality.cli.output import AsJson, plain, show_json, show_table
 from finality.cli.placements import show_placement
@@ -17,7 +17,6 @@ from finality.cli.target import Target, routed, with_target
 from finality.client import Finality, Refused
 from finality.clock import NS_PER_MS
 from finality.core.errors import UsageError
-from finality.core.job_key import is_job_key
 from finality.features.causes.documents import Explanation, Stretch
 from finality.features.causes.run_timestamps import span_text
 
@@ -42,8 +41,7 @@ def explain(
 
     Example: finality jobs explain default/google-borg/default/job/6251639640
     """
-    if not is_job_key(key):
-        raise UsageError(f"{key!r} is not a valid job key; use tenant/source/instance/kind/id, percent-encoded")
+    checked_key(key)
     threshold = threshold_of(drift_threshold)
     offline = Offline(files, contracts, source, zone, mapping)
     if (recording := offline.recording(target.ctx, target.site, target.api)) is not None:

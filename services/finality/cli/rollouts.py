@@ -135,8 +135,7 @@ def _backtest(target: Target, versions: Sequence[Contract], history: str, points
     typer.echo(
         f"backtest: {comparison(stable_missed, new_missed, runs) if runs else 'no run has ended in this period'}"
     )
-    for line in new.notes:
-        note(plain(line))
+    show_notes(new.notes)
     if new_missed < stable_missed:
         note("the new version excuses past misses; if it excuses one during the rollout, the rollout will wait for you")
     if is_worse(stable_missed, new_missed, runs, points):

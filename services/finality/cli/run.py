@@ -114,8 +114,5 @@ def run(
         return row.build(launch)
 
     main = Runner(bound, build, Policy(inf if service.value == "ingest" and origin else wait, is_main=True))
-    run_process(Host(logging.form), main, launch, logging, _origin_of(context.path, service.value), http)
-
-
-def _origin_of(path: str, service: str) -> Origin:
-    return Origin(lambda: load_context(path), lambda context: [service])
+    settings = Origin(lambda: load_context(context.path), lambda _: [service.value])
+    run_process(Host(logging.form), main, launch, logging, settings, http)

@@ -8,6 +8,7 @@ import typer
 
 from finality.cli.context import context_of
 from finality.cli.output import AsJson, show_json
+from finality.cli.site_changes import NoCreate
 from finality.core.log.accept_input import Home
 from finality.core.plurals import counted
 from finality.runtime.stderr_messages import note
@@ -24,9 +25,7 @@ def failback(
     to: Annotated[str, typer.Option(help="Site to make active again. Default: the original active site.")] = "",
     prepare: Annotated[bool, typer.Option("--prepare", help="Only make it a standby; do not switch over yet.")] = False,
     dry_run: Annotated[bool, typer.Option("--dry-run", help="Only show the next step.")] = False,
-    no_create: Annotated[
-        bool, typer.Option("--no-create", help="Do not create topics; wait for an administrator to create them.")
-    ] = False,
+    no_create: NoCreate = False,
     wait: Annotated[
         float, typer.Option(help="Seconds to wait for it to catch up, and again for it to become active.", min=0)
     ] = 60,

@@ -68,7 +68,7 @@ def takeover(
         bool, typer.Option("--planned", help="Switchover: both sites are running, and no data is lost.")
     ] = False,
     forced: Annotated[bool, typer.Option("--forced", help="Failover: the active site is down or unreachable.")] = False,
-    to: Annotated[str, typer.Option(help="The site to make active. Default: the other site.")] = "",
+    to: _To = "",
     fenced: Annotated[str, typer.Option(help="With --forced: how you stopped the old site. This is recorded.")] = "",
     accept_fork: Annotated[
         bool,
@@ -77,8 +77,8 @@ def takeover(
     behind: Annotated[
         int, typer.Option(help="With --planned: largest replication lag to accept, in records.", min=0)
     ] = 10_000,
-    wait: Annotated[float, typer.Option(help="Seconds to wait until every partition has a leader.", min=0)] = 60,
-    dry_run: Annotated[bool, typer.Option("--dry-run", help="Run all checks without changing anything.")] = False,
+    wait: _Wait = 60,
+    dry_run: _DryRun = False,
     json: AsJson = False,
 ) -> None:
     """Make another site active: a switchover (--planned) or a failover (--forced).

@@ -8,7 +8,7 @@ from typing import Annotated
 import typer
 
 from finality.api.declarations.sources import suggest_from_topic
-from finality.cli.output import note, plain
+from finality.cli.output import show_notes
 from finality.cli.target import Target, with_target
 from finality.core.contracts.kubernetes_resources import TenantOf
 from finality.core.errors import UsageError
@@ -40,8 +40,7 @@ def declared_source(mapping: Path | None, source: str, tenant_of: TenantOf = str
         try:
             documents = read_source_documents(mapping, tenant_of)
         except SourceError as error:
-            for fault in error.faults[:-1]:
-                note(plain(fault.render()))
+            show_notes([fault.render() for fault in error.faults[:-1]])
             raise SourceError(error.faults[-1:]) from None
     chosen = [document for document in documents if source in ("", document.metadata.name)]
     if len(chosen) != 1:
