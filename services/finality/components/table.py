@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
-from importlib import import_module
+from pkgutil import resolve_name
 from typing import Any, NamedTuple
 
 from finality.components.launch import Launch
@@ -59,20 +59,11 @@ class Component(NamedTuple):
 
 
 def _load(place: str) -> Any:
-    module, _, name = place.partition(":")
-    return getattr(import_module(f"{__package__}.{module}"), name)
+    return resolve_name(f"{__package__}.{place}")
 
 
 def _has_second_site(context: Context) -> bool:
     return len(context.sites) > 1
-
-
-def _has_actions(context: Context) -> bool:
-    """Whether to start the executor.
-
-    It holds credentials and runs programs, so it starts only if an action is allowed.
-    """
-    return has_actions(context)
 
 
 def _has_archive(context: Context) -> bool:
@@ -83,24 +74,12 @@ def _has_shared_index(context: Context) -> bool:
     return bool(context.index.url)
 
 
-def _has_kubernetes(context: Context) -> bool:
-    return context.kubernetes.enabled
-
-
 def _has_placement(context: Context) -> bool:
     return context.placement.enabled
 
 
 def _has_collectors(context: Context) -> bool:
     return bool(context.collectors)
-
-
-def _has_keda_fleet(context: Context) -> bool:
-    return any(not row.command for row in context.fleets.values())
-
-
-def _has_local_fleet(context: Context) -> bool:
-    return any(row.command for row in context.fleets.values())
 
 
 COMPONENTS: Mapping[str, Component] = {
@@ -115,13 +94,14 @@ COMPONENTS: Mapping[str, Component] = {
     "validator": Component(
         "validator:build", ("validator",), "validator:check", 8090, has_generation=False, needs_index=True
     ),
-    "executor": Component("executor:build", ("executor",), "executor:check", is_served=_has_actions),
+    # The executor holds credentials and runs programs, so it starts only if an action is allowed.
+    "executor": Component("executor:build", ("executor",), "executor:check", is_served=has_actions),
     "archive": Component("archive:build", ("archive",), "archive:check", is_served=_has_archive, has_generation=False),
     "kubernetes": Component(
         "kubernetes:build",
         ("kubernetes",),
         "kubernetes:check",
-        is_served=_has_kubernetes,
+        is_served=lambda context: context.kubernetes.enabled,
         has_generation=False,
         needs_index=True,
     ),
@@ -136,7 +116,7 @@ COMPONENTS: Mapping[str, Component] = {
         ("scaler",),
         "scaling:check_scaler",
         8091,
-        _has_keda_fleet,
+        is_served=lambda context: any(not row.command for row in context.fleets.values()),
         has_generation=False,
         needs_index=True,
     ),
@@ -144,7 +124,7 @@ COMPONENTS: Mapping[str, Component] = {
         "scaling:build_fleet",
         ("scaler",),
         "scaling:check_fleet",
-        is_served=_has_local_fleet,
+        is_served=lambda context: any(row.command for row in context.fleets.values()),
         has_generation=False,
         needs_index=True,
     ),
