@@ -6,7 +6,6 @@ import re
 from ipaddress import ip_address
 from urllib.parse import SplitResult, unquote, urlsplit
 
-from finality.core.contracts.parse_durations import parse_written_duration
 from finality.core.errors import UsageError
 from finality.core.job_key import check_tenant
 from finality.core.names import is_namespace
@@ -23,7 +22,7 @@ from finality.outbound.proxy_and_tls import DIRECT, ENVIRONMENT, is_proxy_url
 from finality.settings.collector_checks import check_collectors
 from finality.settings.kubernetes_checks import check_kubernetes
 from finality.settings.placement_table import check_placement
-from finality.settings.process_checks import check_process_tables
+from finality.settings.process_checks import check_process_tables, check_range, checked_duration
 from finality.settings.tables import Context
 
 __all__ = ["check_context", "is_private", "is_protected"]
@@ -38,7 +37,6 @@ _MOST_RECIPIENTS = 50
 _MOST_ALLOWED = 1_000
 _PREFIX = re.compile(r"(?:/[A-Za-z0-9_~-][A-Za-z0-9._~-]{0,62}){0,8}")
 _OWN_PATHS = ("api", "assets", "contracts", "drills", "fleets", "jobs", "series", "sites")
-_LONGEST_SESSION_NS = 30 * 86_400 * 10**9
 _LEAST_SECRET = 16  # In characters. A shorter secret could be guessed from an observed delivery.
 _LEAST_LAG_S = 2.0  # Ingest commits a few times a second, and the lag is polled as often.
 
@@ -96,11 +94,8 @@ def is_protected(address: str) -> bool:
 def _check_archive(context: Context) -> None:
     archive = context.archive
     for name, interval in (("snapshots", context.snapshots.interval), ("archive", archive.interval)):
-        try:
-            if parse_written_duration(interval) < 10**9:
-                raise ValueError("is too short; use 1s or more")
-        except ValueError as error:
-            raise UsageError(f"{context.path}: {name}.interval {interval!r} {error}") from None
+        if checked_duration(context, f"{name}.interval", interval) < 10**9:
+            raise UsageError(f"{context.path}: {name}.interval {interval!r} is too short; use 1s or more")
     if archive.endpoint and _parts(archive.endpoint) is None:
         raise UsageError(f"{context.path}: archive.endpoint is not a valid URL, such as https://s3.example.com")
     if bool(archive.access_key_id) != bool(archive.secret_access_key):
@@ -145,16 +140,9 @@ def _check_sign_in(context: Context) -> None:
         raise UsageError(
             f'{context.path}: api.oidc.scopes must list single words and "openid", as in ["openid", "groups"]'
         )
-    try:
-        if not 60 * 10**9 <= parse_written_duration(oidc.session) <= _LONGEST_SESSION_NS:
-            raise ValueError("is out of range; use 1m to 30d")
-    except ValueError as error:
-        raise UsageError(f"{context.path}: api.oidc.session {oidc.session!r} {error}") from None
-    try:
-        if oidc.token_lifetime and not parse_written_duration(oidc.token_lifetime):
-            raise ValueError("must be greater than 0")
-    except ValueError as error:
-        raise UsageError(f"{context.path}: api.oidc.token_lifetime {oidc.token_lifetime!r} {error}") from None
+    check_range(context, "api.oidc.session", oidc.session, "30d", least="1m")
+    if oidc.token_lifetime and not checked_duration(context, "api.oidc.token_lifetime", oidc.token_lifetime):
+        raise UsageError(f"{context.path}: api.oidc.token_lifetime {oidc.token_lifetime!r} must be greater than 0")
     if not (context.api.path_prefix or oidc.client_id):
         return
     if not _PREFIX.fullmatch(prefix) or prefix[1:].partition("/")[0] in _OWN_PATHS:
@@ -168,11 +156,8 @@ def _check_sign_in(context: Context) -> None:
 
 def _check_alerts(context: Context) -> None:
     alerts, place = context.alerts, f"{context.path}: alerts"
-    for option, text in (("quiet", alerts.quiet), ("max_age", alerts.max_age)):
-        try:
-            parse_written_duration(text)
-        except ValueError as error:
-            raise UsageError(f"{place}.{option} {text!r} {error}") from None
+    checked_duration(context, "alerts.quiet", alerts.quiet)
+    checked_duration(context, "alerts.max_age", alerts.max_age)
     written = (("alerts.link", filter(None, [alerts.link])), ("alerts.probes", alerts.probes))
     targets = (("alerts.targets", alerts.targets), ("api.oidc.targets", context.api.oidc.targets))
     for name, addresses in (*written, *targets, ("actions.targets", context.actions.targets)):
@@ -257,10 +242,7 @@ def _check_fleets(context: Context) -> None:
                 "same time"
             )
         for option in ("comes", "window", "in_for", "cooldown", "grace"):
-            try:
-                parse_written_duration(getattr(row, option))
-            except ValueError as error:
-                raise UsageError(f"{place}.{option} {getattr(row, option)!r} {error}") from None
+            checked_duration(context, f"fleets.{name}.{option}", getattr(row, option))
 
 
 def _wrong_receiver(name: str, row: ReceiverOptions) -> str:

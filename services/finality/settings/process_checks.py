@@ -10,7 +10,7 @@ from finality.core.contracts.parse_durations import parse_written_duration
 from finality.core.errors import UsageError
 from finality.settings.tables import Context
 
-__all__ = ["check_process_tables", "seconds"]
+__all__ = ["check_process_tables", "check_range", "checked_duration", "seconds"]
 
 _NAME = re.compile(r"[a-z][a-z0-9-]{0,39}")
 _MOST_PLUGINS = 32
@@ -24,9 +24,9 @@ def seconds(duration: str) -> float:
 
 def check_process_tables(context: Context) -> None:
     """Raise `UsageError` for the first invalid setting."""
-    _check_range(context, "reload.drain", context.reload.drain, "1h")
-    _check_range(context, "reload.probe", context.reload.probe, "10m")
-    _check_range(context, "watchdog.timeout", context.watchdog.timeout, "1d")
+    check_range(context, "reload.drain", context.reload.drain, "1h")
+    check_range(context, "reload.probe", context.reload.probe, "10m")
+    check_range(context, "watchdog.timeout", context.watchdog.timeout, "1d")
     if len(context.plugins) > _MOST_PLUGINS:
         raise UsageError(f"{context.path}: there are {len(context.plugins)} plugins; use at most {_MOST_PLUGINS}")
     for name, row in context.plugins.items():
@@ -34,7 +34,7 @@ def check_process_tables(context: Context) -> None:
         if not _NAME.fullmatch(name):
             raise UsageError(f"{place}: use up to 40 of a-z, 0-9 and '-' as the name, starting with a letter")
         # Ingest waits for a source, and must report to its consumer group in time.
-        _check_range(context, f"plugins.{name}.timeout", row.timeout, "20s" if row.kind == "source" else "1h")
+        check_range(context, f"plugins.{name}.timeout", row.timeout, "20s" if row.kind == "source" else "1h")
         if len(msgspec.json.encode(row.settings)) > _MOST_BYTES:
             raise UsageError(f"{place}.settings is larger than 64 KiB; move large values to a file")
     for name, receiver in context.alerts.receivers.items():
@@ -48,9 +48,15 @@ def check_process_tables(context: Context) -> None:
             raise UsageError(f"{place}: put addresses and keys in plugins.{receiver.plugin}.settings")
 
 
-def _check_range(context: Context, name: str, text: str, most: str) -> None:
+def checked_duration(context: Context, name: str, text: str) -> int:
+    """Return the duration of the setting `name` in ns. Raises `UsageError` if it cannot be parsed."""
     try:
-        if not 1 <= seconds(text) <= seconds(most):
-            raise ValueError(f"is out of range; use 1s to {most}")
+        return parse_written_duration(text)
     except ValueError as error:
         raise UsageError(f"{context.path}: {name} {text!r} {error}") from None
+
+
+def check_range(context: Context, name: str, text: str, most: str, least: str = "1s") -> None:
+    """Raise `UsageError` unless the setting `name` is a duration from `least` to `most`."""
+    if not parse_written_duration(least) <= checked_duration(context, name, text) <= parse_written_duration(most):
+        raise UsageError(f"{context.path}: {name} {text!r} is out of range; use {least} to {most}")
