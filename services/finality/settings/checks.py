@@ -6,21 +6,23 @@ import re
 from ipaddress import ip_address
 from urllib.parse import SplitResult, unquote, urlsplit
 
+from finality.core.contracts.parse_durations import parse_written_duration
 from finality.core.errors import UsageError
 from finality.core.job_key import check_tenant
 from finality.core.names import is_namespace
 from finality.options import (
     CALLBACK_PATH,
+    GITHUB_URL,
     MAIL_ADDRESS,
     PAGERDUTY_URL,
     SLACK_CHANNEL,
     SLACK_URL,
+    CollectorOptions,
     ReceiverOptions,
+    SourceOptions,
 )
 from finality.outbound.allow_list import is_allowed
 from finality.outbound.proxy_and_tls import DIRECT, ENVIRONMENT, is_proxy_url
-from finality.settings.collector_checks import check_collectors
-from finality.settings.kubernetes_checks import check_kubernetes
 from finality.settings.placement_table import check_placement
 from finality.settings.process_checks import check_process_tables, check_range, checked_duration
 from finality.settings.tables import Context
@@ -39,6 +41,17 @@ _PREFIX = re.compile(r"(?:/[A-Za-z0-9_~-][A-Za-z0-9._~-]{0,62}){0,8}")
 _OWN_PATHS = ("api", "assets", "contracts", "drills", "fleets", "jobs", "series", "sites")
 _LEAST_SECRET = 16  # In characters. A shorter secret could be guessed from an observed delivery.
 _LEAST_LAG_S = 2.0  # Ingest commits a few times a second, and the lag is polled as often.
+_KEY_PART = re.compile(r"[A-Za-z0-9][-A-Za-z0-9_.]{0,62}")
+_KUBERNETES_NAME = re.compile(r"[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?")
+_KUBERNETES_RESOURCE = re.compile(r"[a-z0-9.-]+/[a-z0-9]+/[a-z0-9-]+")
+_COLLECTOR_URL = re.compile(r"https?://(?:[\w.-]+|\[[0-9a-fA-F:]+\])(?::[1-9][0-9]{0,4})?(?:/[\w.~%/-]*)?", re.ASCII)
+_COLLECTOR_HTTP = ("url", "token_env", "token_file", "ca_file")
+_COLLECTOR_SETTINGS = {"slurm": ("command",), "jenkins": (*_COLLECTOR_HTTP, "user")}
+_WATCHED = {
+    "github": (r"[\w.-]+/[\w.-]+", "repositories, such as acme/shop"),
+    "gitlab": (r"[\w.-]+(/[\w.-]+)+", "projects by their paths, such as acme/shop"),
+    "slurm": (r"[\w.-]+", "clusters by their names"),
+}
 
 
 def check_context(context: Context) -> None:
@@ -64,8 +77,8 @@ def check_context(context: Context) -> None:
     _check_archive(context)
     _check_index(context)
     _check_topics(context)
-    check_collectors(context, is_protected)
-    check_kubernetes(context, lambda url: is_protected(url) or is_private(url))
+    _check_collectors(context)
+    _check_kubernetes(context)
     for name, site in context.sites.items():
         if not is_namespace(name):
             raise UsageError(f"{context.path}: site {name!r} may contain only a-z, 0-9, '.' and '-'")
@@ -337,3 +350,88 @@ def is_private(host: str) -> bool:
         return ip_address(host).is_private
     except ValueError:
         return "." not in host or host.endswith(_PRIVATE)
+
+
+def _check_kubernetes(context: Context) -> None:
+    options, place = context.kubernetes, f"{context.path}: kubernetes"
+    for name in (*options.namespaces, *options.tenants, options.lease):
+        if not _KUBERNETES_NAME.fullmatch(name):
+            raise UsageError(f"{place}: {name[:70]!r} is not a Kubernetes name; use a-z, 0-9 and '-'")
+    for name in filter(None, (*options.tenants.values(), options.tenant, options.instance)):
+        if not _KEY_PART.fullmatch(name):
+            raise UsageError(f"{place}: {name[:70]!r} cannot be part of a job key; use letters, digits and -_.")
+    for name in options.resources:
+        if not _KUBERNETES_RESOURCE.fullmatch(name):
+            raise UsageError(f"{place}.resources: write {name[:70]!r} as GROUP/VERSION/PLURAL")
+    if not _is_watch_timeout(options.watch_timeout):
+        raise UsageError(f"{place}.watch_timeout: write whole seconds or minutes from 5s to 99m, such as 30s")
+    if options.webhook_listen and not (options.webhook_cert and options.webhook_key):
+        raise UsageError(f"{place}.webhook_listen needs webhook_cert and webhook_key")
+    if options.url and options.guard != "off":
+        raise UsageError(f"{place}.guard needs the site's node reports; remove it, or remove url")
+    if options.url and not (is_protected(options.url) or is_private(options.url)):
+        raise UsageError(f"{place}.url must start with https://")
+
+
+def _is_watch_timeout(text: str) -> bool:
+    try:
+        seconds, rest = divmod(parse_written_duration(text), 10**9)
+    except ValueError:
+        return False
+    return not rest and 5 <= seconds <= 99 * 60
+
+
+def _check_collectors(context: Context) -> None:
+    servers: dict[tuple[str, str, str], tuple[str, str]] = {}
+    for name, row in context.collectors.items():
+        wrong = _wrong_collector_times(row) or _wrong_collector_settings(row) or _wrong_collector_connection(row)
+        if not _NAME.fullmatch(name):
+            wrong = "the name may contain only letters, digits, '-' and '_'"
+        source, url = context.sources.get(row.kind, SourceOptions()), (row.url or GITHUB_URL).rstrip("/")
+        keys = (row.kind, row.tenant or source.tenant, row.instance or source.instance)
+        other, other_url = servers.setdefault(keys, (name, url))
+        if other_url != url and row.kind != "temporal":  # Temporal's run IDs are unique across servers.
+            wrong = wrong or f"its jobs would get the same keys as those of {other}; give it its own instance"
+        if wrong:
+            raise UsageError(f"{context.path}: collectors.{name}: {wrong}")
+
+
+def _wrong_collector_times(row: CollectorOptions) -> str:
+    for setting in ("interval", "overlap", "max_lag", "backfill"):
+        text = getattr(row, setting)
+        try:
+            if not 10**9 <= parse_written_duration(text) <= 366 * 86_400 * 10**9:
+                return f"{setting} must be between 1s and 366d"
+        except ValueError as error:
+            return f"{setting} {text!r} {error}"
+    return (
+        ""
+        if parse_written_duration(row.max_lag) > parse_written_duration(row.interval)
+        else "max_lag must be longer than interval"
+    )
+
+
+def _wrong_collector_settings(row: CollectorOptions) -> str:
+    for setting in (*_COLLECTOR_HTTP, "user", "command"):
+        if getattr(row, setting) and setting not in _COLLECTOR_SETTINGS.get(row.kind, _COLLECTOR_HTTP):
+            return f"the kind {row.kind} has no setting {setting}; remove it"
+    pattern, what = _WATCHED.get(row.kind, (r".+", "names that are not empty"))
+    is_missing = not row.watch and row.kind in ("github", "gitlab")
+    if is_missing or not all(re.fullmatch(pattern, entry, re.ASCII) for entry in row.watch):
+        return f"watch must list {what}"
+    return ""
+
+
+def _wrong_collector_connection(row: CollectorOptions) -> str:
+    url, has_token = row.url or (GITHUB_URL if row.kind == "github" else ""), bool(row.token_env or row.token_file)
+    if row.kind != "slurm" and not _COLLECTOR_URL.fullmatch(url):
+        return "url must be the server's address without a login, such as https://ci.example.com"
+    if row.token_env and row.token_file:
+        return "set either token_env or token_file"
+    if has_token and not is_protected(url):
+        return "url must start with https://, because the token is sent to it"
+    if row.kind == "jenkins" and has_token != bool(row.user):
+        return "set both user and a token, or neither"
+    if row.proxy not in (DIRECT, ENVIRONMENT) and not is_proxy_url(row.proxy):
+        return f'proxy must be "{DIRECT}", "{ENVIRONMENT}" or a URL such as http://proxy.example.com:3128'
+    return ""
