@@ -5,6 +5,7 @@ The records start at the beginning of the topic, or after a certified position (
 
 from __future__ import annotations
 
+from bisect import bisect_left
 from collections.abc import Iterable
 from typing import Any, NamedTuple
 
@@ -41,13 +42,7 @@ class Chain:
         """Find by binary search the last position where both chains agree, or else the one before their overlap."""
         high = min(self.last, other.last)
         low = min(max(self.first, other.first) - 1, high)
-        while low < high:
-            middle = (low + high + 1) // 2
-            if self.at(middle) == other.at(middle):
-                low = middle
-            else:
-                high = middle - 1
-        return low
+        return low + bisect_left(range(low + 1, high + 1), True, key=lambda place: self.at(place) != other.at(place))
 
 
 class Counted(NamedTuple):

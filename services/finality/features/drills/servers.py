@@ -13,7 +13,7 @@ import json
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
-from typing import Any, Literal, NamedTuple, Protocol
+from typing import Any, Literal, NamedTuple
 
 import msgspec
 
@@ -47,15 +47,17 @@ class Place(NamedTuple):
         return self.folder / f"{site}.toml"
 
 
-class DrillServers(Protocol):
-    """The servers of a drill, with fault injection.
+class DrillServers:
+    """The servers of a drill. Existing clusters are not the drill's own, so only a local stack injects these faults.
 
     `killed` is whether killing a site kills its brokers or only services.
     """
 
-    servers: Literal["stack", "clusters"]
-    killed: Literal["brokers", "services"]
-    place: Place
+    servers: Literal["stack", "clusters"] = "clusters"
+    killed: Literal["brokers", "services"] = "services"
+
+    def __init__(self, place: Place) -> None:
+        self.place = place
 
     def kill(self, site: str) -> None:
         """Kill a site's brokers, if the drill owns them."""
@@ -90,14 +92,14 @@ def _toml(value: Any) -> str:
     return json.dumps(value, ensure_ascii=False).replace("\x7f", "\\u007f")
 
 
-class _Stack:
+class _Stack(DrillServers):
     """A `DrillServers` on a local stack that was started for this drill."""
 
-    servers: Literal["stack", "clusters"] = "stack"
-    killed: Literal["brokers", "services"] = "brokers"
+    servers = "stack"
+    killed = "brokers"
 
     def __init__(self, stack: Stack, place: Place, lines: dict[str, FaultProxy]) -> None:
-        self.place = place
+        super().__init__(place)
         self._stack = stack
         self._lines = lines
 
@@ -119,28 +121,6 @@ class _Stack:
     def empty_redis(self, site: str) -> None:
         """See `DrillServers`."""
         empty(self._stack.redis_urls[site])
-
-
-class _Clusters:
-    """A `DrillServers` on existing clusters, whose servers the drill does not control."""
-
-    servers: Literal["stack", "clusters"] = "clusters"
-    killed: Literal["brokers", "services"] = "services"
-
-    def __init__(self, place: Place) -> None:
-        self.place = place
-
-    def kill(self, site: str) -> None:
-        """See `DrillServers`."""
-
-    def start(self, site: str) -> None:
-        """See `DrillServers`."""
-
-    def cut(self, is_cut: bool) -> None:
-        """See `DrillServers`."""
-
-    def empty_redis(self, site: str) -> None:
-        """See `DrillServers`."""
 
 
 @contextmanager
@@ -195,7 +175,7 @@ def clusters(folder: Path, name: str, scenario: Scenario, real: Context, first: 
     try:
         with alone(place.folder):  # If this lock is free, other processes know that the drill is dead.
             _write_configs(place, {})
-            yield _Clusters(place)
+            yield DrillServers(place)
     finally:
         guard.end()
         (folder / f"{name}.lock").unlink(missing_ok=True)

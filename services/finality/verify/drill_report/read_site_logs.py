@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import json
 from array import array
+from bisect import bisect_left
 from collections import Counter
 from collections.abc import Callable, Iterator
 
@@ -51,13 +52,7 @@ class Chain:
         """Return the last position at which both chains agree, or else the position before their overlap."""
         high = min(self.last, other.last)
         low = min(max(self.first, other.first) - 1, high)
-        while low < high:
-            middle = (low + high + 1) // 2
-            if self.at(middle) == other.at(middle):
-                low = middle
-            else:
-                high = middle - 1
-        return low
+        return low + bisect_left(range(low + 1, high + 1), True, key=lambda place: self.at(place) != other.at(place))
 
 
 class Site:
