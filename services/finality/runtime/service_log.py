@@ -18,6 +18,7 @@ from __future__ import annotations
 import re
 import threading
 from collections.abc import Callable, Mapping
+from dataclasses import dataclass
 from time import monotonic
 from typing import Any, Protocol
 
@@ -66,19 +67,17 @@ class _State:
         self.values: Mapping[str, object] = {}
 
 
+@dataclass(slots=True, eq=False)
 class _Question:
     """A check that runs every second.
 
     `patience` is the number of consecutive failures that begin a condition, and `in_row` is the current number.
     """
 
-    __slots__ = ("ask", "in_row", "patience", "values")
-
-    def __init__(self, ask: Callable[[], str], patience: int, values: Mapping[str, object]) -> None:
-        self.ask = ask
-        self.in_row = 0
-        self.patience = patience
-        self.values = values
+    ask: Callable[[], str]
+    patience: int
+    values: Mapping[str, object]
+    in_row: int = 0
 
 
 class ServiceLog:

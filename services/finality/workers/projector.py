@@ -24,6 +24,7 @@ from __future__ import annotations
 
 from collections import Counter, deque
 from collections.abc import Callable, Collection, Mapping
+from dataclasses import dataclass, field
 from typing import NamedTuple
 
 from finality.core.batch_size import Portion
@@ -57,6 +58,7 @@ class ProjectorOptions(NamedTuple):
     quiet_s: float = 0.5
 
 
+@dataclass(slots=True, eq=False)
 class _Target:
     """The projector's state for one partition of an output topic.
 
@@ -67,15 +69,12 @@ class _Target:
     - `timed` is one unpublished entry and its block's append time, for the latency metric.
     """
 
-    __slots__ = ("begins", "link", "opened", "opened_at", "read", "timed")
-
-    def __init__(self, link: Transfer, begins: int) -> None:
-        self.link = link
-        self.begins = begins
-        self.read: deque[tuple[CertifiedEntry, EntrySummary]] = deque()
-        self.opened = 0
-        self.opened_at = -1
-        self.timed: tuple[int, int] | None = None
+    link: Transfer
+    begins: int
+    read: deque[tuple[CertifiedEntry, EntrySummary]] = field(default_factory=deque)
+    opened: int = 0
+    opened_at: int = -1
+    timed: tuple[int, int] | None = None
 
 
 class Projector:

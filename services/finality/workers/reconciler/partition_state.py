@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from dataclasses import dataclass, field
+
 from finality.core.log.accept_input import Home
 from finality.core.metrics import Figure
 from finality.core.quorum.votes import PartitionView
@@ -16,6 +18,7 @@ from finality.workers.reconciler.voter_clocks import Clocks
 __all__ = ["PartitionContext"]
 
 
+@dataclass(slots=True, eq=False)
 class PartitionContext:
     """A reconciler's state for one partition.
 
@@ -25,46 +28,21 @@ class PartitionContext:
     - `voted` is the last entry that had been computed at the last vote exchange.
     """
 
-    __slots__ = (
-        "alarms",
-        "asked",
-        "claim",
-        "clock_at",
-        "clocks",
-        "feeds",
-        "flusher",
-        "has_news",
-        "inject_at",
-        "injected",
-        "seat",
-        "succession",
-        "tick_at",
-        "view",
-        "voted",
-    )
-
-    def __init__(
-        self,
-        seat: Leadership,
-        feeds: tuple[Liveness, Liveness],
-        claim: LeaseHolder,
-        alarms: Alarms,
-        flusher: Flusher | None,
-        succession: Succession,
-    ) -> None:
-        self.seat = seat
-        self.feeds = feeds
-        self.claim = claim
-        self.alarms = alarms
-        self.flusher = flusher
-        self.succession = succession
-        self.clocks = Clocks()
-        self.view: PartitionView | None = None
-        self.clock_at = self.tick_at = self.inject_at = -(2**62)
-        self.injected = (0, 0)
-        self.asked = (-1, 0)
-        self.has_news = True
-        self.voted = 0
+    seat: Leadership
+    feeds: tuple[Liveness, Liveness]
+    claim: LeaseHolder
+    alarms: Alarms
+    flusher: Flusher | None
+    succession: Succession
+    clocks: Clocks = field(default_factory=Clocks)
+    view: PartitionView | None = None
+    clock_at: int = -(2**62)
+    tick_at: int = -(2**62)
+    inject_at: int = -(2**62)
+    injected: tuple[int, int] = (0, 0)
+    asked: tuple[int, int] = (-1, 0)
+    has_news: bool = True
+    voted: int = 0
 
     @property
     def is_awake(self) -> bool:
