@@ -12,7 +12,7 @@ from finality.cli.site_changes import NoCreate
 from finality.core.log.accept_input import Home
 from finality.core.plurals import counted
 from finality.runtime.stderr_messages import note
-from finality.site.fork.progress import ProgressLines
+from finality.site.fork.report import ProgressLines
 from finality.site.takeover import TakeoverRequest, take_over
 from finality.site.takeover.failback import View, fail_back, missing, step_of
 from finality.site.takeover.failback_steps import FailbackSteps

@@ -17,7 +17,7 @@ from finality.core.plurals import counted
 from finality.core.records import Record
 from finality.runtime.stderr_messages import note
 from finality.site.fork import Orphan, fork_of
-from finality.site.fork.progress import ProgressLines
+from finality.site.fork.report import ProgressLines
 from finality.site.fork.unreplicated_commands import describe_command
 
 __all__ = ["fork"]

@@ -10,8 +10,7 @@ from finality.core.errors import Failed, IntegrityFault, UsageError
 from finality.core.log.accept_input import Home
 from finality.core.records import COMMAND, COPY, EVENT, KIND, Out
 from finality.kafka.unread_sources import UnreadSource
-from finality.site.fork.progress import ProgressLines
-from finality.site.fork.report import Histories, report_of, takeover_of
+from finality.site.fork.report import Histories, ProgressLines, report_of, takeover_of
 from support.histories.fork_reports import GENESIS_VALUE, fates, forked, report
 from support.histories.logs import DR, PRIMARY
 from support.histories.parted import SOURCE_TOPIC, Stretch, TwoSites

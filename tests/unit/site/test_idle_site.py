@@ -6,7 +6,7 @@ import pytest
 
 from finality.cli.site import judge
 from finality.core.errors import DependencyError, Failed
-from finality.site.changes.status_problems import standby_problem
+from finality.site.roles import standby_problem
 from finality.site.status import idle_line
 
 

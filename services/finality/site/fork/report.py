@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Callable, Iterable, Sequence
 from itertools import count
+from time import monotonic
 from typing import Any, NamedTuple
 
 from finality.clock import rfc3339
@@ -19,6 +20,7 @@ from finality.core.log.commands import decode_command
 from finality.core.log.control_topic import Numbered
 from finality.core.log.genesis import decode_genesis
 from finality.core.log.partition_copy import InputTail
+from finality.core.plurals import counted
 from finality.core.records import FORCED, Record
 from finality.kafka.unread_sources import UnreadSource
 from finality.site.fork.diverged_outcomes import DivergedOutcome, outcomes_behind, shared_log
@@ -28,10 +30,11 @@ from finality.site.fork.partition_reader import Partition
 from finality.site.fork.unreplicated_commands import find_commands
 from finality.site.fork.unreplicated_records import FATES, Beyond, Orphan, find_earlier, orphans_of
 
-__all__ = ["Histories", "Keep", "Progress", "Takeover", "opening_of", "report_of", "takeover_of"]
+__all__ = ["Histories", "Keep", "Progress", "ProgressLines", "Takeover", "opening_of", "report_of", "takeover_of"]
 
 Keep = Callable[[Orphan, Record], None]
 Progress = Callable[[int, int], None]  # It receives the number of compared partitions and their total.
+_INTERVAL_S = 5.0
 
 
 class Takeover(NamedTuple):
@@ -226,3 +229,20 @@ def _orphan_row(orphan: Orphan) -> dict[str, Any]:
         "position": orphan.position or None,
         "command": list(orphan.command) if orphan.command is not None else None,
     }
+
+
+class ProgressLines:
+    """A `Progress` for a fork report, which takes dozens of Kafka requests for each partition.
+
+    It writes at most one line every five seconds, so a quick comparison writes none.
+    """
+
+    def __init__(self, write: Callable[[str], None], clock: Callable[[], float] = monotonic) -> None:
+        self._write = write
+        self._clock = clock
+        self._written_at = clock()
+
+    def __call__(self, done: int, total: int) -> None:
+        if (now := self._clock()) - self._written_at >= _INTERVAL_S:
+            self._written_at = now
+            self._write(f"comparing the logs of both sites: {done} of {counted(total, 'partition')}")

@@ -74,8 +74,7 @@ class FailbackSteps:
                 f"site {self._site!r} is not part of the installation; run 'finality site add {self._site}'"
             )
         if view.has < view.target.generation:
-            running = _living(self._sites.open(*old), rule)
-            return view._replace(running=running)
+            return view._replace(running=_living(self._sites.open(*old), rule))
         living = _living(target, rule)
         silent = tuple([voter for voter in rule.voters if voter not in living])
         behind, age_ms = _behind(active, target)

@@ -32,7 +32,7 @@ from finality.kafka.client.read_to_end import describe
 from finality.kafka.setup.whole_namespace import settings_of, topic_names
 from finality.site.active_site import leading_site
 from finality.site.changes.process_reports import ProcessReport, processes_of
-from finality.site.fork.progress import ProgressLines
+from finality.site.fork.report import ProgressLines
 from finality.site.open_site import open_site
 from finality.site.takeover import TakeoverRequest, take_over
 from finality.site.takeover.failback import fail_back
