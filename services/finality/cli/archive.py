@@ -6,8 +6,7 @@ from typing import Annotated
 
 import typer
 
-from finality.cli.archive_option import LOCATION_HELP, archive_options
-from finality.cli.archive_versions import report_versions
+from finality.cli.archive_option import LOCATION_HELP, archive_options, report_versions
 from finality.cli.context import context_of
 from finality.cli.output import AsJson, note, show_json, show_table
 from finality.cli.progress import Bar

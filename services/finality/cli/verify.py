@@ -13,8 +13,7 @@ from typing import Annotated, Any
 
 import typer
 
-from finality.cli.archive_option import archive_options
-from finality.cli.archive_versions import report_versions
+from finality.cli.archive_option import archive_options, report_versions
 from finality.cli.context import context_of
 from finality.cli.output import AsJson, show_json, show_table
 from finality.cli.progress import Bar

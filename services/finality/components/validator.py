@@ -25,7 +25,7 @@ from finality.settings import Context
 
 if TYPE_CHECKING:
     from finality.api.caller_identity import Access
-    from finality.api.stream.service import JobStream
+    from finality.api.stream.server import JobStream
 
 __all__ = ["ValidatorOptions", "ValidatorService", "build", "check", "validator_of"]
 
@@ -49,7 +49,7 @@ class ValidatorOptions(NamedTuple):
 def _stream_class() -> type[JobStream]:
     """Import and return `JobStream`. gRPC is optional and costs memory, so only a validator that listens imports it."""
     try:
-        from finality.api.stream.service import JobStream
+        from finality.api.stream.server import JobStream
     except ModuleNotFoundError as error:
         raise UsageError(f"the validator needs the package {error.name}: install finality[api]") from None
     return JobStream

@@ -1,4 +1,4 @@
-"""Serves `schemas/validator.proto` over gRPC, on its own event loop and thread.
+"""Serves `schemas/validator.proto` over gRPC from the job index, on its own event loop and thread.
 
 A stream first fixes its position, then sends the filter if that was requested, and then sends the changes. No outcome
 can therefore fall between the filter and the changes. As with the HTTP API, local callers need no token while none
@@ -8,7 +8,7 @@ exists.
 from __future__ import annotations
 
 import asyncio
-from collections.abc import AsyncGenerator, Iterator, Mapping
+from collections.abc import AsyncGenerator, Callable, Iterator, Mapping, Sequence
 from contextlib import aclosing
 from typing import Any, NamedTuple
 
@@ -17,6 +17,7 @@ import msgspec
 
 from finality.api.access.proxy_detection import VIA, is_service_account, owner_of
 from finality.api.caller_identity import Access, Visitor
+from finality.api.change_feed import ChangeFeed
 from finality.api.documents import Job
 from finality.api.http.change_stream import Changes, news_of
 from finality.api.http.job_responses import job_of
@@ -24,12 +25,20 @@ from finality.api.http.limits import STREAMS
 from finality.api.http.stream_catch_up import MissedJobs
 from finality.api.stream.outcome_bloom_filter import HASHES, OutcomeFilter
 from finality.core.errors import DependencyError, FinalityError
+from finality.core.job_key import parse_job_key
+from finality.index.job_index import JobIndex
+from finality.index.job_query import JobQuery
 from finality.index.read_index import IndexReader
+from finality.index.redacting_reader import RedactingReader
+from finality.index.runs import Run
+from finality.index.write_index import Change
 from finality.runtime.certificates import check_certificate
 from finality.runtime.serve_grpc import GrpcServer, messages_of
+from finality.runtime.service_log import SERVICE_LOG
 from finality.runtime.telemetry.http_endpoints import Address
+from finality.site.open_site import OpenSite
 
-__all__ = ["SERVICE", "StreamServer", "Streamed", "message", "message_of"]
+__all__ = ["SERVICE", "JobStream", "StreamServer", "Streamed", "message", "message_of"]
 
 SERVICE = "finality.v1.Validator"
 message = messages_of("validator", "finality.v1")
@@ -40,6 +49,8 @@ _PART = 256 * 1024  # bytes of the filter in one message
 _REACHED_S = 120.0  # How long a resumed stream waits for the index to reach its position.
 _job = msgspec.json.Decoder(Job)
 _Update, _FilterPart = message("Update"), message("FilterPart")
+_FILL_S = 300.0
+_said = msgspec.json.Decoder(Run)
 
 
 class Streamed(NamedTuple):
@@ -146,3 +157,64 @@ def _parts(outcomes: OutcomeFilter, visitor: Visitor) -> Iterator[Any]:
 def message_of(job: Job) -> Any:
     """Convert a job to its protobuf message."""
     return _Job(partition=job.partition, index=job.index, **{name: getattr(job, name) for name in _SHARED + _NAMES})
+
+
+class _FilteredFeed(ChangeFeed):
+    """A change feed that adds each outcome to the Bloom filter before streams receive the job, so no client can miss
+    one.
+    """
+
+    def __init__(self, jobs: IndexReader, retention_s: float, redacted: Callable[[], frozenset[str]]) -> None:
+        super().__init__(redacted)
+        self._jobs = jobs
+        self.outcomes = OutcomeFilter(retention_s)
+
+    def started(self, site: OpenSite, numbers: Mapping[int, int], epoch: int) -> None:
+        """See `Subscriber`."""
+        for rows in self._jobs.every(JobQuery(), _FILL_S):
+            for row in rows:
+                self._add(_said.decode(row.entry))
+        super().started(site, numbers, epoch)
+
+    def written(self, changes: Sequence[Change], numbers: Mapping[int, int], epoch: int) -> None:
+        """See `Subscriber`."""
+        for change in changes:
+            self._add(change.run)
+        super().written(changes, numbers, epoch)
+
+    def _add(self, run: Run) -> None:
+        if run.outcome:
+            self.outcomes.add(parse_job_key(run.job).tenant, run.job)
+
+
+class JobStream:
+    """Serves the jobs of an index until it is closed. Raises `UsageError` for an unusable address or certificate."""
+
+    def __init__(
+        self,
+        index: JobIndex,
+        access: Access,
+        listen: Address,
+        cert: str = "",
+        key: str = "",
+        redacted: Callable[[], frozenset[str]] = frozenset,
+    ) -> None:
+        self._index = index
+        self._feed = _FilteredFeed(index.jobs, index.retention_s, redacted)
+        self.changes = self._feed.changes
+        jobs = RedactingReader(index.jobs, redacted)
+        self._server = StreamServer(Streamed(jobs, self.changes, self._feed.outcomes), access, listen, cert, key)
+        self.address = self._server.address
+        index.subscribe(self._feed)
+        SERVICE_LOG.event("listening", f"the gRPC job stream listens at {self.address}", address=str(self.address))
+
+    def require_alive(self) -> None:
+        """Raise `FinalityError` if the server has stopped."""
+        if not self._server.lives:
+            raise FinalityError("the gRPC server stopped unexpectedly; restart the service")
+
+    def close(self) -> None:
+        """End all streams and release the address."""
+        self._index.unsubscribe(self._feed)
+        self.changes.end()
+        self._server.close()
