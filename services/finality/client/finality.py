@@ -204,9 +204,7 @@ class Finality(Operations):
     def preview_contracts(self, text: str, history: str = "30d") -> Rehearsal:
         """Evaluate the contracts of a YAML text on stored runs, and compare the outcomes. Nothing is applied."""
         body = msgspec.json.encode({"contract": text, "history": history})
-        return self._leader.ask(
-            lambda server: _read(server, server.ask("/contracts/dry-run", _REPORT_S, "POST", body), Rehearsal)
-        )
+        return self._ask("/contracts/dry-run", Rehearsal, _REPORT_S, "POST", body)
 
     def suggest_contracts(self, history: str = "30d", *, tenant: str = "", zone: str = "") -> Suggestions:
         """Return one suggested contract for each series, derived from its stored runs. Nothing is applied."""
@@ -308,11 +306,8 @@ class Finality(Operations):
             method == "GET",
         )
 
-    def _ask(self, path: str, kind: type[T], timeout: float = 0.0, method: str = "GET") -> T:
-        def ask(server: Server) -> T:
-            return _read(server, server.ask(path, timeout or self._timeout, method), kind)
-
-        return self._leader.ask(ask)
+    def _ask(self, path: str, kind: type[T], timeout: float = 0.0, method: str = "GET", body: bytes | None = None) -> T:
+        return self._leader.ask(lambda one: _read(one, one.ask(path, timeout or self._timeout, method, body), kind))
 
     def _send_in_turn(self, source: str, lines: list[bytes], sent: int) -> int:
         """Send one batch, and wait out a rate limit unless it is the first.

@@ -269,9 +269,6 @@ class ActiveTasks:
         has_ticks = self._site.genesis.parameters.log_time == "ticks"
         return self._clock.wall_ns() if has_ticks else self._index.jobs.newest_second() * 10**9
 
-    def _read_contracts(self) -> list[Contract]:
-        return [row.contract for row in applied_contracts(self._site).values()]
-
     def _read_with_history(self) -> list[Contract]:
         """Read the applied contracts, and then their history if they changed, so that the history is never older."""
         applied = applied_contracts(self._site).values()
@@ -286,7 +283,8 @@ class ActiveTasks:
         key = (tenant, name, version)
         versions = self._versions
         if key not in versions:
-            applied = {(row.tenant, row.name, row.version): row for row in self._read_contracts()}
+            contracts = [row.contract for row in applied_contracts(self._site).values()]
+            applied = {(row.tenant, row.name, row.version): row for row in contracts}
             newest = next((row for row in applied.values() if (row.tenant, row.name) == key[:2]), None)
             newest = newest or last_version(contract_history(self._site), tenant, name)
             kept = versions if len(versions) < _MAX_VERSIONS else {}

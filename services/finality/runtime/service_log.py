@@ -18,6 +18,7 @@ from __future__ import annotations
 import re
 import threading
 from collections.abc import Callable, Mapping
+from contextlib import suppress
 from dataclasses import dataclass
 from time import monotonic
 from typing import Any, Protocol
@@ -202,10 +203,8 @@ class ServiceLog:
 
     def _say(self, level: Level, event: str, text: str, values: Mapping[str, object]) -> None:
         """Write a line. Errors are ignored, because a service must not stop just because its log is unwritable."""
-        try:
+        with suppress(OSError, ValueError):
             self.write(level, event, text, values)
-        except (OSError, ValueError):
-            return
 
 
 class ProcessLog(ServiceLog):

@@ -7,7 +7,7 @@ from collections.abc import Mapping
 
 from finality.core.errors import UsageError
 from finality.core.log.control_topic import ControlLog
-from finality.core.log.genesis import Genesis, LogTimeMode, Parameters, Voters
+from finality.core.log.genesis import Genesis, LogTimeMode, Parameters
 from finality.core.names import Names
 from finality.kafka.client.connection import KafkaSettings
 from finality.kafka.client.connection_check import greet
@@ -71,7 +71,8 @@ def apply_setup(
     members = {rule.site for rule in newest.rules[-1]}
     is_new = not newest.commands and not any(_has_results(sites[name]) for name in known)
     joining = [name for name in sites if name not in members or (name not in known and not is_new)]
-    if removed := [name for name in joining if name in known and any(name in _names(rule) for rule in newest.rules)]:
+    ever_members = {row.site for rule in newest.rules for row in rule}
+    if removed := [name for name in joining if name in known and name in ever_members]:
         raise UsageError(
             f"site {removed[0]} was removed from the installation; delete it from {context.path}, or add it again with "
             f"'finality site add {removed[0]}'"
@@ -81,10 +82,6 @@ def apply_setup(
     for name in joining:
         done.created[name] = add_site(context, name, source_names(context), creates=creates).created
     return done
-
-
-def _names(rule: tuple[Voters, ...]) -> set[str]:
-    return {row.site for row in rule}
 
 
 def _control_of(site: admin.KafkaSite) -> ControlLog:

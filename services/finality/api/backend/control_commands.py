@@ -44,9 +44,7 @@ class CommandStore:
 
         The wait ends when every partition has a result, when `is_enough` returns true, or after `wait_s`.
         """
-        if is_enough is None:
-            return await_command(self._open_site(), place, wait_s)
-        return await_command(self._open_site(), place, wait_s, is_enough)
+        return await_command(self._open_site(), place, wait_s, is_enough or (lambda answers: False))
 
     def apply_contracts(
         self, contracts: Sequence[Contract], warn: Callable[[Fault], None], on_stored: Callable[[Stored], None]

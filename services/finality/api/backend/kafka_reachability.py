@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from concurrent.futures import Executor, Future
-from contextlib import suppress
 
 from finality.clock import NS_PER_S, SystemClock
 from finality.core.errors import DependencyError, FinalityError, OutOfContact
@@ -61,15 +60,11 @@ class KafkaContact:
         return self._now_s() - self._heard_s
 
     def _answers(self) -> bool:
-        with suppress(FinalityError):
-            self._probe()
-            return True
-        return False
-
-    def _probe(self) -> None:
         try:
             self._ask(_PROBE_S)
-        except DependencyError:
-            self._failed_s = self._now_s()
-            raise
+        except FinalityError as error:
+            if isinstance(error, DependencyError):
+                self._failed_s = self._now_s()
+            return False
         self._heard_s = self._now_s()
+        return True

@@ -122,12 +122,10 @@ class Governor:
     def _load(self, now: float, seen: Seen | None) -> Load | None:
         if seen is None:
             return None
-        places = self._there(seen) * self.limits.places
+        there = self.size if seen.there is None else seen.there
+        places = there * self.limits.places
         is_coming = self.size * self.limits.places > places or now - self._changed < self.limits.comes_s
         return Load(min(seen.busy, places) if places else seen.busy, seen.waiting, places, is_coming)
-
-    def _there(self, seen: Seen) -> int:
-        return self.size if seen.there is None else seen.there
 
     def _judge(self, now: float, achieved: Achieved) -> None:
         """Record the share of met contracts, and adjust the headroom."""

@@ -11,7 +11,7 @@ import os
 import signal
 import subprocess
 import time
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from contextlib import suppress
 from pathlib import Path
 from typing import NamedTuple
@@ -172,16 +172,13 @@ class Processes:
                 del self._ending[worker]
             elif time.monotonic() >= until:
                 worker.signal(signal.SIGKILL)
-        for worker in list(self._gone()):
+        for worker in [one for one in self._running if not one.lives]:
             self._running.remove(worker)
             if time.time() - worker.since < _YOUNG_S:
                 self._failed("a worker exited immediately")
             else:
                 self._failures = 0
             worker.file.unlink(missing_ok=True)
-
-    def _gone(self) -> Iterator[_Worker]:
-        return (worker for worker in self._running if not worker.lives)
 
     def _failed(self, why: str) -> None:
         self._failures += 1

@@ -37,6 +37,7 @@ from finality.options import FleetOptions
 from finality.runtime.cached_results import KeptAnswer
 from finality.runtime.service_log import SERVICE_LOG
 from finality.settings import Context
+from finality.settings.process_checks import seconds
 from finality.site.roles import statuses_of
 
 __all__ = ["Asked", "ScalingService", "Server", "Workers", "limits_of", "seen_by", "takes"]
@@ -283,9 +284,6 @@ class ScalingService:
 
 def limits_of(options: FleetOptions) -> Limits:
     """Convert a fleet's options to the `Limits` that scaling decisions use, with durations in seconds."""
-
-    def seconds(text: str) -> float:
-        return parse_written_duration(text) / 1e9
 
     return Limits(
         least=options.least,
