@@ -71,9 +71,6 @@ class KafkaOtherSites:
         except KafkaException:
             return  # The site is unreachable, and librdkafka keeps trying.
         for message in messages:
-            if message.error() is not None:
-                continue
-            try:
-                row.log.read(record_of(message, 0, message.offset() or 0))
-            except FinalityError:
-                continue  # Its genesis record is invalid, which that site's own services report.
+            if message.error() is None:
+                with suppress(FinalityError):  # Its genesis record is invalid, which that site's own services report.
+                    row.log.read(record_of(message, 0, message.offset() or 0))

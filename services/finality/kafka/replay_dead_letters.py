@@ -10,6 +10,7 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Sequence
+from contextlib import closing
 from typing import NamedTuple
 
 from confluent_kafka import KafkaException
@@ -102,7 +103,7 @@ def _send(
     appender = KafkaAppender(settings, topic, message_timeout_s=_TIMEOUT_S)
     records = SourceRecords(settings, topics)
     done = []
-    try:
+    with closing(appender), closing(records):
         for origin, group in rows:
             target = origin.partition % partitions
             places = tuple([letter.place for letter in group])
@@ -113,30 +114,21 @@ def _send(
                 done.append(Sent(places, topic, target, f"it is still rejected: {error}"))
                 continue
             found = found or _from_events(group)
+            why = ""
             if origin.header in known:
-                done.append(Sent(places, topic, target, "it was already replayed; use --again to replay it once more"))
+                why = "it was already replayed; use --again to replay it once more"
             elif not found:
-                done.append(
-                    Sent(
-                        places,
-                        topic,
-                        target,
-                        "its source record no longer exists, and only an event derived from it was kept",
-                    )
-                )
+                why = "its source record no longer exists, and only an event derived from it was kept"
             else:
                 own = [*more, (REPLAY, origin.header)]
                 for one in found:
                     headers = [pair for pair in one.headers if pair[0] not in dict(own)] + own
                     append_waiting(appender, target, one.key, one.value, headers)
-                done.append(Sent(places, topic, target, ""))
+            done.append(Sent(places, topic, target, why))
         if appender.flush(_TIMEOUT_S) or any(report.error for report in appender.poll()):
             raise DependencyError(
                 f"topic {topic} at {settings.servers} did not accept every record; run the command again"
             )
-    finally:
-        records.close()
-        appender.close()
     return done
 
 

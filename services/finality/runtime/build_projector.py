@@ -9,11 +9,9 @@ from finality.clock import SystemClock
 from finality.core.interfaces import NoStepHook, StepHook
 from finality.core.log.input_loss import InputLoss
 from finality.core.log.read_entries import LogStart, LogView
-from finality.core.quorum.state_topic import CommitRecord, decode_commit
-from finality.kafka.client.read_to_end import last_records
 from finality.kafka.client.transaction import KafkaTransactionSink
 from finality.kafka.load_state import plain_tails
-from finality.kafka.log_start import resume_log
+from finality.kafka.log_start import last_commit, resume_log
 from finality.kafka.output_resume import InputRecords, emptied_outputs, plain_tail
 from finality.kafka.send_command import read_control
 from finality.kafka.setup.topic_plan import write_limit
@@ -77,21 +75,19 @@ def plain_projector_of(site: OpenSite, slot: str, probe: StepHook | None = None)
     log = site.reader("log", {partition: start.first if start else 0 for partition, start in starts.items()})
     tell_troubles("kafka_away", site.name, log, site=site.name)
 
+    inputs = InputRecords(
+        kafka, names.topic("input"), partial(_accepted_loss, site), partial(last_commit, kafka, names)
+    )
     return Projector(
         {partition: LogView(site.genesis_value, partition, site.home, start) for partition, start in starts.items()},
         gathering(log, OUTPUT_BEAT_S),
         open_sink,
-        InputRecords(kafka, names.topic("input"), partial(_accepted_loss, site), partial(_checkpoint, site)).find,
+        inputs.find,
         clock,
         probe if probe is not None else NoStepHook(),
         late=late,
         topics=topics,
     )
-
-
-def _checkpoint(site: OpenSite, partition: int) -> CommitRecord | None:
-    last = last_records(site.kafka, site.names.topic("state"), partition, 1, "read_committed")
-    return decode_commit(last[0].value or b"") if last else None
 
 
 def _accepted_loss(site: OpenSite, partition: int) -> InputLoss | None:
