@@ -8,24 +8,25 @@ Source: OpenID Connect Discovery 1.0, section 4; RFC 7517 (keys); RFC 8725 (requ
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from math import inf
 from time import monotonic
-from typing import Any
+from typing import Any, cast, get_args
 from urllib.parse import urlsplit
 
 import jwt
 import msgspec
 
 from finality.api.access.code_flow import Attempt, Endpoints, exchanged, issuer_route, log_refusal, way_there
-from finality.api.access.oidc_claims import claim_at, visitor_in
 from finality.api.access.valid_tokens import Guest
+from finality.api.caller_identity import Role, Visitor
 from finality.core.errors import DependencyError, Retry
 from finality.outbound.http_messages import Request, RequestFailed
 from finality.outbound.proxy_and_tls import Route
 from finality.outbound.request import send
 from finality.settings import IssuerOptions, is_protected
 
-__all__ = ["Issuer"]
+__all__ = ["Issuer", "visitor_in"]
 
 _TIMEOUT_S = 5.0
 _LARGEST = 1_000_000  # The maximum size of a response, in bytes.
@@ -34,6 +35,8 @@ _PAUSE_S = 30.0
 _LEEWAY_S = 30  # The tolerated clock skew.
 _ENTRA_V1 = "https://sts.windows.net/"
 _PUBLIC = ("RS256", "RS384", "RS512", "PS256", "PS384", "PS512", "ES256", "ES384", "ES512", "EdDSA")
+_ROLES = get_args(Role)  # The lowest role comes first.
+_MAX_NAME = 200
 
 
 class Issuer:
@@ -171,3 +174,39 @@ def _document(address: str, route: Route) -> dict[str, Any]:
         return msgspec.json.decode(response.body, type=dict[str, Any])
     except (RequestFailed, ValueError, msgspec.MsgspecError) as error:
         raise DependencyError(f"{address}: {error}") from None
+
+
+def claim_at(claims: Mapping[str, Any], path: str) -> Any:
+    """The claim at a dotted path, or None. A name that contains dots itself, such as a URL, is found too."""
+    if path in claims:
+        return claims[path]
+    for name, inner in claims.items():
+        if isinstance(inner, dict) and path.startswith(f"{name}."):
+            found = claim_at(inner, path[len(name) + 1 :])
+            if found is not None:
+                return found
+    return None
+
+
+def visitor_in(claims: Mapping[str, Any], options: IssuerOptions) -> Visitor | None:
+    """The caller, or None if neither the role claim nor a group gives a role.
+
+    A caller has one role for all its tenants. It gets the highest one, and only the tenants that come with that role,
+    so that being a reader of one tenant never makes it an operator there.
+    """
+    tenants = _words(claim_at(claims, options.tenants_claim))
+    grants = [(role, tenants) for role in _words(claim_at(claims, options.role_claim)) if role in _ROLES]
+    groups = _words(claim_at(claims, options.groups_claim))
+    grants += [(row.role, frozenset(row.tenants)) for name, row in options.groups.items() if name in groups]
+    if not grants:
+        return None
+    role = max((role for role, _ in grants), key=_ROLES.index)
+    seen = frozenset(tenant for granted, tenants in grants if granted == role for tenant in tenants)
+    name = claim_at(claims, options.name_claim)
+    name = name if isinstance(name, str) and name else str(claims["sub"])
+    return Visitor(name[:_MAX_NAME], cast(Role, role), None if "*" in seen else seen)
+
+
+def _words(claim: Any) -> frozenset[str]:
+    """Return the values of a claim that holds one string or a list of strings."""
+    return frozenset([claim] if isinstance(claim, str) else map(str, claim) if isinstance(claim, list) else ())

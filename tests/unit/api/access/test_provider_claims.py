@@ -8,7 +8,7 @@ from urllib.parse import parse_qs, urlsplit
 import pytest
 
 from finality.api.access.code_flow import Attempt, Endpoints, way_there
-from finality.api.access.oidc_claims import visitor_in
+from finality.api.access.oidc_token_validator import visitor_in
 from finality.api.caller_identity import Visitor
 from finality.core.errors import UsageError
 from finality.options import GroupOptions, IssuerOptions
