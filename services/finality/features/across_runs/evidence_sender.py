@@ -7,19 +7,19 @@ after a start or a failover it compares all recent jobs again. Sending a record 
 from __future__ import annotations
 
 from collections import OrderedDict, deque
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from functools import lru_cache, partial
 from heapq import heappop, heappush
 from itertools import islice
 from typing import Protocol
 
 from finality.core.contracts.contract import Contract, default_contract
+from finality.core.contracts.document import FollowedBy
 from finality.core.event import ENDED
 from finality.core.interfaces import Clock
 from finality.core.log.cross_run_evidence import EvidenceRecord, Finding, Findings
 from finality.core.metrics import Figure
 from finality.core.notes import Notes
-from finality.features.across_runs.dependents import Dependents
 from finality.features.across_runs.evaluate_terms import decide
 from finality.features.across_runs.open_upstream_watch import SilentRuns
 from finality.features.across_runs.upstream_and_follow_up import HasGap, no_gap
@@ -49,6 +49,10 @@ _UNDECIDED = ("", "UNPROVEN")
 _any_job_of = lru_cache(1_000)(default_contract)
 
 _Span = tuple[int, int]
+_MAX_DEPENDENTS = 10_000  # dependents of one series in one step
+_BASELINE = 200  # later runs; a baseline has at most 100, and some runs in between may have failed
+_UNSATISFIED = ("", "VIOLATED", "UNPROVEN", "EXPIRED", "CANCELLED")
+_Series = tuple[str, str]  # tenant and name
 
 
 class Link(Protocol):
@@ -335,3 +339,50 @@ class StepHistory:
             found = self._history.runs(tenant, series, (LATEST, 0), 1)
             self._newest[tenant, series] = found[0].began if found else 0
         return self._newest[tenant, series]
+
+
+class Dependents:
+    """Looks up dependent runs in the job index.
+
+    `contracts` holds all contract versions that have cross-run terms. `named` is the set of series that they refer to.
+    """
+
+    def __init__(self, jobs: IndexReader, contracts: Iterable[Contract]) -> None:
+        self._jobs = jobs
+        self.downstream: dict[_Series, set[str]] = {}
+        self._leading: dict[_Series, set[tuple[str, FollowedBy]]] = {}
+        self._elsewhere: dict[_Series, set[tuple[str, str]]] = {}  # Notifications must not name these contracts.
+        for contract in contracts:
+            for after in contract.terms.shared.values() if contract.terms else ():
+                self._elsewhere.setdefault((after.tenant or "", after.series), set()).add(
+                    (contract.tenant, contract.name)
+                )
+            for after in contract.terms.after.values() if contract.terms else ():
+                self.downstream.setdefault((contract.tenant, after.series), set()).add(contract.name)
+            for follow in contract.terms.followed_by.values() if contract.terms else ():
+                self._leading.setdefault((contract.tenant, follow.series), set()).add((contract.name, follow))
+        self.named = frozenset(self.downstream.keys() | self._leading.keys() | self._elsewhere.keys())
+
+    def of(self, changed: Sequence[Run]) -> Iterator[str]:
+        """Yield the keys of the runs that depend on the `changed` runs. A key may appear more than once."""
+        queries: dict[RunQuery, None] = {}
+        earliest: dict[_Series, int] = {}
+        for run in changed:
+            series = (run.tenant, run.group)
+            earliest[series] = min(run.appeared, earliest.get(series, run.appeared))
+            if run.basis and run.group and any(item.startswith("relative.") for item in run.actual):
+                queries[RunQuery(run.tenant, _BASELINE, run.group, since=run.appeared)] = None
+            for contract, term in self._leading.get(series, ()):
+                if run.labels.keys() >= set(term.same_labels):
+                    tags = tuple(f"{name}={run.labels[name]}" for name in term.same_labels)
+                    until = run.appeared if tags else max(one.appeared for one in changed)
+                    queries[RunQuery(run.tenant, _MAX_DEPENDENTS, "", contract, 0, until, tags, _UNSATISFIED, True)] = (
+                        None
+                    )
+        for series, since in earliest.items():
+            for contract in self.downstream.get(series, ()):
+                queries[RunQuery(series[0], _MAX_DEPENDENTS, contract=contract, since=since)] = None
+            for tenant, contract in self._elsewhere.get(series, ()):
+                queries[RunQuery(tenant, _MAX_DEPENDENTS, contract=contract, since=since)] = None
+        for query in queries:
+            yield from self._jobs.run_keys(query)

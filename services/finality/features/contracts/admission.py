@@ -7,26 +7,30 @@ a path. A warning does not reject the contract.
 
 from __future__ import annotations
 
+import re
 import time
 from collections import defaultdict
 from collections.abc import Iterable, Mapping
+from decimal import Decimal
 from functools import cached_property
 from typing import TYPE_CHECKING
+from zoneinfo import ZoneInfo
 
 from msgspec import structs
 
 from finality.core.contracts.contract import Contract, Fault, compile_contract, select, version_faults
 from finality.core.contracts.contract_set import Outline, Place, outline_of
-from finality.core.contracts.quantity import format_duration, parse_duration
+from finality.core.contracts.quantity import Bound, format_duration, format_number, parse_duration
 from finality.core.contracts.regex_cost import MAX_TENANT_SIZE, PatternCost, tenant_size
 from finality.core.errors import UsageError
 from finality.core.notes import Notes
-from finality.features.across_runs.term_validation import term_faults_alone
 from finality.features.actions.known_actions import KnownActions, action_faults, actions_at, actions_in
 from finality.features.contracts.known_names import name_warnings
 from finality.features.contracts.spark_warning import spark_warnings
 from finality.features.schedules.example_job import example_job, example_series
 from finality.features.schedules.validation_and_slots import SHORT_SETTLE, fault_of, schedule_warnings
+
+__all__ = []
 
 if TYPE_CHECKING:
     from finality.site.open_site import OpenSite
@@ -38,6 +42,10 @@ _SPEC = "spec"
 _Key = tuple[str, str]
 _WILDCARD = ("wildcard", "")
 _PREDICATES = ("predicates", "")
+_WORDS = re.compile(r"[A-Z]?[a-z]+|[A-Z]+(?![a-z])")
+_SHARES = {"rate", "ratio", "share", "percent", "percentage", "pct", "fraction", "usage", "utilization", "coverage"}
+_AMOUNTS = {"rows", "records", "lines", "files", "events", "messages", "items", "bytes", "size", "seconds", "duration"}
+_TOTALS = {"count", "total", "bytes", "seconds", "ms", "written", "read", "affected"}
 
 
 def faults_alone(contract: Contract) -> list[Fault]:
@@ -230,3 +238,34 @@ def _key_of(outline: Outline) -> _Key:
     if outline.job:
         return "job", outline.job
     return ("series", outline.series) if outline.series else _WILDCARD
+
+
+def term_faults_alone(contract: Contract) -> list[Fault]:
+    """Check a contract for unknown time zones, and for percentages that were meant as a change from earlier runs."""
+    found = [fault for name, bound in contract.bounds.items() if (fault := _percent_fault(name, bound))]
+    for number, term in enumerate(contract.terms.upstream if contract.terms else ()):
+        try:
+            ZoneInfo(term.zone or "UTC")
+        except (KeyError, OSError, ValueError):
+            reason = f"is {term.zone!r}, which is not a known time zone"
+            found.append(Fault(("spec", "after", number, "zone"), reason, "use a name such as Europe/Zurich or UTC"))
+    return found
+
+
+def _percent_fault(name: str, bound: Bound) -> Fault | None:
+    """Return a fault if a percentage bounds a metric that is a plain number.
+
+    Metrics have no units, so this is inferred from the name. `rows` is a plain number; `null_rows` may be one.
+    """
+    words = [word.lower() for word in _WORDS.findall(name)]
+    if bound.base != "%" or not words or _SHARES.intersection(words) or words[-1] not in _AMOUNTS | _TOTALS:
+        return None
+    share = Decimal(format_number(bound.limit)) / 100
+    bounds = {"atLeast": 1 - share, "atMost": 1 + share} if bound.comparator[0] == "<" else {"atLeast": share}
+    spelled = ", ".join(f"{field}: {factor.normalize():f}x" for field, factor in bounds.items() if factor > 0)
+    return Fault(
+        ("spec", "targetState", "metrics", name),
+        f"compares the value itself with {format_number(bound.limit)}, not its change from earlier runs",
+        f"write relative: {{metrics.{name}: {{{spelled}, of: previous}}}} under spec, or remove the % sign",
+        warning=len(words) > 1 and words[-1] not in _TOTALS,
+    )
