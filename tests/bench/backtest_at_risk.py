@@ -15,7 +15,7 @@ from datetime import datetime
 from pathlib import Path
 from statistics import median
 
-from finality.features.forecast.durations import HISTORY, LEAST, Durations
+from finality.features.forecast.at_risk import HISTORY, LEAST, Durations
 
 FACTORS = (1.5, 3)  # the deadline as a multiple of the median
 CHECK_S, SHORTEST_S = 30, 300

@@ -1,7 +1,13 @@
-"""Finds the open jobs that are unlikely to meet their contract in time."""
+"""Finds the open jobs that are unlikely to meet their contract in time.
+
+A run's duration is estimated from its elapsed time and the earlier runs that lasted longer than that. One synthetic run
+is added to them, whose chance of lasting until t is elapsed / t. It keeps the estimate defined when a run outlasts all
+others.
+"""
 
 from __future__ import annotations
 
+from bisect import bisect_right
 from collections import defaultdict
 from collections.abc import Iterable, Iterator
 from contextlib import suppress
@@ -18,7 +24,6 @@ from finality.core.event import ENDED, TRIGGER, UNSCHEDULED
 from finality.core.jobs.entry_flags import HISTORY as IMPORTED
 from finality.features.across_runs.upstream_and_follow_up import after_finding
 from finality.features.forecast.documents import AtRisk
-from finality.features.forecast.durations import HISTORY, LEAST, Durations
 from finality.features.schedules.calendar.compiled import schedule_of
 from finality.features.schedules.known_runs import has_scheduled_run
 from finality.features.schedules.validation_and_slots import next_slots
@@ -27,13 +32,59 @@ from finality.index.indexed_runs import IndexedRuns
 from finality.index.read_index import IndexReader, Row
 from finality.index.runs import LATEST, Run
 
-__all__ = ["MOST_OPEN", "Forecast"]
+__all__ = ["HISTORY", "LEAST", "MOST_OPEN", "Durations", "Forecast"]
 
 MOST_OPEN = 5_000  # jobs in one forecast; the oldest ones of each contract come first
 _ENDING_WAIT = 60 * 10**9  # A start that arrives after its limit may be part of an import, with its ending behind it.
 _UPSTREAM_WAIT = 30 * 10**9  # The ending of an upstream run can arrive after the start of its dependant.
 _WAITING = ("", "PENDING", "UNKNOWN")
 _Reason = Literal["slow", "little time", "upstream late", "upstream failed"]
+HISTORY = 50  # the latest runs that count
+LEAST = 5  # With fewer runs, a job is at risk once `_NAIVE` of its time has passed.
+_NAIVE = 0.8
+
+
+class Durations:
+    """Predicts a run's duration from earlier durations, in any one unit.
+
+    `inf` means a run that expired without ending.
+    """
+
+    def __init__(self, earlier: Iterable[float]) -> None:
+        self._sorted = sorted(earlier)
+
+    def __len__(self) -> int:
+        return len(self._sorted)
+
+    def chance_over(self, elapsed: float, limit: float) -> float:
+        """The probability that a run that has lasted `elapsed` lasts longer than `limit`."""
+        if limit <= elapsed:
+            return 1.0
+        longer, too_long = (len(self._sorted) - bisect_right(self._sorted, time) for time in (elapsed, limit))
+        return (too_long + elapsed / limit) / (longer + 1)
+
+    def is_at_risk(self, elapsed: float, limit: float) -> bool:
+        """Whether the run is more likely than not to exceed the limit."""
+        if len(self._sorted) < LEAST:
+            return elapsed >= _NAIVE * limit
+        return self.chance_over(elapsed, limit) > 0.5
+
+    def expected(self, elapsed: float) -> float | None:
+        """Estimate the median total duration of a run that has lasted `elapsed`.
+
+        Return None if the history is too short, or if most runs that lasted this long never ended.
+        """
+        if len(self._sorted) < LEAST:
+            return None
+        longer = self._sorted[bisect_right(self._sorted, elapsed) :]
+        half, low = (len(longer) + 1) / 2, elapsed
+        for passed, high in enumerate([*longer, inf]):
+            # The probability that the synthetic run may add between `low` and `high`.
+            room = half - (len(longer) - passed)
+            if room >= 0 and elapsed <= room * high and low < inf:
+                return max(low, elapsed / room) if room else low
+            low = high
+        return None
 
 
 class _Upstream(NamedTuple):

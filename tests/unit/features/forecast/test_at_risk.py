@@ -13,9 +13,8 @@ from litestar.testing import TestClient
 from bench.backtest_at_risk import table
 from finality.features.alerts.rules.describe_problem import problem_of
 from finality.features.alerts.rules.risk_alerts import warn_of_risks
-from finality.features.forecast.at_risk import Forecast
+from finality.features.forecast.at_risk import Durations, Forecast
 from finality.features.forecast.dependencies import dependencies_of
-from finality.features.forecast.durations import Durations
 from support.across_runs.dependent_runs import MINUTE, SECOND, contract, key, run
 from support.across_runs.morning import DAY, Morning, slow_morning
 from support.api.alert_case import AlertCase
