@@ -29,7 +29,7 @@ from finality.core.log.read_entries import LogView
 from finality.core.names import Names
 from finality.core.notes import Notes
 from finality.core.quorum.replica import Replica
-from finality.features.objectives import temporary_index
+from finality.features.objectives import verification
 from finality.features.objectives.documents import LogPosition
 from finality.index import backfill, catch_up_status, follow_log, job_index
 from finality.index.job_index import JobIndex
@@ -252,15 +252,15 @@ def test_a_report_is_recomputed_from_a_log_without_a_head(site: Any, tmp_path: P
     site.cut_before(20)
     view = LogView(site.genesis_value, 0, HOME)
     blocks = [entries for record in site.log[:-1] if (entries := view.read(record)) and record.offset >= site.head]
-    monkeypatch.setattr(temporary_index, "blocks_before", lambda *_: reversed(blocks))
+    monkeypatch.setattr(verification, "blocks_before", lambda *_: reversed(blocks))
     site.name, site.records = "primary", lambda kind, partition, offset: site.log[offset:]
     with index_in(tmp_path) as index:
         catch_up(index)
         report = report_and_files(index.jobs, (10, 100))[0]
-    with temporary_index.index_up_to(site, report.positions, lambda count: None) as again:
+    with verification.index_up_to(site, report.positions, lambda count: None) as again:
         computed = report_and_files(again, (10, 100))[0]
     assert (computed.contracts, computed.without_contract) == (report.contracts, report.without_contract) != ([], [])
     assert computed.complete_since == report.complete_since != ""
     expired = [LogPosition(partition=0, index=1, chain="")]
-    with pytest.raises(Failed, match="has expired"), temporary_index.index_up_to(site, expired, lambda count: None):
+    with pytest.raises(Failed, match="has expired"), verification.index_up_to(site, expired, lambda count: None):
         pass

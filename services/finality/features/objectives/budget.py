@@ -1,21 +1,31 @@
-"""The error budget of an objective, and how fast recent runs use it."""
+"""The error budget of an objective, and how fast recent runs use it.
+
+The budget of a contract with a schedule is sized by the number of its slots.
+"""
 
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from fractions import Fraction
+from functools import lru_cache
+from itertools import pairwise, takewhile
 from typing import NamedTuple
 
+from msgspec.structs import replace
+
 from finality.core.contracts.contract import Contract
-from finality.core.contracts.document import Objective
+from finality.core.contracts.document import Expect, Objective
 from finality.core.contracts.quantity import format_duration, parse_duration
-from finality.features.objectives.budget_slots import budget_slots
 from finality.features.objectives.documents import Burn, ObjectiveStatus
+from finality.features.schedules.calendar.compiled import schedule_of
+from finality.features.schedules.calendar.days_off import local_time
+from finality.features.schedules.validation_and_slots import fault_of, slots
 from finality.index.count_outcomes import Counted
 from finality.index.read_index import IndexReader
 from finality.index.report_queries import PeriodJobs
+from finality.index.series_members import DAY
 
-__all__ = ["Tally", "status_of", "target_of"]
+__all__ = ["Tally", "budget_slots", "due_slots", "status_of", "target_of"]
 
 # The parts into which the objective's window is divided, and the share of the budget whose use in one part alerts.
 # For 30 days, these are 2 % in an hour, 5 % in six hours and 10 % in three days.
@@ -121,3 +131,38 @@ def _expected_runs(jobs: IndexReader, contract: Contract, now: int, over: int) -
     if contract.expect.per != "series":
         return slots
     return slots * max(1, len(jobs.ask(lambda base: PeriodJobs(base, (now - over, now + 1)).series(place))))
+
+
+def budget_slots(expect: Expect, since: int, until: int) -> int:
+    """The slots of a whole period, as if the schedule had also applied before its `startAt`."""
+    start = min(max(since, _start_of(expect)), until)
+    return count_slots(replace(expect, start_at=None), since, start) + count_slots(expect, start, until)
+
+
+def due_slots(expect: Expect, since: int, until: int, now: int) -> int:
+    """The slots of a period whose grace period has ended."""
+    if fault_of(expect)[0]:
+        return 0
+    return count_slots(expect, max(since, _start_of(expect)), min(until, now - schedule_of(expect).grace))
+
+
+def _start_of(expect: Expect) -> int:
+    if not expect.start_at or fault_of(expect)[0]:
+        return 0
+    return local_time(expect.start_at, schedule_of(expect).zone, "startAt")
+
+
+@lru_cache(4_096)
+def count_slots(expect: Expect, since: int, until: int) -> int:
+    """The slots from `since` until before `until`. A schedule that this machine cannot evaluate has none."""
+    if until <= since or fault_of(expect)[0]:
+        return 0
+    if (schedule := schedule_of(expect)).is_rolling:
+        return (until - since) // schedule.interval
+    bounds = (since, *range(since - since % DAY + DAY, until, DAY), until)
+    return sum(_count_day(expect, *day) for day in pairwise(bounds))
+
+
+@lru_cache(32_768)  # A rolling window shares its whole days with the previous one.
+def _count_day(expect: Expect, since: int, until: int) -> int:
+    return sum(1 for _ in takewhile(lambda slot: slot < until, slots(expect, since - 1)))

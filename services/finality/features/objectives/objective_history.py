@@ -10,8 +10,7 @@ from typing import NamedTuple
 
 from finality.core.contracts.contract import Contract, ContractError, compile_contract
 from finality.core.contracts.document import Expect
-from finality.features.objectives.budget import target_of
-from finality.features.objectives.budget_slots import budget_slots, due_slots
+from finality.features.objectives.budget import budget_slots, due_slots, target_of
 from finality.index.report_queries import Span
 from finality.site.contract_changes import ContractChange
 
