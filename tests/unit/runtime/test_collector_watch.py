@@ -9,7 +9,7 @@ import pytest
 from finality.components.engine import _with_watches
 from finality.core.errors import Retry
 from finality.core.notes import Notes
-from finality.features.self_monitoring.checks import check_collectors
+from finality.features.self_monitoring.monitor import check_collectors
 from finality.options import CollectorOptions, KubernetesOptions
 from finality.runtime import collector_lag
 from finality.runtime.collector_lag import CollectorHolds, CollectorWatch, expected_collectors

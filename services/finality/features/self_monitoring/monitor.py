@@ -2,13 +2,15 @@
 
 The monitor has a thread of its own, because its component may wait for Kafka for a long time. Every monitor publishes
 the problems that it detects, and one monitor of each site is chosen to send the system alerts.
+
+The checks that read a site's Kafka raise `DependencyError` while that is unreachable.
 """
 
 from __future__ import annotations
 
 import threading
 from collections import Counter
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from math import inf
 from secrets import token_hex
@@ -16,42 +18,50 @@ from typing import NamedTuple
 
 from msgspec.structs import replace
 
-from finality.core.alerts import MONITOR_NAMES
+from finality.core.alerts import FAILURE_NAMES, MONITOR_NAMES, Failure
 from finality.core.errors import DependencyError, FinalityError, Retry, UsageError
 from finality.core.interfaces import Clock
+from finality.core.log.ticks import COLLECTOR, EVERY_SOURCE, VALIDATOR
 from finality.core.metrics import Figure
+from finality.core.notes import Notes
 from finality.features.alerts.checkpoints import UNWANTED
 from finality.features.alerts.http_post import receiver_route
 from finality.features.alerts.notification import moment
 from finality.features.alerts.rate_limited_sender import Senders
 from finality.features.alerts.receiver_delivery import ReceiverHealth
 from finality.features.alerts.service import Alerting
-from finality.features.self_monitoring.checks import check_collectors, check_log_time, check_processes, failure_findings
-from finality.features.self_monitoring.monitor_liveness import PRESENCES, Presence, missing_parts, sender_of
+from finality.features.self_monitoring.monitor_liveness import PRESENCES, Presence, missing_parts, sender_of, stopped
 from finality.features.self_monitoring.notifier import SYSTEM_ALERTS, Notifier
 from finality.features.self_monitoring.probe import Place, Probe
 from finality.features.self_monitoring.problem_grouping import Finding, group_findings
 from finality.host.shared_resources import Shared
-from finality.kafka.client.read_to_end import end_offsets
+from finality.kafka.alerts_topic import read_alerts
+from finality.kafka.client.read_to_end import end_offsets, offsets_at, read_to_end
 from finality.options import AlertOptions
 from finality.outbound.http_messages import Request, RequestFailed
 from finality.outbound.request import send
+from finality.runtime.collector_lag import expected_collectors
 from finality.runtime.failure_alerts import FAILURES, describe_error
 from finality.runtime.login_watch import LOGIN_WATCH
 from finality.runtime.service_log import SERVICE_LOG
 from finality.runtime.task_thread import repeat
+from finality.settings import Context
 from finality.settings.flattened import has_actions
 from finality.settings.scrubbing import scrub, secrets_of
-from finality.site.collector_positions import POSITIONS
+from finality.site.changes.process_reports import current_reports, missing_components
+from finality.site.collector_positions import POSITIONS, position_in
+from finality.site.input_ticks import first_tick
 from finality.site.open_site import OpenSite, open_site
 
-__all__ = ["Monitor"]
+__all__ = ["Monitor", "check_collectors", "failure_findings"]
 
 _STEP_S = 1.0
 _CHECK_S = 20.0
 _HANDOVER_S = 5.0  # A new sender waits this long for the earlier one to notice, and to record what it has sent.
 _STUCK_S = 60.0  # A validator whose loop has not run for this long is not working.
 _TIMEOUT_S = 10.0
+_RECENT_MS = 45_000
+_TAIL = 3
 
 
 class _Outbox(NamedTuple):
@@ -303,3 +313,64 @@ def _call_heartbeat(options: AlertOptions) -> str:
     except RequestFailed as error:
         return str(error).replace(options.heartbeat_url, "***")
     return "" if response.is_success else f"HTTP {response.status}"
+
+
+def check_log_time(site: OpenSite, now: int) -> Iterator[Finding]:
+    """Check that every partition of the active site gets clock ticks, and report the sources that are behind."""
+    if site.genesis.parameters.log_time != "ticks":
+        return
+    topic, partitions = site.names.topic("input"), range(site.genesis.partitions)
+    starts, ends = offsets_at(site.kafka, topic, partitions, now - _RECENT_MS), end_offsets(site.kafka, topic)
+    ticks = [
+        first_tick(site, one, max(starts[one], ends[one] - _TAIL), ends[one])
+        or first_tick(site, one, starts[one], ends[one])
+        for one in partitions
+    ]
+    if not all(ticks):
+        text = "log time has stopped, so late and missing runs go unnoticed; check Redis, the voters and ingest"
+        yield Finding("LOG_TIME_HELD", "", text)
+    is_intake_down = any(until == tick.at for tick in ticks if tick for _, until in tick.gaps)
+    components = {VALIDATOR: "validator"} | ({EVERY_SOURCE: "api"} if is_intake_down else {})
+    scopes = {scope for tick in ticks if tick for scope in tick.behind if not scope.startswith(COLLECTOR)}
+    if is_intake_down:  # Jobs then wait for the validator too, even while it is working.
+        scopes.discard(VALIDATOR)
+    for scope in scopes:
+        name = "every source" if scope == EVERY_SOURCE else scope
+        text = f"the reports of {name} are behind, so its late and missing runs go unnoticed; check the log of ingest"
+        yield stopped(components[scope]) if scope in components else Finding("SOURCE_BEHIND", scope, text)
+
+
+def check_collectors(context: Context, notes: Notes, now: int) -> Iterator[Finding]:
+    """Report the collectors that have stopped.
+
+    Such a collector delays its jobs' deadlines, and cannot raise an alert.
+    """
+    for name, expected in expected_collectors(context).items():
+        position = position_in(notes, name, now * 10**6)
+        if position is not None and now - max(position.saved, position.ahead_saved) > expected.max_lag:
+            text = f"collector {name} has stopped reading, so its late and missing runs go unnoticed; check its process"
+            yield Finding("COLLECTOR_BEHIND", f"collector:{name}", text)
+
+
+def check_processes(site: OpenSite, expects_executor: bool, now: int) -> Iterator[Finding]:
+    """Yield the problems that other processes report.
+
+    The API may read these topics, but a validator with its own login may not.
+    """
+    for told in read_alerts(site.kafka, site.names).values():
+        if told.open:
+            yield Finding(told.alert.name, told.alert.replica, told.alert.text.removeprefix(f"{told.alert.name}: "))
+    start = offsets_at(site.kafka, site.names.processes, (0,), now - _RECENT_MS)[0]
+    values = (row.value for row in read_to_end(site.kafka, site.names.processes, 0, start))
+    reports = [row for row in current_reports(values, now) if row.site == site.name]
+    yield from failure_findings(failure for report in reports for failure in report.failures)
+    if expects_executor and "executor" in missing_components(reports):
+        yield stopped("executor")
+
+
+def failure_findings(failures: Iterable[Failure]) -> list[Finding]:
+    """Convert component failures to monitoring problems.
+
+    A monitor's own alerts are left out, or they would never clear.
+    """
+    return [Finding(row.name, row.subject, row.text) for row in failures if row.name in FAILURE_NAMES]

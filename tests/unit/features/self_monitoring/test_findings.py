@@ -4,7 +4,7 @@ import pytest
 
 from finality.core.alerts import Failure
 from finality.core.errors import UsageError
-from finality.features.self_monitoring.checks import failure_findings
+from finality.features.self_monitoring.monitor import failure_findings
 from finality.features.self_monitoring.problem_grouping import Finding, group_findings
 from finality.runtime.log_lines import secrets_of
 from finality.settings import load_context
