@@ -1,22 +1,30 @@
-"""The index as a SQLite file. `tables.py` opens it."""
+"""The index as a SQLite file. `tables.py` opens it.
+
+The rows of an insert are combined into a few large statements. The driver releases the interpreter lock several times
+for each statement. While other threads are busy, getting it back takes much longer than storing a row.
+"""
 
 from __future__ import annotations
 
+import re
 import sqlite3
 import time
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from contextlib import contextmanager
+from itertools import chain
 from typing import Any
 
 from finality.core.errors import Retry
 from finality.index import sqlite_search
 from finality.index.database import Candidates, Rows, Texts
-from finality.index.sqlite_inserts import combine_inserts
 from finality.runtime.telemetry.health import made_progress
 
-__all__ = ["SqliteFile"]
+__all__ = ["SqliteFile", "combine_inserts"]
 
 _STEPS = 100_000  # SQLite's virtual machine takes this many steps between two checks of the time.
+_Rows = Sequence[Sequence[Any]]
+_INSERT = re.compile(r"insert (into .+ values )(\([?, ]+\))(| on conflict [^?]+)")
+_SIZES = (256, 16)  # Only these numbers of rows are used, because the driver caches each distinct statement.
 
 
 class SqliteFile(sqlite3.Connection):
@@ -71,3 +79,21 @@ class SqliteFile(sqlite3.Connection):
     def with_text(self, texts: Sequence[str]) -> Candidates:
         """Return the SQL that selects a superset of the jobs that contain one of these lowercase texts."""
         return sqlite_search.with_text(self, texts)
+
+
+def combine_inserts(sql: str, rows: _Rows) -> Iterator[tuple[str, _Rows]]:
+    """Yield the arguments of `executemany` calls that store the same rows in the same order.
+
+    A statement that is not a plain insert stays as it is.
+    """
+    if len(rows) >= _SIZES[-1] and (insert := _INSERT.fullmatch(sql)):
+        head, row, tail = insert.groups()
+        for size in _SIZES:
+            end = len(rows) // size * size
+            if end:
+                # With "or fail", an error keeps the rows before it, as separate statements do. It needs no journal.
+                combined = f"insert or fail {head}{', '.join([row] * size)}{tail}"
+                yield combined, [tuple(chain.from_iterable(rows[at : at + size])) for at in range(0, end, size)]
+                rows = rows[end:]
+    if rows:
+        yield sql, rows

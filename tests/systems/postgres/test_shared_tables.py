@@ -16,7 +16,7 @@ from finality.index.database import IndexUnusable
 from finality.index.find_series import SeriesQuery
 from finality.index.job_query import JobQuery
 from finality.index.postgres.connection import Connection
-from finality.index.postgres.leases import LeaseLost, Leases
+from finality.index.postgres.indexer import LeaseLost, Leases
 from finality.index.postgres.schema import prepare_schema
 from finality.index.postgres.shared_index import SharedIndex
 from finality.index.read_index import IndexReader

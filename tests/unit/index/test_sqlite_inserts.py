@@ -5,8 +5,7 @@ from contextlib import closing
 
 import pytest
 
-from finality.index.sqlite_file import SqliteFile
-from finality.index.sqlite_inserts import combine_inserts
+from finality.index.sqlite_file import SqliteFile, combine_inserts
 
 INSERT = "insert into t (id, text) values (?, ?)"
 STATEMENTS = [
