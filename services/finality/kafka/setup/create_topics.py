@@ -26,6 +26,7 @@ from finality.core.log.genesis import Genesis, decode_genesis, encode_genesis
 from finality.core.names import Names
 from finality.core.plurals import counted
 from finality.core.records import GENESIS, KIND, Record
+from finality.kafka.client.appender import KafkaAppender
 from finality.kafka.client.connection import KafkaSettings, open_admin
 from finality.kafka.client.errors import TopicAbsent
 from finality.kafka.client.read_to_end import end_offsets, first_record, read_to_end, start_offsets
@@ -41,11 +42,11 @@ from finality.kafka.setup.topic_plan import (
     topics,
     write_limit,
 )
-from finality.kafka.setup.write_genesis import GenesisWriters
 
 __all__ = [
     "Applied",
     "GenesisRecord",
+    "GenesisWriters",
     "KafkaSite",
     "apply",
     "check",
@@ -375,3 +376,34 @@ def _count_partitions(admin: AdminClient, site: KafkaSite, topic: str, timeout_s
             "again"
         )
     return found[topic][0]
+
+
+class GenesisWriters:
+    """Producers for the two topics that start with the genesis.
+
+    They are opened before the topics exist, so that the half second that a producer needs to get its ID has passed when
+    it is used.
+    """
+
+    def __init__(self, settings: KafkaSettings, names: Names, timeout_s: float) -> None:
+        self._timeout_s = timeout_s
+        self._servers = settings.servers
+        self._topics = {"control": names.control, "input": names.topic("input")}
+        self._appenders = {
+            kind: KafkaAppender(settings, topic, max_bytes=write_limit(kind), message_timeout_s=timeout_s)
+            for kind, topic in self._topics.items()
+        }
+
+    def append(self, kind: str, partitions: list[int], value: bytes) -> None:
+        """Write the genesis to these partitions of the topic and wait until it is acknowledged."""
+        appender = self._appenders[kind]
+        for partition in partitions:
+            appender.append(partition, None, value, [(KIND, GENESIS)])
+        left = appender.flush(self._timeout_s)
+        errors = sorted({report.error for report in appender.poll() if report.error})
+        appender.close()
+        if left or errors:
+            raise DependencyError(
+                f"topic {self._topics[kind]} at {self._servers}: the genesis was not acknowledged "
+                f"({', '.join(errors) or 'no response'}); check the brokers, and run 'finality setup apply' again"
+            )

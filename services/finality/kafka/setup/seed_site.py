@@ -17,6 +17,10 @@ need no special handling, and verify this state like any other.
 
 If the process is killed at any step, the next copier repeats the seeding, and ignores the leftovers. A partition that
 contains anything else is never touched, and only `seed` records are ever deleted.
+
+Only accepted records of the log are copied, each with its position, so the copy is accepted like any other. The target
+is read before and after the copy: an interrupted copy continues where it stopped, and nothing counts unless it was read
+back.
 """
 
 from __future__ import annotations
@@ -24,24 +28,26 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import closing
 from time import monotonic, sleep
+from typing import NamedTuple
 
 from msgspec.structs import replace
 
 from finality.core.errors import DependencyError, IntegrityFault, Retry
 from finality.core.interfaces import Log, StepHook, log_of
-from finality.core.log.partition_copy import carried
+from finality.core.log.accept_input import Home
+from finality.core.log.partition_copy import LogTail, carried
+from finality.core.names import Names
 from finality.core.quorum.replica import AcceptedBlock
 from finality.core.quorum.state_topic import MARKER, CommitRecord, Held, encode_commit
-from finality.core.records import COPY, KIND, SEED, CopyMark, Out, Record, encode_copy
+from finality.core.records import COPY, KIND, SEED, CopyMark, Out, Record, decode_copy, encode_copy
 from finality.kafka.client.appender import KafkaAppender
 from finality.kafka.client.connection import KafkaSettings
 from finality.kafka.client.delete_records import delete_before
 from finality.kafka.client.read_to_end import end_offsets, first_record, read_to_end, start_offsets
 from finality.kafka.client.transaction import KafkaTransactionSink
 from finality.kafka.load_state import is_being_seeded, verified_state
-from finality.kafka.oldest_readable_block import log_head
+from finality.kafka.oldest_readable_block import LogHead, log_head
 from finality.kafka.setup.permissions import require_rights
-from finality.kafka.setup.seed_log import LogCopy, Side
 from finality.kafka.setup.topic_plan import copy_limit
 
 __all__ = ["Seeder", "Side"]
@@ -52,6 +58,108 @@ _RIGHTS = {"input": ("READ", "WRITE", "DELETE"), "log": ("READ", "WRITE", "DELET
 _PATIENCE_S = 30.0
 _LOOK_S = 1.0
 _WRITE_S = 600.0  # a state may have millions of items
+_BATCH_RECORDS, _BATCH_BYTES = 5_000, 16_000_000
+_COPY_S = 60.0
+_REPORT_S = 10.0
+
+
+class Side(NamedTuple):
+    """The source or target site of a seed: its cluster, its topic names and its generation."""
+
+    settings: KafkaSettings
+    names: Names
+    home: Home
+
+
+class LogCopy:
+    """Copies one partition of the certified log to a new site, from its oldest readable point (`head`) up to `block`.
+
+    `report` is called every ten seconds with the fraction that is done.
+    """
+
+    def __init__(
+        self,
+        source: Side,
+        target: Side,
+        partition: int,
+        head: LogHead,
+        block: AcceptedBlock,
+        report: Callable[[float], None],
+    ) -> None:
+        self._source = source
+        self._target = target
+        self._partition = partition
+        self._head = head
+        self._block = block
+        self._report = report
+        self._topic = target.names.topic("log")
+        self._tail = LogTail(target.home, head.tip, head.log_records)
+        self._read = start_offsets(target.settings, self._topic, (partition,))[partition]  # at the target
+        self._next = head.offset  # at the source
+        self._landed = -1  # the offset of `block` at the target
+
+    def run(self) -> int:
+        """Copy what is missing, and return the block's offset at the target. Raises `DependencyError`."""
+        self._read_back()
+        if self._landed < 0:
+            appender = KafkaAppender(
+                self._target.settings,
+                self._topic,
+                max_bytes=copy_limit("log"),
+                message_timeout_s=_COPY_S,
+                linger_ms=5,
+            )
+            with closing(appender):
+                self._append(appender)
+        if self._landed < 0:
+            raise DependencyError(
+                f"topic {self._topic} at {self._target.settings.servers}, partition {self._partition}: "
+                "the copy of the log was not confirmed; retrying"
+            )
+        return self._landed
+
+    def _append(self, appender: KafkaAppender) -> None:
+        source, block = self._source, self._block
+        tail = LogTail(source.home, self._tail.tip, self._tail.place)
+        count = size = 0
+        reported_at = monotonic()
+        for record in read_to_end(
+            source.settings, source.names.topic("log"), self._partition, self._next, upto=block.offset + 1
+        ):
+            if tail.take(record):
+                continue
+            headers = [*carried(record.headers), (COPY, encode_copy(CopyMark(tail.place, record.offset)))]
+            appender.append(self._partition, record.key, record.value, headers, record.timestamp)
+            count, size = count + 1, size + len(record.value or b"")
+            if count >= _BATCH_RECORDS or size >= _BATCH_BYTES:
+                self._confirm(appender)
+                count = size = 0
+                if monotonic() - reported_at > _REPORT_S:
+                    reported_at = monotonic()
+                    self._report((record.offset - self._head.offset) / max(block.offset - self._head.offset, 1))
+        self._confirm(appender)
+
+    def _confirm(self, appender: KafkaAppender) -> None:
+        left = appender.flush(_COPY_S)
+        errors = sorted({report.error for report in appender.poll() if report.error})
+        if left or errors:
+            why = ", ".join(errors) or "no response"
+            raise DependencyError(
+                f"topic {self._topic} at {self._target.settings.servers}: the copy of the log was not "
+                f"acknowledged ({why})"
+            )
+        self._read_back()
+
+    def _read_back(self) -> None:
+        settings = self._target.settings
+        end = end_offsets(settings, self._topic, (self._partition,))[self._partition]
+        for record in read_to_end(settings, self._topic, self._partition, self._read, upto=end):
+            mark = decode_copy(dict(record.headers).get(COPY))
+            if mark is not None and not self._tail.take(record):
+                self._next = mark.offset + 1
+                if self._tail.place == self._block.log_records + 1 and self._tail.tip == self._block.tip:
+                    self._landed = record.offset
+        self._read = end
 
 
 class Seeder:
