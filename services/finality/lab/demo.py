@@ -6,6 +6,9 @@ processes, and the reconciler is killed partway through. Then every outcome is c
 Finally, the independent verifier recomputes the log, and detects a byte that was flipped in a copy of it.
 
 `Demo.run` performs the steps and returns a `Report`. This module prints nothing.
+
+Like any other reader, the demo follows its progress only by applying the log's acceptance rules to each partition. It
+never queries the services.
 """
 
 from __future__ import annotations
@@ -13,7 +16,7 @@ from __future__ import annotations
 import resource
 import time
 from collections import Counter
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from importlib.resources import files
 from pathlib import Path
 from typing import Any, NamedTuple
@@ -21,15 +24,15 @@ from typing import Any, NamedTuple
 from msgspec.structs import replace
 
 from finality.core.errors import Failed
-from finality.core.log.read_entries import LogView
+from finality.core.log.read_entries import CertifiedEntry, LogView
 from finality.core.plurals import counted
 from finality.core.records import Record
 from finality.lab.expected_outcomes import Truth, truth_of_rows, truth_of_table, unpack_rows
-from finality.lab.log_progress import Proven, Tally
 from finality.lab.stack.server_process import ServerProcess
+from finality.site.log_reader import certify
 from finality.verify import Finding, check_outcomes
 
-__all__ = ["SERVICES", "SHOWN_JOB", "Demo", "DemoPorts", "Marks", "Report", "packaged"]
+__all__ = ["SERVICES", "SHOWN_JOB", "Demo", "DemoPorts", "Marks", "Proven", "Report", "Tally", "packaged"]
 
 CONTRACTS = ("contracts/models.yaml", "contracts/borg.yaml")
 SERVICES = ("reconciler", "ingest")
@@ -39,6 +42,68 @@ SHOWN_JOB = "acme/canonical/nightly/training/ranking-0309"  # The job whose delt
 _KILL_AT = 5_000  # The reconciler is killed after this many outcomes.
 _SETTLED_S = 20.0  # Stop waiting after this long without progress, if all input has been ingested and certified.
 _STUCK_S = 180.0  # Stop waiting after this long without progress in any case.
+_SAYS = ("delta", "outcome", "amendment")
+
+
+class Proven(NamedTuple):
+    """A certified entry and its partition."""
+
+    partition: int
+    entry: CertifiedEntry
+
+
+class Tally:
+    """A running summary of the certified log, built from one `LogView` per partition.
+
+    `jobs` holds the latest certified entry of each job, decoded. `first_outcome_at` is in monotonic seconds, and is 0
+    until the first outcome.
+    """
+
+    def __init__(self, views: Mapping[int, LogView]) -> None:
+        self._views = views
+        self.jobs: dict[str, dict[str, Any]] = {}
+        self.proofs: dict[str, Proven] = {}  # For the jobs passed to `keep_proof`.
+        self.kinds: Counter[str] = Counter()
+        self.blocks: list[tuple[int, int, int]] = []  # partition, last position, append time in ms
+        self.first_outcome_at = 0.0
+        self._kept: frozenset[str] = frozenset()
+
+    def keep_proof(self, jobs: Iterable[str]) -> None:
+        """Keep the latest entry of each of these jobs, with its position in the hash chain."""
+        self._kept = frozenset(jobs)
+
+    @property
+    def outcomes(self) -> int:
+        """The number of jobs that have an outcome."""
+        return self.kinds["outcome"]
+
+    @property
+    def published(self) -> dict[int, int]:
+        """Position of the last input record that is certified, by partition."""
+        return {partition: view.tip.position for partition, view in self._views.items()}
+
+    def read(self, records: Iterable[Record]) -> bool:
+        """Process these log records, and return whether they included a block."""
+        before = len(self.blocks)
+        for record, entries, _ in certify(self._views, records):
+            if entries:
+                self.blocks.append((record.partition, entries[-1].position, record.timestamp))
+            for attested in entries:
+                self._take(record.partition, attested)
+        return len(self.blocks) > before
+
+    def _take(self, partition: int, attested: CertifiedEntry) -> None:
+        document = attested.decoded()
+        kind = str(document["kind"])
+        self.kinds[kind] += 1
+        if kind not in _SAYS:
+            return
+        job = str(document["job"])
+        self.jobs[job] = document
+        if job in self._kept:
+            self.proofs[job] = Proven(partition, attested)
+        if kind == "outcome" and not self.first_outcome_at:
+            self.first_outcome_at = time.monotonic()
 
 
 class Marks(NamedTuple):

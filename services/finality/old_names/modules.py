@@ -218,7 +218,7 @@ MODULES = {
     "finality.validator.problems": "finality.features.alerts.rules.misses_from_entries",
     "finality.validator.risk_alerts": "finality.features.alerts.rules.risk_alerts",
     "finality.validator.service": "finality.components.validator_loop",
-    "finality.lab.tally": "finality.lab.log_progress",
+    "finality.lab.tally": "finality.lab.demo",
     "finality.lab.truth": "finality.lab.expected_outcomes",
     "finality.features.alerts.administer": "finality.features.alerts.request_validation",
     "finality.features.alerts.line": "finality.features.alerts.receiver_delivery",

@@ -17,7 +17,7 @@ from finality.core.names import Names
 from finality.core.records import Record
 from finality.features.drills.run import Followed
 from finality.index import follow_log
-from finality.lab.log_progress import Tally
+from finality.lab.demo import Tally
 from finality.settings import Context
 from finality.site import await_command, jobs, log_reader
 from finality.site.audit.control_tail import ControlTail
