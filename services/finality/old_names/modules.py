@@ -326,7 +326,7 @@ MODULES = {
     "finality.verify.refold.reading": "finality.verify.refold.strict_json",
     "finality.verify.refold.world": "finality.verify.refold.partition_interface",
     "finality.verify.refold.writing": "finality.verify.refold.hashing",
-    "finality.workers.copier.freshness": "finality.workers.copier.replication_lag",
+    "finality.workers.copier.freshness": "finality.workers.copier.loop",
     "finality.workers.reconciler.succession": "finality.workers.reconciler.failover",
     "finality.core.jobs.fast_path.shapes": "finality.core.jobs.fast_path.codecs",
     "finality.lab.simulation.failures.striking": "finality.lab.simulation.failures.inject",
