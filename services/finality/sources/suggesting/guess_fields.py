@@ -6,18 +6,17 @@ import re
 from collections.abc import Sequence
 from copy import copy
 from itertools import pairwise
-from typing import Any
+from typing import Any, NamedTuple
 
 from finality.core.event import ENDED
 from finality.core.plurals import counted
 from finality.sources.declared.conversions import has_thousands_commas
+from finality.sources.declared.csv_tables import plain_name
 from finality.sources.declared.paths import MEMBER_NAME
 from finality.sources.suggesting.columns import Column, columns_of, is_null, quoted
-from finality.sources.suggesting.series_columns import is_subject, name_column, series_columns
 from finality.sources.suggesting.statuses import Status, find_status
 from finality.sources.suggesting.time_columns import Clock, find_clocks
 from finality.sources.suggesting.time_roles import assign_roles
-from finality.sources.suggesting.triggers import find_trigger
 
 __all__ = ["Guess"]
 
@@ -53,6 +52,24 @@ _DURATION_UNITS = {
 _MAX_METRICS, _MAX_LABELS = 16, 8
 _MAX_TRIED = 4  # columns of each sort that are tried as part of an id
 _QUALIFIER = re.compile("(id|key|num|number|no|index|seq|date|day|partition|shard|env|environment|region)$")
+_KINDS = ("job", "task", "pipeline", "workflow", "dag", "flow", "process", "package", "script", "statemachine")
+_SUBJECT = re.compile(rf"({'|'.join(_KINDS)})(?:definition)?(name|id|key|arn|code|slug|)$")
+# Some systems have no job name, and identify only the thing that the job works on.
+_OTHER_SUBJECT = re.compile(
+    "(connection|connector|dataset|definition|template|app|application|report|function)(name|id)"
+)
+_LOG_LEVELS = ("level", "levelname", "levelno")
+# These describe who or what started a run, or where it ran. Several jobs share them.
+_CONTEXT = re.compile("trigger|invoked|user|owner|creat|actor|author|host|node|worker|cluster|queue|database|parent")
+_COLUMN = re.compile(
+    "trigger|(run|execution|launch|start|invocation)reason|(type|mode|kind)$|cause|origin"
+    "|(invoked|started|launched|initiated|scheduled)(by|from)|^(build|run)?(reason|source|event)$"
+)
+_SCHEDULED = re.compile(
+    "(auto)?schedul(e|ed|er)(trigger|run)?|cron|timer(trigger)?|timetable|periodic|tumblingwindow.*"
+)
+_MANUAL = re.compile("manual(ly)?(trigger(ed)?|run)?|user|ui|web|adhoc|ondemand|onetime|runnow|workflowdispatch")
+_MOST_VALUES = 12
 
 
 class Guess:
@@ -321,3 +338,88 @@ def _joined(columns: Sequence[Column]) -> str:
 
 def _is_number(column: Column) -> bool:
     return all(_NUMBER.fullmatch(text) or has_thousands_commas(text) for text in column.texts)
+
+
+def _rank(column: Column) -> tuple[int, int] | None:
+    """Rank a column as the recurring job's name, lowest first, or return None if it is no candidate.
+
+    Names come before IDs, and a nested `name` of an unknown object comes last.
+    """
+    whole = re.sub(r"[^a-z]", "", column.path.lower())
+    if _CONTEXT.search(whole):
+        return None
+    if match := _SUBJECT.search(whole):
+        return {"name": 0, "": 3}.get(match[2], 4), _KINDS.index(match[1])
+    if column.name in ("name", "runname"):
+        return (1 if whole.removeprefix("after").removeprefix("data") == column.name else 5), 0
+    return None
+
+
+def is_subject(column: Column) -> bool:
+    """Whether the column's name suggests a job, a pipeline or the like."""
+    return _rank(column) is not None
+
+
+def _ranked(columns: Sequence[Column]) -> list[tuple[int, Column]]:
+    ranks = [(rank, at) for at, column in enumerate(columns) if (rank := _rank(column))]
+    ranked = [(rank[0], columns[at]) for rank, at in sorted(ranks)]
+    if any(column.name in _LOG_LEVELS for column in columns):
+        ranked.sort(key=lambda pair: pair[1].path == "name")  # In a log, that is the name of the logger.
+    return ranked
+
+
+def name_column(columns: Sequence[Column]) -> Column | None:
+    """The column with the run's name."""
+    return next((one for rank, one in _ranked(columns) if rank != 4 and not all(map(str.isdigit, one.texts))), None)
+
+
+def series_columns(columns: Sequence[Column], ids: Sequence[Column]) -> list[Column]:
+    """Return the columns whose values stay the same within a run and repeat across runs. `ids` identify a run."""
+    rows = {row: tuple(column.text(row) for column in ids) for row in ids[-1].values}
+    runs = len(set(rows.values()))
+
+    def recurs(column: Column) -> bool:
+        pairs = {
+            (rows[row], column.text(row)) for row in column.values if row in rows and not is_null(column.text(row))
+        }
+        named = len({run for run, _ in pairs})
+        return 2 * named > runs and len(pairs) <= 1.1 * named and (len(column.texts) < named or runs < 5)
+
+    if parts := [one for one in ids if len(ids) > 1 and is_subject(one) and recurs(one)]:
+        return parts
+    others = [one for one in columns if _OTHER_SUBJECT.fullmatch(one.name)]
+    return [one for one in (*(column for _, column in _ranked(columns)), *others) if recurs(one)][:1]
+
+
+class Trigger(NamedTuple):
+    """The column with the cause of a run, and the YAML for the label `trigger`."""
+
+    column: Column
+    entry: str
+
+
+def _meaning(text: str) -> str:
+    word = plain_name(text)
+    if _SCHEDULED.fullmatch(word):
+        return "scheduled"
+    if _MANUAL.fullmatch(word):
+        return "manual"
+    return "backfill" if word.startswith("backfill") else ""
+
+
+def find_trigger(columns: Sequence[Column]) -> Trigger | None:
+    """The trigger, or None if no column names a schedule as the cause of some runs."""
+    for column in columns:
+        texts = column.texts
+        if _COLUMN.search(plain_name(column.path)) and len(texts) <= _MOST_VALUES:
+            known = {
+                text: _meaning(text) for text in texts if text.isprintable() and "*" not in text and len(text) < 64
+            }
+            if "scheduled" in known.values():
+                table = "".join(f"{quoted(text)}: {meaning}, " for text, meaning in known.items() if meaning)
+                entry = (
+                    f'trigger: {{from: {quoted(column.path)}, map: {{{table}"*": event}}}}  # CHECK: list every value '
+                    "that means a schedule. In a series with such runs, others fill no slot."
+                )
+                return Trigger(column, entry)
+    return None
