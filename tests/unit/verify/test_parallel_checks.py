@@ -12,8 +12,7 @@ import pytest
 
 from finality.core.errors import Retry
 from finality.verify import parallel_checks
-from finality.verify.parallel_checks import check_all
-from finality.verify.resource_limits import is_short_of_memory, usable_cores
+from finality.verify.parallel_checks import check_all, is_short_of_memory, usable_cores
 from support.histories.shared_checks import check_beside_a_worker
 from support.waiting import until
 
