@@ -18,7 +18,7 @@ from finality.core.note_collections import Collection, Expiry, Limit
 from finality.core.notes import Notes
 from finality.features.alerts.alert_state import StoredAlert
 from finality.features.alerts.notification import iso
-from finality.features.alerts.recurring_silence_times import Every, every_of
+from finality.features.alerts.recurring_silence_times import every_of
 from finality.features.series.profile import NO_PROFILE, Profile
 from finality.site.audit.stored_changes import audited_as
 from finality.sources.reading.times import zone_of
@@ -26,6 +26,8 @@ from finality.sources.reading.times import zone_of
 __all__ = ["SILENCE", "SILENCES", "Silence", "silence_of_alert", "silence_over", "silences_of"]
 
 SILENCE = "silence"  # kind of note
+_glob = lru_cache(1_000)(Glob)
+_every = lru_cache(1_000)(every_of)
 
 
 class Silence(msgspec.Struct, frozen=True, omit_defaults=True):
@@ -134,13 +136,3 @@ def silence_of_alert(silences: Mapping[str, Silence], alert: StoredAlert, now: i
         for series in alert.all_series or ("",)
     ]
     return found[0] if all(found) else ""
-
-
-@lru_cache(1_000)
-def _glob(pattern: str) -> Glob:
-    return Glob(pattern)
-
-
-@lru_cache(1_000)
-def _every(text: str) -> Every:
-    return every_of(text)

@@ -7,6 +7,7 @@ from collections.abc import Callable
 from finality.core.errors import FinalityError
 from finality.features.alerts.alert_state import StoredAlert
 from finality.features.alerts.problem import ENDINGS
+from finality.features.alerts.run_description import one_line
 from finality.features.causes.from_index import indexed_report
 from finality.index.job_query import JobQuery
 from finality.index.read_index import IndexReader
@@ -54,7 +55,6 @@ class TopCauses:
         report = indexed_report(self._jobs(), query, _MOST_RUNS, _MOST_S)
         for cause in report.causes:
             if cause.when.keys() != {"since", "until"}:  # The alert itself already says when the runs failed.
-                text = "".join(letter if letter.isprintable() else " " for letter in cause.text)
-                text = text if len(text) <= _LONGEST else text[: _LONGEST - 1] + "…"
+                text = one_line(cause.text, _LONGEST)
                 return f"top cause: {text} ({cause.missed:,} of {report.missed:,} recent misses)"
         return ""

@@ -7,7 +7,7 @@ from collections.abc import Callable, Mapping
 from msgspec.structs import replace
 
 from finality.features.alerts.alert_state import StoredAlert
-from finality.features.alerts.outbox.grouping import absent_link
+from finality.features.alerts.outbox.grouping import absent_link, has_open_alert
 from finality.features.alerts.outbox.miss_records import Miss
 from finality.features.alerts.outbox.miss_table import MissTable
 
@@ -40,7 +40,7 @@ def merge_budget(
     }
     alert.covered = tuple(sorted({*alert.covered, *reached, *others}))
     routed = tuple(name for name in reached if not cause.route or name in cause.route or name in cause.receipts)
-    if not routed or not _is_in_open_alert(anchor, alerts):
+    if not routed or not has_open_alert(alerts, anchor):
         return None
     if any(one.cause == "BUDGET" and one.contract == cause.contract for one in mentioned):
         return None  # An alert mentions each budget once, whichever miss represents it.
@@ -62,11 +62,7 @@ def _anchor(cause: Miss, alerts: Mapping[str, StoredAlert], misses: MissTable) -
     """
     links = [link for link in (cause.subject, *cause.links) if cause.below and not link.startswith(absent_link(""))]
     related = (one for link in links for one in misses.find("link", (cause.tenant, link)))
-    return next((one for one in related if _is_in_open_alert(one, alerts)), cause)
-
-
-def _is_in_open_alert(miss: Miss, alerts: Mapping[str, StoredAlert]) -> bool:
-    return miss.alert in alerts and alerts[miss.alert].turn == miss.turn
+    return next((one for one in related if has_open_alert(alerts, one)), cause)
 
 
 def _siblings(alert: StoredAlert, alerts: Mapping[str, StoredAlert]) -> dict[str, StoredAlert]:
