@@ -10,6 +10,7 @@ its index.
 
 from __future__ import annotations
 
+from bisect import bisect_left
 from collections.abc import Callable, Iterable
 from typing import Any, NamedTuple
 
@@ -123,7 +124,9 @@ def compare_logs(near: LogTail, records: Iterable[Record], far: FarLog) -> dict[
             hint = -1 if mark is None else mark.offset
             blocks.append(_Near(near.tip.index, near.tip.chain.hex(), hint, record))
     total = len(blocks)
-    low = total if not blocks or _is_same(far, blocks[-1]) else _first_different(far, blocks)
+    low = total
+    if blocks and not _is_same(far, blocks[-1]):
+        low = bisect_left(blocks, True, hi=total - 1, key=lambda block: not _is_same(far, block))
     equal = blocks[low - 1].last if low else 0
     there = far.last()
     difference = None
@@ -144,18 +147,6 @@ def compare_logs(near: LogTail, records: Iterable[Record], far: FarLog) -> dict[
 
 def _is_same(far: FarLog, block: _Near) -> bool:
     return far.chain_at(block.last, block.hint) == block.chain
-
-
-def _first_different(far: FarLog, blocks: list[_Near]) -> int:
-    """Return the list index of the first block whose remote chain hash differs. The last block is known to differ."""
-    low, high = 0, len(blocks) - 1
-    while low < high:
-        middle = (low + high) // 2
-        if _is_same(far, blocks[middle]):
-            low = middle + 1
-        else:
-            high = middle
-    return low
 
 
 def _difference(far: FarLog, near: _Near, equal: int, there: int) -> dict[str, Any]:

@@ -19,7 +19,7 @@ import sys
 import zlib
 from collections.abc import Callable, Iterator
 from io import BufferedIOBase, BufferedReader, RawIOBase
-from itertools import count, islice
+from itertools import chain, count, islice
 from pathlib import Path, PosixPath
 from typing import IO, Any, NamedTuple, cast
 
@@ -213,7 +213,7 @@ def _as_utf8(path: InputFile, pieces: Iterator[bytes]) -> BufferedIOBase:
     refuse_packed(path, head)
     coding = next((name for mark, name in _MARKS if head.startswith(mark)), "") or _unmarked(head)
     if coding:
-        head, pieces = _look(path, _recoded(pieces, coding))
+        head, pieces = _look(path, map(str.encode, codecs.iterdecode(pieces, coding, "replace")))
     if head.startswith(codecs.BOM_UTF8):
         pieces = _without(pieces, len(codecs.BOM_UTF8))
     if b"\r" in head[:-1] and b"\n" not in head:
@@ -244,13 +244,7 @@ def _look(path: Path, pieces: Iterator[bytes]) -> tuple[bytes, Iterator[bytes]]:
     head = b""
     while len(head) < 512 and (piece := fetch(path, lambda: next(pieces, b""))):
         head += piece
-    return head[:_LOOK], _chained(head, pieces)
-
-
-def _chained(head: bytes, pieces: Iterator[bytes]) -> Iterator[bytes]:
-    if head:
-        yield head
-    yield from pieces
+    return head[:_LOOK], chain([head], pieces)
 
 
 def _without(pieces: Iterator[bytes], count: int) -> Iterator[bytes]:
@@ -266,15 +260,6 @@ def _unmarked(head: bytes) -> str:
     if len(first) == 4 and first[0] == first[2] == 0 and first[1] and first[3]:
         return "utf-16-be"
     return ""
-
-
-def _recoded(pieces: Iterator[bytes], coding: str) -> Iterator[bytes]:
-    decoder = codecs.getincrementaldecoder(coding)("replace")
-    for piece in pieces:
-        if text := decoder.decode(piece):
-            yield text.encode()
-    if text := decoder.decode(b"", final=True):
-        yield text.encode()
 
 
 class _CountedReader(BufferedReader):

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Iterator, Mapping
-from itertools import islice
+from itertools import islice, zip_longest
 from pathlib import Path
 from typing import Any
 
@@ -135,8 +135,7 @@ def _compare(what: str, said: Any, found: Any) -> Iterator[dict[str, Any]]:
         for name in sorted(said.keys() | found.keys()):
             yield from _compare(f"{what}.{name}" if what else name, said.get(name), found.get(name))
     elif isinstance(said, list) and isinstance(found, list):
-        for number in range(max(len(said), len(found))):
-            pair = [rows[number] if number < len(rows) else None for rows in (said, found)]
+        for number, pair in enumerate(zip_longest(said, found)):
             yield from _compare(f"{what}[{number}]", *pair)
     elif type(said) is not type(found) or said != found:
         yield _difference(what, said, found)

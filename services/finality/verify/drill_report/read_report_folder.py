@@ -13,9 +13,10 @@ import os
 import stat
 import zlib
 from collections.abc import Iterator
-from hashlib import sha256
+from hashlib import file_digest
+from itertools import count
 from pathlib import Path
-from typing import IO, Any
+from typing import Any
 
 from finality.core.errors import DependencyError, Failed, UsageError
 
@@ -80,11 +81,8 @@ class Folder:
 
     def sha256(self, name: str) -> str:
         """Return the SHA-256 of a file as stored, in hex."""
-        found = sha256()
         with self._open(name) as file:
-            while part := file.read(2**20):
-                found.update(part)
-        return found.hexdigest()
+            return file_digest(file, "sha256").hexdigest()
 
     def rows(self, name: str) -> Iterator[Any]:
         """Yield the JSON document on each line.
@@ -94,8 +92,7 @@ class Folder:
         with self._open(name) as file:
             packed = gzip.GzipFile(fileobj=file) if name.endswith(".gz") else file
             with io.BufferedReader(packed, 2**18) as lines:  # type: ignore[type-var]
-                number = 1
-                while True:
+                for number in count(1):
                     try:
                         line = lines.readline(MOST_OF_LINE + 1)
                     except (OSError, EOFError, zlib.error):
@@ -108,7 +105,6 @@ class Folder:
                     except (ValueError, RecursionError):
                         raise Failed(f"{name}, line {number}: is not valid JSON") from None
                     yield row
-                    number += 1
 
     def _count(self, name: str, number: int, size: int) -> None:
         self._lines += 1
@@ -119,7 +115,7 @@ class Folder:
             limits = f"{MOST_LINES} records or {MOST_BYTES >> 30} GiB"
             raise UsageError(f"{name}, line {number}: the raw files exceed the limit of {limits}")
 
-    def _open(self, name: str) -> IO[bytes]:
+    def _open(self, name: str) -> io.BufferedReader:
         path = self._path / name
         if path.is_symlink():
             raise UsageError(f"{path} is a link, and links are not followed: copy the file itself")
