@@ -42,6 +42,7 @@ PREFIX = "dev.cdevents."
 CUSTOM = "dev.cdeventsx."
 _SUBJECTS = frozenset(("pipelinerun", "taskrun", "build", "testcaserun", "testsuiterun"))
 _PREDICATES = {"queued": "PENDING", "started": "RUNNING", "skipped": "SKIPPED", "finished": ""}
+_PARENTS = {"taskrun": "pipelinerun", "testcaserun": "testsuiterun"}
 _TRIGGERS = {"": "", "schedule": "scheduled", "manual": "manual", "pipeline": "upstream"}
 # The phase and reason for each outcome.
 _OUTCOMES = {
@@ -134,12 +135,9 @@ class CDEvents:
 
     def _parent(self, name: str, source: str, content: dict[str, Any]) -> str:
         """Key of the pipeline run (of a task) or the test suite run (of a test case) that this one is part of."""
-        field, kind = {
-            "taskrun": ("pipelinerun", "pipelinerun"),
-            "testcaserun": ("testsuiterun", "testsuiterun"),
-        }.get(name, ("", ""))
+        kind = _PARENTS.get(name)
         for written, inner in content.items():
-            if field and written.lower() == field and type(inner) is dict and text_at(inner, "id"):
+            if written.lower() == kind and type(inner) is dict and text_at(inner, "id"):
                 return self._key(kind, text_at(inner, "source") or source, text_at(inner, "id"))
         return ""
 

@@ -102,16 +102,8 @@ def _text(field: str, given: Any) -> str:
     return clip(text, len(text))
 
 
-def _word(field: str, given: Any) -> str:
-    return clip(_text(field, given), MAX_WORD)
-
-
-def _message(field: str, given: Any) -> str:
-    return clip(_text(field, given), MAX_MESSAGE)
-
-
-def _series(field: str, given: Any) -> str:
-    return clip(_text(field, given), MAX_SERIES)
+def _clipped(limit: int) -> Callable[[str, Any], str]:
+    return lambda field, given: clip(_text(field, given), limit)
 
 
 def _url(field: str, given: Any) -> str:
@@ -201,7 +193,7 @@ _READERS: Mapping[str, Callable[[str, Any], Any]] = {
     "holder": _text,
     "labels": _each(_text),
     "max_attempts": _count,
-    "message": _message,
+    "message": _clipped(MAX_MESSAGE),
     "metrics": _each(_metric),
     "name": _text,
     "parts": _parts,
@@ -209,8 +201,8 @@ _READERS: Mapping[str, Callable[[str, Any], Any]] = {
     "reason": _reason,
     "revision": _whole,
     "revision_epoch": _whole,
-    "series": _series,
+    "series": _clipped(MAX_SERIES),
     "snapshot": _switch,
     "url": _url,
-    "word": _word,
+    "word": _clipped(MAX_WORD),
 }

@@ -34,7 +34,7 @@ from finality.core.event import ENDED, Event
 from finality.sources.base import NOTHING, Headers, Keys, Mapped, Reading, SourceSettings
 from finality.sources.github.descriptions import described
 from finality.sources.github.gh_cli_output import MARKS, as_answer, is_from_cli
-from finality.sources.github.statuses import COMMIT_STATES, DEPLOYMENT_STATES, NO_STATES, by_state, by_status
+from finality.sources.github.statuses import COMMIT_STATES, DEPLOYMENT_STATES, NO_STATES, State, by_state, by_status
 from finality.sources.reading.list_entries import first_members, map_items
 from finality.sources.reading.payload import clip, count_of, json_value, number_text, object_at, text_at
 from finality.sources.reading.split_records import read_json
@@ -80,7 +80,7 @@ class GitHub:
     def __init__(self, settings: SourceSettings) -> None:
         kinds = ("run", "job", "check-run", "check-suite", "deployment", "status")
         self._keys = Keys(settings, self.name, kinds)
-        self._mappers: dict[str, Callable[[dict[str, Any], dict[str, Any]], tuple[Event, tuple[str, ...]]]] = {
+        self._mappers: dict[str, Callable[[dict[str, Any], dict[str, Any]], tuple[Event, State]]] = {
             "workflow_run": self._run,
             "workflow_job": self._job,
             "check_run": self._check_run,
@@ -141,8 +141,9 @@ class GitHub:
         return self._one(kind, _subject(kind, body), body)
 
     def _one(self, kind: str, box: dict[str, Any], body: dict[str, Any]) -> Mapped:
-        event, unknown = self._mappers[kind](box, body)
-        return Mapped((described(event, kind, box, body, self._by_title),), unknown)
+        event, state = self._mappers[kind](box, body)
+        event = replace(event, phase=state.phase, reason=state.reason, word=state.word)
+        return Mapped((described(event, kind, box, body, self._by_title),), state.unknown)
 
     def _page(self, body: dict[str, Any], pages: list[tuple[str, list[Any]]]) -> Mapped:
         """Map the entries of all lists in an API response. An invalid entry does not affect the others."""
@@ -161,7 +162,7 @@ class GitHub:
             raise Rejected("NO_ID", f"the {kind} has no number in id")
         return self._keys.of(kind, ident)
 
-    def _run(self, run: dict[str, Any], body: dict[str, Any]) -> tuple[Event, tuple[str, ...]]:
+    def _run(self, run: dict[str, Any], body: dict[str, Any]) -> tuple[Event, State]:
         key = self._numbered("run", run)
         state = by_status(run)
         latest = text_at(run, "updated_at") or text_at(run, "run_started_at") or text_at(run, "created_at")
@@ -174,32 +175,21 @@ class GitHub:
             precision=precision,
             created=iso(text_at(run, "created_at"))[0],
             start=_start(text_at(run, "run_started_at"), at) if began else "",
-            phase=state.phase,
-            reason=state.reason,
-            word=state.word,
             name=clip(text_at(run, "name") or text_at(body, "workflow", "name")),
             labels=_labels(body, run, branch="head_branch", event="event", path="path"),
             snapshot="action" not in body,
         )
-        return event, state.unknown
+        return event, state
 
-    def _job(self, job: dict[str, Any], body: dict[str, Any]) -> tuple[Event, tuple[str, ...]]:
-        event, unknown = self._timed("job", job, body)
+    def _job(self, job: dict[str, Any], body: dict[str, Any]) -> tuple[Event, State]:
         run = number_text(job.get("run_id"))
-        if run:
-            parent = self._keys.of("run", run)
-            event = replace(event, parent=parent, root=parent)
-        return event, unknown
+        return self._timed("job", job, body, run and self._keys.of("run", run))
 
-    def _check_run(self, check: dict[str, Any], body: dict[str, Any]) -> tuple[Event, tuple[str, ...]]:
-        event, unknown = self._timed("check-run", check, body)
+    def _check_run(self, check: dict[str, Any], body: dict[str, Any]) -> tuple[Event, State]:
         suite = number_text(object_at(check, "check_suite").get("id"))
-        if suite:
-            parent = self._keys.of("check-suite", suite)
-            event = replace(event, parent=parent, root=parent)
-        return event, unknown
+        return self._timed("check-run", check, body, suite and self._keys.of("check-suite", suite))
 
-    def _timed(self, kind: str, box: dict[str, Any], body: dict[str, Any]) -> tuple[Event, tuple[str, ...]]:
+    def _timed(self, kind: str, box: dict[str, Any], body: dict[str, Any], parent: str) -> tuple[Event, State]:
         """Map a job or check run. These have no `updated_at`, so the event time is the object's latest timestamp."""
         key = self._numbered(kind, box)
         state = by_status(box)
@@ -215,22 +205,21 @@ class GitHub:
             at = end
         event = Event(
             job=key,
+            parent=parent,
+            root=parent,
             attempt=_attempt(box),
             at=at,
             precision=precision,
             created=created,
             start=start if ended or state.phase == "RUNNING" else "",
             end=end,
-            phase=state.phase,
-            reason=state.reason,
-            word=state.word,
             name=clip(text_at(box, "name")),
             labels=_labels(body, box, branch="head_branch", workflow="workflow_name"),
             snapshot="action" not in body,
         )
-        return event, state.unknown
+        return event, state
 
-    def _check_suite(self, suite: dict[str, Any], body: dict[str, Any]) -> tuple[Event, tuple[str, ...]]:
+    def _check_suite(self, suite: dict[str, Any], body: dict[str, Any]) -> tuple[Event, State]:
         key = self._numbered("check-suite", suite)
         state = by_status(suite)
         at, precision = iso(text_at(suite, "updated_at"))
@@ -239,16 +228,13 @@ class GitHub:
             at=at,
             precision=precision,
             created=iso(text_at(suite, "created_at"))[0],
-            phase=state.phase,
-            reason=state.reason,
-            word=state.word,
             name=clip(text_at(suite, "app", "slug")),
             labels=_labels(body, suite, branch="head_branch"),
             snapshot="action" not in body,
         )
-        return event, state.unknown
+        return event, state
 
-    def _deployment_status(self, status: dict[str, Any], body: dict[str, Any]) -> tuple[Event, tuple[str, ...]]:
+    def _deployment_status(self, status: dict[str, Any], body: dict[str, Any]) -> tuple[Event, State]:
         """Map a deployment status. Each status has a new ID, so the job key uses the ID of the deployment."""
         deployment = object_at(body, "deployment")
         ident = number_text(deployment.get("id")) or text_at(status, "deployment_url").rpartition("/")[2]
@@ -261,15 +247,12 @@ class GitHub:
             at=at,
             precision=precision,
             created=iso(text_at(deployment, "created_at"))[0],
-            phase=state.phase,
-            reason=state.reason,
-            word=state.word,
             name=clip(text_at(deployment, "task")),
             labels=_labels(body, status, environment="environment"),
         )
-        return event, state.unknown
+        return event, state
 
-    def _deployment(self, deployment: dict[str, Any], body: dict[str, Any]) -> tuple[Event, tuple[str, ...]]:
+    def _deployment(self, deployment: dict[str, Any], body: dict[str, Any]) -> tuple[Event, State]:
         key = self._numbered("deployment", deployment)
         created, precision = iso(text_at(deployment, "created_at"))
         event = Event(
@@ -277,14 +260,12 @@ class GitHub:
             at=created,
             precision=precision,
             created=created,
-            phase="PENDING",
-            word="created",
             name=clip(text_at(deployment, "task")),
             labels=_labels(body, deployment, environment="environment"),
         )
-        return event, ()
+        return event, State("PENDING", "", "created")
 
-    def _status(self, status: dict[str, Any], body: dict[str, Any]) -> tuple[Event, tuple[str, ...]]:
+    def _status(self, status: dict[str, Any], body: dict[str, Any]) -> tuple[Event, State]:
         """Map a commit status. Each report has a new ID, so the job key uses the repository, commit and context."""
         repository = number_text(object_at(body, "repository").get("id")) or text_at(status, "name")
         sha, context = text_at(status, "sha") or text_at(body, "sha"), text_at(status, "context")
@@ -296,13 +277,10 @@ class GitHub:
             job=self._keys.of("status", f"{repository}/{sha}/{context}"),
             at=at,
             precision=precision,
-            phase=state.phase,
-            reason=state.reason,
-            word=state.word,
             name=clip(context),
             labels=_labels(body, status),
         )
-        return event, state.unknown
+        return event, state
 
 
 def _event_header(headers: Headers) -> str:
