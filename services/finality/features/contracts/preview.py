@@ -14,7 +14,7 @@ from finality.features.contracts.dry_run import OPEN, Rehearsal
 from finality.features.contracts.dry_run_notes import left_out_of_history, objectives_of, unstored_items
 from finality.features.contracts.replay import is_misdated, replay
 from finality.features.contracts.spark_warning import spark_notes
-from finality.features.contracts.stored_runs import Effort, Period, StoredRuns, is_placeholder, tenant_of
+from finality.features.contracts.stored_runs import Effort, Period, StoredRuns, is_placeholder
 from finality.features.objectives.compliance import iso
 from finality.features.schedules.dry_run_schedules import MOST_MISSED
 from finality.index.miss_definition import miss_of_result
@@ -82,7 +82,7 @@ def preview(
 
     def is_affected(run: Run) -> bool:
         chosen = stored.contract_of(run)
-        return (tenant_of(run), run.contract[0]) in own or (chosen is not None and (chosen.tenant, chosen.name) in own)
+        return (run.tenant, run.contract[0]) in own or (chosen is not None and (chosen.tenant, chosen.name) in own)
 
     stored.read(tenants, is_affected)
     stored.add_downstream()
@@ -165,7 +165,7 @@ class _Matcher:
             return "with conflicting events"
         if run.phase not in ENDED and _ENDED_FROM_OUTSIDE.intersection(run.marks):
             return "that had been closed, quarantined or ended with a root job"
-        old = self._applied.get((tenant_of(run), run.contract[0]))
+        old = self._applied.get((run.tenant, run.contract[0]))
         if not run.group and run.contract[1] and (old is None or old.names or old.series or old.labels):
             return "without a stored name"
         new = self._own.get((result["tenant"], result["contract"]))
@@ -178,7 +178,7 @@ class _Matcher:
     def _why_miss_is_kept(self, run: Run, result: Result | None) -> str:
         if result is not None:
             return "that a rerun made up for" if run.reruns or run.reason != "NEVER_BEGAN" else ""
-        place = (tenant_of(run), run.contract[0])
+        place = (run.tenant, run.contract[0])
         if place not in self._own or self._own[place].expect is None:
             return ""
         is_checked = self._checked_from.get(place, run.began) < run.began and self._missed[place] < MOST_MISSED
@@ -188,7 +188,7 @@ class _Matcher:
 def _result_of(run: Run) -> Result:
     fields = ("job", "phase", "reason", "expected", "actual", "delta", "name", "series", "message", "url", "marks")
     result = {field: getattr(run, field) for field in fields}
-    return result | {"contract": run.contract[0], "tenant": tenant_of(run), "outcome": run.outcome or OPEN}
+    return result | {"contract": run.contract[0], "tenant": run.tenant, "outcome": run.outcome or OPEN}
 
 
 def _comparison(pairs: Sequence[_Pair], period: Period) -> Comparison:

@@ -13,7 +13,7 @@ from finality.core.contracts.schedule_fields import FINISH_METRIC
 from finality.core.event import ENDED, TRIGGER, UNSCHEDULED, Event
 from finality.features.contracts.dry_run import Rehearsal
 from finality.features.contracts.dry_run_notes import replayable
-from finality.features.contracts.stored_runs import Effort, Period, is_placeholder, tenant_of
+from finality.features.contracts.stored_runs import Effort, Period, is_placeholder
 from finality.index.runs import Run
 
 __all__ = ["events_of", "first_start", "is_misdated", "own_slot", "replay"]
@@ -40,7 +40,7 @@ def own_slot(run: Run, applied: Applied) -> str:
     start = first_start(run)
     if not run.slot or run.labels.get(TRIGGER) in ("scheduled", *UNSCHEDULED) or not run.contract[1]:
         return run.slot
-    contract, grace = applied.get((tenant_of(run), run.contract[0])), _HOUR
+    contract, grace = applied.get((run.tenant, run.contract[0])), _HOUR
     if contract is not None and contract.version == run.contract[1]:
         if contract.expect is None or (contract.deadline is None and run.phase != "CANCELLED"):
             return run.slot

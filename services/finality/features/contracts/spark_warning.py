@@ -9,7 +9,6 @@ from typing import Any
 import msgspec
 
 from finality.core.contracts.contract import Contract, Fault
-from finality.features.contracts.stored_runs import tenant_of
 from finality.index.launched_spark_runs import is_launched
 from finality.index.runs import Run
 
@@ -43,7 +42,7 @@ def spark_runs_in(entries: Iterable[Mapping[str, Any]]) -> list[tuple[str, Run]]
 
 def spark_notes(contracts: Sequence[Contract], runs: Iterable[tuple[str, Run]]) -> list[str]:
     """Return a dry run's warnings about Spark. `runs` pairs each run with the name of the contract that selects it."""
-    doubtful = {(tenant_of(run), name) for name, run in runs if reports_only_complete(run)}
+    doubtful = {(run.tenant, name) for name, run in runs if reports_only_complete(run)}
     found = [one for one in contracts if (one.tenant, one.name) in doubtful and not _needs_row_counts(one)]
     return [f"{one.name}: the contract {_REASON}; {_ADVICE}" for one in found]
 

@@ -20,7 +20,7 @@ from finality.index.runs import Run
 from finality.index.series_members import is_placeholder_key
 from finality.index.tables import changed_ms
 
-__all__ = ["Effort", "Period", "StoredRuns", "is_placeholder", "period_of", "tenant_of"]
+__all__ = ["Effort", "Period", "StoredRuns", "is_placeholder", "period_of"]
 
 _EARLIER = 20  # runs of a series from before the period
 _EARLIER_FOR_BASELINES = 300  # A baseline has up to 100 runs, and failed runs do not count.
@@ -62,11 +62,6 @@ class Effort:
                 "command without --api"
             )
         self._shown(done, text)
-
-
-def tenant_of(run: Run) -> str:
-    """The tenant, as job keys spell it."""
-    return run.job.partition("/")[0]
 
 
 def is_placeholder(run: Run) -> bool:
@@ -116,7 +111,7 @@ class StoredRuns:
                 if wanted(run):
                     self.runs[run.job] = run
                 else:
-                    self._partly_read.add((tenant_of(run), run.group))
+                    self._partly_read.add((run.tenant, run.group))
             self._effort.report(self.seen, f"{self.seen:,} runs read")
 
     def read_changed(self, query: JobQuery, wanted: Callable[[Run], bool]) -> None:
@@ -132,14 +127,14 @@ class StoredRuns:
                 return
             if wanted(row.run):
                 self.runs[row.run.job] = row.run
-                self._read_whole.add((tenant_of(row.run), row.run.group))
+                self._read_whole.add((row.run.tenant, row.run.group))
 
     def add_downstream(self) -> None:
         """Add the runs of the contracts that require one of the read series, directly or through others."""
         terms = [(one, one.terms) for one in self._contracts if one.terms is not None]
         waiting = {one: {(one.tenant, row.series) for row in own.after.values()} for one, own in terms}
         while True:
-            known = {(tenant_of(run), run.group) for run in self.runs.values()}
+            known = {(run.tenant, run.group) for run in self.runs.values()}
             due = [one for one, upstream in waiting.items() if upstream & known]
             if not due:
                 return

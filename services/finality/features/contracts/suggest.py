@@ -24,7 +24,7 @@ from finality.features.contracts.limit_inference import quantile
 from finality.features.contracts.lineage import Lineage
 from finality.features.contracts.replay import Applied, is_misdated, replay
 from finality.features.contracts.series_draft import LEAST_RUNS, Given, draft_series, successful
-from finality.features.contracts.stored_runs import Effort, Period, StoredRuns, is_placeholder, tenant_of
+from finality.features.contracts.stored_runs import Effort, Period, StoredRuns, is_placeholder
 from finality.index.find_runs import RunQuery
 from finality.index.miss_definition import miss_of_entry
 from finality.index.read_index import IndexReader
@@ -167,7 +167,7 @@ def _suggest(
     unnamed, began = 0, []
     for run in runs:
         if run.group and not is_placeholder(run):
-            groups[tenant_of(run), run.group, "series" if run.series else "job"].append(run)
+            groups[run.tenant, run.group, "series" if run.series else "job"].append(run)
             began.append(run.began / 1e9)
         unnamed += not run.group and not run.is_rerun
     end = quantile(sorted(began or [0]), 0.99)  # A few wrong dates must not make every series look stopped.
@@ -206,7 +206,7 @@ def _suggest(
 def _by_series(runs: Iterable[Run]) -> dict[tuple[str, str], list[Run]]:
     found = defaultdict(list)
     for run in sorted(runs, key=lambda run: run.began):
-        found[tenant_of(run), run.group].append(run)
+        found[run.tenant, run.group].append(run)
     return found
 
 
@@ -226,7 +226,7 @@ def _backtested(drafts: list[Draft], skipped: list[SkippedSeries], dry_run: _Dry
         results = [msgspec.convert(entry, Run) for entry in rehearsal.said.values()]
         by_series, own = _by_series(results), defaultdict(list)
         for run in results:
-            own[tenant_of(run), run.contract[0]].append(run)
+            own[run.tenant, run.contract[0]].append(run)
         tests = [Backtest(one, own[one.tenant, one.name], zone) for one in drafts]
         if not sum(test.revise(by_series, may_widen=number < _WIDENINGS) for test in tests):
             break
