@@ -156,18 +156,15 @@ class IndexReader:
 
     def run_keys(self, query: RunQuery) -> list[str]:
         """Like `runs`, but return only the keys."""
-        with self._asking() as base:
-            return [key for _, key in find_runs(base, query)]
+        return [key for _, key in self.ask(find_runs, query)]
 
     def outcomes_since(self, contract: tuple[str, str], starts: Sequence[int], until: int) -> list[Counter[Counted]]:
         """Count a contract's runs by outcome, from each time in `starts` up to `until`."""
-        with self._asking() as base:
-            return count_since(base, contract, starts, until)
+        return self.ask(count_since, contract, starts, until)
 
     def misses(self, contract: tuple[str, str], span: tuple[int, int], limit: int) -> list[tuple[int, Row]]:
         """The missed runs that `outcomes_since` counts in a span, newest first, each with its time and last entry."""
-        with self._asking() as base:
-            return find_misses(base, contract, span, limit)
+        return self.ask(find_misses, contract, span, limit)
 
     def durations(self, tenant: str, series: str, limit: int) -> list[int | None]:
         """Return the run times of the latest ended runs of a series, with None for each run that expired instead."""
@@ -217,8 +214,7 @@ class IndexReader:
 
     def job(self, key: str) -> Row | None:
         """Return a job's latest entry, or None if the index does not have the job."""
-        with self._asking() as base:
-            return rows_by_key(base, [key])[0]
+        return self.ask(rows_by_key, [key])[0]
 
     def series(self, query: SeriesQuery, limit: int, offset: int = 0) -> tuple[list[SeriesRuns], Counter[RunState]]:
         """Return a page of series, most urgent first, and the number of series by the state of their latest run.
@@ -230,8 +226,7 @@ class IndexReader:
 
     def periods(self, tenant: str, series: str, bounds: Sequence[int]) -> list[Period]:
         """The runs of a series between each two consecutive event times, in ns."""
-        with self._asking() as base:
-            return periods_of(base, tenant, series, bounds)
+        return self.ask(periods_of, tenant, series, bounds)
 
     def since(self, numbers: dict[int, int], limit: int) -> list[Row]:
         """Return the jobs whose latest entry follows the given index of its partition, by partition and index."""

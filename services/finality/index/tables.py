@@ -17,7 +17,7 @@
 | `hours` | the number of a tenant's jobs that ended in one hour with one outcome |
 | `days` | the number of jobs of a kind and a series that reports count on one day |
 | `words` | a trigram of keys, names and messages, mapped to its jobs. `threes` lists the trigrams |
-| `prefixes` | the first four parts of some keys, and their token in `tags`; see `sqlite_search.py` |
+| `prefixes` | the first four parts of some keys, and their token in `tags`; see `sqlite_file.py` |
 
 Every filter except time and text selects a set of kinds. The jobs of each kind are indexed in order of change, so the
 cost of a page does not depend on the number of jobs. The schema's version is called its form.
@@ -37,8 +37,7 @@ from finality.index.places import PLACE_BITS, changed_ms, order_time, place_of
 from finality.index.runs import decode_run
 from finality.index.search_text import SHARED_TEXTS
 from finality.index.series_members import member_of
-from finality.index.sqlite_file import SqliteFile
-from finality.index.sqlite_search import END
+from finality.index.sqlite_file import END, SqliteFile
 from finality.index.verdict_table import add_verdict_table, has_verdict_table
 
 __all__ = [

@@ -90,7 +90,9 @@ class IndexWriter:
     ) -> None:
         self._is_held = is_held
         self._base, self._split_of = connection, split_of
-        self._contract_of: ContractOf = split_of.contract if isinstance(split_of, _ContractLookup) else _no_contract
+        self._contract_of: ContractOf = (
+            split_of.contract if isinstance(split_of, _ContractLookup) else lambda version: None
+        )
         self._dictionary = SiteDictionary(connection)
         self._pruned = 0
         self.rows = 0
@@ -398,10 +400,6 @@ class _Classifier:
                 self._new_reruns.add(key)
                 self.batch.add_rerun(key, job)
                 self.classify_again(key)
-
-
-def _no_contract(version: str) -> None:
-    return None
 
 
 def _keep(base: Database, change: Change, packer: Packer) -> bool:
