@@ -17,7 +17,7 @@ from finality.core.interfaces import ActiveSite, Clock
 from finality.core.log.control_topic import ControlLog
 from finality.core.names import Names
 from finality.kafka.client.connection import KafkaSettings, open_consumer
-from finality.kafka.client.reader import CONSUMER, record_of
+from finality.kafka.client.reader import CONSUMER, close_quietly, record_of
 
 __all__ = ["KafkaOtherSites"]
 
@@ -55,8 +55,7 @@ class KafkaOtherSites:
     def close(self) -> None:
         """Release the connections. Never raises."""
         for row in self._followed:
-            with suppress(KafkaException, RuntimeError):
-                row.consumer.close()
+            close_quietly(row.consumer)
 
     def _open(self, settings: KafkaSettings) -> Consumer:
         own = {**CONSUMER, "auto.offset.reset": "earliest", "queued.min.messages": 100, "fetch.wait.max.ms": 5_000}

@@ -13,17 +13,14 @@ from collections.abc import Callable, Iterable, Sequence
 from contextlib import closing
 from typing import NamedTuple
 
-from confluent_kafka import KafkaException
-
 from finality.core.errors import DependencyError, FinalityError, Rejected
 from finality.core.records import Headers, Record
 from finality.core.results.dead_letter import REPLAY, Letter, SourceOffset, is_event, limited_events, raw_headers
 from finality.kafka.client.appender import KafkaAppender, append_waiting
 from finality.kafka.client.concurrent_calls import map_concurrently
 from finality.kafka.client.connection import KafkaSettings, open_admin
-from finality.kafka.client.errors import translate
 from finality.kafka.client.read_to_end import RecordPicker, describe, end_offsets, read_to_end, start_offsets
-from finality.kafka.client.watch import describe_patiently
+from finality.kafka.client.watch import cluster_metadata, describe_patiently
 
 __all__ = ["Sent", "SourceRecords", "reoffer", "source_topics"]
 
@@ -46,10 +43,8 @@ class Sent(NamedTuple):
 def source_topics(settings: KafkaSettings, prefix: str) -> dict[str, str]:
     """Map both topic IDs and names to the source topics' names. Records use the name if the cluster had no IDs."""
     client = open_admin(settings, "letters")
-    try:
-        there = [topic for topic in sorted(client.list_topics(timeout=_TIMEOUT_S).topics) if topic.startswith(prefix)]
-    except KafkaException as error:
-        raise translate(error, f"the source topics at {settings.servers}") from None
+    cluster = cluster_metadata(client, f"the source topics at {settings.servers}", _TIMEOUT_S)
+    there = [topic for topic in sorted(cluster.topics) if topic.startswith(prefix)]
     described = map_concurrently(lambda topic: describe_patiently(client, topic, f"topic {topic}", _TIMEOUT_S), there)
     ids = {topic_id: topic for (topic_id, _), topic in zip(described, there, strict=True)}
     return {name: topic for name, topic in ids.items() if name} | {topic: topic for topic in there}

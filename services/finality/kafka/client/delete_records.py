@@ -8,13 +8,12 @@ from __future__ import annotations
 
 from time import monotonic, sleep
 
-from confluent_kafka import KafkaException, TopicPartition
+from confluent_kafka import TopicPartition
 from confluent_kafka.admin import AdminClient
 
 from finality.core.errors import Retry
 from finality.kafka.client.connection import KafkaSettings, open_admin
-from finality.kafka.client.errors import translate
-from finality.kafka.client.watch import ask, describe_patiently
+from finality.kafka.client.watch import ask, cluster_metadata, describe_patiently
 
 __all__ = ["delete_before"]
 
@@ -33,9 +32,6 @@ def delete_before(settings: KafkaSettings, topic: str, partition: int, offset: i
 
 
 def _knows_leader(admin: AdminClient, topic: str, partition: int, where: str, timeout_s: float) -> bool:
-    try:
-        cluster = admin.list_topics(topic, timeout=timeout_s)
-    except KafkaException as error:
-        raise translate(error, where) from None
+    cluster = cluster_metadata(admin, where, timeout_s, topic)
     found = cluster.topics[topic].partitions.get(partition)
     return found is not None and found.leader in cluster.brokers

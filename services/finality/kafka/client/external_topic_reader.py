@@ -11,9 +11,9 @@ from confluent_kafka import Consumer, KafkaException, TopicPartition
 from finality.core.errors import DependencyError
 from finality.core.interfaces import RawRecord, SourcePartition
 from finality.kafka.client.connection import KafkaSettings
-from finality.kafka.client.errors import translate
 from finality.kafka.client.group_reader import KafkaGroupReader, Stood
 from finality.kafka.client.shared_admin import shared_admin
+from finality.kafka.client.watch import cluster_metadata
 
 __all__ = ["ExistingTopicReader", "Floor", "standing_of", "visible_topics"]
 
@@ -23,10 +23,7 @@ _CALL_S = 10.0
 
 def visible_topics(settings: KafkaSettings) -> list[str]:
     """The names of all topics that this login may describe. Raises `DependencyError` without an answer."""
-    try:
-        return sorted(shared_admin(settings).list_topics(timeout=_CALL_S).topics)
-    except KafkaException as error:
-        raise translate(error, f"the topics at {settings.servers}") from None
+    return sorted(cluster_metadata(shared_admin(settings), f"the topics at {settings.servers}", _CALL_S).topics)
 
 
 def standing_of(place: SourcePartition, committed: int, first: int, floor: Floor, stood: Stood) -> int:

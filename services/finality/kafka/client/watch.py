@@ -21,7 +21,7 @@ from time import monotonic, monotonic_ns, sleep
 from typing import Any, Literal
 
 from confluent_kafka import IsolationLevel, KafkaError, KafkaException, TopicCollection, TopicPartition
-from confluent_kafka.admin import AdminClient, OffsetSpec  # type: ignore[attr-defined]
+from confluent_kafka.admin import AdminClient, ClusterMetadata, OffsetSpec  # type: ignore[attr-defined]
 
 from finality.core.errors import Disposition, FinalityError, IntegrityFault, Retry, UsageError
 from finality.core.interfaces import Clock, End
@@ -38,6 +38,7 @@ __all__ = [
     "TopicWatch",
     "ask",
     "ask_offsets",
+    "cluster_metadata",
     "describe_patiently",
     "list_offsets",
     "offsets_at_once",
@@ -69,6 +70,14 @@ def ask(future: Future[Any], where: str, timeout_s: float) -> Any:
         raise translate(error, where) from None
     except TimeoutError:
         raise Retry(f"{where}: no response within {timeout_s:g} s; check that the brokers are reachable") from None
+
+
+def cluster_metadata(admin: AdminClient, where: str, timeout_s: float, topic: str | None = None) -> ClusterMetadata:
+    """Return the brokers with one topic, or with all topics. Raises the translated error."""
+    try:
+        return admin.list_topics(topic, timeout=timeout_s)
+    except KafkaException as error:
+        raise translate(error, where) from None
 
 
 def ask_offsets(
@@ -327,7 +336,7 @@ class TopicWatch:
         Raises `Retry` or `DependencyError` if the brokers do not respond.
         """
         try:
-            found, _ = topic_ids(ask(self._describe(timeout_s), self._where, timeout_s + 1))
+            found, _ = topic_ids(ask(describe_topic(self._admin, self._topic, timeout_s), self._where, timeout_s + 1))
         except TopicAbsent:
             return self._gone()
         if self._is_another(found):
@@ -342,9 +351,6 @@ class TopicWatch:
             )
         end = self.offsets("end", timeout_s)[partition]
         return self._shrunk(partition, position, end) if end < position else None
-
-    def _describe(self, timeout_s: float) -> Future[Any]:
-        return describe_topic(self._admin, self._topic, timeout_s)
 
     def _harvest_ends(self) -> FinalityError | None:
         if self._asked_ends is None or not all(future.done() for future in self._asked_ends[2].values()):

@@ -15,10 +15,10 @@ from typing import NamedTuple
 
 from finality.core.errors import FinalityError, UsageError
 from finality.core.names import Names
-from finality.core.quorum.state_topic import decode_commit
 from finality.core.records import COPY, decode_copy
 from finality.kafka.client.connection import KafkaSettings, open_admin
 from finality.kafka.client.read_to_end import describe, end_offsets, last_records, offsets_at
+from finality.kafka.log_start import last_commit
 from finality.kafka.setup.cluster_topics import KafkaSite, options_of
 from finality.kafka.unread_sources import behind
 
@@ -92,8 +92,7 @@ def _old_before(here: Cluster, topic: str, partitions: Iterable[int]) -> dict[in
 
 
 def _saved_offset(here: Cluster, partition: int) -> int:
-    last = last_records(here.settings, here.names.topic("state"), partition, 1, "read_committed")
-    marker = decode_commit(last[0].value or b"") if last else None
+    marker = last_commit(here.settings, here.names, partition)
     return marker.offset if marker is not None else 0
 
 

@@ -4,13 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from confluent_kafka import KafkaException
 from confluent_kafka.admin import AdminClient, ConfigResource  # type: ignore[attr-defined]
 
 from finality.core.errors import FinalityError
 from finality.kafka.client.connection import KafkaSettings, open_admin
-from finality.kafka.client.errors import translate
-from finality.kafka.client.watch import ask
+from finality.kafka.client.watch import ask, cluster_metadata
 from finality.kafka.setup.topic_plan import Difference
 
 __all__ = ["beyond_limits", "broker_limits"]
@@ -31,10 +29,7 @@ _UNTIL_3, _SINCE_36 = "inter.broker.protocol.version", "log.message.timestamp.be
 def broker_limits(settings: KafkaSettings, admin: AdminClient | None = None) -> list[Difference]:
     """Return the broker options that would break a service, or none if the cluster does not expose them."""
     admin = open_admin(settings, "setup") if admin is None else admin
-    try:
-        broker = min(admin.list_topics("__consumer_offsets", timeout=_TIMEOUT_S).brokers)
-    except KafkaException as error:
-        raise translate(error, f"brokers at {settings.servers}") from None
+    broker = min(cluster_metadata(admin, f"brokers at {settings.servers}", _TIMEOUT_S, "__consumer_offsets").brokers)
     resource = ConfigResource(ConfigResource.Type.BROKER, str(broker))
     try:
         future = admin.describe_configs([resource], request_timeout=_TIMEOUT_S)[resource]

@@ -6,13 +6,11 @@ Brokers that hold a replica of any topic therefore count too, as does the cluste
 
 from __future__ import annotations
 
-from confluent_kafka import KafkaException
 from confluent_kafka.admin import AdminClient, ConfigResource  # type: ignore[attr-defined]
 
 from finality.core.errors import FinalityError
 from finality.kafka.client.connection import KafkaSettings
-from finality.kafka.client.errors import translate
-from finality.kafka.client.watch import ask
+from finality.kafka.client.watch import ask, cluster_metadata
 from finality.kafka.setup.topic_plan import CLUSTERS_OWN
 
 __all__ = ["copies_of"]
@@ -26,10 +24,7 @@ def copies_of(admin: AdminClient, settings: KafkaSettings, timeout_s: float) -> 
     Returns -1 if fewer than three brokers are known and the default is unreadable. Raises `DependencyError` if no
     broker responds.
     """
-    try:
-        cluster = admin.list_topics(timeout=timeout_s)
-    except KafkaException as error:
-        raise translate(error, f"set-up at {settings.servers}") from None
+    cluster = cluster_metadata(admin, f"set-up at {settings.servers}", timeout_s)
     partitions = [row for topic in cluster.topics.values() for row in topic.partitions.values()]
     known = {*cluster.brokers, *(broker for row in partitions for broker in row.replicas)}
     if len(known) >= _ENOUGH:

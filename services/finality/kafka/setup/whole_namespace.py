@@ -10,6 +10,7 @@ from confluent_kafka.admin import AdminClient
 from finality.core.names import Names
 from finality.kafka.client.connection import KafkaSettings, open_admin
 from finality.kafka.client.errors import translate
+from finality.kafka.client.watch import cluster_metadata
 from finality.kafka.setup.cluster_topics import KafkaSite, describe_topics, options_of
 
 __all__ = ["busy_groups", "group_names", "namespaces", "remove_namespace", "settings_of", "topic_names"]
@@ -18,10 +19,7 @@ _TIMEOUT_S, _GONE_S = 30.0, 15.0
 
 
 def _all_topics(client: AdminClient, settings: KafkaSettings) -> list[str]:
-    try:
-        return sorted(client.list_topics(timeout=_TIMEOUT_S).topics)
-    except KafkaException as error:
-        raise translate(error, f"the topics at {settings.servers}") from None
+    return sorted(cluster_metadata(client, f"the topics at {settings.servers}", _TIMEOUT_S).topics)
 
 
 def _all_groups(client: AdminClient, settings: KafkaSettings) -> dict[str, bool]:
