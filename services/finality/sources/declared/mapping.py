@@ -5,6 +5,7 @@ Mapping is pure: the same document and record give the same events in every proc
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Iterator
 from copy import copy
 from pathlib import Path
@@ -14,29 +15,34 @@ import orjson
 from msgspec.structs import replace
 
 from finality.core.contracts.check import Place
-from finality.core.errors import Rejected
+from finality.core.errors import Rejected, UsageError
 from finality.core.event import Event
 from finality.sources.base import NOTHING, Headers, Keys, Mapped, Reading, Source, SourceSettings
 from finality.sources.declared.csv_tables import TITLES_HEADER, Table
 from finality.sources.declared.decoded_to_json import as_json
 from finality.sources.declared.fields import DEFAULT_KIND, Builder, EventCompiler
 from finality.sources.declared.paths import MEMBER_NAME, MEMBERS, Context, Getter, compile_path, embedded, scalar_text
-from finality.sources.declared.read_files import MAX_RECORD_BYTES, read_export
 from finality.sources.declared.schema import Condition, Csv, Fields, SourceDocument, Spec, Take
 from finality.sources.declared.validation_errors import Problems, SourceError
 from finality.sources.declared.values import Test, compile_condition
 from finality.sources.event_rules import EventRules, RuleSettings, with_rules
 from finality.sources.older_fold_versions import before_version_3
+from finality.sources.reading.input_file import InputFile, fetch
 from finality.sources.reading.limits import size_text
 from finality.sources.reading.payload import clip, json_value
 from finality.sources.reading.rerun_marks import has_mark, with_repairs
+from finality.sources.reading.split_records import read_documents
 from finality.sources.reading.times import iso, zone_of
+from finality.sources.reading.unsupported_formats import shown_path
 from finality.sources.registry import SOURCES, source_by_name
 
-__all__ = ["Declared", "compile_source", "unframed"]
+__all__ = ["Declared", "compile_source", "read_export", "unframed"]
 
 _MAPPING_FIELDS = (*Fields.__struct_fields__, "csv", "unwrap", "each", "where", "types", "tombstones", "starts_on")
 MAX_ITEMS = 10_000  # Runs in one record.
+MAX_RECORD_BYTES = 16 << 20
+_HEAD = 65_536
+_JSON = re.compile(rb"(?:\0\0.{3})?(?:[\s\0\x1e]|#[^\n]*+)*+(?:[{\[]|null\s)", re.DOTALL)
 
 
 class Declared:
@@ -325,3 +331,19 @@ class RecordMapper:
         if self._tombstone is None or context[2] is None:
             return NOTHING
         return Mapped(tuple(replace(event, deleted=True) for event in self._tombstone(None, context, [])))
+
+
+def read_export(path: Path, table: Table) -> Iterator[Reading]:
+    """The records of a JSON or CSV file. Raises `UsageError` for any other file, or one that exceeds a limit."""
+    file = path if isinstance(path, InputFile) else InputFile(path)
+    file.limits_expansion = True
+    with file.content() as content:
+        head = fetch(file, lambda: content.read(_HEAD))
+    file.settle()
+    if _JSON.match(head):
+        return read_documents(file, MAX_RECORD_BYTES)
+    if not head.strip():
+        raise UsageError(f"{shown_path(file)}: the file is empty; specify a file with job events")
+    if b"\0" in head.partition(b"\n")[0]:
+        raise UsageError(f"{shown_path(file)}: the file is binary; export Avro or Protobuf records as JSON first")
+    return table.read(file)

@@ -17,10 +17,9 @@ from finality.sources.base import Reading
 from finality.sources.declared.csv_tables import Table
 from finality.sources.declared.decoded_to_json import as_json
 from finality.sources.declared.document import load_source_documents
-from finality.sources.declared.mapping import Declared, compile_source, unframed
+from finality.sources.declared.mapping import Declared, compile_source, read_export, unframed
 from finality.sources.declared.paths import MEMBER_NAME
 from finality.sources.declared.presets import preset_text
-from finality.sources.declared.read_files import read_export
 from finality.sources.declared.schema import Csv, Spec
 from finality.sources.reading.payload import json_value
 from finality.sources.reading.unsupported_formats import shown_path
