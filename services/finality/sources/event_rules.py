@@ -1,13 +1,17 @@
 """Applies redaction, the URL template and the size limits to every event after its source has mapped it.
 
 Ingest, `finality sources check` and dry runs all map records through `with_rules`, so they see the same events.
+
+Of too many labels, the state machine keeps `trigger` and then those whose names sort first. If that would drop a label
+that a contract names, ingest drops other labels in its place. This happens before the input log, so it works under
+every fold version.
 """
 
 from __future__ import annotations
 
 import re
 from bisect import bisect_right
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from functools import cached_property, lru_cache
 from itertools import accumulate
 from typing import Any, NamedTuple
@@ -21,13 +25,12 @@ from finality.core.error_excerpt import start_with_error
 from finality.core.errors import UsageError
 from finality.core.event import MAX_MESSAGE, MAX_SERIES, MAX_URL, MAX_WORD, ORDER_LABEL, TRIGGER, UNSCHEDULED, Event
 from finality.core.job_key import is_job_key, parse_job_key
-from finality.core.jobs.describing.description import MAX_LABELS
+from finality.core.jobs.describing.description import MAX_LABELS, is_plain_name
 from finality.core.scrubber import HINTS, MASK, Scrubber
 from finality.options import RedactOptions, SourceOptions
 from finality.sources.base import Headers, Mapped, Source
 from finality.sources.canonical import Canonical
 from finality.sources.google_borg import GoogleBorg
-from finality.sources.label_limit import with_room_for
 from finality.sources.legacy_series_names import Dependants, KeepingFormer
 from finality.sources.older_fold_versions import as_folded
 from finality.sources.reading.descriptions import OTHER_CAUSES
@@ -43,6 +46,7 @@ _PLACEHOLDER = re.compile(r"\{([^{}]*)\}")
 _KEY_PARTS = ("tenant", "instance", "kind", "id")
 _PLACEHOLDERS = (*_KEY_PARTS, "name", "series", "attempt", "parent_id")
 _TRIGGERS = ("scheduled", *UNSCHEDULED, *OTHER_CAUSES)
+_ROOM = MAX_LABELS - 1  # Ingest can still add `finality.delayed`.
 
 
 class RuleSettings(NamedTuple):
@@ -276,3 +280,14 @@ def _check_template(source: str, template: str) -> None:
     rest = _PLACEHOLDER.sub("x", template)
     if template and (not is_link(rest) or "{" in rest or "}" in rest):
         raise UsageError(f"{place} is not an http or https URL; write it like https://ci.example.com/runs/{{id}}")
+
+
+def with_room_for(labels: dict[str, str], named: Collection[str]) -> dict[str, str]:
+    """Drop enough other labels that the label limit will not drop any of those in `named`, which contracts refer to."""
+    in_order = sorted(filter(is_plain_name, labels), key=lambda name: (name != TRIGGER, name))
+    if not any(name in named or name == ORDER_LABEL for name in in_order[_ROOM:]):  # It links a rerun to its request.
+        return labels
+    needed = [name for name in in_order if name in named or name == TRIGGER or name.startswith("finality.")]
+    others = [name for name in in_order if name not in needed]
+    dropped = set(others[max(0, _ROOM - len(needed)) :])
+    return {name: value for name, value in labels.items() if name not in dropped}

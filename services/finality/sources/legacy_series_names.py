@@ -9,16 +9,17 @@ from __future__ import annotations
 
 import re
 from collections import defaultdict
-from collections.abc import Callable, Collection, Iterable
+from collections.abc import Callable, Collection, Iterable, Iterator
 
 from finality.core.contracts.contract import Contract
 from finality.core.contracts.selector_index import SelectorIndex
 from finality.core.event import Event
 from finality.core.job_key import parse_job_key
 from finality.sources.base import Headers, Mapped, Source
-from finality.sources.label_limit import labels_named_by
 
 __all__ = ["Dependants", "KeepingFormer"]
+
+_IN_PREDICATE = re.compile(r"""labels\s*\.\s*(\w+)|labels\s*\[\s*["']([^"']+)["']|["']([^"']+)["']\s+in\s+labels""")
 
 
 class Dependants:
@@ -73,3 +74,18 @@ class KeepingFormer:
             return found
         pairs = zip(self._former.map(value, headers).events, found.events, strict=True)
         return Mapped(tuple([old if dependants.need(old, new) else new for old, new in pairs]), found.unknown)
+
+
+def labels_named_by(contract: Contract) -> Iterator[str]:
+    """The labels in a contract's selector, `splitBy`, routes, `sameLabels` and predicates."""
+    yield from contract.split_by
+    yield from (name for name, _ in contract.labels)
+    for wanted, _ in contract.alerts.routes if contract.alerts else ():
+        yield from wanted
+    predicates = list(contract.predicates.values())
+    if contract.terms is not None:
+        predicates += contract.terms.conditions.values()
+        for term in contract.terms.followed_by.values():
+            yield from term.same_labels
+    for predicate in predicates:
+        yield from map("".join, _IN_PREDICATE.findall(predicate.source))
