@@ -223,7 +223,7 @@ MODULES = {
     "finality.features.alerts.administer": "finality.features.alerts.request_validation",
     "finality.features.alerts.line": "finality.features.alerts.receiver_delivery",
     "finality.features.alerts.news": "finality.features.alerts.notification",
-    "finality.features.alerts.postman": "finality.features.alerts.sender_thread",
+    "finality.features.alerts.postman": "finality.features.alerts.rate_limited_sender",
     "finality.features.alerts.standing": "finality.features.alerts.alert_state",
     "finality.api.verify_beside": "finality.api.verify_subprocess",
     "finality.api.visitor": "finality.api.caller_identity",

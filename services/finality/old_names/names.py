@@ -298,7 +298,7 @@ NAMES = {  # module: old name: new name, with its module where that is another
     "finality.verify.refold.job_lifecycle": {"Life": "JobLifecycle"},
     "finality.runtime.run_loop": {"Together": "CombinedLoop"},
     "finality.features.actions.targets.execution_context": {"Means": "ExecutionContext"},
-    "finality.features.alerts.sender_thread": {"Postman": "SenderThread"},
+    "finality.features.alerts.rate_limited_sender": {"Postman": "SenderThread"},
     "finality.features.alerts.alert_state": {"Standing": "StoredAlert", "Told": "DeliveryState"},
     "finality.features.drills.servers": {"Ground": "DrillServers"},
     "finality.client.site_selector": {"Leader": "SiteSelector"},

@@ -157,7 +157,7 @@ def _threads(installation):
         "features.scripts.background:keep_trying": lambda *given: installation.spawn(retries(*given)),
         "runtime.task_thread:repeat": repeat,
         "features.scripts.background:Background": background,
-        "features.alerts.sender_thread:SenderThread": _Postman,
+        "features.alerts.rate_limited_sender:SenderThread": _Postman,
         "features.topics.registry.schema_checks:SchemaWatch": lambda *_: None,  # It only warns about changed schemas.
     }
 

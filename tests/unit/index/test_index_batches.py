@@ -13,7 +13,7 @@ import pytest
 
 from finality.core.interfaces import End
 from finality.core.log.read_entries import CertifiedEntry
-from finality.index import follow_log, runs, write_schedule
+from finality.index import follow_log, runs
 from finality.index.find_runs import RunQuery, find_runs
 from finality.index.packed_entries import unpack
 from finality.index.partial_entry_decoder import decode_head
@@ -158,9 +158,9 @@ def test_any_batches_and_crashes_give_the_same_tables(tmp_path, monkeypatch, see
     blocks = folded_blocks(seed)
     single_writes = index_all(tmp_path / "single", blocks, lambda: 1)
     monkeypatch.setattr(follow_log, "_BACKLOG_ENTRIES", 1)
-    monkeypatch.setattr(write_schedule, "_MIN_ENTRIES", rng.choice([1, 3]))
-    monkeypatch.setattr(write_schedule, "_PARTITION_ENTRIES", rng.choice([8, 20, 1_000]))
-    monkeypatch.setattr(write_schedule, "_MAX_ENTRIES", rng.choice([12, 1_000]))
+    monkeypatch.setattr(follow_log, "_MIN_ENTRIES", rng.choice([1, 3]))
+    monkeypatch.setattr(follow_log, "_PARTITION_ENTRIES", rng.choice([8, 20, 1_000]))
+    monkeypatch.setattr(follow_log, "_MAX_ENTRIES", rng.choice([12, 1_000]))
     assert index_all(tmp_path / "held", blocks, lambda: rng.randint(1, 30)) < single_writes
     for _ in range(6):
         base = open_tables(tmp_path / "crashed", "h")
@@ -227,7 +227,7 @@ def test_a_run_in_a_backlog_is_written_once(tmp_path, monkeypatch):
     ("limit", "value"), [("_PARTITION_ENTRIES", 500), ("_MAX_ENTRIES", 500), ("_MAX_BYTES", 150_000)]
 )
 def test_no_more_than_the_limit_stays_in_memory(tmp_path, monkeypatch, limit, value):
-    monkeypatch.setattr(write_schedule, limit, value)
+    monkeypatch.setattr(follow_log, limit, value)
     with closing(follower_of(open_tables(tmp_path / "i", "h"), Log(backlog(1_000), {}, lambda: 2))) as follower:
         written = [follower.step(0) and follower.rows for _ in range(3)]
     assert written == [0, 0, 600]

@@ -74,7 +74,7 @@ def test_an_old_path_is_the_new_module() -> None:
 @pytest.mark.parametrize(
     ("package", "child", "new"),
     [
-        ("alerting", "postman", "features.alerts.sender_thread"),
+        ("alerting", "postman", "features.alerts.rate_limited_sender"),
         ("alerting", "silences", "features.alerts.silences"),
         ("alerting.receivers", "mail", "features.alerts.receivers.mail"),
         ("validator", "service", "components.validator_loop"),

@@ -3,6 +3,8 @@
 Job alerts, system alerts and changes each use a `Channel` of that sender, from their own threads. Any channel that is
 polled also collects the response to another channel's request. A component that waits for Kafka therefore never keeps
 a system alert from leaving.
+
+The sender makes one request at a time, on a dedicated thread so that a slow receiver blocks nothing.
 """
 
 from __future__ import annotations
@@ -10,7 +12,8 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Iterable
 from hashlib import sha256
-from threading import Lock
+from queue import Empty, SimpleQueue
+from threading import Lock, Thread
 
 import msgspec
 
@@ -18,20 +21,21 @@ from finality.clock import MS_PER_S, NS_PER_MS
 from finality.core.interfaces import Clock
 from finality.core.notes import Notes
 from finality.features.alerts.checkpoints import UNWANTED, Unwanted
-from finality.features.alerts.http_post import Answer, Post
+from finality.features.alerts.http_post import Answer, Post, http_post
 from finality.features.alerts.receivers.interface import Kind, Verdict
-from finality.features.alerts.sender_thread import SenderThread
 from finality.outbound.proxy_and_tls import Route
+from finality.runtime.failed_items import report_item
 from finality.runtime.service_log import SERVICE_LOG
 from finality.settings import ReceiverOptions
 
-__all__ = ["Channel", "Senders", "retry_pause_ms"]
+__all__ = ["Channel", "SenderThread", "Senders", "retry_pause_ms"]
 
 _FIRST_PAUSE_MS = 5_000
 _LONGEST_PAUSE_MS = 20_000  # A receiver that recovers must be notified of a miss within a minute.
 _LONGEST_THROTTLE_MS = 240_000
 _FAILED_GAP_MS = 1_000  # After a failure, other messages wait this long.
 _GONE = Answer(410, "the receiver is disabled", arrived=False)
+_TIMEOUT_S = 20.0
 
 
 def retry_pause_ms(attempt: int, answer: Answer) -> int:
@@ -265,3 +269,42 @@ def _settings_hash(options: ReceiverOptions) -> str:
     newer = ("sender", "recipients", "plugin", "owners", "labels", "allow")
     hashed = {name: value for name, value in msgspec.to_builtins(options).items() if name not in newer}
     return sha256(msgspec.json.encode(hashed)).hexdigest()
+
+
+class SenderThread:
+    """A sender thread. `is_away` means that a request is in flight or its response has not been collected."""
+
+    def __init__(self, name: str, route: Route | None = None) -> None:
+        self.is_away = False
+        self._name = name
+        self._route = route
+        self._posts: SimpleQueue[Post | None] = SimpleQueue()
+        self._answers: SimpleQueue[Answer] = SimpleQueue()
+        Thread(target=self._run, name=f"alerts {name}", daemon=True).start()
+
+    def give(self, post: Post) -> None:
+        """Start sending a request. Call this only while `is_away` is false."""
+        self.is_away = True
+        self._posts.put(post)
+
+    def answer(self, wait_s: float) -> Answer | None:
+        """Return the response once, or None if there is none yet. Waits up to `wait_s` if a request is in flight."""
+        try:
+            answer = self._answers.get(self.is_away and wait_s > 0, wait_s)
+        except Empty:
+            return None
+        self.is_away = False
+        return answer
+
+    def close(self) -> None:
+        """Stop the thread after any request in flight. Does not block."""
+        self._posts.put(None)
+
+    def _run(self) -> None:
+        while (post := self._posts.get()) is not None:
+            try:
+                answer = http_post(post, _TIMEOUT_S, self._route)
+            except Exception as error:  # Without an answer, this receiver would never get another notification.
+                report_item(f"a notification to {self._name}", error)
+                answer = Answer(0, f"the request failed with {type(error).__name__}")
+            self._answers.put(answer)

@@ -11,7 +11,7 @@ from contextlib import closing
 import pytest
 
 from finality.core.metrics import Figure
-from finality.features.alerts import sender_thread
+from finality.features.alerts import rate_limited_sender
 from finality.features.alerts.alert_state import UNFINISHED, BrokenJob, DeliveryState, StoredAlert
 from finality.features.alerts.http_post import Post
 from finality.features.alerts.outbox.miss_records import Receipt, miss_of
@@ -98,7 +98,7 @@ def test_who_does_not_answer_delays_nobody_else(
     cases.append(case)
     silent = case.servers[kind]
     silent.faults.append(Fault(0))
-    monkeypatch.setattr(sender_thread, "_TIMEOUT_S", 10 * PATIENCE_S)
+    monkeypatch.setattr(rate_limited_sender, "_TIMEOUT_S", 10 * PATIENCE_S)
     case.alerting.broken(problem(1, case.now))
     until(lambda: words(case, other) == ["opened"], "the other receiver", case.alerting.step)
     until(lambda: silent.requests == 1, "the request that gets no response", case.alerting.step)
@@ -114,8 +114,8 @@ def test_a_request_that_gets_no_response_times_out(cases: list[AlertCase], monke
     cases.append(AlertCase("webhook"))
     silent = cases[0].servers["webhook"]
     silent.faults.append(Fault(0))
-    monkeypatch.setattr(sender_thread, "_TIMEOUT_S", 0.05)
-    with closing(sender_thread.SenderThread("silent")) as sender:
+    monkeypatch.setattr(rate_limited_sender, "_TIMEOUT_S", 0.05)
+    with closing(rate_limited_sender.SenderThread("silent")) as sender:
         sender.give(Post(silent.url, b"{}"))
         answer = sender.answer(PATIENCE_S)
     assert answer is not None
