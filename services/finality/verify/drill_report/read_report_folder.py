@@ -91,7 +91,7 @@ class Folder:
         """
         with self._open(name) as file:
             packed = gzip.GzipFile(fileobj=file) if name.endswith(".gz") else file
-            with io.BufferedReader(packed, 2**18) as lines:  # type: ignore[type-var]
+            with io.BufferedReader(packed, 2**18) as lines:
                 for number in count(1):
                     try:
                         line = lines.readline(MOST_OF_LINE + 1)
