@@ -14,9 +14,8 @@ from finality.kafka.client.concurrent_calls import map_concurrently
 from finality.kafka.client.connection import KafkaSettings, open_consumer
 from finality.kafka.client.errors import translate
 from finality.kafka.client.group_reader import committed_rows
-from finality.kafka.client.read_to_end import describe, read_to_end
+from finality.kafka.client.read_to_end import describe, read_to_end, watermarks_of
 from finality.kafka.client.reader import CONSUMER
-from finality.kafka.client.watermarks import watermarks_of
 
 __all__ = ["UnreadSource", "behind", "unread_sources"]
 

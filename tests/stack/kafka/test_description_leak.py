@@ -9,7 +9,7 @@ from types import SimpleNamespace
 
 from confluent_kafka import Uuid
 
-from finality.kafka.client.description_leak import without_leak
+from finality.kafka.client.connection import without_leak
 from finality.kafka.client.read_to_end import describe
 
 REQUESTS = 200

@@ -13,12 +13,15 @@ The configuration is loaded elsewhere. Source of the option names: librdkafka, C
 
 from __future__ import annotations
 
+import ctypes
 import difflib
 import logging
+import sys
 from collections import Counter
 from collections.abc import Mapping
 from concurrent.futures import Future
 from functools import partial
+from types import SimpleNamespace
 from typing import Any, TypeVar
 
 import msgspec
@@ -26,7 +29,6 @@ from confluent_kafka import Consumer, KafkaError, KafkaException, Producer, Topi
 from confluent_kafka.admin import AdminClient
 
 from finality.core.errors import UsageError
-from finality.kafka.client.description_leak import without_leak
 from finality.kafka.client.errors import is_login_error, translate
 from finality.kafka.client.logins import LOGINS, LoginKey, login_key
 from finality.kafka.client.msk_login import MSK_IAM, with_msk_login
@@ -34,7 +36,7 @@ from finality.kafka.client.offset_lookup import OffsetLookup
 from finality.kafka.client.oidc_login import with_oidc_login
 from finality.kafka.client.token_client import open_with_token
 
-__all__ = ["Admin", "ClientEvents", "KafkaSettings", "open_admin", "open_consumer", "open_producer"]
+__all__ = ["Admin", "ClientEvents", "KafkaSettings", "open_admin", "open_consumer", "open_producer", "without_leak"]
 
 _Client = TypeVar("_Client", bound=Consumer | Producer | AdminClient)
 SERVERS = "bootstrap.servers"
@@ -82,6 +84,7 @@ _OFFSETS: dict[str, Any] = {
     "enable.auto.commit": False,
     "socket.timeout.ms": 10_000,
 }
+_release = ctypes.PYFUNCTYPE(None, ctypes.py_object)(("Py_DecRef", ctypes.pythonapi))
 
 
 class KafkaSettings(msgspec.Struct, frozen=True, repr_omit_defaults=True):
@@ -233,3 +236,26 @@ def _open(
         return kind(config, logger=events), events
     except KafkaException as error:
         raise translate(error, f"kafka options for {settings.servers}") from None
+
+
+def without_leak(described: Future[Any]) -> Future[Any]:
+    """Return a future with the same topic description, after releasing the reference that the library leaks.
+
+    The extension keeps one reference too many to the ID in each description (`Admin_c_TopicDescription_to_py`, up to at
+    least version 2.16.2). Every reader fetches its topic's ID every two seconds, so a service would grow without bound.
+    No other code may use `described`, because it would add references.
+    """
+    repaired: Future[Any] = Future()
+    repaired.set_running_or_notify_cancel()
+    described.add_done_callback(partial(_pass_on, repaired))
+    return repaired
+
+
+def _pass_on(repaired: Future[Any], described: Future[Any]) -> None:
+    if (error := described.exception()) is not None:
+        repaired.set_exception(error)
+        return
+    description, healthy = described.result(), SimpleNamespace(topic_id=object())
+    if sys.getrefcount(description.topic_id) == sys.getrefcount(healthy.topic_id) + 1:  # A fixed library is left alone.
+        _release(description.topic_id)
+    repaired.set_result(description)

@@ -34,11 +34,10 @@ from finality.core.records import Record, committed_under
 from finality.kafka.client.concurrent_calls import map_concurrently
 from finality.kafka.client.connection import KafkaSettings, open_consumer
 from finality.kafka.client.errors import TopicAbsent, meaning, translate
-from finality.kafka.client.read_to_end import describe, start_offsets
+from finality.kafka.client.read_to_end import describe, start_offsets, watermarks_of
 from finality.kafka.client.reader import CONSUMER, LASTING, record_of
 from finality.kafka.client.topic_ids import TopicIds
 from finality.kafka.client.trailing_markers import TrailingMarkers
-from finality.kafka.client.watermarks import watermarks_of
 
 __all__ = ["GroupProgress", "KafkaGroupReader", "Stood", "committed_offset", "committed_rows", "progress_of"]
 

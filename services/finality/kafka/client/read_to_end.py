@@ -11,7 +11,7 @@ With `read_committed`, the end is the last stable offset, so records behind an o
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
 from time import monotonic
 from weakref import WeakKeyDictionary
@@ -26,7 +26,7 @@ from finality.kafka.client.errors import translate
 from finality.kafka.client.idle_consumers import borrowed
 from finality.kafka.client.reader import CONSUMER, Isolation, Start, record_of
 from finality.kafka.client.shared_admin import shared_admin
-from finality.kafka.client.watch import Edge, ask, ask_offsets, describe_patiently, list_offsets
+from finality.kafka.client.watch import Edge, ask, ask_offsets, describe_patiently, list_offsets, offsets_at_once
 
 __all__ = [
     "RecordPicker",
@@ -38,6 +38,7 @@ __all__ = [
     "offsets_at",
     "read_to_end",
     "start_offsets",
+    "watermarks_of",
 ]
 
 _BATCH = 5_000
@@ -47,6 +48,8 @@ _SHORT = 1_024  # A read of up to this many offsets is held in memory as a whole
 _SHORT_BYTES = 8_000_000
 _SHORT_S = 2.0
 _described: WeakKeyDictionary[AdminClient, set[str]] = WeakKeyDictionary()
+_FEW = 4  # partitions, which are not worth another client
+_BATCH_S = 2.0
 
 
 def describe(settings: KafkaSettings, topic: str, timeout_s: float = _TIMEOUT_S) -> tuple[str, int]:
@@ -283,3 +286,24 @@ def _offsets(
             describe_patiently(admin, topic, where, min(timeout_s, _WARM_UP_S))
             _described[admin].add(topic)
     return ask_offsets(admin, topic, partitions, edge, isolation, where, timeout_s)
+
+
+def watermarks_of(
+    settings: KafkaSettings, consumer: Consumer, rows: Sequence[TopicPartition], timeout_s: float
+) -> list[tuple[int, int]]:
+    """Return each partition's first and end offsets, for a `read_committed` consumer. Raises `KafkaException`.
+
+    Many partitions take two batched requests, instead of one request each. Partitions that those missed are queried one
+    by one through `consumer`, whose error gives the reason.
+    """
+    places = [(row.topic, row.partition) for row in rows]
+    starts: dict[tuple[str, int], int] = {}
+    ends: dict[tuple[str, int], int] = {}
+    if len(places) > _FEW:
+        admin = shared_admin(settings)
+        starts = offsets_at_once(admin, places, "start", "read_committed", _BATCH_S)
+        ends = offsets_at_once(admin, list(starts), "end", "read_committed", _BATCH_S)
+    return [
+        (starts[place], ends[place]) if place in ends else consumer.get_watermark_offsets(row, timeout=timeout_s)
+        for place, row in zip(places, rows, strict=True)
+    ]
