@@ -385,7 +385,7 @@ MODULES = {
     "finality.verify.drill_report.history": "finality.verify.drill_report.read_site_logs",
     "finality.verify.drill_report.jobs": "finality.verify.drill_report.compare_outcomes",
     "finality.verify.drill_report.records": "finality.verify.drill_report.read_topic_dumps",
-    "finality.verify.drill_report.sites": "finality.verify.drill_report.sites_and_sources",
+    "finality.verify.drill_report.sites": "finality.verify.drill_report.measurements",
     "finality.verify.refold.accepting": "finality.verify.refold.validate_records",
     "finality.verify.refold.checking": "finality.verify.refold.find_first_difference",
     "finality.verify.refold.events": "finality.verify.refold.parse_events",
