@@ -25,13 +25,14 @@ from msgspec.structs import replace
 from finality.core.contracts.check import MAX_FAULTS, Check, Fault, Place
 from finality.core.contracts.contract import MAX_DOCUMENT, Contract, contract_of_tree
 from finality.core.contracts.kubernetes_resources import TenantOf, is_ignored, is_list, own_document
-from finality.core.contracts.yaml_whitespace_errors import Cause, cause_of_error, odd_space_in
+from finality.core.unusual_spaces import ODD_SPACES, name_of_space
 
 __all__ = [
     "MAX_DEPTH",
     "MAX_FILE",
     "ReadContract",
     "ambiguity_of",
+    "cause_of_error",
     "fastest_parser",
     "load_contract",
     "load_contracts",
@@ -58,6 +59,9 @@ _OTHER_NUMBER = re.compile(
 )
 _SWITCHES = frozenset({"y", "n", "yes", "no", "on", "off", "true", "false", "null", "~"})
 _INFINITE = frozenset({".inf", "-.inf", "+.inf", ".nan"})
+# In the indentation, after a list item's dash, or after a key's colon. Elsewhere it is part of a value.
+_MISPLACED = re.compile(rf"(?:[ -]*|[ -]*[\w./\"'-]+:)([{ODD_SPACES}])")
+_TAB = re.compile(r"[ -]*\t")
 
 
 class _Refused(Exception):
@@ -365,3 +369,32 @@ def ambiguity_of(text: str) -> str:
     if _OTHER_NUMBER.fullmatch(text) and not _FRACTION.fullmatch(text):
         return "a number in another notation"
     return ""
+
+
+class Cause(NamedTuple):
+    """What is wrong on a line (counted from 1), and how to fix it."""
+
+    line: int
+    reason: str
+    suggestion: str
+
+
+def odd_space_in(text: str, line: int) -> Cause | None:
+    """Return the cause if `text`, which starts on `line`, has an unusual space where YAML needs a normal one."""
+    found = _MISPLACED.match(text)
+    return Cause(line, f"contains {name_of_space(found[1])}", "replace it with a normal space") if found else None
+
+
+def cause_of_error(text: str, line: int) -> Cause | None:
+    """Return the invisible character that explains a syntax error on `line`, or None if there is none.
+
+    The parsers report a tab or an unusual space as an unexpected token, often on a later line, and the C parser and the
+    pure one word it differently. This function looks at the text instead.
+    """
+    lines = text.split("\n")[:line]
+    if len(lines) == line and _TAB.match(lines[-1]):
+        return Cause(line, "is indented with a tab", "YAML allows only spaces for indentation")
+    for number, content in reversed(list(enumerate(lines, 1))):
+        if cause := odd_space_in(content, number):
+            return cause
+    return None

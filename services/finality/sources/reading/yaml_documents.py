@@ -16,7 +16,7 @@ from typing import Any
 import orjson
 import yaml
 
-from finality.core.contracts.yaml_whitespace_errors import cause_of_error
+from finality.core.contracts.read_yaml import cause_of_error
 from finality.core.errors import UsageError
 from finality.sources.base import Reading
 from finality.sources.reading.input_file import InputFile, fetch
