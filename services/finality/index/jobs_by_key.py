@@ -5,6 +5,7 @@ from __future__ import annotations
 import heapq
 from collections import Counter
 from collections.abc import Collection, Iterator
+from operator import attrgetter
 from typing import NamedTuple
 
 from finality.core.error_excerpt import start_with_error
@@ -48,7 +49,7 @@ def first_jobs(
     kinds = _kinds(wanted, [row for row in origins if tenants is None or row[0] in tenants], ended_only)
     if wanted.since or wanted.has_pattern:
         matches = [job for job in _candidates(base, wanted, kinds) if wanted.takes(job.key, job.word)]
-        order = newest_first if is_newest_first else _by_key
+        order = newest_first if is_newest_first else attrgetter("key")
         return KeyedJobs(heapq.nsmallest(limit or len(matches), matches, order), len(matches))
     total = int(base.execute(f"select coalesce(sum(jobs), 0) from kinds where {kinds.sql}", kinds.values).fetchone()[0])
     if total == base.execute("select coalesce(sum(jobs), 0) from kinds").fetchone()[0]:
@@ -75,10 +76,6 @@ def count_by_origin(base: Database, tenants: Collection[str] | None) -> Counter[
     rows = base.execute("select tenant, source, sum(jobs) from kinds where jobs > 0 group by 1, 2")
     seen = [row for row in rows if tenants is None or row[0] in tenants]
     return Counter({job_key(tenant, source, "-", "-", "-").rsplit("/", 3)[0]: jobs for tenant, source, jobs in seen})
-
-
-def _by_key(job: FoundJob) -> tuple[bool, int, str]:
-    return False, 0, job.key
 
 
 def _ids(base: Database, where: Where, order: str, limit: int) -> list[int]:

@@ -34,7 +34,7 @@ class Lag(NamedTuple):
 def copy_lag(source: KafkaSettings, target: KafkaSettings, names: tuple[str, str], partition: int) -> Lag:
     """Return the lag of one partition. `names` has the topic's name at the source and at the target."""
     there = last_records(target, names[1], partition, _SAMPLE, "read_committed")
-    copied = [(record, mark) for record in there if (mark := _mark(record))]
+    copied = [(record, mark) for record in there if (mark := decode_copy(dict(record.headers).get(COPY)))]
     last = last_records(source, names[0], partition, _SAMPLE)
     if not last:
         return Lag(0, 0, 0, 0)
@@ -47,10 +47,6 @@ def copy_lag(source: KafkaSettings, target: KafkaSettings, names: tuple[str, str
     missing = max(0, end - mark[1] - 1)
     age_ms = max(0, last[-1].timestamp - newest.timestamp) if missing else 0
     return Lag(mark[0], missing, missing * _mean(last), age_ms)
-
-
-def _mark(record: Record) -> tuple[int, int] | None:
-    return decode_copy(dict(record.headers).get(COPY))
 
 
 def _mean(records: list[Record]) -> int:

@@ -21,7 +21,7 @@ from __future__ import annotations
 
 import msgspec
 
-from finality.core.cel import Facts, Predicate
+from finality.core.cel import Facts
 from finality.core.contracts.across_runs import GROUPS
 from finality.core.contracts.contract import Contract
 from finality.core.contracts.finish_time import finish_verdict
@@ -88,7 +88,7 @@ def evaluate(contract: Contract, evidence: Evidence) -> tuple[dict[str, str], di
             text, verdict = _metric(contract.bounds[name], name, evidence)
         elif group == "predicates":
             facts = facts or _facts(evidence)
-            text, verdict = _predicate(contract.predicates[name], facts)
+            text, verdict = _PREDICATE[contract.predicates[name].judge(facts)]
         elif group in GROUPS:
             text, verdict = evidence.findings.get(item, _MISSING)
             verdict = "" if verdict in ("MET", "NO_HISTORY") else verdict
@@ -147,10 +147,6 @@ def _metric(bound: Bound, name: str, evidence: Evidence) -> tuple[str, str]:
     except ValueError:
         return _ERROR
     return bound.show(measured), "" if bound.holds(measured) else "UNMET"
-
-
-def _predicate(predicate: Predicate, facts: Facts) -> tuple[str, str]:
-    return _PREDICATE[predicate.judge(facts)]
 
 
 def _facts(evidence: Evidence) -> Facts:

@@ -151,7 +151,7 @@ def explain(jobs: IndexReader, row: Row, history: Sequence[bytes], threshold: in
         graph.node(moment, run.job)
     for place, (before, after) in enumerate(pairwise(life)):
         graph.edge(place, place + 1, stretch_name(before, after), run.job, usual.get((before.kind, after.kind)))
-    found, more = jobs.page(JobQuery(tenant=_tenant(run.job), parent=run.job, order="time"), _MOST_CHILDREN)
+    found, more = jobs.page(JobQuery(tenant=run.tenant, parent=run.job, order="time"), _MOST_CHILDREN)
     children = [one.run for one in found if one.run.job != run.job]
     shown = _add_children(graph, jobs, run, life, children)
     upstream = _add_upstream(graph, jobs, run, life)
@@ -180,10 +180,6 @@ def explain(jobs: IndexReader, row: Row, history: Sequence[bytes], threshold: in
     )
 
 
-def _tenant(key: str) -> str:
-    return key.partition("/")[0]
-
-
 def _usual(jobs: IndexReader, run: Run) -> tuple[dict[tuple[str, str], float], int]:
     """Return the median duration of each timeline step in the run's series, and the number of runs used.
 
@@ -191,7 +187,7 @@ def _usual(jobs: IndexReader, run: Run) -> tuple[dict[tuple[str, str], float], i
     """
     if not run.group:
         return {}, 0
-    query = JobQuery(tenant=_tenant(run.job), series=run.group, outcome="SATISFIED", order="time")
+    query = JobQuery(tenant=run.tenant, series=run.group, outcome="SATISFIED", order="time")
     runs = [one for row in jobs.page(query, _USUAL + 1)[0] if (one := row.run).job != run.job]
     runs = [one for one in runs if (one.attempts or 0) <= 1][:_USUAL]
     lengths: dict[tuple[str, str], list[float]] = defaultdict(list)
@@ -242,7 +238,7 @@ def _add_upstream(graph: _Graph, jobs: IndexReader, run: Run, life: list[Moment]
     keys = [found.job for item, found in findings.items() if item.startswith("after.")]
     ends = []
     for key in keys[:_SHOWN]:
-        row = jobs.job(key) if _tenant(key) == _tenant(run.job) else None
+        row = jobs.job(key) if key.partition("/")[0] == run.tenant else None
         if row is None:
             continue
         one = row.run
