@@ -14,6 +14,7 @@ from __future__ import annotations
 
 from collections import Counter, deque
 from collections.abc import Callable, Iterator, Mapping
+from dataclasses import dataclass, field
 from itertools import islice
 from typing import NamedTuple
 
@@ -55,6 +56,7 @@ class ReadModelOptions(NamedTuple):
     still_s: float = 5.0
 
 
+@dataclass(slots=True, eq=False)
 class _Partition:
     """The job table writer's state for one partition.
 
@@ -66,34 +68,18 @@ class _Partition:
       more.
     """
 
-    __slots__ = (
-        "beginning",
-        "build",
-        "first",
-        "fresh",
-        "gathered",
-        "last",
-        "mark",
-        "queue",
-        "reached",
-        "since",
-        "view",
-        "waiting",
-    )
-
-    def __init__(self, view: LogView) -> None:
-        self.view = view
-        self.first: LogTip = view.tip
-        self.build = ""
-        self.mark: bytes | None = None
-        self.last = b""
-        self.fresh = False
-        self.since = 0
-        self.reached = -1
-        self.waiting = (b"", 0)
-        self.queue: deque[Extension] = deque()
-        self.beginning: Iterator[Extension] | None = None
-        self.gathered: dict[str, tuple[list[int], LatestEntry | None]] = {}
+    view: LogView
+    first: LogTip
+    build: str = ""
+    mark: bytes | None = None
+    last: bytes = b""
+    fresh: bool = False
+    since: int = 0
+    reached: int = -1
+    waiting: tuple[bytes, int] = (b"", 0)
+    queue: deque[Extension] = field(default_factory=deque)
+    beginning: Iterator[Extension] | None = None
+    gathered: dict[str, tuple[list[int], LatestEntry | None]] = field(default_factory=dict)
 
 
 class ReadModelWriter:
@@ -116,7 +102,7 @@ class ReadModelWriter:
         origin: Callable[[int, int], ReadModelStart | None] = lambda partition, offset: None,
     ) -> None:
         self._origin = origin
-        self._parts = {partition: _Partition(view) for partition, view in views.items()}
+        self._parts = {partition: _Partition(view, view.tip) for partition, view in views.items()}
         self._log = log
         self._portion = Portion(100, least=1)  # small, because the projector runs between two steps
         self._store = store

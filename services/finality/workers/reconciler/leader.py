@@ -29,6 +29,7 @@ Each of these rules has a mutation test:
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
+from dataclasses import dataclass
 from enum import StrEnum
 
 from msgspec.structs import replace
@@ -56,6 +57,7 @@ class Role(StrEnum):
     LEADER = "LEADER"
 
 
+@dataclass(slots=True, eq=False)
 class Identity:
     """The identity of this reconciler process.
 
@@ -63,31 +65,24 @@ class Identity:
     and `settings` are fingerprints. `sign` signs votes if the site uses signatures.
     """
 
-    __slots__ = ("boot", "build", "replica", "settings", "sign")
-
-    def __init__(
-        self, replica: str, boot: str, build: str, settings: str, sign: Callable[[bytes], bytes] | None = None
-    ) -> None:
-        self.replica = replica
-        self.boot = boot
-        self.build = build
-        self.settings = settings
-        self.sign = sign
+    replica: str
+    boot: str
+    build: str
+    settings: str
+    sign: Callable[[bytes], bytes] | None = None
 
 
+@dataclass(slots=True, eq=False)
 class _Flight:
     """The partition's single in-flight append."""
 
-    __slots__ = ("asked_at", "error", "kind", "last", "offset", "term", "ticket")
-
-    def __init__(self, kind: str, ticket: int, asked_at: int, term: int, last: int) -> None:
-        self.kind = kind
-        self.ticket = ticket  # -1 if its producer was discarded
-        self.asked_at = asked_at
-        self.term = term  # the term that it opens or belongs to
-        self.last = last  # last index of a block, 0 for a LEADER
-        self.offset = -1
-        self.error = ""
+    kind: str
+    ticket: int  # -1 if its producer was discarded
+    asked_at: int
+    term: int  # the term that it opens or belongs to
+    last: int  # last index of a block, 0 for a LEADER
+    offset: int = -1
+    error: str = ""
 
 
 class Leadership:
