@@ -117,15 +117,10 @@ class RedisReadModel:
         return Call(self._script, self._key(write.partition), head, _arguments(write.rows))
 
     def _ask(self, commands: Sequence[tuple[str, ...]]) -> list[Any]:
-        answers = None
         for _ in range(self._server.tries):
-            if self._server.begin((), self._server.pack(commands)):
-                answers = self._server.finish()
-            if answers is not None:
-                break
-        if answers is None:
-            raise self._server.trouble or DependencyError(f"Redis at {self._server.place} was not queried")
-        return answers
+            if self._server.begin((), self._server.pack(commands)) and (answers := self._server.finish()) is not None:
+                return answers
+        raise self._server.trouble or DependencyError(f"Redis at {self._server.place} was not queried")
 
 
 def _arguments(rows: Sequence[JobRow]) -> list[bytes]:
