@@ -34,9 +34,8 @@ from finality.features.schedules.outage_slots import (
 )
 from finality.features.schedules.per_series import MOST_OWNERS, PerSeries, owners_of
 from finality.features.schedules.schedule_version_periods import Period, Periods
-from finality.features.schedules.slot_evidence import evidence_for
 from finality.features.schedules.slot_pauses_and_labels import SeriesSlots
-from finality.features.schedules.timetable import Owner, Placed, Run, Timetable
+from finality.features.schedules.timetable import Owner, Placed, Run, Timetable, evidence_for
 from finality.features.schedules.unjudged_slots import record_unjudged
 from finality.features.schedules.unscheduled_triggers import ScheduledSeries
 from finality.index.read_index import IndexReader

@@ -19,9 +19,8 @@ from finality.features.schedules.example_job import example_job
 from finality.features.schedules.expected_runs import moment
 from finality.features.schedules.missed_run_events import NO_START_ADVICE, missed_run, needs_start
 from finality.features.schedules.per_series import MOST_OWNERS, PerSeries, timetable_for
-from finality.features.schedules.slot_evidence import evidence_for
 from finality.features.schedules.started_runs import BegunRuns, selectors_of
-from finality.features.schedules.timetable import Owner, Placed, Run, Timetable
+from finality.features.schedules.timetable import Owner, Placed, Run, Timetable, evidence_for
 from finality.features.schedules.unscheduled_triggers import ScheduledSeries
 from finality.features.schedules.validation_and_slots import fault_of, schedule_warnings
 
