@@ -82,7 +82,10 @@ class SqliteFile(sqlite3.Connection):
             yield
 
     def index_texts(self, jobs: _Changes) -> None:
-        """Update the full-text tables for jobs whose searchable texts have changed."""
+        """Update the full-text tables for jobs whose searchable texts have changed.
+
+        They are updated in order of row ID, because FTS5 flushes its buffer whenever an ID does not increase.
+        """
         if not jobs:
             return
         is_shared = shares_texts(self)

@@ -126,6 +126,7 @@ def compare_logs(near: LogTail, records: Iterable[Record], far: FarLog) -> dict[
     total = len(blocks)
     low = total
     if blocks and not _is_same(far, blocks[-1]):
+        # The last block is known to differ, so it is not fetched again.
         low = bisect_left(blocks, True, hi=total - 1, key=lambda block: not _is_same(far, block))
     equal = blocks[low - 1].last if low else 0
     there = far.last()
