@@ -261,7 +261,7 @@ def test_every_receiver_gets_the_name_the_error_the_link_and_the_attempt(site, k
         "rules.misses_from_entries.problem_of",
         "outbox.state_machine.describe_alert",
         "receiver_delivery.news_of",
-        "sender_thread.http_post",
+        "rate_limited_sender.http_post",
     ],
 )
 def test_an_error_in_one_alert_delays_only_that_alert(site, place, monkeypatch, failures):
