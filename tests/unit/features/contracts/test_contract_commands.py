@@ -103,7 +103,7 @@ def test_a_removal_is_stored_once_while_its_partition_is_stalled(
     assert (len(control.records), contracts.applied_contracts(SITE)) == (2, {})
     monkeypatch.setattr(
         "finality.api.backend.control_commands.await_command",
-        lambda site, place, wait: {0: {}} if place == (1, 2) else {},
+        lambda site, place, wait, enough: {0: {}} if place == (1, 2) else {},
     )
     assert CliRunner().invoke(cli.app, ["remove", "slow"]).exit_code == 0
     assert isinstance(CliRunner().invoke(cli.app, ["remove", "never-applied"]).exception, UsageError)
