@@ -8,7 +8,7 @@ from typing import Any
 
 __all__ = ["ACCELERATOR", "Accelerator"]
 
-_INTERFACE = 4
+_INTERFACE = 5
 
 
 class Accelerator:

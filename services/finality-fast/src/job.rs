@@ -12,6 +12,7 @@ const MAX_ATTEMPTS: usize = 256;
 /// The rare part of an item between the metrics and the slot, if it holds nothing else.
 const REST_OF_RARE_PART: &str = r#",[],[],[],"","","",[],"0",[0,"-1"],"","0",[],"","0","""#;
 const IMPORTED: i64 = 16_384;
+const VERSION_5: i64 = 65_536;
 
 pub struct Metric<'a> {
     pub name: &'a str,
@@ -64,6 +65,7 @@ pub struct Job<'a> {
     pub silent_since: i128,
     pub description: Description<'a>,
     pub is_v4: bool,
+    pub is_v5: bool,
     pub stored: i128,
     pub due: i128,
     pub running: i128,
@@ -87,7 +89,9 @@ impl<'a> Job<'a> {
         (job.end, job.created, job.latest) = (reader.next()?.time()?, reader.next()?.time()?, reader.next()?.time()?);
         (job.deadline, job.settle) = (reader.next()?.number()?, reader.next()?.number()?);
         job.signature = reader.next()?.text()?;
-        job.is_imported = reader.next()?.integer().filter(|flags| [0, IMPORTED].contains(flags))? != 0;
+        let flags = reader.next()?.integer().filter(|flags| flags & !(IMPORTED | VERSION_5) == 0)?;
+        job.is_imported = flags & IMPORTED != 0;
+        job.is_v5 = flags & VERSION_5 != 0;
         if !reader.next()?.skip("null") {
             job.read_rare_part(reader)?;
         }
@@ -139,7 +143,7 @@ impl<'a> Job<'a> {
         }
         out.close(']').raw(",").time(self.end).raw(",").time(self.created).raw(",").time(self.latest).raw(",");
         out.number(self.deadline).raw(",").number(self.settle).raw(",").text(self.signature).raw(",");
-        out.integer(if self.is_imported { IMPORTED } else { 0 }).raw(",");
+        out.integer(i64::from(self.is_imported) * IMPORTED + i64::from(self.is_v5) * VERSION_5).raw(",");
         if self.has_rare_part || self.slot.is_some() || !self.numbered.is_empty() || !self.metrics.is_empty() {
             self.write_rare_part(&mut out);
         } else {
@@ -178,6 +182,24 @@ impl<'a> Job<'a> {
             out.raw(",").time(slot);
         }
         out.push(']');
+    }
+
+    /// Whether Python must keep the job's attempts apart from this event on, as in `core/jobs/attempts/reports.py`.
+    pub fn needs_reports(&self, event: &Event, has_run_time: bool) -> Option<bool> {
+        let is_interrupted = |phase| matches!(phase, "PAUSED" | "RETRYING" | "CANCELLING");
+        let has_new_start = event.start != NO_TIME && self.starts.first().is_some_and(|&start| start != event.start);
+        let changes_ending = match (has_ended(self.phase), has_ended(event.phase)) {
+            (true, true) => (event.phase, known_or(event.end, event.at)) != (self.phase, self.end),
+            (true, false) => !event.phase.is_empty() && event.order()? > self.order,
+            (false, true) => event.order()? < self.order,
+            (false, false) => false,
+        };
+        Some(
+            event.attempt > 1
+                || (event.attempt == 0 && has_new_start)
+                || (has_run_time && (is_interrupted(event.phase) || is_interrupted(self.phase)))
+                || changes_ending,
+        )
     }
 
     /// Returns whether the greatest order key has moved.

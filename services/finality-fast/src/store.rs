@@ -98,6 +98,7 @@ impl Store {
             self.contracts.chosen(&scene.4, event, value)?.and_then(|shape| {
                 let mut job = Job::new((&shape.name, &shape.version));
                 (job.is_v4, job.stored) = (scene.5 >= 4, event.stored.max(0).into());
+                job.is_v5 = scene.5 >= 5;
                 job.deadline = -first_wait(shape.deadline, &job, event);
                 observe(job, &shape, event, scene.time())
             })

@@ -13,6 +13,7 @@ from msgspec.structs import replace
 
 from finality.core.event import ENDED
 from finality.core.job_key import parse_job_key
+from finality.core.jobs.entries import AttemptEntry
 from finality.core.log.cross_run_evidence import Findings
 from finality.index.miss_definition import miss_cause
 from finality.index.search_text import searchable, tag_of
@@ -86,6 +87,7 @@ class Run(msgspec.Struct, gc=False):
     word: str = ""
     basis: str = ""
     evidence: Findings | None = None
+    attempt_history: tuple[AttemptEntry, ...] = ()
     split: tuple[str, ...] = ()  # The index sets this to the `splitBy` labels of the contract.
     stored: str = ""
     arrived: str = ""

@@ -119,6 +119,7 @@ class Contract:
         "hold_for",
         "hold_max",
         "instance",
+        "is_never_split",
         "is_simple",
         "items",
         "job_lease",
@@ -161,6 +162,7 @@ class Contract:
         self.target_phases = accepted_phases(spec.target_state.phase)
         self.target_phase, self.lists_phases = self.target_phases[0], not isinstance(spec.target_state.phase, str)
         self.split_by = spec.split_by or ()
+        self.is_never_split = spec.split_by == ()
         self.run_time = _duration(spec.limits.run_time)
         self.latency = _duration(spec.limits.latency)
         self.retries = spec.limits.retries
@@ -287,6 +289,7 @@ def version_faults(contract: Contract, version: int) -> list[Fault]:
     """One fault for each field of the contract that this fold version does not know, the newest fields first."""
     upstream = contract.terms.upstream if contract.terms else ()
     fields = (
+        (("spec", "splitBy"), contract.is_never_split or None, 5),
         *[(("spec", name), text, 4) for name, text in contract.profile.items()],
         *[(("spec", "after", number, "tenant"), term.tenant, 4) for number, term in enumerate(upstream)],
         (("spec", "selector", "instance"), contract.instance, 4),

@@ -185,8 +185,8 @@ Instance = Annotated[
 SplitBy = Annotated[
     tuple[LabelName, ...],
     Meta(
-        min_length=1,
         max_length=4,
-        description="Labels, such as host, whose values are tracked separately in a series. Needs fold version 4.",
+        description="Labels, such as host, whose values are tracked separately in a series. Needs fold version 4, "
+        "and an empty list needs version 5.",
     ),
 ]

@@ -19,6 +19,8 @@ from hashlib import sha256
 
 from finality.core.contracts.contract import Compensation, Contract
 from finality.core.event import DELAYED, ENDED, Answer
+from finality.core.jobs.attempts.judging import judge_attempts
+from finality.core.jobs.attempts.reports import start_reports
 from finality.core.jobs.entries import CommandEntry, Entry
 from finality.core.jobs.entry_flags import GAP_IN_REPORTS, is_history
 from finality.core.jobs.job import NO_TIME, RERUN, Job
@@ -61,6 +63,8 @@ def order(state: State, job: Job, contract: Contract, outcome: str, emit: Callab
         extra.command = command_id(job, compensation.action, str(given + 1))
         extra.command_timer = state.timers.start(state.log_time, job.key, COMMAND, compensation.expires)
         terms = (given + 1, compensation.budget, compensation.expires)
+        if job.is_v5:
+            _note_request(job, outcome, state.real_time + compensation.expires)
         emit(request(state, job, extra.command, compensation.action, *terms), job)
         return True
     return False
@@ -125,6 +129,14 @@ def superseded(state: State, job: Job) -> None:
     extra = job.more()
     extra.command = ""
     extra.command_timer = 0
+
+
+def _note_request(job: Job, outcome: str, expiry: int) -> None:
+    """Record that the attempt after the last one answers a request, so that the run stays open for it."""
+    attempts = job.attempt_records or start_reports(job)
+    judge_attempts(job, attempts, is_final=False)
+    if (number := attempts.last_number) is not None:
+        attempts.requests[number] = (outcome, expiry)
 
 
 def _is_imported(state: State, job: Job, contract: Contract) -> bool:

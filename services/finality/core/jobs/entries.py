@@ -17,6 +17,7 @@ from finality.core.log.cross_run_evidence import Findings
 
 __all__ = [
     "RANKS",
+    "AttemptEntry",
     "BeyondMemoryEntry",
     "CommandEntry",
     "ControlEntry",
@@ -83,6 +84,26 @@ class ControlEntry(msgspec.Struct, omit_defaults=True, tag="control", tag_field=
     version: str = ""
 
 
+class AttemptEntry(msgspec.Struct, omit_defaults=True, gc=False):
+    """One attempt in the `attempt_history` of a run that has several (fold version 5).
+
+    `number` is 0 for a missed slot. `result` is the outcome that the attempt would have had alone, and `decides` marks
+    the one whose result counts. `missed` is the time of its miss, and `unmet` has the actual values of up to three
+    requirements that it missed. `rerun` is its own job key, if it has one.
+    """
+
+    number: int
+    phase: str
+    start: str = ""
+    end: str = ""
+    result: str = ""
+    decides: bool = False
+    missed: str = ""
+    unmet: dict[str, str] | None = None
+    message: str = ""
+    rerun: str = ""
+
+
 class DeltaEntry(msgspec.Struct, omit_defaults=True, tag="delta", tag_field="kind", gc=False):
     """A job's unmet requirements. `cls` is pending or due, and `delta` maps each item to UNMET, UNKNOWN or ERROR."""
 
@@ -113,6 +134,7 @@ class DeltaEntry(msgspec.Struct, omit_defaults=True, tag="delta", tag_field="kin
     evidence: Findings | None = None
     reason: str = ""
     word: str = ""
+    attempt_history: tuple[AttemptEntry, ...] = ()
 
 
 class CommandEntry(msgspec.Struct, omit_defaults=True, tag="command", tag_field="kind"):
@@ -179,6 +201,7 @@ class OutcomeEntry(msgspec.Struct, omit_defaults=True, gc=False):
     stored: str = ""
     arrived: str = ""
     sender: str = ""
+    attempt_history: tuple[AttemptEntry, ...] = ()
 
     @property
     def verdict(self) -> tuple[object, ...]:
@@ -189,7 +212,7 @@ class OutcomeEntry(msgspec.Struct, omit_defaults=True, gc=False):
     def statement(self) -> tuple[object, ...]:
         """All fields that a late event can change, as a tuple for deciding whether an amendment is needed."""
         times = (self.attempts, self.created, self.end, self.start, self.parts, self.stages)
-        return (*self.verdict, self.actual, self.marks, self.word, times, self.basis)
+        return (*self.verdict, self.actual, self.marks, self.word, times, self.basis, self.attempt_history)
 
 
 class DigestEntry(msgspec.Struct, tag="digest", tag_field="kind"):

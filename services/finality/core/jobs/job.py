@@ -16,7 +16,8 @@ all determines the phase.
 A job holds at most 256 attempts, 64 metrics, 64 stage conditions, 4,096 parts and 8 conflicting contents. Reaching a
 limit sets the flag `MANY`.
 
-Contracts and timers are handled by `fold.py`.
+From fold version 5 on, a job with several attempts merges their events into separate reports instead, and shows the
+evidence of one of them; see `attempts/`. Contracts and timers are handled by `fold.py`.
 """
 
 from __future__ import annotations
@@ -28,6 +29,9 @@ import msgspec
 
 from finality.core.contracts.contract import Contract
 from finality.core.event import ENDED, OPEN, TRIGGER, UNSCHEDULED, Event, phase_rank
+from finality.core.jobs.attempts.records import Attempts
+from finality.core.jobs.attempts.reports import add_event, needs_reports, start_reports
+from finality.core.jobs.claims import MAX_RIVALS, Content, merge_claims
 from finality.core.jobs.describing.description import Description, describe
 from finality.core.jobs.latest_metric_values import Values, current_metrics, merge_values
 from finality.core.log.cross_run_evidence import Findings
@@ -35,6 +39,7 @@ from finality.core.log.cross_run_evidence import Findings
 __all__ = [
     "ENDED_PLACE",
     "MAX_ATTEMPTS",
+    "MAX_CONDITIONS",
     "MAX_RIVALS",
     "NO_TIME",
     "Content",
@@ -47,13 +52,11 @@ __all__ = [
 
 NO_TIME = -(2**63)
 MAX_ATTEMPTS = 256
-MAX_RIVALS = 8
 MAX_METRICS = 64
 MAX_CONDITIONS = 64
 MAX_PARTS = 4096
 
 OrderKey = tuple[int, int, int]
-Content = tuple[int, str, str, str]  # phase rank, phase, reason, word
 Metric = tuple[OrderKey, str, bool]  # order key, value, contradictory at that key
 
 NOTHING: OrderKey = (-2, 0, 0)
@@ -83,6 +86,7 @@ class Extra:
     """The fields that most jobs do not need. They are allocated on demand to save memory."""
 
     __slots__ = (
+        "attempts",
         "breaker",
         "budgets",
         "command",
@@ -128,6 +132,7 @@ class Extra:
         self.values: Values = {}  # Under fold version 4, `metrics` is derived from these.
         self.label_values: Values = {}
         self.restart: int | None = None  # the start of the attempt from which the deadline counts again
+        self.attempts: Attempts | None = None
 
 
 class Job(msgspec.Struct, eq=False, gc=False):
@@ -161,6 +166,7 @@ class Job(msgspec.Struct, eq=False, gc=False):
     stored: int = 0  # when its first event was stored; 0 if that event arrived without delay
     due: int = 0  # when it will exceed runTime or latency
     running: int = 0  # since when it has been RUNNING without a reported start
+    is_v5: bool = False  # It was first seen under fold version 5 or later.
 
     def merge(
         self, event: Event, at: int, phase_counts: bool = True, version: int = 1, order: OrderKey | None = None
@@ -170,15 +176,23 @@ class Job(msgspec.Struct, eq=False, gc=False):
         `at` is the event's time as a number. With `phase_counts=False`, the event's results are kept but its phase is
         ignored, as for a fenced lease holder. `version` is the fold version, which determines the order of events
         without a revision and whether the event describes the job. `order` overrides the order key for the events of a
-        rerun.
+        rerun. A job with `attempt_records` shows the change only after `follow_attempts`.
         """
+        key = order or order_key(event, at, version)
+        phase = event.phase or ("CANCELLED" if event.deleted else "")
+        reason = event.reason or ("DELETED" if event.deleted and not event.phase else "")
+        content = (phase_rank(phase), phase, reason, event.word) if phase and phase_counts else None
+        end = (int(event.end) if event.end else at) if phase in ENDED else NO_TIME
+        attempts = self.attempt_records
+        if self.is_v5 and attempts is None:
+            is_needed = needs_reports(self, event.attempt, event.start, phase if content else "", end, key)
+            attempts = start_reports(self) if is_needed else None
         created = int(event.created) if event.created else at if event.phase in OPEN or not self.is_v4 else NO_TIME
         if created != NO_TIME and (self.created == NO_TIME or created < self.created):
             self.created = created
         self.latest = max(self.latest, at)
         if event.start or event.attempt:
             self.merge_attempt(event.attempt, int(event.start) if event.start else NO_TIME)
-        key = order or order_key(event, at, version)
         if (event.metrics and not self.is_v4) or event.conditions or event.parts:
             self._merge_rare(event, key)
         if self.is_v4 and (event.metrics or self.contract.needs_labels) and merge_values(self, event, key):
@@ -188,13 +202,12 @@ class Job(msgspec.Struct, eq=False, gc=False):
         if event.slot and self.counts_from_slot(event, version):
             extra = self.more()
             extra.slot = max(extra.slot, int(event.slot))
-        phase = event.phase
         if event.deleted:
             self.flags |= DELETED
-            phase = phase or "CANCELLED"
-        reason = event.reason or ("DELETED" if event.deleted and not event.phase else "")
-        content = (phase_rank(phase), phase, reason, event.word)
-        moved = bool(phase) and phase_counts and self._merge_phase(key, content, event.end, at)
+        if attempts is not None:
+            self.flags |= MANY * add_event(self, attempts, event, at, key, content)
+            return False
+        moved = content is not None and self._merge_phase(key, content, end)
         if self.extra is not None and self.extra.values:
             self.extra.metrics = current_metrics(self)
         return moved
@@ -207,11 +220,9 @@ class Job(msgspec.Struct, eq=False, gc=False):
         is_scheduled = self.contract.expect is not None and event.labels.get(TRIGGER) not in UNSCHEDULED
         return version < 3 or (is_scheduled and not self.flags & RERUN)
 
-    def _merge_phase(self, key: OrderKey, content: Content, end_text: str, at: int) -> bool:
+    def _merge_phase(self, key: OrderKey, content: Content, end: int) -> bool:
         if key < self.order:
             return False
-        phase = content[1]
-        end = (int(end_text) if end_text else at) if phase in ENDED else NO_TIME
         if key > self.order:
             self.order = key
             self.rivals = ()
@@ -220,18 +231,20 @@ class Job(msgspec.Struct, eq=False, gc=False):
             return True
         if end != NO_TIME and (self.end == NO_TIME or end < self.end):
             self.end = end
-        known = self.rivals or (self._content(),)
+        known = self.claims
         if content in known:
             return False
-        rivals = tuple(_loudest({*known, content}))
+        rivals = merge_claims(known, (content,))
         if rivals == self.rivals:
             return False
         self.rivals = rivals
         self._show(rivals[-1])
         return True
 
-    def _content(self) -> Content:
-        return (phase_rank(self.phase), self.phase, self.reason, self.word)
+    @property
+    def claims(self) -> tuple[Content, ...]:
+        """The contents of the events that determine the phase, sorted."""
+        return self.rivals or ((phase_rank(self.phase), self.phase, self.reason, self.word),)
 
     def _show(self, content: Content) -> None:
         self.phase = intern(content[1])
@@ -295,6 +308,16 @@ class Job(msgspec.Struct, eq=False, gc=False):
         return self.extra
 
     @property
+    def attempt_records(self) -> Attempts | None:
+        """The reports of the job's attempts, if it keeps them apart."""
+        return None if self.extra is None else self.extra.attempts
+
+    @property
+    def is_over(self) -> bool:
+        """Whether the attempt that the job shows has ended, or has a result without an ending."""
+        return self.phase in ENDED or ((attempts := self.attempt_records) is not None and attempts.is_decided)
+
+    @property
     def attempts(self) -> int:
         """The number of attempts so far: the highest attempt number or the number of distinct start times, whichever is
         greater.
@@ -303,7 +326,9 @@ class Job(msgspec.Struct, eq=False, gc=False):
 
     @property
     def start(self) -> int:
-        """Start of the last attempt, NO_TIME when unknown."""
+        """Start of the last attempt, or of the one that the job shows. NO_TIME when unknown."""
+        if self.extra is not None and (attempts := self.extra.attempts) is not None and attempts.shown is not None:
+            return attempts.shown.start
         if self.numbered:
             return self.numbered[max(self.numbered)]
         return self.starts[-1] if self.starts else NO_TIME
@@ -341,19 +366,6 @@ class Job(msgspec.Struct, eq=False, gc=False):
         key.
         """
         return len({content[1] for content in self.rivals if content[1] in ENDED}) > 1
-
-
-def _loudest(contents: set[Content]) -> list[Content]:
-    """Reduce a job's conflicting status reports to at most `MAX_RIVALS`, sorted.
-
-    The greatest report of each phase is preferred, so that many variants of one terminal phase cannot displace another
-    terminal phase.
-    """
-    kept = sorted(contents)
-    if len(kept) > MAX_RIVALS:
-        first = set({content[1]: content for content in kept}.values())
-        kept = sorted(sorted(contents, key=lambda content: (content in first, content))[-MAX_RIVALS:])
-    return kept
 
 
 def order_key(event: Event, at: int, version: int = 1) -> OrderKey:

@@ -38,6 +38,8 @@ from finality.core.jobs import missing_reports
 from finality.core.jobs import revision_gap as barrier
 from finality.core.jobs import time_limits as limits
 from finality.core.jobs.across_runs import await_evidence
+from finality.core.jobs.attempts import history
+from finality.core.jobs.attempts.timers import follow_attempts, watch_attempt
 from finality.core.jobs.describing.entry_fields import describe_delta, gains_of, size_of
 from finality.core.jobs.describing.outcome_entry import outcome_entry
 from finality.core.jobs.entries import DeltaEntry, Entry, OutcomeEntry
@@ -56,9 +58,10 @@ from finality.core.jobs.job import (
 from finality.core.jobs.job_lease import fold_lease, lose
 from finality.core.jobs.rollouts.canaries import adopt_new_version, return_to_stable
 from finality.core.jobs.select_contract import contract_of, open_job, select_again
+from finality.core.jobs.serialize_job import text
 from finality.core.jobs.state import State
 from finality.core.jobs.time_limits import wait_after_pause
-from finality.core.jobs.timers import CASCADE, COMMAND, DEADLINE, HOLD, LEASE, SETTLE
+from finality.core.jobs.timers import ATTEMPT, CASCADE, COMMAND, DEADLINE, HOLD, LEASE, SETTLE
 from finality.core.jobs.unmet_requirements import UnmetTerms, lack_of
 
 __all__ = ["LIFE", "MAX_CASCADE", "JobRules"]
@@ -123,6 +126,12 @@ class JobRules:
         job.merge(event, at, version=state.fold_version, order=order)
         if job.flags & ON_TRIAL:
             return_to_stable(state, job)
+        self._amend(job, before, size, pending)
+        return ""
+
+    def _amend(self, job: Job, before: OutcomeEntry, size: int, pending: bool) -> None:
+        state = self.state
+        self._follow_attempts(job)
         after = self.outcome(job, job.contract, "amendment")
         if not pending:
             state.rebury(job)
@@ -130,13 +139,22 @@ class JobRules:
         if is_fuller or after.statement != before.statement or after.contract != before.contract:
             after.cls = "outcome" if after.verdict != before.verdict else "evidence"
             self.emit(after, job)
-        return ""
+
+    def _follow_attempts(self, job: Job) -> bool:
+        """Judge the job's attempts again, if it has several. Return whether other events now determine its phase."""
+        if (attempts := job.attempt_records) is None:
+            return False
+        moved = follow_attempts(self.state, job, attempts)
+        if job.key not in self.state.jobs:
+            watch_attempt(self.state, job, attempts)
+        return moved
 
     def _take(self, job: Job, contract: Contract, event: Event, at: int, order: OrderKey | None = None) -> str:
         if contract.contiguous and event.revision:
             held = barrier.hold(self.state, job, contract, event)
             if held is not None:
-                self.settle(job, contract, moved=False if held else barrier.pass_gap(job, self.state.fold_version))
+                moved = not held and barrier.pass_gap(job, self.state.fold_version)
+                self.settle(job, contract, self._follow_attempts(job) or moved)
                 return ""
         code = ""
         counts = True
@@ -147,9 +165,11 @@ class JobRules:
             limits.before_merge(self.state, job, event, order is not None)
         due = limits.scheduled_end(job)
         moved = job.merge(event, at, counts, self.state.fold_version, order)
+        moved = self._follow_attempts(job) or moved
         limits.follow_schedule(self.state, job, event, due)
         if contract.contiguous and event.revision:
             moved = barrier.applied(job, event, self.state.fold_version) or moved
+            moved = self._follow_attempts(job) or moved
         if ending is not None and ending == (job.phase, job.attempts):
             moved = False
         if event.answers is not None:
@@ -178,16 +198,16 @@ class JobRules:
         self.children.note(job)
         if contract.terms is not None or job.flags & AWAITING:
             await_evidence.drop_stale(job, moved)
-        if job.is_v4 and (job.due or job.flags or contract.latency or job.phase == "RUNNING"):
+        if job.is_v4 and (job.due or job.flags or contract.latency or job.phase == "RUNNING" or job.extra):
             limits.watch_limits(self.state, job)
         if job.flags & QUARANTINED:
             self._publish_delta(job, contract)
             return
         state = self.state
         extra = job.extra
-        ended = job.phase in ENDED
+        ended = job.is_over
         if extra is not None:
-            if moved and extra.command:
+            if extra.command and (moved or (extra.attempts is not None and extra.attempts.is_decided)):
                 compensate.superseded(state, job)
             if contract.strict and job.rivals:
                 self._finish(job, contract, 0)
@@ -206,7 +226,7 @@ class JobRules:
                 self.conclude(job, contract, EXPIRED)
             else:
                 self._publish_delta(job, contract)
-        elif not (wait := contract.settle if contract.expect is None else missing_reports.settle_time(job)):
+        elif not (wait := missing_reports.settle_time(job)):
             if job.is_v4 and not job.flags & AWAITING:
                 job.settle = 0
             self.conclude(job, contract, 0)
@@ -222,7 +242,7 @@ class JobRules:
         """
         missing_reports.note_gap(self.state, job)
         if job.phase not in ENDED:
-            flag = EXPIRED
+            flag = 0 if job.is_over else EXPIRED
         elif job.flags & CANARY and adopt_new_version(self.state, job):
             self._finish(job, job.contract, flag)
             return
@@ -231,7 +251,7 @@ class JobRules:
             if await_evidence.awaits_evidence(self.state, job, is_unproven):
                 self._publish_delta(job, contract)
                 return
-        if contract.compensations:
+        if contract.compensations and not ((attempts := job.attempt_records) and attempts.is_decided):
             said = self.outcome(job, contract, "outcome", flag)
             if compensate.order(self.state, job, contract, said.outcome, self.emit):
                 self._publish_delta(job, contract)
@@ -257,10 +277,11 @@ class JobRules:
             if extra.root:
                 leave_family(state, extra.root, job.key)
         job.signature = ""
+        state.finish(job)
+        self._follow_attempts(job)
         entry = self.outcome(job, contract, "outcome")
         entry.time = str(state.real_time)
         self.emit(entry, job)
-        state.finish(job)
         self.children.drop(job.key)
         if job.key not in state.children or not state.has_ended(job.key):
             return
@@ -277,12 +298,17 @@ class JobRules:
 
     def _publish_delta(self, job: Job, contract: Contract) -> None:
         """Emit the job's unmet requirements if they differ from the last published delta."""
-        due = job.phase in ENDED or 0 < job.deadline <= self.state.log_time or bool(job.flags & BEYOND_LIMIT)
+        due = job.is_over or 0 < job.deadline <= self.state.log_time or bool(job.flags & BEYOND_LIMIT)
         plain = contract.owes_times_only and not due and job.extra is None and not job.flags and not job.rivals
         late = limits.overdue_for(self.state, job) if due and job.phase not in ENDED else 0
+        is_waiting = job.is_v5 and job.extra is not None and bool(job.extra.command) and job.phase in ENDED
+        if is_waiting and self.outcome(job, contract, "outcome").outcome == "EXPIRED":
+            late = limits.overdue_for(self.state, job) or 1
         lack = self.lack_of_phase(job, contract) if plain else lack_of(job, contract, due, late, self.state.log_time)
         stamp = "" if contract.terms is None else await_evidence.stamp_of(job)
-        previous, job.signature = job.signature, intern(lack.signature + stamp + gains_of(job))
+        listed = () if plain else history.history_of(self.state, job)
+        previous = job.signature
+        job.signature = intern(lack.signature + history.stamp_of(listed) + stamp + gains_of(job))
         if job.signature == previous:
             return
         entry = DeltaEntry(
@@ -300,6 +326,9 @@ class JobRules:
         if self.state.fold_version >= 3:
             describe_delta(entry, job, previous)
             entry.reruns = self.state.requests.reruns(job.key)
+        if listed or is_waiting:
+            entry.attempt_history = listed
+            entry.end = text(job.end)
         if stamp:
             await_evidence.add_findings(entry, job)
         self.emit(entry, job)
@@ -344,6 +373,8 @@ class JobRules:
         for key in keys:
             if state.cascades.get(key, 0) < 0:
                 state.cascades[key] = timers.arm(now, key, CASCADE, state.cascades[key])
+            if (watch := state.watches.get(key)) is not None and watch[1] < 0:
+                state.set_watch(key, (watch[0], timers.arm(now, key, ATTEMPT, watch[1])))
             job = state.jobs.get(key)
             if job is None:
                 continue
@@ -369,6 +400,9 @@ class JobRules:
             if state.cascades.get(key) == due:
                 self.cascade(key)
             return
+        if kind == ATTEMPT:
+            self._fire_watch(due, key)
+            return
         job = state.jobs.get(key)
         if job is None or (state.behind and missing_reports.postpone(state, job, kind, due)):
             return
@@ -382,6 +416,8 @@ class JobRules:
             job.settle = 0
             if job.due:
                 job.flags |= BEYOND_LIMIT
+                if (attempts := job.attempt_records) is not None:
+                    attempts.waited = max(state.log_time, job.due)
                 missing_reports.note_gap(state, job)
                 self._publish_delta(job, contract)
             else:
@@ -389,13 +425,34 @@ class JobRules:
         elif extra is not None:
             if kind == HOLD and extra.hold == due:
                 state.touch(job)
-                self.settle(job, contract, barrier.pass_gap(job, self.state.fold_version))
+                moved = barrier.pass_gap(job, self.state.fold_version)
+                self.settle(job, contract, self._follow_attempts(job) or moved)
             elif kind == LEASE and extra.lease == due:
                 state.touch(job)
                 lose(job)
+                self._follow_attempts(job)
                 self._publish_delta(job, contract)
             elif kind == COMMAND and extra.command_timer == due:
                 state.touch(job)
                 compensate.timed_out(state, job, contract)
                 if len(extra.command) <= 1:
                     self.conclude(job, contract, 0)
+
+    def _fire_watch(self, due: int, key: str) -> None:
+        """Amend the outcome of a finished job whose further attempt is still open beyond a limit."""
+        state = self.state
+        limit, timer = state.watches.get(key, (0, 0))
+        if timer != due:
+            return
+        pending = state.finishing(key)
+        job = pending or state.revive(key)
+        assert job is not None
+        assert job.attempt_records is not None
+        if missing_reports.is_behind(state, job):
+            state.set_watch(key, (limit, state.timers.until(key, ATTEMPT, state.log_time + missing_reports.RECHECK)))
+            return
+        before = self.outcome(job, job.contract, "outcome")
+        job.attempt_records.waited = max(state.log_time, limit)
+        self._follow_attempts(job)
+        missing_reports.note_gap(state, job)
+        self._amend(job, before, size_of(job), pending is not None)

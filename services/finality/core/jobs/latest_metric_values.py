@@ -8,8 +8,8 @@ docs/internals/FOLD-VALUES.md has the rules.
 
 from __future__ import annotations
 
-from collections.abc import Mapping
-from typing import TYPE_CHECKING
+from collections.abc import Iterable, Mapping
+from typing import TYPE_CHECKING, Any
 
 import msgspec
 
@@ -20,8 +20,23 @@ from finality.core.event import ENDED, MAX_TIME, OPEN, Event, phase_rank
 if TYPE_CHECKING:
     from finality.core.jobs.job import Job, Metric, OrderKey
 
-__all__ = ["Value", "Values", "current_metrics", "judged_labels", "merge_values"]
+__all__ = [
+    "OWN_PREFIX",
+    "Value",
+    "Values",
+    "attempt_metrics",
+    "current_metrics",
+    "export_values",
+    "import_values",
+    "joined_values",
+    "judged_labels",
+    "merge_values",
+    "reported_values",
+]
 
+OWN_PREFIX = (
+    "finality."  # These metrics belong to the whole run. From fold version 5 on, they have a limit of their own.
+)
 _NO_TIME = -(2**63)
 _MAX_NAMES = 64
 _FAILED_ATTEMPT = -1
@@ -59,10 +74,12 @@ def merge_values(job: Job, event: Event, order: OrderKey) -> bool:
 
     Return True if some were dropped because the job has too many names.
     """
-    metrics, labels = event.metrics, {}
-    if job.contract.needs_labels:
-        sources = [predicate.source for predicate in job.contract.predicates.values() if predicate.needs_labels]
-        labels = {name: text for name, text in event.labels.items() if any(name in source for source in sources)}
+    if job.attempt_records is None:
+        metrics = event.metrics
+        labels = _needed_labels(job, event)
+    else:
+        metrics = {name: text for name, text in event.metrics.items() if name.startswith(OWN_PREFIX)}
+        labels = {}
     if not (labels or metrics):
         return False
     extra, origin = job.more(), _origin(event, order)
@@ -77,10 +94,38 @@ def merge_values(job: Job, event: Event, order: OrderKey) -> bool:
         _merge(extra.label_values, labels, origin)
     if len(extra.values) <= _MAX_NAMES and len(extra.label_values) <= _MAX_NAMES:
         return False
-    for table in (extra.values, extra.label_values):
-        for name in sorted(table, key=lambda name: (name != FINISH_METRIC, name))[_MAX_NAMES:]:
-            del table[name]
-    return True
+    own = {name for name in extra.values if job.is_v5 and name.startswith(OWN_PREFIX)}
+    limited = ((extra.values, own), (extra.values, extra.values.keys() - own), (extra.label_values, extra.label_values))
+    return sum(_limit(table, names) for table, names in limited) > 0
+
+
+def reported_values(job: Job, event: Event, order: OrderKey) -> tuple[Values, Values]:
+    """Return the metrics that an event reports for its attempt, and the labels that the contract's predicates use."""
+    metrics: Values = {}
+    labels: Values = {}
+    if event.metrics or job.contract.needs_labels:
+        origin = _origin(event, order)
+        _merge(metrics, {name: text for name, text in event.metrics.items() if not name.startswith(OWN_PREFIX)}, origin)
+        _merge(labels, _needed_labels(job, event), origin)
+    return metrics, labels
+
+
+def joined_values(one: Values | None, other: Values | None) -> tuple[Values, bool]:
+    """Merge two tables into a new one, and say whether names were dropped."""
+    table = {name: dict(kinds) for name, kinds in (one or {}).items()}
+    for name, kinds in (other or {}).items():
+        for value in kinds.values():
+            _add(table.setdefault(name, {}), value)
+    return table, len(table) > _MAX_NAMES and _limit(table, table)
+
+
+def attempt_metrics(job: Job, values: Values | None, phase: str) -> dict[str, Metric]:
+    """Return the latest of an attempt's `values`, and of the metrics that belong to the whole run."""
+    found = {name: _last(list(kinds.values())) for name, kinds in job.more().values.items()}
+    for name, kinds in (values or {}).items():
+        if own := [value for value in kinds.values() if value.attempt != _FAILED_ATTEMPT or phase != "SUCCEEDED"]:
+            found[name] = _last(own)
+    return found
 
 
 def current_metrics(job: Job) -> dict[str, Metric]:
@@ -93,7 +138,7 @@ def current_metrics(job: Job) -> dict[str, Metric]:
         value, *others = kinds.values()
         if not others and _is_current(job, value):
             found[name] = (value.order, value.text, value.is_contested)
-        elif values := _of_last_attempt(job, list(kinds.values()), name.startswith("finality.")):
+        elif values := _of_last_attempt(job, list(kinds.values()), name.startswith(OWN_PREFIX)):
             found[name] = _last(values)
     return found
 
@@ -102,10 +147,47 @@ def judged_labels(job: Job) -> dict[str, str]:
     """Return the job's labels for evaluating predicates. A label with contradictory values is left out."""
     labels = dict(job.description.whole.labels) if job.description else {}
     for name, kinds in job.extra.label_values.items() if job.extra else ():
-        _, labels[name], is_contested = _last(_of_last_attempt(job, list(kinds.values()), carries_over=True))
+        values = list(kinds.values())
+        _, labels[name], is_contested = _last(values if job.attempt_records else _of_last_attempt(job, values, True))
         if is_contested:
             del labels[name]
     return labels
+
+
+def export_values(values: Values) -> list[Any]:
+    """Convert a table into the rows that a state item stores."""
+    return [
+        [name, [*one.order[:2], f"{one.order[2]}"], one.text, int(one.is_contested), one.attempt, _text(one.time)]
+        for name, kinds in sorted(values.items())
+        for one in (kinds.values() if len(kinds) == 1 else map(kinds.__getitem__, sorted(kinds)))
+    ]
+
+
+def import_values(rows: list[Any]) -> Values:
+    """Rebuild a table from the result of `export_values`."""
+    values: Values = {}
+    for name, key, written, is_contested, attempt, time in rows:
+        value = Value((key[0], key[1], int(key[2])), written, bool(is_contested), attempt, int(time or _NO_TIME))
+        values.setdefault(name, {})[value.kind] = value
+    return values
+
+
+def _text(time: int) -> str:
+    return "" if time == _NO_TIME else f"{time}"
+
+
+def _needed_labels(job: Job, event: Event) -> dict[str, str]:
+    if not job.contract.needs_labels:
+        return {}
+    sources = [predicate.source for predicate in job.contract.predicates.values() if predicate.needs_labels]
+    return {name: text for name, text in event.labels.items() if any(name in source for source in sources)}
+
+
+def _limit(table: Values, names: Iterable[str]) -> bool:
+    dropped = sorted(names, key=lambda name: (name != FINISH_METRIC, name))[_MAX_NAMES:]
+    for name in dropped:
+        del table[name]
+    return bool(dropped)
 
 
 def _origin(event: Event, order: OrderKey) -> tuple[OrderKey, int, int]:
@@ -123,15 +205,21 @@ def _origin(event: Event, order: OrderKey) -> tuple[OrderKey, int, int]:
 
 def _merge(table: Values, texts: Mapping[str, str], origin: tuple[OrderKey, int, int]) -> None:
     order, attempt, time = origin
-    kind, place = (order[0], attempt > 0), (max(attempt, 0), order)
     for name, text in texts.items():
-        kinds = table.setdefault(name, {})
-        old = kinds.get(kind)
-        if old is None or place > (max(old.attempt, 0), old.order):
-            kinds[kind] = Value(order, text, False, attempt, time)
-        elif place == (max(old.attempt, 0), old.order):
-            differs = old.is_contested or text != old.text
-            kinds[kind] = Value(order, max(text, old.text), differs, max(attempt, old.attempt), max(time, old.time))
+        _add(table.setdefault(name, {}), Value(order, text, False, attempt, time))
+
+
+def _add(kinds: dict[tuple[int, bool], Value], new: Value) -> None:
+    kind = new.kind
+    place = (max(new.attempt, 0), new.order)
+    old = kinds.get(kind)
+    if old is None or place > (max(old.attempt, 0), old.order):
+        kinds[kind] = new
+    elif place == (max(old.attempt, 0), old.order):
+        differs = old.is_contested or new.is_contested or new.text != old.text
+        kinds[kind] = Value(
+            new.order, max(new.text, old.text), differs, max(new.attempt, old.attempt), max(new.time, old.time)
+        )
 
 
 def _of_last_attempt(job: Job, values: list[Value], carries_over: bool) -> list[Value]:
@@ -152,6 +240,8 @@ def _is_current(job: Job, value: Value) -> bool:
 
 
 def _last(values: list[Value]) -> Metric:
+    if len(values) == 1:
+        return values[0].order, values[0].text, values[0].is_contested
     revision = max((value.order for value in values if value.order[0]), default=None)
     moment = max((value.order[2] for value in values if not value.order[0]), default=None)
     last = [value for value in values if (value.order == revision if value.order[0] else value.order[2] == moment)]

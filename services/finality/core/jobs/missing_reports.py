@@ -6,7 +6,7 @@ docs/internals/FOLD-ABSENCE.md has the rules.
 from __future__ import annotations
 
 from finality.core.event import ENDED
-from finality.core.jobs.job import AWAITING, NO_TIME, OPEN_IN_GAP, Job
+from finality.core.jobs.job import AWAITING, BEYOND_LIMIT, NO_TIME, OPEN_IN_GAP, Job
 from finality.core.jobs.outcome import ended_late, finish_of, lacks_start
 from finality.core.jobs.state import State
 from finality.core.jobs.timers import COMMAND, DEADLINE, HOLD, LEASE, SETTLE
@@ -54,6 +54,8 @@ def is_behind(state: State, job: Job) -> bool:
 def settle_time(job: Job) -> int:
     """Return the settle time of an ended job in ns, or 0 if its outcome is decided immediately."""
     settle = job.contract.settle
+    if job.phase not in ENDED:  # The ending of an attempt that a later one has followed may still be on its way.
+        return 0 if job.flags & BEYOND_LIMIT else max(settle, _UNDATED_MARGIN)
     return SCHEDULE_WAIT if settle < SCHEDULE_WAIT and _lacks_schedule(job) else settle
 
 

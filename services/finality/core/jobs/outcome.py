@@ -65,6 +65,8 @@ def evidence_of(job: Job, contract: Contract) -> Evidence:
         None if created == NO_TIME else created,
         job.attempts,
     )
+    if extra is not None and (attempts := extra.attempts) is not None and attempts.is_overtaken:
+        evidence.attempts = attempts.shown.number if attempts.shown else 0
     if contract.predicates:
         evidence.reason, evidence.word = job.reason, job.word
         evidence.fenced = bool(job.flags & LEASE_LOST)
@@ -186,6 +188,8 @@ def is_cut_short(job: Job, delta: dict[str, str]) -> bool:
 def outcome_of(job: Job, contract: Contract, delta: dict[str, str], flags: int) -> str:
     """Return the outcome, such as SATISFIED or EXPIRED, that the job would get if it became final now."""
     contradictory = contract.strict and job.rivals
+    if (attempts := job.attempt_records) is not None and attempts.is_decided:
+        flags = 0 if job.phase in ENDED else EXPIRED  # The timers were about another attempt.
     if job.phase not in ENDED:
         if flags & CASCADED:
             return "CANCELLED"

@@ -10,6 +10,7 @@ from finality.core.contracts.contract import Contract
 from finality.core.contracts.selector_index import TenantContracts
 from finality.core.event import ORDER_LABEL, Event
 from finality.core.job_key import source_and_kind
+from finality.core.jobs.describing.description import MAX_LABELS
 from finality.core.jobs.families.cascades import leave_family, remember_family
 from finality.core.jobs.job import CANARY, NO_TIME, RERUN, Job
 from finality.core.jobs.rollouts.canaries import is_canary
@@ -44,7 +45,7 @@ def open_job(state: State, event: Event) -> Job:
         contract = state.default(event.job.partition("/")[0])
     else:
         contract = contract_of(state, event.job, event.name, event.labels, event.series)
-    job = Job(event.job, contract, flags=RERUN if is_rerun else 0, is_v4=version >= 4)
+    job = Job(event.job, contract, flags=RERUN if is_rerun else 0, is_v4=version >= 4, is_v5=version >= 5)
     if event.stored and (state.timers.ticks or event.history):
         job.stored = max(int(event.stored), 0)
     state.add(job)
@@ -59,6 +60,8 @@ def better_contract(state: State, job: Job, name: str, labels: Mapping[str, str]
     whole = job.description.whole if job.description else None
     old_name, old_labels, old_series = (whole.name, whole.labels, whole.series) if whole else ("", {}, "")
     gains_label = not job.contract.version and not labels.keys() <= old_labels.keys()
+    if job.is_v5 and min(len(labels), len(old_labels)) >= MAX_LABELS:
+        gains_label = False  # Ingest has kept the label in place of another, because a newer contract names it.
     if not (gains_label or (name and not old_name) or (series and not old_series)):
         return None
     chosen = contract_of(state, job.key, old_name or name, {**labels, **old_labels}, old_series or series)

@@ -7,12 +7,16 @@ from sys import intern
 from typing import Any
 
 from finality.core.contracts.contract import Contract
+from finality.core.jobs.attempts.judging import judge_attempts
+from finality.core.jobs.attempts.serialize import export_attempts, import_attempts
 from finality.core.jobs.describing.description import import_description
 from finality.core.jobs.job import NO_TIME, Extra, Job
-from finality.core.jobs.latest_metric_values import Value, Values, current_metrics
+from finality.core.jobs.latest_metric_values import current_metrics, export_values, import_values
 from finality.core.log.cross_run_evidence import Finding, Findings
 
 __all__ = ["export_extra", "export_job", "import_job", "text"]
+
+_VERSION_5 = 65_536  # This flag exists only in the item.
 
 
 def text(time: int) -> str:
@@ -43,15 +47,17 @@ def export_job(job: Job) -> list[Any]:
         f"{job.deadline}" if job.deadline else "0",
         f"{job.settle}" if job.settle else "0",
         job.signature,
-        job.flags,
+        job.flags | _VERSION_5 if job.is_v5 else job.flags,
         export_extra(job.extra or _NO_EXTRA, job.numbered) if job.extra or job.numbered else None,
     ]
     if job.is_v4:
         extra = job.extra
         row += (f"{job.silent_since}", job.description and job.description.row(), f"{job.stored}")
-        if extra is not None and (extra.label_values or extra.restart is not None):
+        if extra is not None and (extra.label_values or extra.restart is not None or extra.attempts):
             restart = None if extra.restart is None else text(extra.restart)
-            row += (f"{job.due}", f"{job.running}", restart, _export_values(extra.label_values))
+            row += (f"{job.due}", f"{job.running}", restart, export_values(extra.label_values))
+            if extra.attempts is not None:
+                row.append(export_attempts(extra.attempts))
         elif job.due:
             row += (f"{job.due}", f"{job.running}")
     elif job.description is not None:
@@ -71,8 +77,8 @@ def export_extra(extra: Extra, numbered: Mapping[int, int] | None = None) -> lis
     """
     return [
         [[attempt, text(start)] for attempt, start in sorted((numbered or {}).items())],
-        _export_values(extra.values)
-        if extra.values
+        export_values(extra.values)
+        if extra.values or extra.attempts
         else [
             [name, [key[0], key[1], str(key[2])], value, int(bad)]
             for name, (key, value, bad) in sorted(extra.metrics.items())
@@ -94,22 +100,6 @@ def export_extra(extra: Extra, numbered: Mapping[int, int] | None = None) -> lis
         extra.breaker,
         *_newer_part(extra),
     ]
-
-
-def _export_values(values: Values) -> list[Any]:
-    return [
-        [name, [*one.order[:2], f"{one.order[2]}"], one.text, int(one.is_contested), one.attempt, text(one.time)]
-        for name, kinds in sorted(values.items())
-        for one in (kinds.values() if len(kinds) == 1 else map(kinds.__getitem__, sorted(kinds)))
-    ]
-
-
-def _import_values(rows: list[Any]) -> Values:
-    values: Values = {}
-    for name, key, written, is_contested, attempt, time in rows:
-        value = Value((key[0], key[1], int(key[2])), written, bool(is_contested), attempt, _number(time))
-        values.setdefault(name, {})[value.kind] = value
-    return values
 
 
 def _newer_part(extra: Extra) -> list[Any]:
@@ -135,7 +125,8 @@ def import_job(key: str, row: list[Any], contract: Contract) -> Job:
     job.deadline = int(row[12])
     job.settle = int(row[13])
     job.signature = intern(row[14])
-    job.flags = row[15]
+    job.flags = row[15] & ~_VERSION_5
+    job.is_v5 = bool(row[15] & _VERSION_5)
     if row[16] is not None:
         job.numbered = {attempt: _number(start) for attempt, start in row[16][0]} or None
         if row[16][1:] != _NO_MORE or not job.numbered:
@@ -152,7 +143,10 @@ def import_job(key: str, row: list[Any], contract: Contract) -> Job:
         job.due, job.running = int(row[20]), int(row[21])
     if len(row) > 22:
         job.more().restart = None if row[22] is None else _number(row[22])
-        job.more().label_values = _import_values(row[23])
+        job.more().label_values = import_values(row[23])
+    if len(row) > 24:
+        attempts = job.more().attempts = import_attempts(row[24])
+        judge_attempts(job, attempts, bool(job.final))
     return job
 
 
@@ -162,7 +156,7 @@ _NO_MORE = export_extra(_NO_EXTRA)[1:]
 def _import_extra(row: list[Any], is_v4: bool) -> Extra:
     extra = Extra()
     if is_v4:
-        extra.values = _import_values(row[1])
+        extra.values = import_values(row[1])
     else:
         extra.metrics = {name: ((key[0], key[1], int(key[2])), value, bool(bad)) for name, key, value, bad in row[1]}
     extra.conditions = row[2]

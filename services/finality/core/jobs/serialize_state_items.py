@@ -65,6 +65,8 @@ def export_item(state: State, key: str) -> list[Any] | None:
         value = [list(state.behind), *map(str, state.gap)] if state.behind or state.gap[1] else None
     elif kind == "r":
         value = state.requests.row(rest)
+    elif kind == "w":
+        value = list(map(str, state.watches[rest])) if rest in state.watches else None
     elif kind == "o":
         value = list(state.rollouts[rest]) if rest in state.rollouts else None
     elif kind == "l":
@@ -96,6 +98,8 @@ def import_item(state: State, key: str, row: list[Any]) -> None:
         state.behind, state.gap = tuple(row[0]), (int(row[1]), int(row[2]))
     elif kind == "r":
         state.requests.restore(rest, row)
+    elif kind == "w":
+        state.watches[rest] = (int(row[0]), int(row[1]))
     elif kind == "o":
         state.rollouts[rest] = (row[0], row[1], row[2])
     elif kind == "l":

@@ -31,7 +31,7 @@ from finality.core.jobs.job import CLOSED, QUARANTINED, STALE, Job
 from finality.core.jobs.reruns.requests import Requests
 from finality.core.jobs.serialize_job import export_job, import_job
 from finality.core.jobs.serialize_state_items import export_header, export_item, import_header, import_item
-from finality.core.jobs.timers import CASCADE, COMMAND, DEADLINE, HOLD, LEASE, SETTLE, Timers
+from finality.core.jobs.timers import ATTEMPT, CASCADE, COMMAND, DEADLINE, HOLD, LEASE, SETTLE, Timers
 from finality.core.log.accept_input import Home
 from finality.core.log.genesis import Genesis, Voters
 from finality.core.records import Coordinate
@@ -83,6 +83,9 @@ class State:
         self.timers = Timers(parameters.log_time == "ticks")
         self.children: dict[str, set[str]] = {}  # root -> open jobs that end with it
         self.cascades: dict[str, int] = {}  # root -> timer of a cascade that did not fit into one step
+        self.watches: dict[
+            str, tuple[int, int]
+        ] = {}  # finished job -> the next limit of its open attempt, and its timer
         self.behind: tuple[str, ...] = ()  # the lagging sources that the last tick reported
         self.gap = (0, 0)  # the last period in which reports could not arrive
         self.settle = int(parameters.settle)
@@ -195,6 +198,8 @@ class State:
             self._old.setdefault("j/" + key, self._stone_bytes(key))
             del self.tombstones[key]
             self.requests.drop(key)
+            if key in self.watches:
+                self.set_watch(key, None)
 
     # -- everything else ----------------------------------------------------------------------
 
@@ -216,6 +221,14 @@ class State:
         """Set a circuit breaker's failure count and the time until which it is open."""
         self.touch_item(key)
         self.breakers[key] = (failures, until)
+
+    def set_watch(self, key: str, watch: tuple[int, int] | None) -> None:
+        """Set or remove the limit and the timer of a finished job's open attempt."""
+        self.touch_item("w/" + key)
+        if watch is None:
+            del self.watches[key]
+        else:
+            self.watches[key] = watch
 
     def add_contract(self, contract: Contract) -> None:
         """Make a contract version the latest one of its name."""
@@ -336,6 +349,7 @@ class State:
             *["l/" + name for name in self.tenants.limits],
             *["o/" + name for name in self.rollouts],
             *["r/" + key for key in self.requests.by_job],
+            *["w/" + key for key in self.watches],
         ]
         for key in self.tombstones:
             yield "j/" + key
@@ -391,6 +405,8 @@ class State:
             self.tenants.count(job_key, 1)
         for root, timer in self.cascades.items():
             self.timers.restore(root, CASCADE, timer)
+        for watched, (_, timer) in self.watches.items():
+            self.timers.restore(watched, ATTEMPT, timer)
         self.timers.rebuilt()
 
 

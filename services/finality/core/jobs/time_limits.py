@@ -10,6 +10,7 @@ from typing import Protocol
 
 from finality.core.contracts.schedule_fields import FINISH_METRIC
 from finality.core.event import ENDED, Event
+from finality.core.jobs.attempts.records import Limit
 from finality.core.jobs.job import BEYOND_LIMIT, EXPIRED, IMPORTED, NO_TIME, QUARANTINED, Job
 from finality.core.jobs.missing_reports import RECHECK
 from finality.core.jobs.outcome import finish_of
@@ -121,7 +122,7 @@ def before_merge(state: State, job: Job, event: Event, is_rerun: bool) -> None:
     deadline, is_open = job.contract.deadline, job.key in state.jobs
     if event.history and job.stored:
         job.flags |= IMPORTED
-    if deadline and (event.attempt > job.attempts if is_rerun else is_next_attempt(job, event)):
+    if deadline and not job.is_v5 and (event.attempt > job.attempts if is_rerun else is_next_attempt(job, event)):
         start = int(event.start or (event.phase not in ENDED and event.at) or NO_TIME)
         if (is_rerun and not is_open) or _counts_from_own_start(job, deadline, start, is_open):
             job.more().restart, job.deadline = int(event.start or NO_TIME), 0
@@ -147,18 +148,18 @@ def _counts_from_own_start(job: Job, deadline: int, start: int, is_open: bool) -
     return start >= since + wait and (job.phase in ENDED or not is_open)
 
 
-def open_limits(job: Job) -> list[tuple[int, str, int]]:
-    """Return (expiry time, item name, start time) for each `runTime` or `latency` limit that the job can
-    still exceed.
-    """
+def open_limits(job: Job) -> list[Limit]:
+    """Return each `runTime` or `latency` limit that the job can still exceed, and any that an attempt has exceeded."""
     contract, found = job.contract, []
     if contract.run_time and job.phase == "RUNNING":
         since = job.running or job.start
-        found.append((max(since + contract.run_time + 1, 1), "runTime", since))
+        found.append(Limit(max(since + contract.run_time + 1, 1), "runTime", since))
     if contract.latency and job.phase not in ENDED:
         since = job.earliest
         if since != NO_TIME or (since := job.stored):
-            found.append((max(since + contract.latency + 1, 1), "latency", since))
+            found.append(Limit(max(since + contract.latency + 1, 1), "latency", since))
+    if (attempts := job.attempt_records) is not None and attempts.overrun is not None:
+        found.append(attempts.overrun._replace(due=max(attempts.overrun.due, 1)))
     return found
 
 
@@ -167,7 +168,7 @@ def watch_limits(state: State, job: Job) -> None:
 
     It reuses the settle timer's field, which is unused until the job ends.
     """
-    if job.phase in ENDED:
+    if job.is_over:
         if job.due:
             job.due = job.running = job.settle = 0
         return

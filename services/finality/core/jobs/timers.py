@@ -11,10 +11,10 @@ from __future__ import annotations
 
 from heapq import heapify, heappop, heappush
 
-__all__ = ["CASCADE", "COMMAND", "DEADLINE", "HOLD", "LEASE", "SETTLE", "Timers"]
+__all__ = ["ATTEMPT", "CASCADE", "COMMAND", "DEADLINE", "HOLD", "LEASE", "SETTLE", "Timers"]
 
-DEADLINE, SETTLE, HOLD, LEASE, COMMAND, CASCADE = range(6)
-KINDS = ("deadline", "settle", "hold", "lease", "command", "cascade")
+DEADLINE, SETTLE, HOLD, LEASE, COMMAND, CASCADE, ATTEMPT = range(7)
+KINDS = ("deadline", "settle", "hold", "lease", "command", "cascade", "attempt")
 
 
 class Timers:

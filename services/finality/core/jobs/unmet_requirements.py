@@ -8,11 +8,13 @@ from typing import NamedTuple
 from finality.core.contracts.contract import Contract
 from finality.core.contracts.quantity import format_duration
 from finality.core.event import ENDED
+from finality.core.jobs.attempts.records import Limit
+from finality.core.jobs.entry_flags import OVERDUE
 from finality.core.jobs.job import BEYOND_LIMIT, NO_TIME, Job
 from finality.core.jobs.outcome import judge, marks_of, reached_stages
 from finality.core.jobs.time_limits import open_limits
 
-__all__ = ["Missed", "UnmetTerms", "lack_of", "missed_deadline"]
+__all__ = ["Missed", "UnmetTerms", "beside_limit", "exceeded_limit", "lack_of", "missed_deadline"]
 
 Items = dict[str, str]
 
@@ -31,18 +33,47 @@ class UnmetTerms(NamedTuple):
 def lack_of(job: Job, contract: Contract, due: bool, late: int = 0, now: int = 0) -> UnmetTerms:
     """Compute a job's current delta and its signature. `late` is how long the job is overdue, in ns."""
     actual, delta = judge(job, contract)
-    if job.flags & BEYOND_LIMIT and job.due:
-        _, limit, since = min(open_limits(job))
-        actual, delta = {**actual, limit: format_duration(max(now, job.due) - since)}, {**delta, limit: "UNMET"}
     expected = contract.expected
+    limit = exceeded_limit(job)
+    if job.flags & BEYOND_LIMIT and job.due:
+        limit = min(open_limits(job))
+        limit = limit._replace(until=max(now, job.due)) if limit.until == NO_TIME else limit
+    if limit is not None:
+        expected, actual, delta = beside_limit(contract, limit, actual, delta)
     missed = missed_deadline(job, contract, late)
     if missed is not None:
         expected, actual, delta = missed.beside(expected, actual, delta)
     marks = marks_of(job)
+    if job.flags & BEYOND_LIMIT and _stays_overdue(job):
+        marks += (OVERDUE,)
     stages = reached_stages(job, contract) if contract.stages else ()
     missing = [f"{item}={verdict}" for item, verdict in delta.items()]
     signature = intern(" ".join(["due" if due else "pending", job.phase, *missing, *marks, *stages]))
     return UnmetTerms(expected, actual, delta, marks, stages, signature)
+
+
+def exceeded_limit(job: Job) -> Limit | None:
+    """Return the limit that gives the shown attempt its result although that has not ended, or None."""
+    attempts = job.attempt_records
+    return None if attempts is None or attempts.shown is None else attempts.shown.exceeded
+
+
+def beside_limit(contract: Contract, limit: Limit, actual: Items, delta: Items) -> tuple[Items, Items, Items]:
+    """Return `expected`, `actual` and `delta` with the time that an attempt has used of a limit."""
+    if limit.item in ("finishBy", "phase"):
+        return contract.expected, actual, delta
+    took = format_duration(limit.until - limit.since)
+    if limit.item == "deadline":
+        return Missed(f"<= {format_duration(contract.deadline or 0)}", took).beside(contract.expected, actual, delta)
+    return contract.expected, {**actual, limit.item: took}, dict(sorted({**delta, limit.item: "UNMET"}.items()))
+
+
+def _stays_overdue(job: Job) -> bool:
+    """Whether an overdue run with several attempts is still a miss while it waits for its outcome."""
+    attempts = job.attempt_records
+    if attempts is None or attempts.shown is None or len(attempts.listed) == 1 or not job.is_over:
+        return False
+    return attempts.shown.result != "SATISFIED" and (attempts.overrun is not None or bool(job.contract.latency))
 
 
 class Missed(NamedTuple):

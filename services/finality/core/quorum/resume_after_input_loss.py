@@ -17,16 +17,22 @@ of open jobs. A contract that needs it then gives UNPROVEN.
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
+from contextlib import contextmanager
 from typing import Any
+
+from msgspec.structs import replace
 
 from finality.core.event import ENDED, Event
 from finality.core.hashing import encode
 from finality.core.jobs.apply_commands import Control
+from finality.core.jobs.attempts.judging import judge_attempts
+from finality.core.jobs.attempts.records import Attempts
 from finality.core.jobs.describing.description import describe
 from finality.core.jobs.fold import Fold
 from finality.core.jobs.job import CASCADED, CLOSED, EXPIRED, NO_TIME, QUARANTINED, STALE, Job, OrderKey
 from finality.core.jobs.job_rules import JobRules
+from finality.core.jobs.latest_metric_values import OWN_PREFIX
 from finality.core.jobs.state import State
 from finality.core.jobs.time_limits import watch_limits
 from finality.core.jobs.timers import DEADLINE, SETTLE
@@ -89,13 +95,15 @@ class _Rebuild:
         if entry["kind"] == "control" and entry["op"] != "sources":
             self._take_command(entry)
         elif entry["kind"] == "delta":
-            self._take_delta(self._job_of(entry), entry)
+            with _attempts_from(entry, opened := self._job_of(entry)):
+                self._take_delta(opened, entry)
         elif entry["kind"] == "outcome":
             self._take_outcome(self._job_of(entry), index, entry)
         elif entry["kind"] == "amendment" and (job := state.revive(entry["job"])) is not None:
             if job.is_v4:
                 job.contract = state.contracts.get((job.contract.tenant, *entry["contract"]), job.contract)
-            _restate(job, entry)
+            with _attempts_from(entry, job):
+                _restate(job, entry)
             state.rebury(job)
 
     def _take_command(self, entry: dict[str, Any]) -> None:
@@ -116,7 +124,7 @@ class _Rebuild:
                 del state.tombstones[key]
             tenant = key.partition("/")[0]
             contract = state.contracts.get((tenant, *entry["contract"])) or state.default(tenant)
-            job = Job(key, contract, is_v4=state.fold_version >= 4)
+            job = Job(key, contract, is_v4=state.fold_version >= 4, is_v5=state.fold_version >= 5)
             state.add(job)
             if contract.deadline:
                 job.deadline = state.timers.until(key, DEADLINE, state.log_time + contract.deadline)
@@ -145,11 +153,37 @@ class _Rebuild:
             watch_limits(state, job)
 
     def _take_outcome(self, job: Job, index: int, entry: dict[str, Any]) -> None:
-        _restate(job, entry)
+        with _attempts_from(entry, job):
+            _restate(job, entry)
         self._state.children.pop(job.key, None)
         job.final = index
         self._rules.close(job, 0)
         self._state.bury()
+
+
+@contextmanager
+def _attempts_from(entry: dict[str, Any], job: Job) -> Iterator[None]:
+    """Let the caller restore a job as if it had one attempt, and then add the attempts that its entry lists."""
+    is_v5 = job.is_v5
+    job.is_v5 = False
+    if job.extra is not None:
+        job.extra.attempts = None
+    yield
+    job.is_v5 = is_v5
+    if "attempt_history" not in entry:
+        return
+    extra = job.more()
+    metrics = {name: value for name, (_, value, _) in extra.metrics.items() if not name.startswith(OWN_PREFIX)}
+    shown = Event(conditions=dict.fromkeys(extra.conditions, True), metrics=metrics, reason=job.reason, word=job.word)
+    extra.values = {name: kinds for name, kinds in extra.values.items() if name.startswith(OWN_PREFIX)}
+    extra.attempts = Attempts()
+    rows = entry["attempt_history"]
+    for row in rows:
+        is_shown = row.get("decides") or (row is rows[-1] and not any("decides" in other for other in rows))
+        known = {name: row[name] for name in ("phase", "start", "end", "message") if name in row}
+        event = replace(shown if is_shown else Event(), job=job.key, attempt=row["number"], **known)
+        job.merge(event, int(event.end or event.start or NO_TIME), version=5)
+    judge_attempts(job, extra.attempts, is_final=entry["kind"] != "delta")
 
 
 def _redescribe(job: Job, entry: dict[str, Any], order: OrderKey) -> None:

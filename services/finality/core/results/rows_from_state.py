@@ -16,7 +16,7 @@ from finality.core.jobs.describing.entry_fields import names_of
 from finality.core.jobs.outcome import judge, marks_of, outcome_of
 from finality.core.jobs.serialize_job import text
 from finality.core.jobs.state import State
-from finality.core.jobs.unmet_requirements import missed_deadline
+from finality.core.jobs.unmet_requirements import beside_limit, exceeded_limit, missed_deadline
 from finality.core.results.job_table import MAX_ROW_MESSAGE, LatestEntry
 
 __all__ = ["entries_of_state"]
@@ -40,6 +40,8 @@ def entries_of_state(state: State, index: int) -> Iterator[tuple[str, LatestEntr
         is_overdue = not job.final and "deadline=UNMET" in job.signature.split()
         if is_overdue or (outcome == "EXPIRED" and missed_deadline(job, contract, job.deadline)):
             delta = {"deadline": "UNMET", **delta}
+        if (limit := exceeded_limit(job)) is not None:
+            delta = beside_limit(contract, limit, {}, delta)[2]
         ended = text(job.end) if job.final else ""
         word = LatestEntry(job.final or index, job.phase, outcome, contract.name, delta, marks_of(job), ended)
         word.name, word.series, message, url = names_of(job).values()

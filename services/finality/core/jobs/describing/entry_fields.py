@@ -33,6 +33,8 @@ _EXPENDABLE = ("labels", "metrics", "message", "url", "parent", "series", "name"
 
 def message_of(job: Job) -> str:
     """The job's message, unless a later attempt or a success has superseded it."""
+    if (attempts := job.attempt_records) is not None and attempts.shown is not None:
+        return attempts.shown.message
     if job.description is None or job.description.message is None:
         return ""
     order, message, attempt, at = job.description.message
@@ -129,5 +131,8 @@ def fitted(entry: DeltaEntry | OutcomeEntry) -> bytes:
         if len(encoded) <= MAX_ENTRY:
             break
         setattr(entry, field, None if field in ("labels", "metrics") else 0 if field == "attempts" else "")
+        encoded = encode(entry)
+    if len(encoded) > MAX_ENTRY and entry.attempt_history:
+        entry.attempt_history = ()
         encoded = encode(entry)
     return encoded

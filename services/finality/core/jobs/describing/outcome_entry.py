@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from finality.core.contracts.contract import Contract
 from finality.core.jobs.across_runs.await_evidence import add_findings
+from finality.core.jobs.attempts.history import history_of
 from finality.core.jobs.describing.entry_fields import add_description
 from finality.core.jobs.entries import OutcomeEntry
 from finality.core.jobs.entry_flags import CUT_SHORT
@@ -11,7 +12,7 @@ from finality.core.jobs.job import EXPIRED, NO_TIME, Job
 from finality.core.jobs.outcome import is_cut_short, judge, marks_of, outcome_of, reached_stages
 from finality.core.jobs.serialize_job import text
 from finality.core.jobs.state import State
-from finality.core.jobs.unmet_requirements import missed_deadline
+from finality.core.jobs.unmet_requirements import beside_limit, exceeded_limit, missed_deadline
 
 __all__ = ["outcome_entry"]
 
@@ -24,7 +25,9 @@ def outcome_entry(state: State, job: Job, contract: Contract, kind: str, flag: i
     has_own_times = job.is_v4 and job.end != NO_TIME
     expected = contract.expected
     missed = missed_deadline(job, contract, job.deadline or is_late or has_own_times) if outcome == "EXPIRED" else None
-    if missed is not None:
+    if limit := exceeded_limit(job):
+        expected, actual, delta = beside_limit(contract, limit, actual, delta)
+    elif missed is not None:
         expected, actual, delta = missed.beside(expected, actual, delta)
     extra = job.extra
     entry = OutcomeEntry(
@@ -55,6 +58,8 @@ def outcome_entry(state: State, job: Job, contract: Contract, kind: str, flag: i
             entry.marks += (CUT_SHORT,)
     if contract.terms is not None:
         add_findings(entry, job)
+    if job.is_v5:
+        entry.attempt_history = history_of(state, job, entry)
     return entry
 
 

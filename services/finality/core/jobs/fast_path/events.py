@@ -17,6 +17,7 @@ from finality.core.contracts.contract import Contract
 from finality.core.event import ENDED, MAX_EVENT_BYTES, ORDER_LABEL, PHASES, fault_of, is_time, phase_rank
 from finality.core.job_key import MAX_KEY_BYTES, is_job_key
 from finality.core.jobs.ageing.entry_index_times import LEAP
+from finality.core.jobs.attempts.reports import needs_reports
 from finality.core.jobs.describing.description import describe
 from finality.core.jobs.describing.entry_fields import MAX_ENTRY, gains_of, is_introduced
 from finality.core.jobs.entries import EmittedEntry
@@ -205,6 +206,10 @@ class UsualEvents:
         slot = "" if described is None else described.slot
         if not contract.is_simple or (slot and (contract.expect is not None or not is_time(slot))):
             return None
+        if job.is_v5 if job else state.fold_version >= 5:
+            end = int(event.end) if event.end else at
+            if needs_reports(job or Job(key, contract), event.attempt, event.start, event.phase, end, order):
+                return None
         if leap is None and at > log_time:
             state.log_time = at
         if state.fold_version < 3:
@@ -214,6 +219,7 @@ class UsualEvents:
         if job is None:
             job = Job(key, contract)
             job.is_v4, job.stored = state.fold_version >= 4, 0 if leap is None else stored
+            job.is_v5 = state.fold_version >= 5
             state.add(job)
             if contract.deadline:
                 wait = first_wait(job, contract.deadline, event)

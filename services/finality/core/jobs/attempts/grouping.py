@@ -1,0 +1,135 @@
+"""Assigns a job's reports to its attempts, and limits how many are kept."""
+
+from __future__ import annotations
+
+from bisect import bisect_right
+from collections.abc import Iterable
+
+from finality.core.jobs.attempts.records import ENDING, FACTS, INTERRUPTED, NO_TIME, RUNNING, Attempt, Attempts, Report
+from finality.core.jobs.attempts.reports import INTERRUPTIONS, add_report, earliest, joined
+from finality.core.jobs.job import MANY, Job
+
+__all__ = ["MAX_LISTED", "list_attempts", "trim_reports"]
+
+MAX_LISTED = 10  # The attempt whose result counts is kept in addition.
+_MAX_UNNUMBERED = 32  # Beyond this many reports without a number, those of the same attempt and kind are merged.
+_BY_REVISION = 1  # the first element of an order key
+
+
+def list_attempts(job: Job, attempts: Attempts) -> list[Attempt]:
+    """Return the attempts that have reported a phase, in order."""
+    found: list[Attempt] = []
+    groups, starts = _grouped(job, attempts)
+    for number in sorted(groups):
+        claims = [report for report in groups[number] if report.kind != FACTS]
+        if not claims:
+            continue
+        facts = _merged(report for report in groups[number] if report.kind == FACTS)
+        ending = _merged(report for report in claims if report.kind == ENDING)
+        later = [report for report in claims if report.order > ending.order] if ending is not None else []
+        own = [report for report in claims if report.order <= ending.order] if ending and later else claims
+        attempt = _attempt_of(number, own, facts, starts.get(number, NO_TIME))
+        if len(found) > 1 and found[-1].number == found[-2].number:
+            attempt.began = earliest(attempt.began, found.pop().began)  # It only announced this attempt.
+        found.append(attempt)
+        if ending is not None and later:
+            found.append(_reopened(number, later, ending.end))
+    return found
+
+
+def trim_reports(job: Job, attempts: Attempts) -> bool:
+    """Drop the reports of old attempts, and merge those without a number. Return whether anything has changed."""
+    if len(attempts.reports) <= MAX_LISTED:
+        return False
+    groups, _ = _grouped(job, attempts)
+    needed = [one.number for one in (attempts.shown, attempts.held, *attempts.listed[-1:]) if one is not None]
+    kept = {*sorted(groups)[-MAX_LISTED:], *needed}
+    is_crowded = sum(not number for number, _, _ in attempts.reports) > _MAX_UNNUMBERED
+    if len(kept) == len(groups) and not is_crowded:
+        return False
+    attempts.reports = {}
+    for reports in map(groups.__getitem__, kept):
+        by_key: dict[tuple[int, int, int], Report] = {}
+        for report in reports:
+            key = (report.number, report.kind, 0 if is_crowded else report.first)
+            by_key[key], has_dropped = joined(by_key[key], report) if key in by_key else (report, False)
+            job.flags |= MANY * has_dropped
+        for report in by_key.values():
+            add_report(attempts, report)
+    attempts.requests = {number: request for number, request in attempts.requests.items() if number in kept}
+    return True
+
+
+def _grouped(job: Job, attempts: Attempts) -> tuple[dict[int, list[Report]], dict[int, int]]:
+    """Return the reports and the start of each attempt, by its number."""
+    reports = attempts.reports.values()
+    numbered = job.numbered or {}
+    reruns = {report.number for report in reports if report.is_of_rerun}
+    begins: dict[int, int] = {}
+    for report in reports:
+        if report.number and report.number not in reruns:
+            start = numbered.get(report.number, NO_TIME)
+            begins[report.number] = (
+                earliest(begins.get(report.number, NO_TIME), report.first) if start == NO_TIME else start
+            )
+    own = [number for number in numbered if number not in reruns]
+    before_numbered = max(min(own) - 1, 1) if own else max(len(job.starts), 1)
+    if not (own or job.starts) and any(report.claims and report.claims[-1][2] == "NEVER_BEGAN" for report in reports):
+        before_numbered = 0
+    before_reruns = min(reruns) - 1 if reruns else None
+
+    def number_of(report: Report) -> int:
+        if report.number:
+            return report.number
+        time = report.first
+        number = max((one for one, begin in begins.items() if time == NO_TIME or NO_TIME != begin <= time), default=0)
+        if not number:
+            started = len(job.starts) if time == NO_TIME else bisect_right(job.starts, time)
+            number = min(max(started, 1), before_numbered)
+        return number if before_reruns is None else min(number, before_reruns)
+
+    placed = [(number_of(report), report) for report in reports]
+    revised = [(report.order, number) for number, report in placed if report.order[0] == _BY_REVISION and report.claims]
+    groups: dict[int, list[Report]] = {}
+    latest = max(revised)[1] if revised else 0
+    for number, report in placed:  # A source's latest revision describes its last attempt, whatever its number.
+        groups.setdefault(min(number, latest) if revised and report.order[0] == _BY_REVISION else number, []).append(
+            report
+        )
+    return groups, dict(enumerate(job.starts[:before_numbered], 1)) | numbered
+
+
+def _merged(reports: Iterable[Report]) -> Report | None:
+    merged = None
+    for report in reports:
+        merged = report if merged is None else joined(merged, report)[0]
+    return merged
+
+
+def _attempt_of(number: int, claims: list[Report], facts: Report | None, start: int) -> Attempt:
+    claim = _merged(claims)
+    assert claim is not None
+    opened = running = ran = NO_TIME
+    for report in claims:
+        if report.kind != ENDING:
+            opened = earliest(opened, report.first)
+        if report.kind == RUNNING:
+            running = earliest(running, report.first)
+            ran = max(ran, report.last)
+    attempt = Attempt(number, claim, facts, start, earliest(start, opened), opened if start == NO_TIME else start)
+    attempt.running = running if start == NO_TIME else start
+    attempt.left = ran = max(ran, attempt.running)
+    if attempt.phase in INTERRUPTIONS:
+        later = (report for report in claims if report.kind == INTERRUPTED and report.last >= ran)
+        attempt.left = min((one.first if one.first >= ran else one.last for one in later), default=ran)
+    return attempt
+
+
+def _reopened(number: int, claims: list[Report], end: int) -> Attempt:
+    """Describe the further attempt that a source announces by a later revision, before it has a number or a start."""
+    attempt = _attempt_of(number, claims, None, NO_TIME)
+    if attempt.began < end:  # Its reports were merged with those from before the ending.
+        attempt.began = end
+        attempt.since = attempt.left = attempt.claim.last
+        attempt.running = attempt.since if attempt.phase == "RUNNING" else NO_TIME
+    return attempt

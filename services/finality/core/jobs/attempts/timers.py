@@ -1,0 +1,60 @@
+"""Keeps a job's attempts and their timers current, whether the job is open or has its outcome."""
+
+from __future__ import annotations
+
+from finality.core.jobs.attempts.grouping import trim_reports
+from finality.core.jobs.attempts.judging import judge_attempts
+from finality.core.jobs.attempts.records import NO_TIME, Attempts
+from finality.core.jobs.job import BEYOND_LIMIT, EXPIRED, Job
+from finality.core.jobs.state import State
+from finality.core.jobs.time_limits import ENDING_WAIT, scheduled_end
+from finality.core.jobs.timers import ATTEMPT, DEADLINE
+
+__all__ = ["follow_attempts", "watch_attempt"]
+
+
+def follow_attempts(state: State, job: Job, attempts: Attempts) -> bool:
+    """Judge a job's attempts after a change, and return whether other events now determine its phase."""
+    is_final = job.key not in state.jobs
+    shown = (job.order, job.rivals, job.phase)
+    restart = attempts.listed[-1].restart if attempts.listed else None
+    was_decided = attempts.is_decided
+    if job.due and job.flags & BEYOND_LIMIT and not attempts.waited:
+        attempts.waited = max(state.log_time, 1)
+    judge_attempts(job, attempts, is_final)
+    if trim_reports(job, attempts):
+        judge_attempts(job, attempts, is_final)
+    if is_final and (number := attempts.last_number) is not None:
+        attempts.requests.pop(number, None)  # No attempt has answered it in time.
+    has_restarted = bool(attempts.listed) and attempts.listed[-1].restart != restart
+    if has_restarted and job.flags & EXPIRED:
+        job.flags &= ~EXPIRED
+        judge_attempts(job, attempts, is_final)
+    if attempts.is_decided and not is_final:
+        job.deadline = 0
+    elif has_restarted or (was_decided and not is_final):
+        job.deadline = 0 if is_final else _deadline_timer(state, job)
+    return shown != (job.order, job.rivals, job.phase)
+
+
+def watch_attempt(state: State, job: Job, attempts: Attempts) -> None:
+    """Start, move or stop the timer of a finished job's open attempt."""
+    due = 0 if attempts.watched is None else max(attempts.watched.due, 1)
+    if due == state.watches.get(job.key, (0, 0))[0]:
+        return
+    if not due:
+        state.set_watch(job.key, None)
+    elif due > state.log_time:
+        state.set_watch(job.key, (due, state.timers.until(job.key, ATTEMPT, due)))
+    else:
+        state.set_watch(job.key, (due, state.timers.start(state.log_time, job.key, ATTEMPT, ENDING_WAIT)))
+
+
+def _deadline_timer(state: State, job: Job) -> int:
+    deadline = job.contract.deadline
+    due = job.begun + deadline if deadline and job.begun != NO_TIME else scheduled_end(job)
+    if due is None:
+        return state.timers.start(state.log_time, job.key, DEADLINE, deadline) if deadline else 0
+    if due > state.log_time:
+        return state.timers.until(job.key, DEADLINE, due)
+    return state.timers.start(state.log_time, job.key, DEADLINE, ENDING_WAIT)
