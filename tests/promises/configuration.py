@@ -8,6 +8,7 @@ from dataclasses import dataclass, field
 from math import inf
 from pathlib import Path
 
+from finality.core.log.genesis import FOLD_VERSION
 from promises.model import TENANTS
 from promises.receivers import Receiver, usual_receivers
 from promises.reporters import TOPIC
@@ -17,13 +18,14 @@ APPROVAL_EXPIRES = "50s"
 
 @dataclass
 class Setup:
-    """The settings in which installations differ. The last ones, from `memory_days` on, are for the virtual one."""
+    """The settings in which installations differ. The last ones, from `fold` on, are for the virtual one."""
 
     receivers: list[Receiver] = field(default_factory=usual_receivers)
     actions: tuple[str, ...] = ("rerun", "ticket")  # "approved" is a rerun that needs approval.
     tables: str = ""  # Further TOML, which follows the receivers.
     retention_days: int = 400
     index_url: str = ""
+    fold: int = FOLD_VERSION  # the version with which the site starts
     memory_days: int = 30
     digest_every: int = 10_000  # The site forgets old jobs each time that it has read this many records.
     skips_idle_time: bool = False  # The services are stepped less often while only their heartbeats are written.

@@ -42,6 +42,9 @@ class Installation(Protocol):
     def produce(self, value):
         """Write a record to the company's own topic, and return whether Kafka acknowledged it."""
 
+    def published_outcomes(self):
+        """The values on the active site's topic of outcomes, in the order of each partition."""
+
     def run_script(self, run, attempt, token):
         """A generator that runs an attempt under `finality exec`."""
 

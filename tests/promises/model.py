@@ -251,6 +251,11 @@ class Company:
     changes: list[tuple[float, Terms, str]] = field(default_factory=list)  # when a contract changed, and how
     retention: float = inf  # of the job index
     errors: int = 0  # how many error messages its jobs have written
+    switched_at: float = -inf  # when the site's switch from fold version 4 was certainly in effect
+
+    def is_before_switch(self, run):
+        """Whether the site may have first seen a run under fold version 4."""
+        return min([run.due, *(attempt.start for attempt in run.attempts)]) < self.switched_at
 
     @property
     def unit(self):

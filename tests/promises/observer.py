@@ -72,8 +72,15 @@ class Seen:
     counted: list[Counted] = field(default_factory=list)
     figures: list[dict] = field(default_factory=list)  # the last report's row for each contract
     receipts: dict[str, list[dict]] = field(default_factory=dict)  # of each job that was last shown as a miss
+    outcomes: dict[str, dict] = field(default_factory=dict)  # each job's last record on the output topic
     quiet_minutes: list = field(default_factory=list)  # Only a story has them.
     until: float = 0.0
+
+
+def last_outcomes(finality):
+    """The last outcome or amendment of each job on the output topic."""
+    entries = (json.loads(value) for value in finality.published_outcomes())
+    return {entry["job"]: entry for entry in entries if "outcome" in entry}
 
 
 class Observer:
@@ -106,6 +113,7 @@ class Observer:
             seen.past_later = yield from self._counted(seen.past_until)
         seen.counted = yield from self._counted(seen.until)
         seen.figures = (yield from self._get(self._report_path(seen.until)))["contracts"]
+        seen.outcomes = last_outcomes(self._day.finality)
         yield from self.read_unjudged()
         for key in [key for key, history in seen.jobs.items() if history[-1].is_miss]:
             seen.receipts[key] = (yield from self._get(f"jobs/{quote(key)}/notifications"))["notifications"]

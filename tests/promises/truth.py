@@ -34,7 +34,9 @@ class Miss:
     attempt: Attempt | None = None
     is_certain: bool = True
     repair: Attempt | None = None  # the later attempt of the same run that succeeded
-    failed_again: float = -inf  # when its last rerun missed, which dates a failure that had only been waiting for it
+    failed_again: float = (
+        -inf
+    )  # when its last rerun missed, which under fold version 4 dates a failure that waited for it
     number: int = 0  # Misses of one run with the same number are one cause, and must not open two alerts.
 
     @property

@@ -39,6 +39,7 @@ class Views(NamedTuple):
     report: list[ReportRow]
     receipts: dict[str, list[dict]]
     explanations: dict[str, str]  # the sentences that come with those receipts
+    outcomes: dict[str, dict] | None = None  # each job's last record on the output topic, at the end of a replay
 
     def firing(self, tenant, name):
         """The open alerts that still call a series failing."""

@@ -17,7 +17,6 @@ from finality.features.across_runs.kafka_access import InputLink
 from finality.features.across_runs.open_upstream_watch import SilentRuns
 from finality.features.actions.request_history import ORDERS
 from finality.features.alerts.audit_notifications import ChangeSender
-from finality.features.alerts.earlier_attempts.watch import AttemptSite, EarlierAttempts
 from finality.features.alerts.rules.approvals import Approvals
 from finality.features.alerts.rules.budgets import Budgets
 from finality.features.alerts.rules.downtime_tracking import Outages
@@ -26,8 +25,9 @@ from finality.features.alerts.rules.liveness_probes import Probes
 from finality.features.alerts.rules.misses_from_entries import Problems
 from finality.features.alerts.rules.not_judged import notice_of, withdraw_settled
 from finality.features.alerts.rules.open_jobs import OpenJobAlerts
-from finality.features.alerts.rules.removed_contracts import close_removed, last_version
+from finality.features.alerts.rules.removed_contracts import close_removed, last_version, removal_time
 from finality.features.alerts.service import Alerting
+from finality.features.alerts.version_4_attempts.watch import AttemptSite, EarlierAttempts
 from finality.features.collectors.collector_lag import CollectorLag
 from finality.features.contracts.apply import applied_contracts
 from finality.features.contracts.known_names import publish_names
@@ -111,6 +111,7 @@ class ActiveTasks:
             self._job_of_request,
             self._notice_attempts,
             lambda: self._contracts or (),
+            lambda tenant, name: removal_time(self._history, tenant, name),
         )
         attempt_site = AttemptSite(
             jobs=jobs,

@@ -35,6 +35,7 @@ def hide_fields(fields: dict[str, Any], kept: Collection[str] = ()) -> dict[str,
         name: value if name.startswith("finality") or name == TRIGGER or name in kept else REDACTED
         for name, value in (fields.get("labels") or {}).items()
     }
+    hidden["attempt_history"] = [hide_fields(dict(one)) for one in fields.get("attempt_history") or ()]
     return fields | {name: value for name, value in hidden.items() if fields.get(name)}
 
 

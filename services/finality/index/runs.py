@@ -18,15 +18,14 @@ from finality.core.log.cross_run_evidence import Findings
 from finality.index.miss_definition import miss_cause
 from finality.index.search_text import searchable, tag_of
 from finality.index.series_members import EXPECTED, Member, is_placeholder_key, member_of
-from finality.index.timeline.adapter.earlier_results import (
-    EarlierResult,
+from finality.index.timeline.adapter.earlier_results import EarlierResult, pending_cause, read_attempts
+from finality.index.timeline.adapter.time_limits import duration_limits
+from finality.index.timeline.adapter.version_4.inherited_results import (
     apply_earlier_result,
     inherit_own_miss,
     inherit_result,
     is_reopened,
-    pending_cause,
 )
-from finality.index.timeline.adapter.time_limits import duration_limits
 from finality.index.timeline.standing import RunState
 from finality.index.usage_labels import usage_labels
 
@@ -97,7 +96,7 @@ class Run(msgspec.Struct, gc=False):
     certified_ms: int = 0  # The index sets this before a later entry inherits from this one. It is not stored.
     inherited: tuple[str, ...] = ()  # The values of these fields come from an earlier entry.
 
-    # `timeline/adapter/earlier_results.py` explains and sets the remaining fields.
+    # `timeline/adapter/` explains and sets the remaining fields.
     earlier: EarlierResult | None = None
     earlier_message: str = ""
     own_miss_ns: int = 0  # When the miss happened that its reruns follow, or -1 if they follow a success.
@@ -114,6 +113,11 @@ class Run(msgspec.Struct, gc=False):
         if self.outcome == "SATISFIED":
             return ""
         return miss_cause(self.outcome, self.phase, self.contract[0], self.marks)
+
+    @property
+    def deciding_attempt(self) -> AttemptEntry | None:
+        """The listed attempt whose result counts, or None if the entry lists no such attempt."""
+        return next((one for one in self.attempt_history if one.decides), None) if self.attempt_history else None
 
     @property
     def standing_failure(self) -> EarlierResult | None:
@@ -136,6 +140,8 @@ class Run(msgspec.Struct, gc=False):
     @property
     def judged_attempts(self) -> int | None:
         """The number of attempts up to the one whose result counts."""
+        if deciding := self.deciding_attempt:
+            return deciding.number
         return failure.attempts if (failure := self.standing_failure) else self.attempts
 
     @property
@@ -188,7 +194,9 @@ class Run(msgspec.Struct, gc=False):
     @property
     def appeared(self) -> int:
         """When the run first existed, in ns. Unlike `began`, a retry does not move it."""
-        return min(self.began, self.created_ns) if self.created else self.began
+        appeared = min(self.began, self.created_ns) if self.created else self.began
+        first = self.attempt_history[0].start if self.attempt_history else ""
+        return max(0, min(appeared, int(first))) if first else appeared
 
     @property
     def created_ns(self) -> int:
@@ -291,10 +299,14 @@ class Run(msgspec.Struct, gc=False):
         kept = _DESCRIPTIVE if self.reuses_key_of(earlier) else (*_DESCRIPTIVE, *_OF_ONE_RUN)
         if self.kind == "amendment":
             kept = (*kept, "time")  # The time is that of the amended outcome.
+        if self.attempt_history:  # The earlier entry may describe another attempt.
+            kept = tuple(name for name in kept if name != "start" and (name != "metrics" or self.kind == "delta"))
         names = [name for name in kept if not getattr(self, name) and getattr(earlier, name)]
         for name in names:
             setattr(self, name, getattr(earlier, name))
         self.inherited += tuple(names)
+        if self.attempt_history:
+            return bool(names)
         has_own_miss = inherit_own_miss(self, earlier)
         return inherit_result(self, earlier) or has_own_miss or bool(names)
 
@@ -341,6 +353,8 @@ def decode_run(entry: bytes, inherited: bytes | None = None) -> Run:
         for name in _SET_BY_INDEX:
             setattr(run, name, getattr(earlier, name))
         apply_earlier_result(run)
+    if run.attempt_history:
+        read_attempts(run)
     return run
 
 
@@ -359,6 +373,7 @@ def merge_entries(entries: Iterable[bytes]) -> Run | None:
         merged.await_action(request)
     if merged is not None and not is_reopened(merged):  # Only the index knows whether that attempt is overdue.
         apply_earlier_result(merged)
+        read_attempts(merged)
     return merged
 
 

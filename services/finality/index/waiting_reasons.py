@@ -8,7 +8,7 @@ from finality.core.event import ENDED
 from finality.index.rows import Row
 from finality.index.runs import Run
 from finality.index.series_members import is_placeholder_key
-from finality.index.timeline.adapter.earlier_results import is_reopened
+from finality.index.timeline.adapter.version_4.inherited_results import is_reopened
 from finality.index.unproven_advice import what_to_send
 
 __all__ = ["advice_on", "standing_miss", "standing_miss_of", "waits_for", "with_pending_miss"]
@@ -31,10 +31,12 @@ def waits_for(run: Run) -> str:
         text = f"Finality has requested the action {run.action}, and the outcome waits for its result"
         is_empty_slot = is_placeholder_key(run.job) and not run.start
         return f"{text}; a make-up run starts only after the series' latest run has ended" if is_empty_slot else text
-    if run.standing_success and not run.is_repeating:
+    last = run.attempt_history[-1] if run.attempt_history else None
+    is_cancelled = last is not None and last.phase == "CANCELLED" and not last.decides and run.outcome == "SATISFIED"
+    if is_cancelled or (run.standing_success and not run.is_repeating):
         return "a further attempt was cancelled, so the earlier success still counts"
     if is_reopened(run) or run.is_repeating:
-        if run.is_overdue:
+        if run.is_overdue or (last is not None and last.decides):
             return "a further attempt is still open beyond its time limit"
         return "a further attempt is open; the earlier outcome counts until it ends or exceeds a time limit"
     return ""
@@ -43,7 +45,7 @@ def waits_for(run: Run) -> str:
 def standing_miss(run: Run) -> str:
     """A sentence about an earlier attempt's miss that the outcome of the latest attempt does not show, or ""."""
     failure = run.standing_failure
-    if failure is None or not run.outcome or (run.is_repeating and run.outcome != "CANCELLED"):
+    if failure is None or run.attempt_history or not run.outcome or (run.is_repeating and run.outcome != "CANCELLED"):
         return ""
     values = ", ".join(f"{item} was {failure.actual.get(item, 'unknown')}" for item in failure.delta)
     details = f" ({values})" if values else ""

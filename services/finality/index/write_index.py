@@ -22,8 +22,8 @@ from finality.index.runs import Run, decode_run
 from finality.index.search_text import tag_of
 from finality.index.series_table import adopt_missed, refresh_series
 from finality.index.tables import END, UNCLASSIFIED, changed_ms, place_of
-from finality.index.timeline.adapter.earlier_results import apply_earlier_result, overdue_time
 from finality.index.timeline.adapter.executions import ContractOf
+from finality.index.timeline.adapter.version_4.inherited_results import apply_earlier_result, overdue_time
 from finality.index.verdict_table import IS_PLAIN
 
 __all__ = [

@@ -6,7 +6,17 @@ the checks for one or two promises.
 
 from __future__ import annotations
 
-from promises.judge import agreement, delivery, messages, other_receivers, receipts, restraint, results, site
+from promises.judge import (
+    agreement,
+    delivery,
+    messages,
+    other_receivers,
+    output_topic,
+    receipts,
+    restraint,
+    results,
+    site,
+)
 from promises.judge.alerts import Alerts
 from promises.judge.case import Case, Violation
 
@@ -19,6 +29,6 @@ class Judge(Case):
         self.alerts = Alerts(self)
 
     def violations(self):
-        modules = (results, delivery, messages, other_receivers, receipts, restraint, site, agreement)
+        modules = (results, delivery, messages, other_receivers, receipts, restraint, site, agreement, output_topic)
         found = [violation for module in modules for check in module.CHECKS for violation in check(self)]
         return sorted(found, key=lambda violation: (violation.promise, violation.at))

@@ -36,7 +36,7 @@ class Case:
         self.company = company
         self.seen = seen
         note_undated_upstream_failures(company.runs)
-        self.truth = {run: self._with_executor(self._in_log_time(truth_of(run))) for run in company.runs}
+        self.truth = {run: self._with_executor(self._under_its_version(run, truth_of(run))) for run in company.runs}
         self._runs = {}
         keys = [key for run in company.runs for key in {attempt.key for attempt in run.attempts}]
         self._reused_keys = {key for key in keys if key and keys.count(key) > 1}
@@ -133,11 +133,13 @@ class Case:
                     return False
         return True
 
-    def _in_log_time(self, truth):
-        """An open run misses `runTime` only if the log still has it as RUNNING when its timer fires (ADR 64)."""
-        if not any(self._has_left_running_first(miss) for miss in truth.misses):
-            return truth
-        return undecided(truth, "run-time-in-log-time")
+    def _under_its_version(self, run, truth):
+        """Version 4 can overlook an overrun once a run has left RUNNING, and dates a failure by its last rerun."""
+        if not self.company.is_before_switch(run):
+            return truth._replace(misses=tuple(replace(miss, failed_again=-inf) for miss in truth.misses))
+        if any(self._has_left_running_first(miss) for miss in truth.misses):
+            return undecided(truth, "older-fold-version")
+        return truth
 
     def _with_executor(self, truth):
         """Only the executor knows that an action starts no rerun. While it is stopped, the contract's wait applies."""

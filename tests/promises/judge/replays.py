@@ -7,8 +7,11 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
+from promises.judge.output_topic import verdict_of
 from promises.model import TENANTS
 from promises.views import TROUBLED
+
+_OUTCOME = ("last outcome", "neither")
 
 
 class Difference(NamedTuple):
@@ -42,7 +45,10 @@ def _answers(views, tenant):
         verdicts.setdefault(row.keys[-1].partition("/")[2], []).append(row.verdict)
     names = {series["name"] for series in views.series if series["tenant"] == tenant and series["status"] in TROUBLED}
     alerts = {name: views.firing(tenant, name) for alert in views.alerts for name in alert["affected"]}
+    published = [entry for key, entry in (views.outcomes or {}).items() if key.startswith(f"{tenant}/")]
+    own = [entry for entry in published if "/expected/" not in entry["job"] and verdict_of(entry) != "neither"]
     return {
+        "last outcome": {entry["job"].partition("/")[2]: verdict_of(entry) for entry in own},
         "verdict": {key: " and ".join(sorted(own)) for key, own in verdicts.items()},
         "status": {name.removeprefix(f"{tenant}/"): "failing or late" for name in names},
         "alert": {name: _standing(own) for name, own in alerts.items() if own},
@@ -57,7 +63,7 @@ def _standing(alerts):
 
 def _differences(usual, other, cause, tenant):
     """A different verdict explains a different status or alert, so only the first kind of difference is returned."""
-    for view, absent in (("verdict", "neither"), ("status", "not failing"), ("alert", "not firing")):
+    for view, absent in (("verdict", "neither"), ("status", "not failing"), ("alert", "not firing"), _OUTCOME):
         found = []
         for subject in sorted(usual[view].keys() | other[view].keys()):
             answers = [one[view].get(subject, absent) for one in (usual, other)]

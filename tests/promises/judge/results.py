@@ -19,7 +19,7 @@ def satisfied_is_true(case):
     """1. A run that missed does not end up SATISFIED."""
     for run, truth in case.truth.items():
         is_satisfied = any(history[-1].outcome == "SATISFIED" for history in case.histories(run))
-        if is_satisfied and truth.verdict == "missed" and _is_settled(case, run):
+        if is_satisfied and truth.verdict == "missed" and is_settled(case, run):
             yield Violation(1, "SATISFIED", run, truth.misses[-1].at)
 
 
@@ -47,9 +47,9 @@ def runs_are_counted(case):
     rows = _rows_by_run(case, case.seen.counted)
     for run, truth in case.truth.items():
         is_known = truth.verdict == "missed" or (truth.verdict != "undecided" and is_delivered(run.attempts))
-        if not is_known or _is_beyond_retention(case, run) or not _is_settled(case, run) or case.is_not_judged(run):
+        if not is_known or _is_beyond_retention(case, run) or not is_settled(case, run) or case.is_not_judged(run):
             continue
-        counted = [_counts_as(row) for row in rows[run] if _counts_as(row) != "neither"]
+        counted = [counts_as(row) for row in rows[run] if counts_as(row) != "neither"]
         if counted not in _right_counts(case, run):
             symptom = ("not counted", "counted wrongly", "counted twice")[min(len(counted), 2)]
             yield Violation(8, symptom, run, truth.misses[-1].at if truth.misses else run.due, ", ".join(counted))
@@ -103,7 +103,7 @@ def _is_beyond_retention(case, run):
     return exempt("beyond-retention", case.seen.until - run.due >= case.company.retention)
 
 
-def _is_settled(case, run):
+def is_settled(case, run):
     wait = _CLOSING_S + (run.terms.action_wait if exempt("action-wait", run.actions) else 0)
     ends = [case.after(max(attempt.end, run.released_at), wait) for attempt in run.attempts]
     dues = [case.due(miss, MINUTE) for miss in case.truth[run].misses]
@@ -117,7 +117,7 @@ def _rows_by_run(case, rows):
     return found
 
 
-def _counts_as(row):
+def counts_as(row):
     """A run without a contract is listed with its outcome only."""
     if row.counts_as != "without_contract":
         return row.counts_as

@@ -130,6 +130,38 @@ def make_up_run_fails_after_a_late_success(team, after_s=5):
     return answer("ok", met=1)
 
 
+def failure_and_hung_retry(team, is_in_order):
+    team.apply_contract(settle="none")
+    start = team.now
+    team.report("run", "RUNNING", start=start, attempt=1)
+    team.wait(20)
+    reports = [("FAILED", {"end": start + 10, "attempt": 1}), ("RUNNING", {"start": start + 20, "attempt": 2})]
+    for phase, fields in reports if is_in_order else reversed(reports):
+        team.report("run", phase, **fields)
+        team.wait(1)
+    return answer("failing", missed=1)
+
+
+def overrun_that_has_left_running(team):
+    team.apply_contract(limits={"runTime": "1m"})
+    start = team.now
+    team.wait(600)
+    for phase, seconds in (("RUNNING", 0), ("RUNNING", 590), ("CANCELLING", 600)):
+        team.report("run", phase, start=start, at=start + seconds)
+    team.wait(60)
+    return answer("late", missed=1) | {"names_missed_slot": False}
+
+
+def overtaken_failure_with_many_metrics(team):
+    team.apply_contract()
+    metrics = {f"bytes_{number:02}": "1" for number in range(64)}
+    start = team.now
+    team.wait(10)
+    team.finish("run", "CANCELLED", attempt=2, metrics=metrics)
+    team.report("run", "FAILED", start=start, end=start + 10, attempt=1, metrics=metrics)
+    return answer("failing", missed=1)
+
+
 def _miss_a_slot(team):
     team.apply_contract(expect=_HOURLY)
     team.wait_until(team.hour + 90)
@@ -154,4 +186,8 @@ CASES = {
     "success-that-started-after-its-grace-period": success_that_started_after_its_grace_period,
     "make-up-run-fails-after-a-late-success": make_up_run_fails_after_a_late_success,
     "make-up-run-fails-just-after-a-late-success": partial(make_up_run_fails_after_a_late_success, after_s=0.5),
+    "failure-and-hung-retry": partial(failure_and_hung_retry, is_in_order=True),
+    "failure-reported-after-its-hung-retry": partial(failure_and_hung_retry, is_in_order=False),
+    "overrun-that-has-left-running": overrun_that_has_left_running,
+    "overtaken-failure-with-many-metrics": overtaken_failure_with_many_metrics,
 }

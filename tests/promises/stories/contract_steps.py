@@ -20,8 +20,9 @@ def apply(player, contract, through="dashboard"):
         return False
     yield from store(player, contract, contract.design, None, through, "application")
     for run in _runs(contract) if contract.design.has_many_labels and contract.design.selector == "narrow" else ():
-        if not run.terms.name and any(report.at > player.now - DOUBT_S for report in run.attempts[-1].reports):
-            run.doubt = "label-dropped-at-limit"
+        is_open = not run.terms.name and any(report.at > player.now - DOUBT_S for report in run.attempts[-1].reports)
+        if is_open and player.company.is_before_switch(run):  # Version 4 selects it by a label that was dropped.
+            run.doubt = "older-fold-version"
     if player.now - contract.removed_at < _REMOVAL_S:
         for run in _runs(contract):
             run.dismissals = [

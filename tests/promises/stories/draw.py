@@ -120,9 +120,31 @@ class _Author:
         while self._seconds < _SECONDS and len(self._steps) < _MOST_STEPS:
             is_focused = self._focus is not _NO_FOCUS and self._chance(0.5)
             self._add_episode(0 if is_focused else dice.randrange(count))
+        self._add_version_5_steps()
         mirror = dice.choice(OTHER_KINDS) if self._chance(0.25) else ""
         quiet = dice.choice(("", "2m", "2m"))
         return Story(self._seed, designs, tuple(self._steps), self._link, start, quiet, self._chance(0.7), mirror)
+
+    def _add_version_5_steps(self):
+        """Let retries overtake some endings, and perhaps switch the fold version just after a run has started."""
+        dice = Random(f"{self._seed}/attempts")  # Dice of their own leave the rest of the story as it is.
+        runs = [at for at, step in enumerate(self._steps) if step.name == "run"]
+        if self._is_calm or not runs:
+            return
+        switch = dice.choice(runs) if dice.random() < 0.15 else -1
+        for at in runs if dice.random() < 0.3 else ():
+            step = self._steps[at]
+            is_linked = self._link and step.contract < 2
+            is_plain = step.options.get("ending") in (None, "failed") and not step.options.keys() & {
+                "term",
+                "is_shuffled",
+            }
+            if at > switch and is_plain and not is_linked and dice.random() < 0.4:
+                retry = dice.choice(("killed", "killed", "hung", "succeeded", "failed"))
+                options = step.options | {"overtaken_s": dice.choice((3, 15, 70)), "overtaken_by": retry}
+                self._steps[at] = replace(step, options=options)
+        if switch >= 0:
+            self._steps.insert(switch + 1, Step("switch_fold"))
 
     def _start(self):
         """A story that starts near a holiday or a change of the clocks has a schedule in that time zone."""

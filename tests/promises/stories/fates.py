@@ -45,7 +45,8 @@ class Fate:
     reruns: tuple[str, ...] = ()
     has_traceback: bool = False
     is_shuffled: bool = False  # Its reports arrive twice, and in reverse order after it has ended.
-    overtaken_s: int = 0  # Its ending arrives this late, after a retry that is cancelled.
+    overtaken_s: int = 0  # Its ending arrives this late, after a retry.
+    overtaken_by: str = "killed"  # how that retry ends. Unless it is cancelled, it starts after `settle`.
 
     def fitted(self, design):
         """Without the choices that this contract or channel cannot express."""
@@ -56,6 +57,8 @@ class Fate:
         possible = {*design.terms, *_start_terms(design), "follow-up", *(["time"] if design.limit else [])}
         if needed not in possible or (fate.term == "time" and fate.ending in ("hung", "absent")):
             fate = replace(fate, term="")
+        if design.action or not design.is_repeatable:
+            fate = replace(fate, overtaken_s=0)
         if design.channel != "canonical":
             ending = fate.ending if fate.ending in ("succeeded", "hung", "absent") else "failed"
             reruns = tuple("failed" if one == "killed" else one for one in fate.reruns)
@@ -98,8 +101,10 @@ def build_attempts(company, run, design, fate, created, slot):
     if fate.is_shuffled:
         _shuffle(run)
     elif fate.overtaken_s:
-        attempt.reports[-1].delay = fate.overtaken_s
-        run.attempts.append(build_further_attempt(company, run, design, Fate("killed"), attempt.end + 1, "person"))
+        pause = 1 if fate.overtaken_by == "killed" else design.settle_s + EDGE_S
+        attempt.reports[-1].delay = fate.overtaken_s + pause - 1
+        retry = Fate(fate.overtaken_by)
+        run.attempts.append(build_further_attempt(company, run, design, retry, attempt.end + pause, "person"))
 
 
 def build_further_attempt(company, run, design, fate, start, started_by):

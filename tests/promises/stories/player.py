@@ -43,6 +43,9 @@ def prepare(story):
     setup = Setup(receivers, ("rerun", "ticket", "approved"), skips_idle_time=True)
     if any(step.name in ("jump", "reuse_key") for step in story.steps):
         setup.digest_every = 5
+    if any(step.name == "switch_fold" for step in story.steps):
+        setup.fold = 4
+        company.switched_at = inf
     if story.forgets_soon:
         setup.memory_days = 1
         setup.retention_days = 7

@@ -8,7 +8,7 @@ from typing import NamedTuple
 
 from promises.day import Day
 from promises.model import TENANTS, Company, Fault
-from promises.observer import HISTORY_S
+from promises.observer import HISTORY_S, last_outcomes
 from promises.views import read_views
 
 _REBUILD_BEFORE_END_S = 60
@@ -51,7 +51,8 @@ class Replay(Day):
             yield at
             yield from self.call(method, path, tenant, {"text": json.dumps(document)} if method == "PUT" else document)
         yield self._tape.end
-        self.views = read_views(self._get, self._tape.begin - HISTORY_S, self.finality.now())
+        views = read_views(self._get, self._tape.begin - HISTORY_S, self.finality.now())
+        self.views = views._replace(outcomes=last_outcomes(self.finality))
 
     def _get(self, path):
         return self.request("GET", path, "*")

@@ -1,4 +1,4 @@
-"""Steps that restart or break a part of Finality, or let days pass."""
+"""Steps that restart or break a part of Finality, switch its fold version, or let days pass."""
 
 from __future__ import annotations
 
@@ -8,6 +8,7 @@ from math import inf
 from promises.model import Fault
 from promises.stories.contract_steps import store
 from promises.stories.fates import Fate
+from promises.stories.jobs import DOUBT_S
 
 _DAY = 86_400
 FIRST_HOURS_S = 2 * 3_600
@@ -45,6 +46,13 @@ def jump(player, contract, days=1):
     for one, design in frequent.items():
         yield from store(player, one, design, None)
     return is_ready
+
+
+def switch_fold(player, contract):
+    """A story with this step starts on fold version 4. Whatever is open stays so during the switch."""
+    yield from player.wait_for_site()
+    yield from player.command("site", "fold", "5", "--wait", "0")
+    player.company.switched_at = player.now + DOUBT_S
 
 
 def _is_ready(player):
@@ -85,4 +93,4 @@ def _repair(player, fault):
     player.current_fault = None
 
 
-STEPS = (outage, jump)
+STEPS = (outage, jump, switch_fold)

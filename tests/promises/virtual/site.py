@@ -11,6 +11,7 @@ from finality.components.launch import Launch
 from finality.components.table import COMPONENTS
 from finality.core.errors import DependencyError, Disposition, Fenced
 from finality.core.interfaces import NoStepHook
+from finality.core.log.genesis import FOLD_VERSION
 from finality.core.log.read_entries import LogView
 from finality.core.results.output_record import index_of
 from finality.features.topics.catalog_follower import FollowedCatalog
@@ -122,7 +123,7 @@ class Site:
 
     def _reconciler(self):
         site, kafka, clock = self._opened(), self.kafka, SystemClock()
-        boot = f"{kafka.world.now}.f{site.genesis.fold_version}"
+        boot = f"{kafka.world.now}.f{FOLD_VERSION}"
         begun = {number: begin(kafka, site.genesis_value, site.home, number) for number in _START}
         sites, followed = self._installation.sites.values(), FollowedCatalog(self._context, [self.name])
         lags, existing = (

@@ -8,11 +8,12 @@ from types import SimpleNamespace
 
 from finality.api.http.series_responses import series_page
 from finality.core.contracts.contract_set import ContractSet
+from finality.core.log.genesis import FOLD_VERSION
 from finality.core.names import Names
 from finality.core.records import KIND, Record
-from finality.features.alerts.earlier_attempts.watch import AttemptSite, EarlierAttempts
 from finality.features.alerts.rules.budgets import Budgets
 from finality.features.alerts.rules.misses_from_entries import Problems
+from finality.features.alerts.version_4_attempts.watch import AttemptSite, EarlierAttempts
 from finality.features.schedules import checker, input_runs
 from finality.features.schedules.slot_pauses_and_labels import SeriesSlots
 from finality.features.series.overview import Overview, Selection
@@ -30,8 +31,8 @@ MIDNIGHT = 20_000 * DAY
 class WatchedSite(IndexedSite):
     """Its clock starts at `MIDNIGHT`."""
 
-    def __init__(self, folder, monkeypatch, contracts):
-        super().__init__(folder / "index", contracts, 1, fold=4)
+    def __init__(self, folder, monkeypatch, contracts, fold=FOLD_VERSION):
+        super().__init__(folder / "index", contracts, 1, fold=fold)
         self.kafka, self.names, self.genesis = None, Names(), SimpleNamespace(partitions=1)
         self.case, self._count = AlertCase("webhook"), 0
         self._stored = []  # the time of each input record

@@ -25,7 +25,7 @@ from finality.index.redaction import hide_fields, hide_history
 from finality.index.reuse_service_index import await_index, indexed_tips
 from finality.index.rows import Row
 from finality.index.runs import RUN_ENTRY_KINDS, Run, merge_entries
-from finality.index.timeline.adapter.earlier_results import is_reopened
+from finality.index.timeline.adapter.version_4.inherited_results import is_reopened
 from finality.site.jobs import Coverage, history_of, latest_entries, saved_job
 from finality.site.open_site import OpenSite
 

@@ -58,8 +58,8 @@ def what_missed(run: Run) -> str:
     """Describe the run's most important unmet requirement, or return "" if the run has only reported a failure."""
     if run.reason == "NEVER_BEGAN":
         return _missed_slot(run)
-    if run.is_repeating and run.is_overdue and run.standing_failure is None:
-        return f"a further attempt had not ended by {clock_time(run.overdue_ns, with_seconds=True)}, its time limit"
+    if run.is_repeating and run.miss and run.standing_failure is None and (run.is_overdue or run.attempt_history):
+        return f"a further attempt had not ended by {clock_time(run.ended or 0, with_seconds=True)}, its time limit"
     expected = {item: run.expected.get(item, "") for item in run.delta}
     actual = {item: run.actual.get(item, "unknown") for item in run.delta}
     deadline_ns = _deadline_ns(run)

@@ -12,6 +12,7 @@ from statistics import median
 from typing import Any, NamedTuple
 
 import msgspec
+from msgspec.structs import replace
 
 from finality.core.contracts.format_durations import rounded_duration
 from finality.features.causes.documents import DriftClass, Explanation, GraphNode, SchedulingGap, Stretch, iso_time
@@ -57,6 +58,10 @@ def life_of(run: Run, earlier: Sequence[Run] = ()) -> list[Moment]:
     """
     times = times_of(run)
     attempts = {start: one for one in (*earlier, run) if (start := ns_of(one.start)) is not None}
+    for listed in run.attempt_history:
+        if (start := ns_of(listed.start)) is not None:
+            known = attempts.get(start) or Run(start=listed.start)
+            attempts[start] = replace(known, attempts=listed.number, phase=listed.phase, end=listed.end)
     starts = sorted(attempts)[-_MOST_ATTEMPTS:]
     found = [Moment(kind, text, times[kind]) for kind, text in _TEXTS.items() if kind in times]
     if "eligible" in times and times["eligible"] == times.get("created"):
@@ -66,7 +71,8 @@ def life_of(run: Run, earlier: Sequence[Run] = ()) -> list[Moment]:
         name = f"Attempt {one.attempts or 1}" if len(starts) > 1 or (one.attempts or 0) > 1 else ""
         node = f" on {one.labels['node']}" if "node" in one.labels else ""
         found.append(Moment("started", (f"{name} started" if name else "Started") + node, start))
-        if start != starts[-1] and (end := ns_of(one.end)) is not None and end >= start:
+        is_own_end = one.end == run.end if run.attempt_history else start == starts[-1]
+        if not is_own_end and (end := ns_of(one.end)) is not None and end >= start:
             found.append(Moment("ended", f"{name} ended {_ending(one)}", end))
     if "ended" in times:
         found.append(Moment("ended", f"Ended {_ending(run)}", times["ended"]))

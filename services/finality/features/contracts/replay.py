@@ -59,6 +59,8 @@ def events_of(run: Run, slot: str) -> Iterator[Event]:
     """Rebuild the creation, start and end events of a stored run, as far as they are known."""
     created, start, attempts = run.created or "", run.start or "", run.attempts or 0
     common = Event(job=run.job, name=run.name, series=run.series, labels=run.labels, slot=slot, created=created)
+    if deciding := run.deciding_attempt:
+        attempts = deciding.number
     if created and (not start or int(created) < int(start)):
         is_retried = attempts > 1
         yield replace(common, at=created, phase="RUNNING" if is_retried else "PENDING", attempt=int(is_retried))

@@ -107,6 +107,8 @@ class Outbox:
             self._touch(replaced)
         if heard := grouping.already_heard(miss, self.misses, self.alerts):
             miss.receipts, miss.why, miss.ended = heard, miss.why or "aged", now
+        elif miss.why == "closed":
+            miss.receipts = dict.fromkeys(miss.receipts, Receipt("failed", now, miss.dismissal))
         elif not miss.below:
             self._place(miss, now)
         self.misses.add(miss)

@@ -96,8 +96,19 @@ def remarks_on(run: Run, streak: int, downstream: list[str], successor: str) -> 
 
 def _latest_attempt(run: Run) -> str:
     """What a notification says about an attempt that is open, or that was cancelled after a failure."""
+    if run.attempt_history:
+        return _listed_attempt(run)
     if (failure := run.standing_failure) is not None and failure.phase in ENDED:
         return "its rerun was cancelled" if run.outcome and not run.is_repeating else "its rerun is still running"
     if failure is not None and run.is_repeating and run.is_overdue:  # Otherwise `what_missed` says so.
         return "a further attempt is still open beyond its time limit"
     return ""
+
+
+def _listed_attempt(run: Run) -> str:
+    last = run.attempt_history[-1]
+    if run.standing_failure is None:
+        return ""
+    if last.phase not in ENDED:
+        return "" if run.outcome and not run.is_repeating else "its rerun is still running"
+    return f"its rerun was {last.phase.lower()}" if last.phase in ("CANCELLED", "SKIPPED") else ""

@@ -27,7 +27,7 @@ class _ProvisionalRow(Row):
     def run(self) -> Run:
         """The run with its pending outcome filled in."""
         run = super().run
-        end = str(changed_ms(self.place) * 10**6) if run.phase in ENDED else ""
+        end = (run.end or str(changed_ms(self.place) * 10**6)) if run.phase in ENDED else ""
         reason = "NEVER_BEGAN" if is_placeholder_key(run.job) and not run.start else run.reason
         return replace(with_pending_miss(run), outcome=pending_cause(run), end=end, reason=reason)
 

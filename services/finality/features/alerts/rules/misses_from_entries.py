@@ -65,6 +65,7 @@ class Problems:
     `is_history` returns whether a run that ended and arrived at the given times (ms) is too old. `delayed_until`
     returns the earliest time at which a job's end could have been collected. `downstream` returns the contracts that
     depend on a series, and `applied` all that are in force. `on_entry` is called for each run that changes.
+    `removed_at` returns when a contract was removed, in ns, or 0.
     """
 
     def __init__(
@@ -79,8 +80,10 @@ class Problems:
         job_of_request: Callable[[str], str] = lambda request: "",
         on_entry: Callable[[Row], None] = lambda row: None,
         applied: Callable[[], Sequence[Contract]] = tuple,
+        removed_at: Callable[[str, str], int] = lambda tenant, name: 0,
     ) -> None:
         self._applied = applied
+        self._removed_at = removed_at
         self._on_entry = on_entry
         self._job_of_request = job_of_request
         self._failed = SetAside("the outcome of job", clock)
@@ -270,6 +273,9 @@ class Problems:
             miss.why = "recovered"
             miss.recovered_at = success.ended // 10**6
             miss.recovered_by = success.job
+        if run.kind == "amendment" and max(run.time_ns, facts.at) < self._removed_at(tenant, run.contract[0]):
+            miss.why = "closed"
+            miss.dismissal = "its contract was removed"
         is_scheduled = run.slot or (contract is not None and contract.expect is not None)
         miss.is_recurring = bool(run.group) and (bool(is_scheduled) or self._facts.is_recurring(tenant, run.group))
         miss.parent, miss.rerun = run.parent, run.reruns[-1] if run.reruns else ""
@@ -333,7 +339,9 @@ def _was_recorded(run: Run, outbox: Outbox, now: int) -> bool:
     failure = run.standing_failure
     if failure is None or outbox.misses.find("subject", run.job):
         return False
-    had_outcome = run.is_repeating and not run.is_overdue
+    had_outcome = (
+        is_repeat(run) and bool(run.outcome) if run.attempt_history else run.is_repeating and not run.is_overdue
+    )
     return failure.was_miss or (had_outcome and max(failure.missed_ns, run.time_ns) // 10**6 < now - RETENTION_MS)
 
 

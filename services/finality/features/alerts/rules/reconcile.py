@@ -8,11 +8,12 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
+from finality.core.event import ENDED
 from finality.features.alerts.checkpoints import position_of
-from finality.features.alerts.earlier_attempts.corrections import awaits_check
 from finality.features.alerts.outbox.miss_records import Miss
 from finality.features.alerts.outbox.state_machine import Outbox
 from finality.features.alerts.service import Alerting
+from finality.features.alerts.version_4_attempts.corrections import awaits_check
 from finality.index.missed_slots import void_slots
 from finality.index.read_index import IndexReader, Row
 from finality.index.recoveries import RunStanding, find_recovery, standing_of_job
@@ -117,6 +118,8 @@ class Reconciler:
             ended = run.earlier.missed_ns if run.earlier is not None and run.earlier.clears_misses else 0
             ended = success.ended if (success := found.verdict.success) else ended
             outbox.repaired(run.job, _position(found.row), self._alerting.now(), run.attempts, ended // 10**6)
+        elif found and _is_on_time_after_all(miss, found):
+            outbox.repaired(run.job, _position(found.row), self._alerting.now())
         elif not miss.why:
             if success := self.recovery_of(miss, found):
                 outbox.end([miss], "recovered", self._alerting.now(), success.ended // 10**6, success.job)
@@ -149,6 +152,13 @@ class Reconciler:
         """Whether the index has the outcome of the job that recovered a miss. If that is a miss, it alerts instead."""
         row = self._jobs.job(miss.recovered_by) if miss.why == "recovered" and miss.recovered_by else None
         return row is not None and bool(row.run.outcome) and not row.run.miss
+
+
+def _is_on_time_after_all(miss: Miss, found: RunStanding) -> bool:
+    """Whether a late report has shown that an open run, which was overdue, has exceeded no limit."""
+    run = found.row.run
+    is_open = bool(run.attempt_history) and not run.outcome and run.phase not in ENDED
+    return is_open and miss.is_open and found.verdict.miss is None and not found.verdict.partner
 
 
 def _position(row: Row) -> int:

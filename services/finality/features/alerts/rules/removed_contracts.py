@@ -8,7 +8,7 @@ from finality.core.contracts.contract import Contract, compile_contract
 from finality.features.alerts.service import Alerting
 from finality.site.contract_changes import ContractHistory
 
-__all__ = ["close_removed", "last_version"]
+__all__ = ["close_removed", "last_version", "removal_time"]
 
 
 def close_removed(history: ContractHistory, alerting: Alerting) -> None:
@@ -25,6 +25,12 @@ def close_removed(history: ContractHistory, alerting: Alerting) -> None:
             removed_until[place] = returns[-1] // 10**6
     if removed_until:
         alerting.close_contracts(removed_until, "its contract was removed")
+
+
+def removal_time(history: ContractHistory | None, tenant: str, name: str) -> int:
+    """Return when a contract was removed, in ns, or 0 if it is in force or its history is not loaded."""
+    changes = history.changes.get((tenant, name)) if history else None
+    return changes[-1].at if changes and not changes[-1].document else 0
 
 
 def last_version(history: ContractHistory, tenant: str, name: str) -> Contract | None:

@@ -1,4 +1,4 @@
-"""Recovers a run's attempts from certified entries, each of which describes only the latest attempt.
+"""Builds the timeline's input from certified entries; start with `executions.py`.
 
-`earlier_results.py` keeps the result before the latest entry, and `executions.py` builds the timeline's input from it.
+`earlier_results.py` reads the attempts that an entry lists, and `version_4/` recovers those of older runs.
 """

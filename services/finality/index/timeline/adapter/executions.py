@@ -85,6 +85,8 @@ def _attempts(entries: Sequence[Run], contract_of: ContractOf) -> tuple[Attempt,
     latest = attempt_of(last, contract_of)
     if not latest.is_rerun or latest.result in ("met", "cancelled", "open"):
         return (latest,)
+    if last.attempt_history:
+        return (*_listed_misses(last, latest), latest)
     first = last.own_miss_ns
     for entry in {len(one.reruns): one for one in entries if len(one.reruns) < len(last.reruns)}.values():
         if not entry.miss:
@@ -97,14 +99,30 @@ def _attempts(entries: Sequence[Run], contract_of: ContractOf) -> tuple[Attempt,
     return Attempt(1, result, min(first, latest.started), min(first, latest.at)), latest
 
 
+def _listed_misses(run: Run, latest: Attempt) -> list[Attempt]:
+    """Return the misses that an entry lists between its last success and the attempt that counts."""
+    result: Result = "waiting" if latest.result == "waiting" else "missed"
+    misses: list[Attempt] = []
+    for one in run.attempt_history[:-1]:
+        if one.decides:
+            break
+        if one.result == "SATISFIED":
+            misses.clear()
+        elif one.missed:
+            at = min(_storable(run.slot_ns if one.number == 0 and run.slot else int(one.missed)), latest.at)
+            misses.append(Attempt(one.number, result, min(at, latest.started), at, bool(one.rerun)))
+    return misses
+
+
 def attempt_of(run: Run, contract_of: ContractOf = lambda version: None) -> Attempt:
     """Return the attempt whose result counts after an entry."""
     number = run.judged_attempts or 1
     is_placeholder = is_placeholder_key(run.job)
+    has_rerun = bool(deciding.rerun if (deciding := run.deciding_attempt) else run.reruns)
     if run.outcome == "SATISFIED":
         created = run.created if number == 1 else ""  # A first attempt may have been running since its creation.
         started = _not_ahead(run, int(run.start or created or run.ended or 0))
-        return Attempt(number, "met", started, _not_ahead(run, run.ended or 0), is_placeholder or bool(run.reruns))
+        return Attempt(number, "met", started, _not_ahead(run, run.ended or 0), is_placeholder or has_rerun)
     if success := run.standing_success:
         started = _not_ahead(run, int(success.start or run.created or success.missed_ns))
         ended = _not_ahead(run, success.missed_ns)
@@ -124,7 +142,7 @@ def attempt_of(run: Run, contract_of: ContractOf = lambda version: None) -> Atte
         at = _pending_deadline(run, contract_of) or max(run.time_ns, run.certified_ms * 10**6)
     else:
         return Attempt(number, "cancelled" if run.outcome else "open", run.began, run.ended or 0)
-    is_rerun = bool(failure.reruns if failure else run.reruns)
+    is_rerun = bool(failure.reruns) if failure and not deciding else has_rerun
     at = _storable(run.slot_ns) if is_placeholder and run.slot and not is_rerun else _not_ahead(run, at)
     started = min(failure.missed_ns, failure.time_ns) if failure else min(run.began, run.time_ns or run.began)
     return Attempt(number, result, started, at, is_rerun)

@@ -32,6 +32,8 @@ def missed_limit(run: Run) -> int:
     Its outcome is later than that if it had to wait for an action, or if it was overdue before it expired. A run
     without limits that Finality has closed as silent counts from its start.
     """
+    if (deciding := run.deciding_attempt) is not None and deciding.missed:
+        return int(deciding.missed)
     failure = run.standing_failure
     if failure is not None and failure.limit_ns:
         return failure.limit_ns

@@ -28,6 +28,11 @@ RERUN = {"compensations": [{"on": "VIOLATED", "action": "again", "budget": 1, "e
 RUN_TIME = {"limits": {"runTime": "10m"}}
 
 
+@pytest.fixture(params=[4, 5])
+def fold(request):
+    return request.param
+
+
 def attempt(site, run, number=2):
     started = {"job": run.job, "attempt": number, "start": str(site.time)}
     site.event(started | {"phase": "RUNNING", "at": str(site.time)})
@@ -35,11 +40,11 @@ def attempt(site, run, number=2):
     return started
 
 
-def test_a_cancelled_compensation_leaves_the_failure(watched):
+def test_a_cancelled_compensation_leaves_the_failure(watched, fold):
     site = watched(db=RERUN | BY_SERIES)
     started = attempt(site, site.run("db", "FAILED", attempt=1, message="KeyError: 'id'"))
     assert site.sent() == []
-    assert site.end(started, "CANCELLED").outcome == "CANCELLED"
+    assert site.end(started, "CANCELLED").outcome == ("CANCELLED" if fold == 4 else "VIOLATED")
     assert seen(site) == (["VIOLATED"], "failing", ["missed"])
     assert "failed: KeyError: 'id'" in site.bodies[0]["data"]["summary"]
 
@@ -58,7 +63,7 @@ def test_a_cancelled_retry_is_no_recovery(watched):
 
 @pytest.mark.parametrize("contract", [BY_SERIES, RERUN | BY_SERIES])
 @pytest.mark.parametrize(("phase", "is_miss"), [("CANCELLED", True), ("SUCCEEDED", False)])
-def test_jobs_show_says_that_a_failure_outlasts_a_cancelled_attempt(watched, contract, phase, is_miss):
+def test_jobs_show_says_that_a_failure_outlasts_a_cancelled_attempt(watched, fold, contract, phase, is_miss):
     site = watched(db=contract)
     failed = site.run("db", "FAILED", attempt=1)
     run = site.end(attempt(site, failed), phase)
@@ -67,7 +72,7 @@ def test_jobs_show_says_that_a_failure_outlasts_a_cancelled_attempt(watched, con
     with patch.object(jobs, "_excuse", return_value=None):
         notes = jobs.show_job(Caller(Visitor("ci", "reader", None)), backend, run.job).notes
     text = "an earlier attempt failed and no later one has succeeded, so the run still counts as a miss (VIOLATED)"
-    assert notes == [text] * is_miss
+    assert notes == [text] * (is_miss and fold == 4)  # Under version 5, the outcome says so.
 
 
 @pytest.mark.parametrize("contract", [BY_SERIES, RERUN | BY_SERIES])
@@ -75,12 +80,12 @@ def test_jobs_show_says_that_a_failure_outlasts_a_cancelled_attempt(watched, con
     ("phase", "shown", "state"),
     [("CANCELLED", "CANCELLED, still VIOLATED", "failed"), ("SUCCEEDED", "SATISFIED", "succeeded")],
 )
-def test_lists_show_that_a_failure_outlasts_a_cancelled_attempt(watched, contract, phase, shown, state):
+def test_lists_show_that_a_failure_outlasts_a_cancelled_attempt(watched, fold, contract, phase, shown, state):
     site = watched(db=contract)
     run = site.end(attempt(site, site.run("db", "FAILED", attempt=1)), phase)
     with site.jobs.snapshot(10) as base:
         (found,) = first_jobs(base, JobFilter(), None, 0, False).jobs
-    assert shown in _row(jobs.job_document(found))
+    assert (shown if fold == 4 else shown.removeprefix("CANCELLED, still ")) in _row(jobs.job_document(found))
     assert job_of(site.jobs.job(run.job)).state == state
 
 

@@ -16,7 +16,7 @@ from finality.core.errors import IntegrityFault, Retry
 from finality.core.interfaces import Clock, RecordReader
 from finality.core.records import Record
 from finality.features.across_runs.input_follower import InputFollower, events_of
-from finality.features.alerts.earlier_attempts.corrections import (
+from finality.features.alerts.version_4_attempts.corrections import (
     awaits_check,
     correction,
     may_hide_result,
@@ -24,13 +24,13 @@ from finality.features.alerts.earlier_attempts.corrections import (
     reporting_job,
     uncertified_failure,
 )
-from finality.features.alerts.earlier_attempts.judge import FindingsAt
-from finality.features.alerts.earlier_attempts.reports import Reports
+from finality.features.alerts.version_4_attempts.judge import FindingsAt
+from finality.features.alerts.version_4_attempts.reports import Reports
 from finality.index.job_query import Cursor, JobQuery
 from finality.index.read_index import IndexReader, Row
 from finality.index.series_members import DAY
 from finality.index.tables import changed_ms
-from finality.index.timeline.adapter.attempt_metrics import FAILED_AT
+from finality.index.timeline.adapter.version_4.attempt_metrics import FAILED_AT
 from finality.runtime.failed_items import SetAside
 from finality.runtime.tasks import Task
 from finality.runtime.tenant_queue import in_turns

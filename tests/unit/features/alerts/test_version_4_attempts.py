@@ -1,4 +1,4 @@
-"""A run whose retry was cancelled counts in the same way, in whatever order its reports arrive."""
+"""Under fold version 4, a run whose retry was cancelled counts in the same way, in whatever order its reports arrive."""
 
 from itertools import permutations
 from unittest.mock import patch
@@ -7,13 +7,13 @@ import pytest
 
 from finality.core.errors import IntegrityFault, Retry
 from finality.core.hashing import encode
-from finality.features.alerts.earlier_attempts import reports as reports_module
-from finality.features.alerts.earlier_attempts import watch
+from finality.features.alerts.version_4_attempts import reports as reports_module
+from finality.features.alerts.version_4_attempts import watch
 from finality.features.objectives.counted_runs import CountedRun
 from finality.features.objectives.report_csv import unmet_text
 from finality.index.runs import decode_run, merge_entries
-from finality.index.timeline.adapter.attempt_metrics import decode_result
-from finality.index.timeline.adapter.earlier_results import apply_earlier_result
+from finality.index.timeline.adapter.version_4.attempt_metrics import decode_result
+from finality.index.timeline.adapter.version_4.inherited_results import apply_earlier_result
 from finality.index.waiting_reasons import standing_miss_of
 from support.across_runs.dependent_runs import MINUTE, SECOND
 from support.across_runs.run_counts import seen
@@ -27,6 +27,11 @@ CANCELLED = {"phase": "CANCELLED"}
 EMPTY = SUCCEEDED | {"metrics": {"rows": "0"}}
 MISSED = (["VIOLATED"], "failing", ["missed"])
 NO_MISS = ([], "ok", ["cancelled"])
+
+
+@pytest.fixture
+def fold():
+    return 4
 
 
 def attempts(site, *endings, style="numbers"):

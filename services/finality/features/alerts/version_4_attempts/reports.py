@@ -6,7 +6,7 @@ from collections import defaultdict
 
 from finality.core.event import ENDED, Event, encode_event
 from finality.core.jobs.job import NO_TIME, OrderKey, order_key
-from finality.index.timeline.adapter.attempt_metrics import is_attempt_metric
+from finality.index.timeline.adapter.version_4.attempt_metrics import is_attempt_metric
 
 __all__ = ["FOLD_VERSION", "Reports", "order_of", "time_of"]
 

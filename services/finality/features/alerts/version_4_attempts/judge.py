@@ -17,11 +17,11 @@ from finality.core.jobs.outcome import judge, outcome_of
 from finality.core.jobs.serialize_job import text
 from finality.core.jobs.unmet_requirements import missed_deadline
 from finality.core.log.cross_run_evidence import Finding, Findings
-from finality.features.alerts.earlier_attempts.reports import FOLD_VERSION, Reports, time_of
+from finality.features.alerts.version_4_attempts.reports import FOLD_VERSION, Reports, time_of
 from finality.index.miss_definition import miss_cause
 from finality.index.runs import Run
-from finality.index.timeline.adapter.attempt_metrics import AttemptResult
 from finality.index.timeline.adapter.time_limits import missed_limit
+from finality.index.timeline.adapter.version_4.attempt_metrics import AttemptResult
 
 __all__ = ["FindingsAt", "last_result"]
 

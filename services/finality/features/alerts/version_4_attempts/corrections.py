@@ -6,12 +6,17 @@ from typing import Any
 
 from finality.core.contracts.contract import Contract
 from finality.core.event import ENDED, MAX_TIME, Event
-from finality.features.alerts.earlier_attempts.judge import FindingsAt, last_result
-from finality.features.alerts.earlier_attempts.reports import Reports, order_of
+from finality.features.alerts.version_4_attempts.judge import FindingsAt, last_result
+from finality.features.alerts.version_4_attempts.reports import Reports, order_of
 from finality.index.runs import Run
 from finality.index.series_members import is_placeholder_key
-from finality.index.timeline.adapter.attempt_metrics import FAILED_AT, AttemptResult, decode_result, encode_result
 from finality.index.timeline.adapter.earlier_results import EarlierResult
+from finality.index.timeline.adapter.version_4.attempt_metrics import (
+    FAILED_AT,
+    AttemptResult,
+    decode_result,
+    encode_result,
+)
 
 __all__ = ["awaits_check", "correction", "may_hide_result", "reported_end", "reporting_job", "uncertified_failure"]
 
@@ -20,7 +25,7 @@ _MAX_CORRECTIONS = 8  # Each takes up to five of a job's 64 metrics.
 
 def may_hide_result(run: Run) -> bool:
     """Whether a run's retry was cancelled, and a report that has no entry could decide how the run counts."""
-    if run.outcome != "CANCELLED" or (run.attempts or 1) == 1 or not run.stored:
+    if run.outcome != "CANCELLED" or (run.attempts or 1) == 1 or not run.stored or run.attempt_history:
         return False
     return not (run.reruns or run.is_rerun or is_placeholder_key(run.job))
 
@@ -33,7 +38,7 @@ def awaits_check(run: Run) -> bool:
 def uncertified_failure(run: Run) -> EarlierResult | None:
     """Return the earlier failure that makes a run a miss, if no outcome says when it happened."""
     failure = run.standing_failure
-    if failure is None or failure.outcome or failure.limit_ns or is_placeholder_key(run.job):
+    if failure is None or failure.outcome or failure.limit_ns or run.attempt_history or is_placeholder_key(run.job):
         return None
     return failure if failure.phase in ENDED else None
 
