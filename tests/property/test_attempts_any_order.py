@@ -25,7 +25,9 @@ def result(spec, reports, rng):
     part.command(op="close", job=JOB)
     let_timers_fire(part)
     last = [entry for entry in part.said if "outcome" in entry][-1]
-    attempts = [(one["number"], one["phase"], one.get("start"), one.get("end")) for one in last.get("attempt_history", ())]
+    attempts = [
+        (one["number"], one["phase"], one.get("start"), one.get("end")) for one in last.get("attempt_history", ())
+    ]
     decides = [one["number"] for one in last.get("attempt_history", ()) if one.get("decides")]
     return last["outcome"], last["phase"], last.get("start"), last.get("end"), last.get("message"), attempts, decides
 

@@ -261,7 +261,7 @@ class Run(msgspec.Struct, gc=False):
         if is_placeholder_key(self.job) and not (self.start or self.reruns):
             return "missed"
         is_violation = pending_cause(self) == "VIOLATED" and miss_cause("VIOLATED", self.phase, self.contract[0], ())
-        if self.phase == "FAILED" or is_violation:
+        if self.phase == "FAILED" or is_violation or (self.reported_end_ns is not None and "deadline" in self.delta):
             return "failed"
         is_late = any(self.delta.get(item) == "UNMET" for item in ("deadline", "runTime", "latency"))
         is_dropped = self.phase in ("CANCELLED", "SKIPPED") and not is_late and self.earlier is None

@@ -35,6 +35,7 @@ class WatchedSite(IndexedSite):
         super().__init__(folder / "index", contracts, 1, fold=fold)
         self.kafka, self.names, self.genesis = None, Names(), SimpleNamespace(partitions=1)
         self.case, self._count = AlertCase("webhook"), 0
+        self.removed_at = 0  # when alerting takes all contracts to have been removed
         self._stored = []  # the time of each input record
         self.tick(MIDNIGHT)
         sender = SimpleNamespace(send=self.send_events, close=list)
@@ -57,6 +58,7 @@ class WatchedSite(IndexedSite):
             lambda end, at: at - end > 3_600_000,
             clock=self,
             on_entry=self._notice,
+            removed_at=lambda tenant, name: self.removed_at,
         )
         attempt_site = AttemptSite(
             jobs=self.jobs,

@@ -16,7 +16,9 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from urllib.error import HTTPError
 from urllib.request import Request, urlopen
 
+from finality.core.names import Names
 from finality.kafka.client.connection import KafkaSettings
+from finality.kafka.client.read_to_end import end_offsets, read_to_end
 from finality.lab.proxy import Mode
 from promises.configuration import write_configuration
 from promises.reporters import TOPIC
@@ -103,6 +105,16 @@ class RealInstallation:
             if not is_stored:
                 producer.reset()
             return is_stored
+
+    def published_outcomes(self):
+        settings = self._kafka[self._active].settings
+        topic = Names().topic("outcomes")
+        partitions = end_offsets(settings, topic)
+        return [
+            record.value
+            for number in partitions
+            for record in read_to_end(settings, topic, number, 0, "read_committed")
+        ]
 
     def run_script(self, run, attempt, token):
         spool = self._folder / "spools" / run.host / run.series.name

@@ -212,14 +212,18 @@ def test_a_rerun_by_hand_that_hangs_is_no_second_miss(watched):
     assert seen(site) == ([], "failing", ["missed"])
 
 
-def test_a_late_run_that_waits_for_an_action_shows_what_it_missed(watched):
+def test_a_late_run_that_waits_for_an_action_shows_what_it_missed(watched, fold):
     site = watched(db={"deadline": "4s", "compensations": [{"on": "EXPIRED", "action": "ticket", "expires": "5m"}]})
     job = "default/canonical/prod/run/late"
     times = {"start": str(site.time - 10 * MINUTE), "end": str(site.time), "at": str(site.time)}
     site.event({"job": job, "name": "db", "phase": "SUCCEEDED"} | times)
     site.wait(MINUTE)
     shown = job_of(site.jobs.job(job))
-    assert (shown.outcome, shown.delta, shown.state) == ("", {"deadline": "UNMET"}, "overdue")
+    assert (shown.outcome, shown.delta, shown.state) == (
+        "",
+        {"deadline": "UNMET"},
+        "overdue" if fold == 4 else "failed",
+    )
     assert "the action ticket" in shown.advice
     site.wait(5 * MINUTE)
     shown = job_of(site.jobs.job(job))

@@ -1,0 +1,236 @@
+"""The certified outcome covers every attempt. Where version 4 is wrong, a test also shows what that gives."""
+
+from __future__ import annotations
+
+import json
+from itertools import permutations
+
+import pytest
+
+from finality.core.jobs.attempts.grouping import MAX_LISTED
+from support.histories.long_partition import DAY, HOUR, MINUTE, SECOND, START, LongPartition
+from support.histories.small_partition import JOB
+
+RUN_TIME = {"limits": {"runTime": "1m"}}
+ROWS = {"targetState": {"metrics": {"rows": "> 0"}}}
+
+
+def site(spec=None, fold=5, action_on=""):
+    actions = [{"on": action_on, "action": "again", "budget": 2, "expires": "5m", "backoff": "1s"}] if action_on else []
+    return LongPartition({"settle": "none", "compensations": actions, **(spec or {})}, fold)
+
+
+def passes(part, duration):
+    part.wait(1)
+    part.wait(duration)
+
+
+def report(attempt, phase, start_s, at_s=None, **fields):
+    at = START + (start_s if at_s is None else at_s) * SECOND
+    return {"phase": phase, "attempt": attempt, "start": START + start_s * SECOND, "at": at, **fields}
+
+
+def deliver(part, reports, wait=MINUTE):
+    for one in reports:
+        part.event(**one)
+    passes(part, wait)
+    return part.last(JOB)
+
+
+def outcomes(part):
+    return [entry["outcome"] for entry in part.said if "outcome" in entry]
+
+
+def attempts(entry):
+    return [(one["number"], one["phase"], one.get("result", ""), "decides" in one) for one in entry["attempt_history"]]
+
+
+@pytest.mark.parametrize(("fold", "outcome"), [(4, "CANCELLED"), (5, "VIOLATED")])
+@pytest.mark.parametrize("settle", ["none", "30s"])
+def test_a_failure_outlasts_a_cancelled_retry(fold, outcome, settle):
+    reports = [report(1, "FAILED", 0, 10), report(2, "RUNNING", 11), report(2, "CANCELLED", 11, 20)]
+    for order in permutations(reports):
+        assert deliver(site({"settle": settle}, fold), order)["outcome"] == outcome
+
+
+def test_the_entry_describes_the_attempt_that_decides_and_lists_all():
+    failed = report(1, "FAILED", 0, 10, message="disk full", metrics={"rows": "0"})
+    entry = deliver(site(ROWS), [report(2, "CANCELLED", 11, 20, message="stopped", metrics={"rows": "7"}), failed])
+    assert (entry["phase"], entry["message"], entry["metrics"]) == ("FAILED", "disk full", {"rows": "0"})
+    assert (entry["start"], entry["end"], entry["attempts"]) == (str(START), str(START + 10 * SECOND), 2)
+    assert attempts(entry) == [(1, "FAILED", "VIOLATED", True), (2, "CANCELLED", "CANCELLED", False)]
+    assert entry["attempt_history"][0]["unmet"] == {"phase": "FAILED", "metrics.rows": "0"}
+
+
+@pytest.mark.parametrize(("retried_s", "expected"), [(39, []), (40, ["VIOLATED"])])
+@pytest.mark.parametrize("order", [1, -1])
+def test_a_failure_stands_if_its_retry_began_after_settle(retried_s, expected, order):
+    part = site({"settle": "30s"})
+    deliver(part, [report(1, "FAILED", 0, 10), report(2, "RUNNING", retried_s)][::order], HOUR)
+    assert outcomes(part) == expected
+
+
+def test_a_retry_that_is_queued_within_settle_keeps_the_run_open():
+    part = site({"settle": "30s"})
+    queued = {"phase": "PENDING", "attempt": 2, "at": START + 11 * SECOND}
+    deliver(part, [report(2, "RUNNING", 600), queued, report(1, "FAILED", 0, 10)], HOUR)
+    assert outcomes(part) == []
+
+
+@pytest.mark.parametrize(("fold", "expected"), [(4, {"SATISFIED", "UNPROVEN", "CANCELLED"}), (5, {"SATISFIED"})])
+def test_a_further_attempt_changes_nothing_unless_it_fails(fold, expected):
+    part = site({"limits": {"runTime": "10m"}, "deadline": "10m"}, fold)
+    for one in (report(1, "SUCCEEDED", 0, 10), report(2, "RUNNING", 60), report(2, "CANCELLED", 60, 120)):
+        deliver(part, [one])
+    passes(part, DAY)
+    assert set(outcomes(part)) == expected
+
+
+@pytest.mark.parametrize("item", ["runTime", "latency", "deadline"])
+@pytest.mark.parametrize("restarts", [False, True])
+def test_the_fold_has_a_timer_for_a_further_attempt(item, restarts):
+    part = site({"deadline": "10m"} if item == "deadline" else {"limits": {item: "10m"}})
+    deliver(part, [report(1, "SUCCEEDED", 0, 10, created=START)], HOUR)
+    assert deliver(part, [report(2, "RUNNING", 3_600)], 9 * MINUTE)["outcome"] == "SATISFIED"
+    if restarts:
+        part.restart()
+    passes(part, 2 * MINUTE)
+    entry = part.last(JOB)
+    assert (entry["kind"], entry["outcome"], entry["delta"][item]) == ("amendment", "EXPIRED", "UNMET")
+    assert entry["attempt_history"][1]["missed"] == str(START + HOUR + 10 * MINUTE)
+    assert not part.state.watches
+
+
+def test_the_timer_of_a_further_attempt_waits_for_a_source_that_is_behind():
+    part = site(RUN_TIME)
+    deliver(part, [report(1, "SUCCEEDED", 0, 10), report(2, "RUNNING", 20)], SECOND)
+    part.time += HOUR
+    part.record(b"tick", json.dumps({"at": str(part.time), "behind": ["default/s"]}).encode())
+    assert set(outcomes(part)) == {"SATISFIED"}
+    passes(part, MINUTE)
+    assert outcomes(part)[-1] == "EXPIRED"
+
+
+def test_a_hung_retry_does_not_replace_the_failure():
+    part = site(RUN_TIME)
+    assert deliver(part, [report(1, "FAILED", 0, 10), report(2, "RUNNING", 20)], DAY)["outcome"] == "VIOLATED"
+
+
+def test_a_source_can_announce_a_further_attempt_by_its_revision_alone():
+    part = site()
+    cleared = {"phase": "PENDING", "at": START + HOUR, "revision": 6}
+    entry = deliver(part, [report(0, "SUCCEEDED", 0, 10, revision=5), cleared])
+    assert attempts(entry) == [(1, "SUCCEEDED", "SATISFIED", True), (1, "PENDING", "", False)]
+    entry = deliver(part, [report(0, "FAILED", 3_700, 3_710, revision=7)])
+    assert attempts(entry) == [(1, "SUCCEEDED", "SATISFIED", False), (2, "FAILED", "VIOLATED", True)]
+
+
+@pytest.mark.parametrize("ending", [{"start": START - SECOND}, {"start": START + SECOND}])
+def test_a_start_that_the_ending_corrects_leaves_no_attempt_open(ending):
+    part = site(RUN_TIME)
+    deliver(part, [report(0, "RUNNING", 0), report(0, "SUCCEEDED", 0, 10) | ending], DAY)
+    assert outcomes(part) == ["SATISFIED"]
+
+
+def test_a_late_attempt_is_judged_by_its_own_times():
+    part = site({"deadline": "5m", "settle": "30s"})
+    passes(part, HOUR)
+    entry = deliver(part, [report(2, "CANCELLED", 500, 510), report(1, "SUCCEEDED", 0, 400)])
+    assert (entry["outcome"], entry["actual"]["deadline"]) == ("EXPIRED", "6m40s")
+    assert entry["attempt_history"][0]["missed"] == str(START + 5 * MINUTE)
+
+
+@pytest.mark.parametrize(
+    ("fold", "left_s", "is_overdue"), [(4, 600, False), (5, 600, True), (5, 61, True), (5, 60, False)]
+)
+@pytest.mark.parametrize("phase", ["CANCELLING", "PAUSED", "RETRYING"])
+def test_an_overrun_counts_after_the_run_has_left_running(fold, left_s, is_overdue, phase):
+    part = site(RUN_TIME, fold)
+    passes(part, 10 * MINUTE)
+    reports = [report(0, "RUNNING", 0), report(0, phase, 0, left_s), report(0, phase, 0, 600)]
+    assert "marks" not in deliver(part, reports, 20 * SECOND)  # Its ending may still be on its way.
+    passes(part, MINUTE)
+    assert ("OVERDUE" in part.last(JOB).get("marks", ())) == is_overdue
+
+
+@pytest.mark.parametrize(("fold", "delta"), [(4, {}), (5, {"deadline": "UNMET"})])
+def test_a_run_that_waits_for_an_action_shows_what_it_missed(fold, delta):
+    part = site({"deadline": "4s"}, fold, action_on="EXPIRED")
+    part.event(**report(0, "SUCCEEDED", -600, 0))
+    entry = next(entry for entry in part.said if entry["kind"] == "delta")
+    assert (entry["delta"], "end" in entry) == (delta, fold == 5)
+
+
+def test_a_rerun_that_outlasts_its_request_is_overdue_and_keeps_the_budget():
+    part = site(action_on="VIOLATED")
+    deliver(part, [report(1, "FAILED", 0, 10, message="disk full")], SECOND)
+    assert "marks" not in deliver(part, [report(2, "RUNNING", 20)], 4 * MINUTE)
+    passes(part, 2 * MINUTE)
+    entry = part.last(JOB)
+    assert (entry["marks"], attempts(entry)[0]) == (["OVERDUE"], (1, "FAILED", "VIOLATED", True))
+    deliver(part, [report(2, "FAILED", 20, 400)])
+    assert [entry["attempt"] for entry in part.said if entry["kind"] == "command"] == [1, 2]
+
+
+def test_a_cancelled_rerun_gets_no_further_action():
+    part = site(action_on="VIOLATED")
+    deliver(part, [report(1, "FAILED", 0, 10)], SECOND)
+    assert deliver(part, [report(2, "CANCELLED", 20, 30)], HOUR)["outcome"] == "VIOLATED"
+    assert sum(entry["kind"] == "command" for entry in part.said) == 1
+
+
+@pytest.mark.parametrize(
+    ("fold", "start_s", "outcome"), [(4, 4_000, "EXPIRED"), (5, 4_000, "SATISFIED"), (5, 3_500, "EXPIRED")]
+)
+def test_a_rerun_that_is_listed_alone_counts_from_its_start_if_the_deadline_had_passed(fold, start_s, outcome):
+    listed = report(2, "SUCCEEDED", start_s, start_s + 240, created=START)
+    assert deliver(site({"deadline": "1h"}, fold), [listed])["outcome"] == outcome
+
+
+@pytest.mark.parametrize(("fold", "is_kept"), [(4, False), (5, True)])
+@pytest.mark.parametrize("attempt", [1, 2])
+def test_own_metrics_do_not_compete_with_those_of_the_run(fold, is_kept, attempt):
+    metrics = {f"bytes_{number:02}": "1" for number in range(64)}
+    own = {"phase": "", "metrics": {"finality.peak": "5"}}
+    entry = deliver(site(fold=fold), [own, report(attempt, "SUCCEEDED", 0, 10, metrics=metrics)])
+    assert (entry["metrics"] == metrics | own["metrics"], "marks" not in entry) == (is_kept, is_kept)
+
+
+@pytest.mark.parametrize("order", [1, -1])
+def test_the_attempt_that_decides_is_never_dropped(order):
+    cancelled = [report(number, "CANCELLED", 10 * number, 10 * number + 5) for number in range(2, 41)]
+    entry = deliver(site(), [report(1, "FAILED", 0, 5), *cancelled][::order])
+    assert (entry["outcome"], entry["attempts"]) == ("VIOLATED", 40)
+    assert [one["number"] for one in entry["attempt_history"]] == [1, *range(41 - MAX_LISTED, 41)]
+
+
+def test_a_run_with_one_attempt_has_the_entries_of_version_4():
+    reports = [report(1, "RUNNING", 0), report(1, "PAUSED", 0, 5), report(1, "FAILED", 0, 10, metrics={"rows": "1"})]
+    older, newer = (site(ROWS | RUN_TIME | {"settle": "5s"}, fold) for fold in (4, 5))
+    deliver(older, reports)
+    deliver(newer, reports)
+    assert [entry for entry in newer.said if "job" in entry] == [entry for entry in older.said if "job" in entry]
+
+
+def test_a_run_from_before_the_switch_keeps_its_rules():
+    part = site(fold=4)
+    deliver(part, [report(1, "FAILED", 0, 10)])
+    part.command(op="fold", fold=5)
+    part.restart()
+    entry = deliver(part, [report(2, "CANCELLED", 20, 30)])
+    assert (entry["outcome"], "attempt_history" in entry) == ("CANCELLED", False)
+
+
+@pytest.mark.parametrize(("fold", "error"), [(4, "BAD_CONTRACT"), (5, None)])
+def test_a_contract_can_have_an_empty_split(fold, error):
+    assert LongPartition(fold=fold).contract({"splitBy": []})[0].get("error") == error
+
+
+@pytest.mark.parametrize(("fold", "contract"), [(4, "c"), (5, "default")])
+def test_a_label_that_ingest_had_dropped_selects_no_newer_contract(fold, contract):
+    labels = {f"a{number:02}": "x" for number in range(30)}
+    part = LongPartition(fold=fold)
+    part.event("RUNNING", at=START, labels=labels | {"b": "x", "c": "x"})
+    part.contract({"selector": {"labels": {"team": "data"}}})
+    part.event("FAILED", at=START + SECOND, labels=labels | {"team": "data"})
+    assert part.last(JOB)["contract"][0] == contract

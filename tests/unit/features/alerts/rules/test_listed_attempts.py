@@ -1,0 +1,103 @@
+"""Under fold version 5, every view takes a run's attempts from its entry, and nothing corrects that entry."""
+
+import json
+from itertools import permutations
+
+import pytest
+
+from finality.core.hashing import encode
+from finality.features.alerts.version_4_attempts.corrections import may_hide_result, uncertified_failure
+from finality.index.redaction import REDACTED, hide_entry
+from support.across_runs.dependent_runs import MINUTE, SECOND
+from support.across_runs.run_counts import seen
+from support.command import finality
+
+BY_SERIES = {"alerts": {"groupBy": "series"}}
+JOB = "default/canonical/prod/run/1"
+
+
+def report(site, attempt, phase, start_s, at_s=None, **fields):
+    """The times are seconds before now."""
+    at = site.time - (start_s if at_s is None else at_s) * SECOND
+    times = {"start": str(site.time - start_s * SECOND), "at": str(at)}
+    return {"job": JOB, "name": "db", "attempt": attempt, "phase": phase} | times | fields
+
+
+def deliver(site, *reports):
+    for one in reports:
+        site.event(one)
+        site.wait(10 * SECOND)
+    for _ in range(2):
+        site.wait(MINUTE)
+    return site.jobs.job(JOB).run
+
+
+@pytest.mark.parametrize("order", list(permutations(range(3))))
+def test_the_validator_adds_nothing_to_an_overtaken_failure(watched, order):
+    site = watched(db=BY_SERIES | {"settle": "1m"})
+    site.wait(2 * MINUTE)
+    failed = report(site, 1, "FAILED", 60, 50, message="disk full")
+    reports = [failed, report(site, 2, "RUNNING", 40), report(site, 2, "CANCELLED", 40, 30, message="stopped")]
+    run = deliver(site, *(reports[at] for at in order))
+    assert seen(site) == (["VIOLATED"], "failing", ["missed"])
+    assert "failed: disk full" in site.bodies[0]["data"]["summary"]
+    assert [json.loads(value) for _, kind, value in site.log if kind == b"event"] == [reports[at] for at in order]
+    assert (may_hide_result(run), uncertified_failure(run), run.overdue_ns) == (False, None, 0)
+
+
+def test_a_newer_error_is_not_hidden_by_an_overtaken_one(watched):
+    site = watched(db=BY_SERIES)
+    cancelled = report(site, 2, "CANCELLED", 40, 30, revision="3", message="stopped")
+    assert deliver(site, cancelled, report(site, 1, "FAILED", 60, 50, revision="2", message="disk full")).miss
+    run = deliver(site, report(site, 3, "FAILED", 5, 0, revision="4", message="bad credentials"))
+    assert (run.message, run.marks) == ("bad credentials", ())
+
+
+def test_a_late_failure_of_a_finished_run_pages_no_one_after_its_contract_was_removed(watched):
+    site = watched(db=BY_SERIES)
+    site.wait(2 * MINUTE)
+    failed = report(site, 1, "FAILED", 60, 50)
+    deliver(site, report(site, 2, "CANCELLED", 40, 30))
+    site.removed_at = site.time
+    deliver(site, failed)
+    assert site.sent() == []
+    (miss,) = site.case.alerting.outbox.misses.all.values()
+    assert (miss.why, miss.receipts["webhook"].state) == ("closed", "failed")
+
+
+def test_a_late_failure_with_a_hung_rerun_is_recovered_by_a_run_that_began_after_its_end(watched):
+    site = watched(db=BY_SERIES | {"compensations": [{"on": "VIOLATED", "action": "again", "expires": "5m"}]})
+    site.wait(2 * MINUTE)
+    failed = report(site, 1, "FAILED", 60, 50) | {"job": f"{JOB}0"}
+    site.run("db")
+    site.event(failed)
+    site.wait(10 * SECOND)
+    site.event(report(site, 2, "RUNNING", 0) | {"job": failed["job"]})
+    for _ in range(7):
+        site.wait(MINUTE)
+    assert seen(site)[1:] == ("ok", ["met", "missed"])
+
+
+def test_a_late_report_withdraws_the_overrun_of_an_open_run(watched):
+    site = watched(db=BY_SERIES | {"limits": {"runTime": "1m"}})
+    running = report(site, 1, "RUNNING", 0)
+    deliver(site, running)
+    assert seen(site) == (["EXPIRED"], "late", ["missed"])
+    deliver(site, running | {"phase": "RETRYING", "at": str(int(running["at"]) + 30 * SECOND)})
+    assert seen(site) == (["recovered"], "running", ["open"])
+
+
+def test_redaction_hides_the_message_of_each_attempt(watched):
+    site = watched(db=BY_SERIES)
+    deliver(site, report(site, 1, "FAILED", 60, 50, message="hunter2"), report(site, 2, "SUCCEEDED", 40, 30))
+    entry, _ = hide_entry({JOB}, encode(site.said[JOB]), None)
+    assert b"hunter2" in encode(site.said[JOB])
+    assert [one.get("message") for one in json.loads(entry)["attempt_history"]] == [REDACTED, None]
+
+
+@pytest.mark.outside_data
+@pytest.mark.parametrize("file", ["runs.json", "both.ndjson"])
+def test_a_listed_rerun_meets_its_deadline_in_a_dry_run(outside_data, tmp_path, file):
+    case = outside_data.parent / "cases/t6-deadline-of-a-listed-rerun"
+    answer = finality("contracts", "dry-run", "--json", str(case / "contract.yaml"), str(case / file), folder=tmp_path)
+    assert [result["outcome"] for result in json.loads(answer.out)["results"]] == ["SATISFIED"]
