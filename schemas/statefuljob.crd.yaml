@@ -661,14 +661,14 @@ spec:
                     minLength: 2
                     pattern: ^P(?:([0-9]+(?:[.,][0-9]+)?)W)?(?:([0-9]+(?:[.,][0-9]+)?)D)?(?:T(?:([0-9]+(?:[.,][0-9]+)?)H)?(?:([0-9]+(?:[.,][0-9]+)?)M)?(?:([0-9]+(?:[.,][0-9]+)?)S)?)?$|^(?:([0-9]+(?:\.[0-9]+)?)d)?(?:([0-9]+(?:\.[0-9]+)?)h)?(?:([0-9]+(?:\.[0-9]+)?)m)?(?:([0-9]+(?:\.[0-9]+)?)s)?(?:([0-9]+(?:\.[0-9]+)?)ms)?(?:([0-9]+(?:\.[0-9]+)?)us)?(?:([0-9]+(?:\.[0-9]+)?)ns)?$
               splitBy:
-                description: Labels, such as host, whose values are tracked separately in a series. Needs fold version 4.
+                description: Labels, such as host, whose values are tracked separately in a series. Needs fold version 4,
+                  and an empty list needs version 5.
                 type: array
                 items:
                   type: string
                   maxLength: 128
                   pattern: ^[!-~]+$
                 maxItems: 4
-                minItems: 1
               owner:
                 description: The responsible team or person. Needs fold version 4.
                 type: string
