@@ -52,7 +52,11 @@ _OURS = {  # of what Finality writes, by field
     "parent": _KEY,
     "name": {"type": "string", "maxLength": MAX_TEXT},
     "series": {"type": "string", "maxLength": MAX_SERIES, "description": "What recurs, such as a DAG or a CronJob."},
-    "message": {"type": "string", "maxLength": MAX_MESSAGE, "description": "The error text of the latest attempt."},
+    "message": {
+        "type": "string",
+        "maxLength": MAX_MESSAGE,
+        "description": "The error text of the attempt that counts.",
+    },
     "url": {"type": "string", "maxLength": MAX_URL, "description": "The run in its own system."},
     "labels": {"type": "object", "maxProperties": MAX_LABELS, "additionalProperties": {"type": "string"}},
     "metrics": {"type": "object", "additionalProperties": {"type": "string"}},
@@ -60,6 +64,16 @@ _OURS = {  # of what Finality writes, by field
     "phase": {"enum": ["", *PHASES]},
     "outcome": {"enum": list(OUTCOMES)},
     "class": {"enum": ["pending", "due", "outcome", "evidence"]},
+}
+_ATTEMPT = {  # of an item of attempt_history, by field
+    **dict.fromkeys(("start", "end", "missed"), _TIME),
+    "number": {"type": "integer", "minimum": 0, "description": "0 for a missed slot."},
+    "phase": _OURS["phase"],
+    "result": {"enum": list(OUTCOMES), "description": "The outcome that the attempt would have had alone."},
+    "decides": {"type": "boolean", "description": "True for the attempt whose result counts."},
+    "unmet": {"type": "object", "maxProperties": 3, "additionalProperties": {"type": "string"}},
+    "message": {"type": "string", "maxLength": MAX_MESSAGE},
+    "rerun": _KEY,
 }
 _YOURS = {  # of an event, as programs may write it
     **dict.fromkeys(("at", "created", "start", "end", "slot"), _MOMENT),
@@ -136,7 +150,8 @@ def asyncapi_document() -> dict[str, Any]:
         "components": {
             "messages": messages,
             "schemas": {
-                name: _schema(schema, _YOURS if name == "Event" else _OURS) for name, schema in schemas.items()
+                name: _schema(schema, {"Event": _YOURS, "AttemptEntry": _ATTEMPT}.get(name, _OURS))
+                for name, schema in schemas.items()
             },
         },
     }

@@ -98,6 +98,26 @@ def test_every_record_is_one_of_its_topics_messages() -> None:
     assert kinds == {(topic, name) for topic, names in told.items() for name in names}
 
 
+def test_the_records_of_a_retried_run_list_its_attempts() -> None:
+    part = Partition({"settle": "5ns"}, fold=5)
+    part.event("FAILED", attempt=1, start=1, at=2, message="no space")
+    part.event("RUNNING", attempt=2, start=3, at=3)
+    part.event("FAILED", attempt=2, start=3, at=4)
+    part.tick(100)
+    part.tick(100)
+    part.event("SUCCEEDED", attempt=3, start=150, at=160)
+    kinds = set()
+    for said in (said for said in part.said if "attempt_history" in said):
+        ((topic, projected),) = project(CertifiedEntry(1, 1, 0, canonical(said), b"", b"", 0, 1, 1, ()))
+        out = projected.out(0, b"stream-id", None)
+        headers = {name: value.decode() for name, value in out.headers}
+        assert json.loads(out.value) == said
+        kinds.update(messages_for(topic, headers, out.value))
+        wrong = said | {"attempt_history": [{"number": 1, "phase": "FAILED", "result": "FAILED"}]}
+        assert messages_for(topic, headers, canonical(wrong)) == []
+    assert kinds == {"delta", "outcome", "amendment"}
+
+
 def test_a_record_that_lacks_something_is_none() -> None:
     checked = 0
     for topic, headers, value in {row[1]["ce_type"]: row for row in RECORDS}.values():
