@@ -13,6 +13,8 @@ from collections.abc import Callable, Iterator
 from contextlib import closing
 from typing import Any, NamedTuple
 
+import msgspec
+
 from finality.core.errors import FinalityError
 from finality.core.jobs.describing.entry_fields import described_fields
 from finality.core.jobs.outcome import judge
@@ -30,7 +32,7 @@ from finality.core.results.job_table import (
     latest_entry_of,
     read_row,
 )
-from finality.core.results.rows_from_state import entries_of_state
+from finality.core.results.rows_from_state import attempts_in_state, entries_of_state
 from finality.kafka.client.read_to_end import RecordPicker, end_offsets
 from finality.kafka.read_backwards import blocks_before
 from finality.redis.read_model_store import Head, RedisReadModel
@@ -170,7 +172,7 @@ def details_of(state: State, key: str) -> dict[str, Any]:
     job = state.jobs.get(key) or state.revive(key)
     assert job is not None
     contract = job.contract
-    return {
+    details = {
         **described_fields(job),
         "contract": [contract.name, contract.version],
         "expected": contract.expected,
@@ -180,6 +182,9 @@ def details_of(state: State, key: str) -> dict[str, Any]:
         "start": time_text(job.start),
         "reason": job.reason,
     }
+    if attempts := attempts_in_state(state, job):
+        details["attempt_history"] = list(map(msgspec.to_builtins, attempts))
+    return details
 
 
 def saved_job(site: OpenSite, key: str, order: list[int]) -> dict[str, Any] | None:

@@ -18,9 +18,11 @@ from collections.abc import Iterable, Sequence
 from typing import NamedTuple, Protocol
 
 import msgspec
+from msgspec.structs import astuple, replace
 
 from finality.core.error_excerpt import start_with_error
 from finality.core.heartbeat_probe import PROBE_PREFIX
+from finality.core.jobs.entries import AttemptEntry
 from finality.core.log.accept_blocks import LogTip
 from finality.core.log.read_entries import CertifiedEntry
 
@@ -31,6 +33,7 @@ __all__ = [
     "JobRow",
     "LatestEntry",
     "ReadModelStart",
+    "brief_attempts",
     "decode_checkpoint",
     "encode_checkpoint",
     "gather",
@@ -64,7 +67,8 @@ class LatestEntry(msgspec.Struct, array_like=True, omit_defaults=True, gc=False)
 
     `ended` (ns UTC, as a string) is the end time that the source reported, or else the time of the outcome. It is "" if
     unknown or if the job is open, and None if an older release wrote the row. `message` is the excerpt that contains
-    the error. Only a finished job has a `url`, because most deltas have none.
+    the error. Only a finished job has a `url`, because most deltas have none. `attempt_history` is the result of
+    `brief_attempts`.
     """
 
     index: int
@@ -78,6 +82,7 @@ class LatestEntry(msgspec.Struct, array_like=True, omit_defaults=True, gc=False)
     series: str = ""
     message: str = ""
     url: str = ""
+    attempt_history: tuple[AttemptEntry, ...] = ()
 
 
 class JobRow(NamedTuple):
@@ -128,6 +133,7 @@ class _Said(msgspec.Struct, gc=False):
     """The fields of an entry that a row needs."""
 
     kind: str
+    attempt_history: tuple[AttemptEntry, ...] = ()
     contract: tuple[str, str] = ("", "")
     delta: dict[str, str] = {}
     end: str = ""
@@ -192,7 +198,13 @@ def latest_entry_of(attested: CertifiedEntry) -> tuple[str, LatestEntry | None]:
         said.series,
         start_with_error(said.message, MAX_ROW_MESSAGE),
         said.url if outcome else "",
+        brief_attempts(said.attempt_history),
     )
+
+
+def brief_attempts(attempts: tuple[AttemptEntry, ...]) -> tuple[AttemptEntry, ...]:
+    """Return the attempts without their messages and actual values, which would make a row too large."""
+    return attempts and tuple(replace(attempt, message="", unmet=None) for attempt in attempts)
 
 
 def gather(entries: Iterable[CertifiedEntry], into: dict[str, tuple[list[int], LatestEntry | None]]) -> None:
@@ -219,7 +231,12 @@ def rows_of(gathered: dict[str, tuple[list[int], LatestEntry | None]]) -> list[J
 
 def row_of(job: str, word: LatestEntry | None, offsets: Iterable[int] = ()) -> JobRow:
     """Encode one job's latest entry (`word`) and block offsets as a row of the job table."""
-    return JobRow(job.encode(), tuple(offsets), _encoder.encode(word) if word is not None else b"")
+    return JobRow(job.encode(), tuple(offsets), _encoded(word) if word is not None else b"")
+
+
+def _encoded(entry: LatestEntry) -> bytes:
+    """Encode an entry. msgspec keeps the defaults of an array, so this leaves out an empty list of attempts."""
+    return _encoder.encode(entry if entry.attempt_history else astuple(entry)[:-1])
 
 
 def read_row(text: bytes) -> tuple[tuple[int, ...] | None, LatestEntry] | None:

@@ -12,14 +12,18 @@ from itertools import chain
 
 from finality.core.error_excerpt import start_with_error
 from finality.core.heartbeat_probe import PROBE_PREFIX
+from finality.core.jobs.attempts.history import history_of
 from finality.core.jobs.describing.entry_fields import names_of
+from finality.core.jobs.describing.outcome_entry import outcome_entry
+from finality.core.jobs.entries import AttemptEntry
+from finality.core.jobs.job import Job
 from finality.core.jobs.outcome import judge, marks_of, outcome_of
 from finality.core.jobs.serialize_job import text
 from finality.core.jobs.state import State
 from finality.core.jobs.unmet_requirements import beside_limit, exceeded_limit, missed_deadline
-from finality.core.results.job_table import MAX_ROW_MESSAGE, LatestEntry
+from finality.core.results.job_table import MAX_ROW_MESSAGE, LatestEntry, brief_attempts
 
-__all__ = ["entries_of_state"]
+__all__ = ["attempts_in_state", "entries_of_state"]
 
 
 def entries_of_state(state: State, index: int) -> Iterator[tuple[str, LatestEntry]]:
@@ -47,4 +51,14 @@ def entries_of_state(state: State, index: int) -> Iterator[tuple[str, LatestEntr
         word.name, word.series, message, url = names_of(job).values()
         word.message = start_with_error(message, MAX_ROW_MESSAGE)
         word.url = url if job.final else ""
+        word.attempt_history = brief_attempts(attempts_in_state(state, job))
         yield key, word
+
+
+def attempts_in_state(state: State, job: Job) -> tuple[AttemptEntry, ...]:
+    """Return the attempts that an entry about the job would list now."""
+    if job.attempt_records is None:
+        return ()
+    if job.final:
+        return outcome_entry(state, job, job.contract, "outcome", 0).attempt_history
+    return history_of(state, job)

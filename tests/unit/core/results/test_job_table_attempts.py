@@ -1,0 +1,69 @@
+"""A row of the job table lists a run's attempts, whether it comes from an entry or from the fold's state."""
+
+from __future__ import annotations
+
+from random import Random
+
+import msgspec
+import pytest
+
+from finality.core.hashing import encode
+from finality.core.log.read_entries import CertifiedEntry
+from finality.core.results.job_table import LatestEntry, latest_entry_of, read_row, row_of
+from finality.core.results.rows_from_state import entries_of_state
+from finality.site.jobs import details_of
+from support.histories.attempted_runs import drawn_contract, drawn_reports
+from support.histories.long_partition import HOUR, START
+from support.histories.small_partition import JOB, Partition
+
+_FIELDS_IN_1_1 = [(name, object) for name in LatestEntry.__struct_fields__[:11]]
+RowIn11 = msgspec.defstruct("RowIn11", _FIELDS_IN_1_1, array_like=True)
+
+
+def last_entry(part):
+    return [entry for entry in part.said if entry.get("job") == JOB][-1]
+
+
+def row(part):
+    return latest_entry_of(CertifiedEntry(1, 1, 0, encode(last_entry(part)), b"", b"", 0, 1, 1, ()))[1]
+
+
+def test_a_run_with_one_attempt_has_the_row_of_earlier_releases():
+    part = Partition(fold=5)
+    part.event("SUCCEEDED", start=1, at=2)
+    assert row_of(JOB, row(part)).word == b'[1,"SUCCEEDED","SATISFIED","default",{},[],"2","","","",""]'
+
+
+def test_a_row_lists_the_attempts_without_their_texts():
+    part = Partition(fold=5)
+    for number in range(1, 31):
+        part.event("FAILED", attempt=number, start=START + 10 * number, at=START + 10 * number + 5, message="x" * 900)
+    stored = row_of(JOB, row(part)).word
+    attempts = read_row(b"0" + stored)[1].attempt_history
+    assert [one.number for one in attempts] == list(range(21, 31))
+    assert [one.number for one in attempts if one.decides] == [30]
+    assert {(one.result, one.message, one.unmet) for one in attempts} == {("VIOLATED", "", None)}
+    assert len(stored) < 2_000
+    assert msgspec.json.decode(stored, type=RowIn11).outcome == "VIOLATED"
+
+
+@pytest.mark.parametrize("seed", range(200))
+def test_the_state_gives_the_attempts_of_the_last_entry(seed):
+    rng = Random(seed)
+    part = Partition(drawn_contract(rng), fold=5)
+    for report in drawn_reports(rng):
+        part.tick(max(report["at"] - part.time, 1))
+        part.event(**report)
+        assert_state_matches(part)
+    for step in (1, HOUR, 1, HOUR):
+        part.tick(step)
+        assert_state_matches(part)
+
+
+def assert_state_matches(part):
+    from_state = dict(entries_of_state(part.fold.state, 0))[JOB]
+    from_entry = row(part)
+    assert (from_state.phase, from_state.outcome) == (from_entry.phase, from_entry.outcome)
+    assert from_state.attempt_history == from_entry.attempt_history
+    if from_entry.outcome:
+        assert details_of(part.fold.state, JOB).get("attempt_history") == last_entry(part).get("attempt_history")
