@@ -6,6 +6,7 @@ from collections.abc import Callable, Mapping, Sequence
 
 from msgspec.structs import asdict, replace
 
+from finality.api.documents import Job
 from finality.api.http.change_stream import Changes
 from finality.api.http.job_responses import job_of_change
 from finality.index.follow_log import history_id
@@ -35,5 +36,15 @@ class ChangeFeed(Subscriber):
         """See `Subscriber`."""
         jobs = [job_of_change(change) for change in changes] if self.changes.streams else []
         if jobs and (hidden := self._redacted()):
-            jobs = [replace(job, **hide_fields(asdict(job))) if job.key in hidden else job for job in jobs]
+            jobs = [_without_text(job) if job.key in hidden else job for job in jobs]
         self.changes.tell(jobs, numbers, len(jobs) == len(changes), epoch)
+
+
+def _without_text(job: Job) -> Job:
+    """Hide the free text of a redacted job and of its attempts."""
+    fields = asdict(job)
+    attempts = fields.pop("attempt_history")
+    hidden = replace(job, **hide_fields(fields))
+    if attempts:
+        hidden.attempt_history = [replace(attempt, **hide_fields(asdict(attempt))) for attempt in attempts]
+    return hidden

@@ -6,6 +6,7 @@ provides a sensor on top of it, and `job` reports a block of code as a run.
 
 from finality.api.documents import (
     Alert,
+    Attempt,
     BrokenContract,
     ContractState,
     HistoryEntry,
@@ -24,6 +25,7 @@ from finality.features.causes.documents import CauseReport, Explanation
 
 __all__ = [
     "Alert",
+    "Attempt",
     "BrokenContract",
     "CauseReport",
     "Changes",

@@ -19,6 +19,7 @@ __all__ = [
     "JobSelection",
     "JobSummary",
     "LastEntry",
+    "ListedAttempt",
     "ListedJob",
     "Position",
     "ShownJob",
@@ -61,6 +62,21 @@ class JobSelection(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
         return JobFilter(*msgspec.structs.astuple(self))
 
 
+class ListedAttempt(TypedDict):
+    """An attempt as the certified entry lists it. Times are in ns UTC. Lists of jobs omit `unmet` and `message`."""
+
+    number: int
+    phase: str
+    start: NotRequired[str]
+    end: NotRequired[str]
+    result: NotRequired[str]
+    decides: NotRequired[bool]
+    missed: NotRequired[str]
+    unmet: NotRequired[dict[str, str]]
+    message: NotRequired[str]
+    rerun: NotRequired[str]
+
+
 class JobSummary(TypedDict):
     """What lists and details say of a job. `name` is the source's; `display_name` is the one on the dashboard."""
 
@@ -74,6 +90,7 @@ class JobSummary(TypedDict):
     message: str
     url: str
     display_name: NotRequired[str]
+    attempt_history: NotRequired[list[ListedAttempt]]
 
 
 class ListedJob(JobSummary):

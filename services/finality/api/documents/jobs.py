@@ -12,6 +12,7 @@ __all__ = [
     "ActionRow",
     "ApprovalAsked",
     "ApprovalRow",
+    "Attempt",
     "ContractState",
     "HistoryEntry",
     "Job",
@@ -25,6 +26,32 @@ __all__ = [
 
 Outcome = Literal["SATISFIED", "VIOLATED", "EXPIRED", "CANCELLED", "UNPROVEN", ""]
 RunState = Literal["succeeded", "failed", "expired", "missed", "cancelled", "unproven", "overdue", "running", ""]
+
+
+class Attempt(msgspec.Struct, kw_only=True):
+    """One attempt of a run that has several.
+
+    - `number`: 0 for a missed slot. A number repeats if an attempt was reported as open again after its end.
+    - `result`: the outcome that the attempt would have had alone, or "" if it has none.
+    - `decides`: whether this is the attempt whose result counts for the run.
+    - `missed`: when it missed the contract, or "" if it has not.
+    - `unmet`: the actual values of up to three requirements that it missed.
+    - `message`: its source's error text. Treat it as untrusted.
+    - `error`: the line of `message` that describes the failure.
+    - `rerun`: its own job key, or "" if it has none.
+    """
+
+    number: int
+    phase: str
+    started: str
+    ended: str
+    result: Outcome
+    decides: bool
+    missed: str
+    unmet: dict[str, str]
+    message: str
+    error: str
+    rerun: str
 
 
 class Job(msgspec.Struct, kw_only=True):
@@ -44,6 +71,8 @@ class Job(msgspec.Struct, kw_only=True):
     - `excuse`: set if the run was excused, except in streams and exports.
     - `error`: the line of `message` that describes the failure.
     - `unmet`: the values that missed, worded as in notifications.
+    - `attempt_history`: the latest ten attempts and the one that decides, oldest first. It is absent for a run with one
+      attempt, and for jobs from before fold version 5.
 
     Jobs from before fold version 3 have no series, labels, message, url, metrics or parent.
     """
@@ -82,6 +111,7 @@ class Job(msgspec.Struct, kw_only=True):
     # These fields are also the columns of the CSV export, so new ones go last.
     error: str = ""
     unmet: list[str] = []
+    attempt_history: list[Attempt] | msgspec.UnsetType = msgspec.UNSET
 
 
 class JobPage(msgspec.Struct, kw_only=True):
@@ -159,6 +189,7 @@ class ContractState(msgspec.Struct, kw_only=True):
     judged_by: dict[str, str] = {}
     advice: str = ""
     excuse: Excused | None = None
+    attempt_history: list[Attempt] | msgspec.UnsetType = msgspec.UNSET
 
 
 class ActionRow(msgspec.Struct, kw_only=True):

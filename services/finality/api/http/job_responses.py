@@ -7,10 +7,11 @@ from typing import Any, TypeVar
 
 import msgspec
 
-from finality.api.documents import ApprovalRow, ContractState, HistoryEntry, Job, OrderRow, Proof
+from finality.api.documents import ApprovalRow, Attempt, ContractState, HistoryEntry, Job, OrderRow, Proof
 from finality.api.http.timestamps import time_of, time_of_ms
 from finality.core.error_line import error_line, in_original_order
 from finality.core.job_key import parse_job_key
+from finality.core.jobs.entries import AttemptEntry
 from finality.core.log.read_entries import CertifiedEntry
 from finality.features.actions.request_history import Approval, Done
 from finality.features.alerts.run_description import unmet_of
@@ -100,7 +101,26 @@ def _described(run: Run) -> dict[str, Any]:
     names = ("display_name", "series", "labels", "url", "group", "state", "metrics", "parent")
     advice = advice_on(run)
     texts = {"message": in_original_order(run.message), "error": error_line(run.message), "advice": advice}
-    return {name: getattr(run, name) for name in names} | texts | {"unmet": unmet_of(run)}
+    fields = {name: getattr(run, name) for name in names} | texts | {"unmet": unmet_of(run)}
+    if run.attempt_history:
+        fields["attempt_history"] = list(map(_attempt, run.attempt_history))
+    return fields
+
+
+def _attempt(entry: AttemptEntry) -> Attempt:
+    return Attempt(
+        number=entry.number,
+        phase=entry.phase,
+        started=time_of(entry.start),
+        ended=time_of(entry.end),
+        result=entry.result,  # type: ignore[arg-type]
+        decides=entry.decides,
+        missed=time_of(entry.missed),
+        unmet=entry.unmet or {},
+        message=in_original_order(entry.message),
+        error=error_line(entry.message),
+        rerun=entry.rerun,
+    )
 
 
 def _of(items: Mapping[str, str], delta: Mapping[str, str]) -> dict[str, str]:

@@ -201,6 +201,8 @@ def job_document(job: FoundJob) -> ListedJob:
         url=entry.url,
         display_name=entry.name or entry.series or parse_job_key(job.key).id,
     )
+    if entry.attempt_history:
+        document["attempt_history"] = list(map(msgspec.to_builtins, entry.attempt_history))
     if isinstance(job, IndexedJob) and job.standing_miss:
         document["standing_miss"] = job.standing_miss
     return document
@@ -230,6 +232,8 @@ def _shown_job(found: FoundRun) -> ShownJob:
         history=[{"index": entry.number, **entry.decoded()} for entry in entries],
         proof=_NO_PROOF if found.latest is None else proof_of(found.latest, found.partition),
     )
+    if run.attempt_history:
+        job["attempt_history"] = list(map(msgspec.to_builtins, run.attempt_history))
     if run.reruns:
         job["reruns"] = list(run.reruns)
     if run.evidence is not None:

@@ -91,4 +91,11 @@ def _documents(jobs: Iterable[Job]) -> bytes:
 
 
 def _table(jobs: Iterable[Job]) -> bytes:
-    return csv_rows([getattr(job, name) for name in _COLUMNS] for job in jobs)
+    return csv_rows(map(_cells, jobs))
+
+
+def _cells(job: Job) -> Iterable[object]:
+    """Return the values of a job's columns. Its attempts are one JSON array."""
+    cells = msgspec.structs.asdict(job)
+    cells["attempt_history"] = msgspec.json.encode(job.attempt_history).decode() if job.attempt_history else ""
+    return cells.values()

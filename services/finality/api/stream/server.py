@@ -156,7 +156,10 @@ def _parts(outcomes: OutcomeFilter, visitor: Visitor) -> Iterator[Any]:
 
 def message_of(job: Job) -> Any:
     """Convert a job to its protobuf message."""
-    return _Job(partition=job.partition, index=job.index, **{name: getattr(job, name) for name in _SHARED + _NAMES})
+    fields = {name: getattr(job, name) for name in _SHARED + _NAMES}
+    if job.attempt_history:
+        fields["attempt_history"] = msgspec.to_builtins(job.attempt_history)
+    return _Job(partition=job.partition, index=job.index, **fields)
 
 
 class _FilteredFeed(ChangeFeed):
