@@ -18,6 +18,7 @@ from finality.api.declarations import jobs as operations
 from finality.api.declarations.jobs import JobSelection, ListedJob, checked_key
 from finality.cli.excuses import excuse
 from finality.cli.explain import explain
+from finality.cli.job_attempts import show_attempts
 from finality.cli.open_jobs import close as close_jobs
 from finality.cli.open_jobs import limit as limit_jobs
 from finality.cli.output import AsJson, plain, show_json, show_notes, show_table
@@ -183,7 +184,7 @@ def show(
     key: Annotated[str, typer.Argument(help="Job key: tenant/source/instance/kind/id.")],
     json: AsJson = False,
 ) -> None:
-    """Show a job's outcome, requirements and proof. The JSON also has its history.
+    """Show a job's outcome, requirements, attempts and proof. The JSON also has its history.
 
     Example: finality jobs show default/google-borg/default/job/6251639640
     """
@@ -238,13 +239,16 @@ def _print_job(answer: Mapping[str, Any]) -> None:
         typer.echo(plain(advice))
     if answer["outcome"] == "EXPIRED" and "deadline" not in answer["expected"]:
         typer.echo("the deadline had passed; fold version 1 does not record by how much")
+    attempts = answer.get("attempt_history", ())
+    show_attempts(attempts)
     for entry in (entry for entry in answer["history"] if "sender" in entry):
         arrived = rfc3339(int(entry["arrived"]))
         typer.echo(
             plain(f"amended ({entry['outcome']}) by an event from {entry['sender']}, which arrived at {arrived}")
         )
     for rerun_key in answer.get("reruns", ()):
-        typer.echo(f"rerun: {rerun_key}")
+        if all(attempt.get("rerun") != rerun_key for attempt in attempts):
+            typer.echo(f"rerun: {rerun_key}")
     for item, other in answer.get("judged_by", {}).items():
         typer.echo(f"{item}: judged by {other}{' and the runs after it' * item.startswith('relative.')}")
     for order in answer.get("orders", ()):
