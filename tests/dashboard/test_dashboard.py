@@ -25,6 +25,7 @@ from support.api.many_contracts import many_contracts
 from support.api.open_incident import served_open_incident
 from support.api.recurring_jobs import served_series
 from support.api.rerun_chain import RerunChain
+from support.api.retried_runs import retried_runs
 from support.histories.borg_history import sample_events
 from support.web.dashboard_server import DashboardServer
 from support.web.virtual_site import served_virtual_site
@@ -50,6 +51,15 @@ def test_an_operator_follows_a_chain_reruns_a_job_and_approves_a_request(tmp_pat
     with DashboardServer() as server, closing(RerunChain(tmp_path)) as chain:
         server.control({"answers": chain.answers() | {"/jobs": {"jobs": [], "next": None}}})
         assert visited("reruns", server.address) == []
+
+
+def test_the_page_of_a_run_lists_its_attempts(tmp_path: Path) -> None:
+    with closing(retried_runs(tmp_path)) as case:
+        case.app.register(alert_routes(case, Listing()))
+        case.app.register(session_routes(GateCase(is_local=True).gate))
+        case.read()
+        with closing(Server(case.app, Address("127.0.0.1", 0))) as server:
+            assert visited("attempts", f"http://{server.address}", tmp_path) == []
 
 
 def test_an_engineer_on_call_finds_and_handles_a_failure(tmp_path: Path) -> None:

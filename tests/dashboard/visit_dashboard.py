@@ -13,6 +13,7 @@ from collections.abc import Callable
 from dashboard_visitor import LOADED, PAGES, RANKING, SECONDS, SERIES, Visitor
 from open_pages import SCREENS
 from playwright.sync_api import Browser, expect, sync_playwright
+from visit_attempts import attempts
 from visit_audit import audit
 from visit_causes import causes
 from visit_contracts import many_contracts
@@ -284,6 +285,7 @@ def reruns(browser: Browser, base: str) -> list[str]:
         for job, word, sent in (("7f3c", "Rerun", "rerun-job"), ("91ab", "Approve", "approved")):
             visitor.open(f"/jobs/acme/kubernetes/prod/job/{job}")
             expect(page.locator("#reruns tbody tr")).to_have_count(2 if word == "Rerun" else 0)
+            expect(page.locator("#attempts a")).to_have_text(["a001", "a002"] if word == "Rerun" else [])
             visitor.look()
             page.route("**/api/v1/{approvals/*,jobs/**/rerun}", lambda route: route.fulfill(status=204))
             page.get_by_role("button", name=f"{word}…").click()
@@ -302,7 +304,7 @@ VISITS: dict[str, Callable[[Browser, str], list[str]]] = {
     visit.__name__: visit
     for visit in (
         *(usual, empty, doubtful, strange, bad, keyboard, live, trouble, filters, zones),
-        *(reruns, crowd, on_call, whole, causes, placement, promises, rollout, editor, incident),
+        *(attempts, reruns, crowd, on_call, whole, causes, placement, promises, rollout, editor, incident),
         *(audit, many_contracts, settings, team_day, team_series, recovery, missed_values, destinations, monitor),
     )
 }

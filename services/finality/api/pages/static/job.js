@@ -2,6 +2,7 @@
 
 import { alertActions, alertList, isAbout, isOperator, silencesPath } from './shared/alerts.js'
 import { ask, askAll, contractPath, keyIn, partsOf, pathOf, query, Refused, seriesPath } from './shared/api.js'
+import { attemptTable } from './shared/attempts.js'
 import { element, facts, heading, notice, section, table, users } from './shared/elements.js'
 import { explanation } from './shared/explanation.js'
 import { origin } from './shared/job_rows.js'
@@ -136,6 +137,7 @@ function draw({ state, history, orders, explained, family, alerts, silences, ses
     waiting.length ? section('approvals', 'Waiting for approval', approvalList(waiting, session)) : null,
     told ? section('alerts', 'Alerts', told) : null,
     notificationPart(receipts, known(alerts)),
+    state.attempt_history ? section('attempts', 'Attempts', attemptTable(state)) : null,
     known(reruns).length ? section('reruns', 'Reruns', rerunTable(reruns)) : null,
     explained instanceof Refused ? null : [explanation(explained), placements('Placement', explained.placements)],
     section('history', 'Timeline', history instanceof Refused ? notice('The full history is unavailable', history.detail) : null,

@@ -26,7 +26,8 @@ function sourceLink(text) {
     element('span', { 'aria-hidden': 'true' }, ' ↗'), element('span', { class: 'unseen' }, ' (new tab)'))
 }
 
-function explanation({ state, outcome, phase, contract }) {
+function explanation({ state, outcome, phase, contract, attempt_history: attempts = [] }) {
+  if (state === 'failed' && !outcome && attempts.slice(0, -1).some((one) => one.decides)) return 'An earlier attempt failed. The outcome is not final yet.'
   if (state === 'failed' && !outcome) return 'The latest attempt failed. The outcome is not final yet.'
   if (state === 'failed' && phase === 'CANCELLED') return 'The latest attempt was cancelled, and the run still counts as a miss.'
   if (state === 'failed' && phase === 'FAILED') return 'This run reported a failure.'

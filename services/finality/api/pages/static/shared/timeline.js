@@ -25,11 +25,14 @@ function unmetList(entry, omitsPhase = false) {
 
 const sentBy = ({ sender, arrived }) => (sender ? element('p', { class: 'note' }, 'Sent by ', users(sender), '; arrived ', time(iso(arrived))) : null)
 
+/** The number of the attempt whose phase and times an entry has. That is not the latest one if an earlier one decides. */
+const attemptOf = ({ attempts, attempt_history: listed }) => (listed ? (listed.find((one) => one.decides) ?? listed.at(-1)).number : attempts)
+
 /** What one entry adds, as {state, title, more, at}. Without `at`, only the time at which it was recorded is known. */
 function stepOf({ kind, entry, error }, phaseBefore, isRetried, isNewAttempt) {
   const [state, title] = entry.reason === 'NEVER_BEGAN' ? ['missed', 'Declared missed'] : ENDINGS[entry.outcome] ?? ['running', entry.outcome]
   const hasFailed = entry.phase === 'FAILED' && state !== 'missed'
-  const failure = isRetried && entry.attempts ? `Attempt ${entry.attempts} failed` : 'Failed'
+  const failure = isRetried && attemptOf(entry) ? `Attempt ${attemptOf(entry)} failed` : 'Failed'
   const message = error && state !== 'succeeded' ? element('span', { class: 'cause' }, users(error)) : null
   const ending = { state, title: hasFailed && state === 'failed' ? failure : title, at: iso(entry.end), more: [message, state === 'missed' ? null : unmetList(entry, hasFailed)] }
   switch (kind) {
@@ -55,25 +58,36 @@ function stepOf({ kind, entry, error }, phaseBefore, isRetried, isNewAttempt) {
   }
 }
 
+/** The step for an attempt that has changed but does not decide. Its start has a step of its own. */
+function laterAttemptStep({ number, phase, start, end }) {
+  return phase === 'RUNNING' && start ? null : { title: `Attempt ${number} reported ${phase}`, at: iso(end) }
+}
+
 /** The steps of a run. They have their event time wherever the source gave one. */
 export function timeline(state, history, interventions = []) {
   const steps = []
   if (state.slot) steps.push({ title: 'Scheduled', at: state.slot })
   const starts = [state.slot, state.started, ...history.map((row) => iso(row.entry.start))].map(Date.parse)
   if (state.created && !starts.some((at) => Math.abs(at - Date.parse(state.created)) < 1000)) steps.push({ title: 'Created', at: state.created })
-  let [start, phase, reruns] = ['', '', 0]
+  const shownStarts = new Set()
+  let [phase, reruns, latestBefore] = ['', 0, null]
   for (const row of history) {
     const { entry } = row
-    if (entry.start && entry.start !== start) {
-      start = entry.start
-      steps.push({ state: 'running', title: state.attempts > 1 && entry.attempts ? `Attempt ${entry.attempts} started` : 'Started', at: iso(start) })
+    for (const { number, start } of entry.attempt_history ?? [{ number: entry.attempts, start: entry.start }]) {
+      if (!start || shownStarts.has(start)) continue
+      shownStarts.add(start)
+      steps.push({ state: 'running', title: state.attempts > 1 && number ? `Attempt ${number} started` : 'Started', at: iso(start) })
     }
-    const step = stepOf(row, phase, state.attempts > 1, entry.reruns?.length > reruns)
+    const latest = entry.attempt_history?.at(-1)
+    const hasChanged = latest && (latest.number !== latestBefore?.number || latest.phase !== latestBefore.phase)
+    const isLaterAttempt = entry.class === 'evidence' && hasChanged && !latest.decides
+    const step = isLaterAttempt ? laterAttemptStep(latest) : stepOf(row, phase, state.attempts > 1, entry.reruns?.length > reruns)
     const confirmsFailure = row.kind === 'outcome' && step.state === 'failed' && steps.at(-1)?.title === step.title
     const replaced = confirmsFailure ? steps.pop() : null
     const sender = sentBy(entry) ?? replaced?.sender
     if (step) steps.push({ ...step, sender, more: [step.more, sender], recorded: row.time })
     phase = entry.phase ?? phase
+    latestBefore = latest ?? latestBefore
     reruns = entry.reruns?.length ?? reruns
   }
   if (!history.length) steps.push(...[['Started', state.started], ['Ended', state.ended]].filter(([, at]) => at).map(([title, at]) => ({ title, at })))

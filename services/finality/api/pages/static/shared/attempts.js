@@ -1,0 +1,43 @@
+// The attempts of a run that has several, as its latest entry lists them.
+
+import { partsOf, pathOf } from './api.js'
+import { element, table, users } from './elements.js'
+import { badge, runBadge } from './states.js'
+import { duration, found, none, plural, time, unmet } from './words.js'
+
+const RESULTS = { SATISFIED: 'succeeded', VIOLATED: 'failed', EXPIRED: 'expired', CANCELLED: 'cancelled', UNPROVEN: 'unproven' }
+
+const name = ({ number, rerun }) => [number ? `Attempt ${number}` : 'Missed slot',
+  rerun ? element('span', { class: 'place' }, 'Rerun ', element('a', { href: pathOf(rerun) }, users(partsOf(rerun).id))) : null]
+
+function took({ started, ended }) {
+  const ms = Date.parse(ended) - Date.parse(started)
+  return ms >= 0 ? duration(ms) : none()
+}
+
+/** An attempt without a result is shown as open only if it is the last one. */
+function result({ number, phase, result: outcome }, isLast) {
+  if (!number) return badge('missed')
+  if (outcome) return runBadge({ state: RESULTS[outcome], phase })
+  return isLast ? runBadge({ state: 'running', phase }) : element('span', { class: 'note' }, 'No result')
+}
+
+/** What an attempt missed, and its error. The phase has its own column. */
+function problems({ unmet: actual, error }, expected) {
+  const line = (item) => (expected[item] === undefined ? [element('code', {}, users(item)), ' is ', users(found(actual[item]))] : unmet({ expected, actual }, item))
+  return [Object.keys(actual).filter((item) => item !== 'phase').map((item) => element('div', {}, line(item))),
+    error ? element('span', { class: 'cause place' }, users(error)) : null]
+}
+
+function caption(attempts) {
+  const numbers = new Set(attempts.map(({ number }) => number).filter(Boolean))
+  const omitted = Math.max(0, ...numbers) - numbers.size
+  return ['Each attempt is judged by itself.', omitted ? ` ${plural(omitted, 'earlier attempt is', 'earlier attempts are')} not listed.` : null]
+}
+
+/** The table of a run's attempts, oldest first. */
+export const attemptTable = ({ attempt_history: attempts, expected }) => table(caption(attempts), ['Attempt', 'Result', 'Phase', 'Started', '#Duration', 'Problem'],
+  attempts.map((attempt, at) => [`attempt ${at}`, [
+    name(attempt), [result(attempt, at === attempts.length - 1), attempt.decides ? element('span', { class: 'place' }, 'Decides the outcome') : null],
+    element('code', {}, attempt.phase), attempt.started ? time(attempt.started) : none(), took(attempt), problems(attempt, expected),
+  ]]), 'cards attempts')
