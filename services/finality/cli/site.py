@@ -131,7 +131,9 @@ def fold(
 ) -> None:
     """Change the fold version. Every voter at every site must run a release that supports it.
 
-    Example: finality site fold 4
+    You cannot switch back. 'finality site status' lists what each newer version corrects.
+
+    Example: finality site fold 5
     """
     if version not in FOLD_VERSIONS:
         raise UsageError(f"this release supports fold version {', '.join(map(str, FOLD_VERSIONS))}, not {version}")

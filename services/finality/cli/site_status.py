@@ -20,13 +20,23 @@ __all__ = ["app", "judge", "status"]
 app = typer.Typer()
 
 _CORRECTED_IN_4 = """\
-Fold version 4 corrects these wrong results. Upgrade all processes, and then run 'finality site fold 4'.
+Fold version 4 corrects these wrong results.
   - A run that ends after its deadline can be SATISFIED.
   - A run can be judged by an earlier attempt's metrics, or by an outdated metric or label.
   - A run that reports only its ending meets every latency limit.
   - A run that hangs or is cancelled beyond its runTime or latency is not a miss.
   - A run can escape its contract through a late name, an empty rerun label or a rollout.
   - Importing old runs can start actions."""
+_CORRECTED_IN_5 = """\
+Fold version 5 corrects these wrong results.
+  - A cancelled or hanging retry replaces an earlier failure or success in the certified outcome.
+  - A satisfied run becomes UNPROVEN while it is repeated.
+  - Whether a failure pages can depend on the order of the run's reports.
+  - An overrun may not count once the run has left RUNNING.
+  - A run that waits for an action does not show what it missed.
+  - A rerun that is listed without its first attempt does not count from its own start.
+  - The finality.* metrics count towards the limit of a run's own metrics."""
+_CORRECTIONS = {4: _CORRECTED_IN_4, 5: _CORRECTED_IN_5}
 
 
 @app.command()
@@ -100,14 +110,24 @@ def _show(document: dict[str, Any]) -> None:
         ]
         show_table(("voter", "running", "leads", "entries behind"), rows)
     _show_processes(document)
-    if document["fold"] and document["fold"] < 4:
-        typer.echo(_CORRECTED_IN_4)
+    if document["fold"]:
+        _show_corrections(document["fold"])
     for alert in document["alerts"]:
         typer.echo(f"system alert: {alert['text']}")
     for debt in document["debts"]:
         typer.echo(f"{debt['what']}; {debt['why']}")
     for line in document["unreachable"]:
         typer.echo(f"unavailable: {line}")
+
+
+def _show_corrections(fold: int) -> None:
+    """Say what each later fold version corrects. One switch to the newest version brings all the corrections."""
+    if texts := [text for version, text in _CORRECTIONS.items() if version > fold]:
+        typer.echo("\n".join(texts))
+        typer.echo(
+            f"To get these corrections, upgrade all processes, and then run 'finality site fold {max(_CORRECTIONS)}'.\n"
+            "You cannot switch back. Runs that were first seen before the switch keep their rules."
+        )
 
 
 def _show_disabled_outputs(outputs: OutputOptions) -> None:
