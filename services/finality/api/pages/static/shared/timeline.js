@@ -81,7 +81,8 @@ export function timeline(state, history, interventions = []) {
     const latest = entry.attempt_history?.at(-1)
     const hasChanged = latest && (latest.number !== latestBefore?.number || latest.phase !== latestBefore.phase)
     const isLaterAttempt = entry.class === 'evidence' && hasChanged && !latest.decides
-    const step = isLaterAttempt ? laterAttemptStep(latest) : stepOf(row, phase, state.attempts > 1, entry.reruns?.length > reruns)
+    const isNewAttempt = entry.reruns?.length > reruns || (hasChanged && latest.decides)
+    const step = isLaterAttempt ? laterAttemptStep(latest) : stepOf(row, phase, state.attempts > 1, isNewAttempt)
     const confirmsFailure = row.kind === 'outcome' && step.state === 'failed' && steps.at(-1)?.title === step.title
     const replaced = confirmsFailure ? steps.pop() : null
     const sender = sentBy(entry) ?? replaced?.sender
