@@ -153,6 +153,8 @@ def _with_compensations(run, truth):
     for rerun in reruns[: terms.budget]:
         result = _result(run, rerun, rerun.start)
         earlier = truth.misses[-1]
+        if result.verdict == "healthy" and rerun.start < earlier.at:
+            continue  # The make-up run for a slot repairs nothing that the slot's own run does afterwards.
         if result.verdict == "healthy":
             verdict = "met" if is_delivered([rerun]) else "undecided"
             return Truth(verdict, (replace(earlier, is_certain=not exempt("action-wait"), repair=rerun),))

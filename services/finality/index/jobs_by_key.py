@@ -11,7 +11,7 @@ from typing import NamedTuple
 from finality.core.error_excerpt import start_with_error
 from finality.core.job_key import job_key
 from finality.core.results.job_filter import FoundJob, IndexedJob, JobFilter
-from finality.core.results.job_table import MAX_ROW_MESSAGE, LatestEntry
+from finality.core.results.job_table import MAX_ROW_MESSAGE, LatestEntry, brief_attempts
 from finality.index.database import Candidates, Database, placeholders
 from finality.index.filter_groups import Where, is_of_kind
 from finality.index.rows import Row, rows_by_id
@@ -122,5 +122,6 @@ def _job_of(row: Row) -> FoundJob:
     ended, url = (run.end or run.time, run.url) if run.outcome else ("", "")
     standing = (row.number, run.phase, run.outcome, run.contract[0], run.delta, run.marks, ended)
     entry = LatestEntry(*standing, run.name, run.series, start_with_error(run.message, MAX_ROW_MESSAGE), url)
+    entry.attempt_history = brief_attempts(run.attempt_history)
     is_unmet = run.outcome not in ("", "SATISFIED")  # Most rows need no second decoding.
     return IndexedJob(run.job, row.partition, entry, standing_miss_of(row) if is_unmet else "")

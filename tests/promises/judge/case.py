@@ -64,6 +64,10 @@ class Case:
         """How the run's own job and its missed slot were shown. The jobs of its reruns are left out."""
         return list(self._histories[run].values())
 
+    def jobs_of(self, run):
+        """The same histories, by the keys of their jobs."""
+        return self._histories[run]
+
     def shown(self, run):
         return sorted(shown for history in self.histories(run) for shown in history)
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from promises.exemptions import exempt
 from promises.judge.case import SKEW_S, Violation
-from promises.judge.results import counts_as, is_settled
+from promises.judge.results import counts_as, is_settled, is_slot_of
 from promises.receivers import MISSES
 
 
@@ -17,7 +17,7 @@ def verdict_of(entry):
 
 
 def last_outcome_agrees_with_report(case):
-    """The placeholder of a slot stays VIOLATED although a late run has filled that slot."""
+    """The placeholder of a slot keeps its outcome although a late run has filled that slot."""
     rows = {row.job: row for row in sorted(case.seen.counted, key=lambda row: row.at)}
     for key, row in rows.items():
         run = case.run_of(key, row.at + SKEW_S)
@@ -28,7 +28,7 @@ def last_outcome_agrees_with_report(case):
             continue
         published = verdict_of(entry)
         counted = counts_as(row).removesuffix(" without a contract")
-        is_filled_slot = entry.get("reason") == "NEVER_BEGAN" and counted == "met"
+        is_filled_slot = is_slot_of(key, run)
         is_skipped = entry["phase"] == "SKIPPED" and row.counts_as == "without_contract"
         if published != counted and not (is_filled_slot or is_skipped):
             detail = f"{key} is {entry['outcome']} on the topic, and {counted} in the report"

@@ -18,9 +18,15 @@ _CLOSING_S = 90  # A run that ended this shortly before the last look need not b
 def satisfied_is_true(case):
     """1. A run that missed does not end up SATISFIED."""
     for run, truth in case.truth.items():
-        is_satisfied = any(history[-1].outcome == "SATISFIED" for history in case.histories(run))
+        own = [history for key, history in case.jobs_of(run).items() if not is_slot_of(key, run)]
+        is_satisfied = any(history[-1].outcome == "SATISFIED" for history in own)
         if is_satisfied and truth.verdict == "missed" and is_settled(case, run):
             yield Violation(1, "SATISFIED", run, truth.misses[-1].at)
+
+
+def is_slot_of(key, run):
+    """Whether a job is the placeholder of a run that also has a job of its own, whose outcome is then the run's."""
+    return "/expected/" in key and bool(run.started_by("scheduler"))
 
 
 def misses_are_noticed(case):

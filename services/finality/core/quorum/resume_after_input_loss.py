@@ -17,8 +17,7 @@ of open jobs. A contract that needs it then gives UNPROVEN.
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterable, Iterator
-from contextlib import contextmanager
+from collections.abc import Callable, Iterable
 from typing import Any
 
 from msgspec.structs import replace
@@ -95,15 +94,13 @@ class _Rebuild:
         if entry["kind"] == "control" and entry["op"] != "sources":
             self._take_command(entry)
         elif entry["kind"] == "delta":
-            with _attempts_from(entry, opened := self._job_of(entry)):
-                self._take_delta(opened, entry)
+            _with_attempts(self._take_delta, self._job_of(entry), entry)
         elif entry["kind"] == "outcome":
             self._take_outcome(self._job_of(entry), index, entry)
         elif entry["kind"] == "amendment" and (job := state.revive(entry["job"])) is not None:
             if job.is_v4:
                 job.contract = state.contracts.get((job.contract.tenant, *entry["contract"]), job.contract)
-            with _attempts_from(entry, job):
-                _restate(job, entry)
+            _with_attempts(_restate, job, entry)
             state.rebury(job)
 
     def _take_command(self, entry: dict[str, Any]) -> None:
@@ -153,22 +150,20 @@ class _Rebuild:
             watch_limits(state, job)
 
     def _take_outcome(self, job: Job, index: int, entry: dict[str, Any]) -> None:
-        with _attempts_from(entry, job):
-            _restate(job, entry)
+        _with_attempts(_restate, job, entry)
         self._state.children.pop(job.key, None)
         job.final = index
         self._rules.close(job, 0)
         self._state.bury()
 
 
-@contextmanager
-def _attempts_from(entry: dict[str, Any], job: Job) -> Iterator[None]:
-    """Let the caller restore a job as if it had one attempt, and then add the attempts that its entry lists."""
+def _with_attempts(restore: Callable[[Job, dict[str, Any]], None], job: Job, entry: dict[str, Any]) -> None:
+    """Restore a job as if it had one attempt, and then add the attempts that its entry lists."""
     is_v5 = job.is_v5
     job.is_v5 = False
     if job.extra is not None:
         job.extra.attempts = None
-    yield
+    restore(job, entry)
     job.is_v5 = is_v5
     if "attempt_history" not in entry:
         return

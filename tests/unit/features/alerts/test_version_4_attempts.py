@@ -1,4 +1,4 @@
-"""Under fold version 4, a run whose retry was cancelled counts in the same way, in whatever order its reports arrive."""
+"""Under fold version 4, a run whose retry was cancelled counts the same in any order of its reports."""
 
 from itertools import permutations
 from unittest.mock import patch
