@@ -5,6 +5,7 @@ from __future__ import annotations
 from hashlib import sha256
 from typing import Any
 
+from finality.verify.refold.attempts.attempt_lifecycle import store_request
 from finality.verify.refold.job_state import RERUN, Job
 from finality.verify.refold.missing_reports import POSTPONEMENT
 from finality.verify.refold.partition_interface import World
@@ -21,6 +22,8 @@ class Orders:
 
     def give(self, job: Job, outcome: str) -> bool:
         """Request an action, or start the backoff before one. Return False if no compensation is left to try."""
+        if job.is_decided:
+            return False
         seen = job.evidence
         is_dated = seen.ended and seen.reason != "NEVER_BEGAN" and not job.budgets
         is_old = is_dated and seen.end is not None and self.world.is_long_ago(seen.end + job.contract.settle)
@@ -55,6 +58,8 @@ class Orders:
             job.timers["command"] = world.start(job.key, "command", rule["expires"])
             terms = {"attempt": given + 1, "budget": rule["budget"], "expires_after": str(rule["expires"])}
             self.request(job, job.command, action, terms)
+            if job.is_v5:
+                store_request(job, outcome, world.log_time - world.ahead + rule["expires"])
             return True
         return False
 

@@ -101,6 +101,7 @@ class Ageing:
                         break
                     continue
             del world.finished[key]
+            world.watches.pop(key, None)
             self._raise_horizon(source_of(key), job.date, world.log_time if milestone is None else milestone)
         uses = sorted(((use, source) for source, use in world.source_times.items()), reverse=True)
         for place, (use, source) in enumerate(uses):

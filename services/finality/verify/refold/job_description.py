@@ -11,7 +11,7 @@ from typing import Any
 from finality.verify.refold.hashing import canonical
 from finality.verify.refold.merge_events import Evidence, Observation, Order
 
-__all__ = ["TEXTS", "Description", "fitted"]
+__all__ = ["LABELS", "TEXTS", "Description", "fitted"]
 
 TEXTS = ("name", "series", "parent", "url")
 LABELS, LONGEST, LARGEST_ENTRY = 32, 256, 65_536
@@ -34,6 +34,7 @@ class Description:
         self.labels: dict[str, tuple[Order, str]] = {}
         self.slot: int | None = None
         self.message: tuple[Order, str, int, tuple[int, ...]] | None = None
+        self.shown_message: str | None = None  # that of the attempt which the job shows
         self.gains: list[str] = []
         for one in seen:
             self.add(one)
@@ -75,6 +76,8 @@ class Description:
     @property
     def current_message(self) -> str:
         """The job's error message, or "" if a later attempt or a success has superseded it."""
+        if self.shown_message is not None:
+            return self.shown_message
         if self.message is None:
             return ""
         order, text, attempt, at = self.message
@@ -88,7 +91,7 @@ class Description:
     def brief_fields(self) -> dict[str, Any]:
         """Return the descriptive fields that every delta includes: the name, series and message, if known."""
         found: dict[str, Any] = {field: self.texts[field][1] for field in ("name", "series") if field in self.texts}
-        if self.message is not None and (message := self.current_message):
+        if message := self.current_message:
             found["message"] = message
         return found
 
@@ -103,7 +106,7 @@ class Description:
                 found["metrics"] = plain
         if self.slot is not None:
             found["slot"] = str(self.slot)
-        if self.message is not None and (message := self.current_message):
+        if message := self.current_message:
             found["message"] = message
         return found
 
@@ -131,7 +134,12 @@ def fitted(entry: dict[str, Any]) -> bytes:
     if len(whole := canonical(entry)) <= LARGEST_ENTRY:
         return whole
     rest = dict(entry)
-    for field in ("reruns", *_EXPENDABLE, *(("start", "created", "attempts") if entry["kind"] == "delta" else ())):
+    for field in (
+        "reruns",
+        *_EXPENDABLE,
+        *(("start", "created", "attempts") if entry["kind"] == "delta" else ()),
+        "attempt_history",
+    ):
         if len(canonical(rest)) <= LARGEST_ENTRY:
             break
         rest.pop(field, None)

@@ -10,6 +10,7 @@ from typing import Any
 
 from finality.verify.refold import time_limits
 from finality.verify.refold.action_requests import Orders
+from finality.verify.refold.attempts.attempt_lifecycle import review
 from finality.verify.refold.job_state import (
     AWAITING,
     BEYOND_LIMIT,
@@ -66,6 +67,7 @@ class JobLifecycle:
         contract = choice or self.world.default_of(tenant)
         job = self.world.open_jobs[key] = Job(key, contract)
         job.flags, job.is_v4 = {RERUN} if is_rerun else set(), version >= 4
+        job.is_v5 = version >= 5
         job.stored = max(0, int(event["stored"] or 0)) if self.world.ticks or event["history"] else 0
         self._begin(job, event)
         code = self._take(job, event)
@@ -111,10 +113,29 @@ class JobLifecycle:
             self._select_again(job, event)
             time_limits.prepare(self.world, job, event)
         job.observe(event, self.world.fold_version)
+        review(self.world, job)
         review_trial(self.world, job)
-        after = outcome_entry(self.world, job)
         is_news = self.world.fold_version >= 3 and not self.world.became_final_earlier(job)
-        if after != before or (is_news and job.description.size > size):
+        self._amend(job, before, is_news and job.description.size > size)
+
+    def attempt_due(self, job: Job) -> None:
+        """Handle the attempt timer of a finished job."""
+        world = self.world
+        due = world.watches[job.key][0]
+        if world.silence.holds(job, "attempt"):
+            world.watches[job.key] = (due, world.alarm(job.key, "attempt", world.log_time + POSTPONEMENT))
+            return
+        assert job.run is not None
+        before = outcome_entry(world, job)
+        job.run.waited = max(world.log_time, due)
+        review(world, job)
+        if job.lacks_report:
+            world.silence.mark(job, world.log_time)
+        self._amend(job, before, False)
+
+    def _amend(self, job: Job, before: dict[str, Any], has_news: bool) -> None:
+        after = outcome_entry(self.world, job)
+        if after != before or has_news:
             verdict = ("outcome", "phase", "reason", "delta")
             changed = any(after.get(name) != before.get(name) for name in verdict)
             changed = changed or "CUT_SHORT" in {*before.get("marks", ())} ^ {*after.get("marks", ())}
@@ -157,7 +178,7 @@ class JobLifecycle:
             if job.held and len(job.held) > self._hold_max(contract):
                 self.let_go(job)
             else:
-                self.decide(job, False)
+                self.decide(job, review(self.world, job))
             return ""
         code, counts = lease_step(self.world, job, event) if contract.lease is not None else ("", True)
         awaited = self.orders.awaited(job)
@@ -165,6 +186,7 @@ class JobLifecycle:
             time_limits.prepare(self.world, job, event)
         scheduled = job.scheduled_end if job.is_v4 else None
         moved = job.observe(event, self.world.fold_version, counts)
+        moved = review(self.world, job) or moved
         if job.is_v4:
             time_limits.reschedule(self.world, job, scheduled)
         elif contract.deadline and job.slot_counts(event, self.world.fold_version):
@@ -174,6 +196,7 @@ class JobLifecycle:
             job.timers["deadline"] = self.world.alarm(job.key, "deadline", finish)
         if contract.contiguous and event["revision"]:
             moved = self._follow_on(job, event) or moved
+            moved = review(self.world, job) or moved
         moved = moved and awaited != (job.evidence.phase, job.evidence.attempts)
         if event["answers"] is not None:
             self.orders.answered(job, event["answers"])
@@ -227,7 +250,7 @@ class JobLifecycle:
         job.flags.add(PASSED_GAP)
         moved = self._release(job, len(job.held))
         job.timers["hold"] = 0
-        self.decide(job, moved)
+        self.decide(job, review(self.world, job) or moved)
 
     # -- disputes -----------------------------------------------------------------------------
 
@@ -272,13 +295,13 @@ class JobLifecycle:
         if DISPUTED in job.flags:
             say_delta(self.world, job)
             return
-        if moved and job.command:
+        if (moved or job.is_decided) and job.command:
             job.command, job.timers["command"] = "", 0
         if contract.strict and seen.rivals:
             self._finish(job)
         elif job.command:
             say_delta(self.world, job)
-        elif seen.ended and not job.held:
+        elif job.is_over and not job.held:
             if not (length := settling_time(job)):
                 if job.is_v4 and AWAITING not in job.flags:
                     job.timers["settle"] = 0
@@ -300,7 +323,7 @@ class JobLifecycle:
 
         A job that has not ended gets here only through its deadline.
         """
-        flag = flag if job.evidence.ended else EXPIRED
+        flag = flag if job.is_over else EXPIRED
         if job.lacks_report:
             self.world.silence.mark(job, self.world.log_time)
         if CANARY in job.flags and job.evidence.ended and try_new_version(self.world, job):
@@ -334,9 +357,10 @@ class JobLifecycle:
         self._leave_family(job)
         job.signature, job.silent_since, job.due, job.running = "", 0, 0, 0
         time = str(self.world.log_time - self.world.ahead)
-        self.world.say("outcome", {**outcome_entry(self.world, job), **described(self.world, job), "time": time}, job)
         del self.world.open_jobs[job.key]
         self.world.finished[job.key] = job
+        review(self.world, job)
+        self.world.say("outcome", {**outcome_entry(self.world, job), **described(self.world, job), "time": time}, job)
         self._ended_roots.append(job.key)
         if len(self._ended_roots) == 1:  # Only the outermost call cascades, which avoids recursion.
             for root in self._ended_roots:
@@ -393,6 +417,8 @@ class JobLifecycle:
         job.timers[what] = 0
         if what == "settle" and job.due:
             job.flags.add(BEYOND_LIMIT)
+            if job.run is not None:
+                job.run.waited = max(self.world.log_time, job.due)
             self.world.silence.mark(job, self.world.log_time)
             say_delta(self.world, job)
         elif what == "settle":
@@ -402,7 +428,10 @@ class JobLifecycle:
         elif what == "lease":
             job.holder = ""
             job.flags.add(LEASE_LOST)
-            say_delta(self.world, job)
+            if job.run is None:
+                say_delta(self.world, job)
+            else:
+                self.decide(job, review(self.world, job))
         elif job.command == "-":
             job.command = "+"
             self.conclude(job)

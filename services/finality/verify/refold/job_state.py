@@ -11,10 +11,12 @@ from __future__ import annotations
 import json
 from typing import Any
 
+from finality.verify.refold.attempts.collect_reports import keep_reports, needs_reports, reports_of_event
+from finality.verify.refold.attempts.run import Run
 from finality.verify.refold.hashing import canonical
 from finality.verify.refold.job_description import Description
-from finality.verify.refold.latest_metric_values import Table
-from finality.verify.refold.merge_events import Evidence, Observation
+from finality.verify.refold.latest_metric_values import OWN_PREFIX, Table
+from finality.verify.refold.merge_events import Evidence, Observation, Order
 from finality.verify.refold.requirements.contracts import Contract
 from finality.verify.refold.requirements.schedules import FINISH, finish_at
 from finality.verify.refold.restore_evidence import observations_in
@@ -29,6 +31,7 @@ __all__ = [
     "DISPUTED",
     "EXPIRED",
     "IMPORTED",
+    "JUDGES_ATTEMPTS",
     "LEASE_LOST",
     "MANY",
     "ON_TRIAL",
@@ -42,6 +45,7 @@ __all__ = [
 EXPIRED, CASCADED, PASSED_GAP, LEASE_LOST, DELETED, MANY, DISPUTED = 1, 2, 4, 8, 16, 32, 64
 CLOSED, STALE, RERUN, AWAITING, CANARY, ON_TRIAL = 128, 256, 512, 1024, 2048, 4096
 BEYOND_LIMIT, IMPORTED, OPEN_IN_GAP = 8192, 16384, 32768
+JUDGES_ATTEMPTS = 65536  # The job was first seen under fold version 5.
 _TIMERS = {"deadline": 0, "settle": 0, "hold": 0, "lease": 0, "command": 0}
 
 
@@ -74,6 +78,9 @@ class Job:
         self.slot: int | None = None
         self.restart: str | None = None
         self.tables: tuple[Table, Table] | None = None  # its metrics and labels
+        self.is_v5 = False
+        self.run: Run | None = None  # its reports, once it keeps them
+        self._shown_labels: dict[str, tuple[Order, str, bool]] = {}
         seen = Evidence()
         self._facts: tuple[Evidence, Description] | None = (seen, Description((), seen))  # None while it is packed
         self.latest: int | None = None  # the latest event time when it was packed
@@ -85,22 +92,36 @@ class Job:
         """The evidence derived from the job's observations."""
         return (self._facts or self._unpack())[0]
 
-    def _apply_values(self, seen: Evidence, description: Description) -> None:
+    def _apply_values(self, seen: Evidence) -> None:
         """Set the job's scheduled start time, metrics and predicate labels, which have their own merge rules under fold
         version 4.
         """
         seen.slot = self.slot
         if self.tables:
             metrics, labels = self.tables
-            seen.metrics = metrics.judged(seen, "finality.")
+            seen.metrics = metrics.judged(seen, OWN_PREFIX)
             seen.bounded = seen.bounded or metrics.has_overflowed or labels.has_overflowed
-            description.judged = {name: row[1] for name, row in labels.judged(seen, "").items() if not row[2]}
+            self.show_labels(labels.judged(seen, ""))
+
+    def show_labels(self, labels: dict[str, tuple[Order, str, bool]]) -> None:
+        """Set the values of the labels that the contract's predicates use."""
+        self._shown_labels = labels
+        self.description.judged = {name: row[1] for name, row in labels.items() if not row[2]}
 
     @property
     def label_values(self) -> dict[str, str | None]:
         """The values of the labels that the contract's predicates use, with None for a contradictory one."""
-        rows = self.tables[1].judged(self.evidence, "") if self.tables else {}
-        return {name: None if row[2] else row[1] for name, row in rows.items()}
+        return {name: None if row[2] else row[1] for name, row in self._shown_labels.items()}
+
+    @property
+    def is_decided(self) -> bool:
+        """Whether the job shows an attempt that is overtaken or has exceeded a limit."""
+        return self.run is not None and self.run.ruling.is_decided
+
+    @property
+    def is_over(self) -> bool:
+        """Whether the job has ended or is decided."""
+        return self.evidence.ended or self.is_decided
 
     @property
     def begun(self) -> int | None:
@@ -169,34 +190,55 @@ class Job:
     def observe(self, event: dict[str, Any], version: int, phase_counts: bool = True) -> bool:
         """Merge an event into the job under a fold version.
 
-        Return True if a newer event now determines the phase, or if the conflicting status reports changed.
+        Return True if a newer event now determines the phase, or if the conflicting status reports changed. A
+        job that keeps reports returns False, and the caller must judge its attempts.
         """
         seen, description = self._facts or self._unpack()
         before = (seen.order, seen.rivals)
-        if self.is_v4:
-            self._take_values(event, seen)
-        else:
+        if not self.is_v4:
             version = min(version, 3)
         one = Observation(event, phase_counts, version, not self.is_v4 and self.slot_counts(event, version))
+        if self.is_v5 and (self.run is not None or needs_reports(self, one)):
+            self._take_reports(keep_reports(self), event, one)
+            return False
+        if self.is_v4:
+            self._take_values(event, seen, event["metrics"], self._read_labels(event))
         seen.add(one)
         if one.says:
             description.add(one)
         if self.is_v4:
-            self._apply_values(seen, description)
+            self._apply_values(seen)
         return before != (seen.order, seen.rivals)
 
-    def _take_values(self, event: dict[str, Any], before: Evidence) -> None:
+    def _take_reports(self, run: Run, event: dict[str, Any], one: Observation) -> None:
+        seen = self.evidence
+        for report in reports_of_event(event, one, self._read_labels(event)):
+            run.reports.add(report)
+        own = {name: text for name, text in event["metrics"].items() if name.startswith(OWN_PREFIX)}
+        self._take_values(event, seen, own, {})
+        one.claim = None
+        seen.add(one)
+        self.description.add(one)
+        seen.slot = self.slot
+        assert self.tables is not None
+        seen.bounded = seen.bounded or run.reports.has_overflowed or self.tables[0].has_overflowed
+
+    def _read_labels(self, event: dict[str, Any]) -> dict[str, str]:
+        if not self.contract.needs_labels:
+            return {}
+        texts = [one.source for one in self.contract.predicates.values() if one.needs_labels]
+        return {name: value for name, value in event["labels"].items() for text in texts if name in text}
+
+    def _take_values(
+        self, event: dict[str, Any], before: Evidence, metrics: dict[str, str], labels: dict[str, str]
+    ) -> None:
         if event["attempt"] > max(1, before.attempts):
             self.running = 0
         if self.slot_counts(event, 4) and (self.slot is None or int(event["slot"]) > self.slot):
             self.slot, self.rare = int(event["slot"]), True
-        labels = {}
-        if self.contract.needs_labels:
-            texts = [one.source for one in self.contract.predicates.values() if one.needs_labels]
-            labels = {name: value for name, value in event["labels"].items() for text in texts if name in text}
-        if labels or event["metrics"]:
+        if labels or metrics:
             self.tables, self.rare = self.tables or (Table([]), Table([])), True
-            self.tables[0].take(event, event["metrics"], are_metrics=True)
+            self.tables[0].take(event, metrics, are_metrics=True, is_split=self.is_v5)
             self.tables[1].take(event, labels, are_metrics=False)
 
     def move_to(self, contract: Contract, event: dict[str, Any]) -> None:
@@ -226,7 +268,8 @@ class Job:
         seen = self._facts[0]
         self.date = next((time for time in (seen.latest, seen.end, seen.start, seen.created) if time is not None), None)
         self.latest, self.rare = seen.latest, self.rare or seen.rare
-        self._stone, self._facts = self.item(), None
+        if self.run is None:  # The evidence of a job with reports follows from a judgement, so it is kept.
+            self._stone, self._facts = self.item(), None
 
     def continue_from(self, item: bytes) -> None:
         """Load the job's evidence and description from its state item. The caller has set all other fields."""
@@ -241,7 +284,7 @@ class Job:
         seen.bounded = bool(row[15] & MANY)
         self._stone, self._facts = b"", (seen, Description(observed, seen))
         if self.is_v4:
-            self._apply_values(*self._facts)
+            self._apply_values(seen)
         return self._facts
 
     @property
@@ -296,7 +339,7 @@ class Job:
             return self._stone
         seen = self.evidence
         description = self.description.row()
-        flags = sum(self.flags) + DELETED * seen.deleted + MANY * seen.bounded
+        flags = sum(self.flags) + DELETED * seen.deleted + MANY * seen.bounded + JUDGES_ATTEMPTS * self.is_v5
         row = [
             self.final,
             self.contract.name,
@@ -321,6 +364,8 @@ class Job:
         if self.is_v4:
             labels = self.tables[1].rows() if self.tables else []
             rest = [self.restart, labels] if labels or self.restart is not None else []
+            if self.run is not None:
+                rest = [self.restart, labels, self.run.row()]
             timing = [str(self.due), str(self.running)] if self.due or rest else []
             row[17:] = [str(self.silent_since), description, str(self.stored), *timing, *rest]
         return b"j/" + self.key.encode() + b"\0" + canonical(row)

@@ -4,14 +4,16 @@ docs/internals/FOLD-VALUES.md.
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from typing import Any, NamedTuple
 
 from finality.verify.refold.merge_events import Evidence, Order
 from finality.verify.refold.parse_events import ENDED, UNKNOWN_TIME, step_of, time_of
 from finality.verify.refold.requirements.schedules import FINISH, finish_at
 
-__all__ = ["Table"]
+__all__ = ["OWN_PREFIX", "Table"]
 
+OWN_PREFIX = "finality."  # of the metrics that belong to the job and not to one attempt
 _NAMES, _LAST_TIME = 64, 2**63 - 1
 
 
@@ -29,21 +31,38 @@ class Table:
     `has_overflowed` means that a name was dropped at the size limit.
     """
 
-    def __init__(self, rows: list[Any]) -> None:
+    def __init__(self, rows: Iterable[Any] = ()) -> None:
         self.has_overflowed = False
         self._reports: dict[str, list[_Report]] = {}
         for name, (a, b, c), text, contested, attempt, time in rows:
             self._offer(name, _Report((a, b, int(c)), text, bool(contested), attempt, time_of(time)))
 
-    def take(self, event: dict[str, Any], texts: dict[str, str], are_metrics: bool) -> None:
-        """Add the values of an event."""
+    def take(self, event: dict[str, Any], texts: dict[str, str], are_metrics: bool, is_split: bool = False) -> None:
+        """Add the values of an event. With `is_split`, the names that start with `finality.` have their own limit."""
         for name, text in texts.items():
             if not are_metrics or name != FINISH:
                 self._offer(name, _report(event, text))
             elif (due := finish_at(text)) is not None and (event["reason"] == "NEVER_BEGAN" or not event["phase"]):
                 self._offer(name, _Report((3, 0, -due if due else -_LAST_TIME), str(int(text)), False, 0, None))
-        while len(self._reports) > _NAMES:
-            del self._reports[max(self._reports.keys() - {FINISH})]
+        if len(self._reports) > _NAMES:
+            own = {name for name in self._reports if is_split and name.startswith(OWN_PREFIX)}
+            self._limit(own)
+            self._limit(self._reports.keys() - own)
+
+    def absorb(self, other: Table) -> None:
+        """Add the values of another table."""
+        for name, reports in other._reports.items():
+            for report in reports:
+                self._offer(name, report)
+        self._limit(self._reports.keys())
+
+    def override(self, other: Table) -> None:
+        """Replace the values of each name that another table has."""
+        self._reports |= other._reports
+
+    def _limit(self, names: Iterable[str]) -> None:
+        for name in sorted(names, key=lambda name: (name != FINISH, name))[_NAMES:]:
+            del self._reports[name]
             self.has_overflowed = True
 
     def _offer(self, name: str, new: _Report) -> None:
@@ -69,15 +88,16 @@ class Table:
             left = [one for one in reports if _is_of_last_attempt(one, seen)]
             if not left and name.startswith(carried):
                 left = reports
-            if len(left) == 1:
-                found[name] = (left[0].order, left[0].text, left[0].contested)
-                continue
-            left = [one for one in left if not any(_precedes(one, other) for other in left)]
-            times = [one.time for one in left if one.time is not None]
-            if len(times) == len(left):
-                left = [one for one in left if one.time == max(times)]
             if left:
-                found[name] = (left[0].order, left[0].text, _disagree(left))
+                found[name] = _value(left)
+        return found
+
+    def newest(self, has_succeeded: bool = False) -> dict[str, tuple[Order, str, bool]]:
+        """Return the same as `judged` for a table whose reports all count, except a failure's after a success."""
+        found = {}
+        for name, reports in self._reports.items():
+            if left := [one for one in reports if one.attempt >= 0 or not has_succeeded]:
+                found[name] = _value(left)
         return found
 
     def rows(self) -> list[Any]:
@@ -104,6 +124,16 @@ def _report(event: dict[str, Any], text: str) -> _Report:
         a, b, c = map(int, event["repairs"].split())
         order = (a, b, c) if c >= 2**127 else order
     return _Report(order, text, False, -1 if not attempt and phase in ("FAILED", "RETRYING") else attempt, time)
+
+
+def _value(reports: list[_Report]) -> tuple[Order, str, bool]:
+    if len(reports) == 1:
+        return reports[0].order, reports[0].text, reports[0].contested
+    left = [one for one in reports if not any(_precedes(one, other) for other in reports)]
+    times = [one.time for one in left if one.time is not None]
+    if len(times) == len(left):
+        left = [one for one in left if one.time == max(times)]
+    return left[0].order, left[0].text, _disagree(left)
 
 
 def _kind(one: _Report) -> tuple[int, bool]:

@@ -12,7 +12,7 @@ from typing import Any, cast
 
 from finality.verify.refold.parse_events import ENDED, key_of_order, step_of
 
-__all__ = ["Evidence", "Observation", "Order"]
+__all__ = ["CONDITIONS", "Claim", "Evidence", "Observation", "Order", "loudest"]
 
 ATTEMPTS, METRICS, CONDITIONS, PARTS, RIVALS = 256, 64, 64, 4096, 8
 Order = tuple[int, int, int]
@@ -60,6 +60,7 @@ class Evidence:
     - `ended` means that the phase is terminal.
     - `attempts` is the highest attempt number, or the number of distinct starts.
     - `start` is the last attempt's start. `earliest` is the earliest of the creation and the starts.
+    - `overtaken_number` is the number of the attempt that the job shows, if a later one is listed.
     """
 
     def __init__(self, seen: Iterable[Observation] = ()) -> None:
@@ -79,6 +80,7 @@ class Evidence:
         self.metrics: dict[str, tuple[Order, str, bool]] = {}
         self.conditions: list[str] = []
         self.parts: list[str] = []
+        self.overtaken_number: int | None = None
         self._shown: Claim | None = None
         for one in seen:
             self.add(one)
@@ -103,13 +105,28 @@ class Evidence:
             self.order, self.rivals, self.conflict, self.end = one.order, [], False, None
             self._shown = claim
         elif claim != self._shown:
-            self.rivals = _loudest({claim, self._shown, *self.rivals})
+            self.rivals = loudest({claim, self._shown, *self.rivals})
             self.conflict = len({rival[1] for rival in self.rivals if rival[1] in ENDED}) > 1
             self._shown = max(claim, self._shown)
         _, self.phase, self.reason, self.word = self._shown
         self.ended = self.phase in ENDED
         if claim[1] in ENDED:
             self.end = _least(self.end, one.at if one.end is None else one.end)
+
+    def replace_claims(self, order: Order, claims: list[Claim], end: int | None) -> None:
+        """Replace the claims and the end with those of one attempt. `claims` is sorted."""
+        self.order = order
+        self.end = end
+        self.rivals = claims if len(claims) > 1 else []
+        self.conflict = len({claim[1] for claim in claims if claim[1] in ENDED}) > 1
+        self._shown = claims[-1]
+        _, self.phase, self.reason, self.word = self._shown
+        self.ended = self.phase in ENDED
+
+    @property
+    def judged_attempts(self) -> int:
+        """The count of attempts that `retries` and predicates use."""
+        return self.attempts if self.overtaken_number is None else self.overtaken_number
 
     def _attempt(self, number: int, start: int | None) -> None:
         """Record an attempt's start time.
@@ -179,7 +196,7 @@ def _insert(ordered: list[Any], item: Any) -> None:
         ordered.insert(place, item)
 
 
-def _loudest(claims: set[Claim]) -> list[Claim]:
+def loudest(claims: set[Claim]) -> list[Claim]:
     """Reduce a job's conflicting status reports to at most eight, sorted.
 
     The greatest of each phase is preferred, so that no terminal phase is displaced.

@@ -28,6 +28,7 @@ class World(Protocol):
     hold_for: int
     open_jobs: dict[str, Job]
     finished: dict[str, Job]
+    watches: dict[str, tuple[int, int]]
     cascades: dict[str, int]
     requesters: dict[str, str]  # request ID -> job key; the job may have forgotten the request since
     breakers: dict[str, tuple[int, int]]

@@ -6,7 +6,9 @@ import json
 from collections.abc import Iterable
 from typing import Any
 
-from finality.verify.refold.job_state import DELETED, MANY, Job
+from finality.verify.refold.attempts.judge_attempts import judge_attempts
+from finality.verify.refold.attempts.run import run_from_row
+from finality.verify.refold.job_state import DELETED, JUDGES_ATTEMPTS, MANY, Job
 from finality.verify.refold.latest_metric_values import Table
 from finality.verify.refold.missing_reports import Silence
 from finality.verify.refold.parse_events import time_of
@@ -69,6 +71,9 @@ def _load_item(fold: Folding, key: str, row: list[Any]) -> None:
             fold.horizons[rest] = int(row[1])
     elif kind == "b":
         fold.breakers[key] = (row[0], int(row[1]))
+    elif kind == "w":
+        fold.watches[rest] = (int(row[0]), int(row[1]))
+        _restart_timer(fold, rest, "attempt", int(row[1]))
     elif kind == "g":
         fold.silence = Silence(row)
     elif kind == "t":
@@ -121,7 +126,12 @@ def _load_job(fold: Folding, item: bytes) -> Job:
     job.date = time_of(row[11] or row[9] or start or row[10])
     job.signature = row[14]
     job.silent_since = int(row[17]) if len(row) > 17 else 0
-    job.flags = {1 << bit for bit in range(row[15].bit_length()) if row[15] >> bit & 1} - {DELETED, MANY}
+    job.flags = {1 << bit for bit in range(row[15].bit_length()) if row[15] >> bit & 1} - {
+        DELETED,
+        MANY,
+        JUDGES_ATTEMPTS,
+    }
+    job.is_v5 = bool(row[15] & JUDGES_ATTEMPTS)
     job.timers |= {"deadline": int(row[12]), "settle": int(row[13])}
     if (rare := row[16]) is not None:
         job.rare = True
@@ -136,9 +146,14 @@ def _load_job(fold: Folding, item: bytes) -> Job:
             job.findings = {one[0]: dict(zip(("verdict", "actual", "job"), one[1:], strict=True)) for one in found}
             job.has_findings = True
     if len(row) > 19:
-        due, running, job.restart, labels = row[20:] + _NO_TIMING[len(row) - 20 :]
+        due, running, job.restart, labels = row[20:24] + _NO_TIMING[len(row) - 20 :]
         job.is_v4, job.stored, job.due, job.running = True, int(row[19]), int(due), int(running)
         if rare is not None:
             job.tables, job.slot = (Table(rare[1]), Table(labels)), time_of(rare[17]) if len(rare) > 17 else None
     job.continue_from(item)
+    if len(row) > 24:
+        job.run = run_from_row(row[24])
+        judge_attempts(job, job.run, is_open=not job.final)
+        if job.final:
+            job.pack()
     return job

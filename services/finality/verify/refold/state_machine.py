@@ -29,7 +29,8 @@ __all__ = ["Folding"]
 
 HOUR = 3600 * 10**9
 KINDS = ("rejected", "control", "delta", "command", "outcome", "amendment", "digest", "beyond-memory")
-TIMERS = ("deadline", "settle", "hold", "lease", "command", "cascade")  # Timers with equal times fire in this order.
+# Timers with equal times fire in this order.
+TIMERS = ("deadline", "settle", "hold", "lease", "command", "cascade", "attempt")
 
 
 class Folding:
@@ -56,6 +57,7 @@ class Folding:
         self.horizons: dict[str, int] = {}
         self.breakers: dict[str, tuple[int, int]] = {}
         self.cascades: dict[str, int] = {}
+        self.watches: dict[str, tuple[int, int]] = {}  # the rows of the items `w`
         self.requesters: dict[str, str] = {}
         self.control = Control(genesis)
         self.life = JobLifecycle(self)
@@ -316,6 +318,8 @@ class Folding:
         for key in waiting:
             if self.cascades.get(key, 0) < 0:
                 self.cascades[key] = self._arm(key, "cascade", self.cascades[key])
+            if key in self.watches and self.watches[key][1] < 0:
+                self.watches[key] = (self.watches[key][0], self._arm(key, "attempt", self.watches[key][1]))
             if key in self.open_jobs:
                 deduct_pause(self.open_jobs[key], before, log_time)
                 timers = self.open_jobs[key].timers
@@ -328,6 +332,10 @@ class Folding:
             if what == "cascade":
                 if self.cascades.get(key) == due:
                     self.life.cascade(key)
+            elif what == "attempt":
+                if key in self.watches and self.watches[key][1] == due:
+                    self._fresh.append(self.finished[key])
+                    self.life.attempt_due(self.finished[key])
             elif key in self.open_jobs and self.open_jobs[key].timers[what] == due:
                 self.life.due(self.open_jobs[key], what)
         if self.fold_version >= 3:
@@ -388,6 +396,7 @@ class Folding:
             times = [self.source_times.get(source), self.horizons.get(source)]
             found.append(_item("s/" + source, ["" if time is None else str(time) for time in times]))
         found += [_item(key, [failures, str(until)]) for key, (failures, until) in self.breakers.items()]
+        found += [_item("w/" + key, [str(due), str(timer)]) for key, (due, timer) in self.watches.items()]
         jobs = [*self.finished.values(), *self.open_jobs.values()]
         found += [_item("r/" + job.key, job.requests) for job in jobs if job.requests]
         return found + [job.item() for job in jobs]

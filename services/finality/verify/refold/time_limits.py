@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
+from finality.verify.refold.attempts.run import Limit
 from finality.verify.refold.job_state import BEYOND_LIMIT, DISPUTED, EXPIRED, IMPORTED, Job
 from finality.verify.refold.parse_events import ENDED, time_of
 from finality.verify.refold.partition_interface import World
@@ -54,7 +55,7 @@ def prepare(world: World, job: Job, event: dict[str, Any]) -> None:
     is_open = job.key in world.open_jobs
     if job.stored and event["history"]:
         job.flags.add(IMPORTED)
-    if job.contract.deadline and _is_new_attempt(job, event) and _restarts(job, event, is_open):
+    if not job.is_v5 and job.contract.deadline and _is_new_attempt(job, event) and _restarts(job, event, is_open):
         job.restart, job.rare, job.timers["deadline"] = event["start"], True, 0
         if is_open:
             job.flags.discard(EXPIRED)
@@ -84,31 +85,34 @@ def _restarts(job: Job, event: dict[str, Any], is_open: bool) -> bool:
     return not is_open and start is not None and job.begun is not None and start - job.begun >= (contract.deadline or 0)
 
 
-def limits_of(job: Job) -> list[tuple[int, str, int]]:
-    """Return (expiry time, item name, start time) for each `runTime` or `latency` limit that the job can still exceed,
-    the earliest first.
-    """
+def limits_of(job: Job) -> list[Limit]:
+    """Return the `runTime` and `latency` limits that the job can still exceed and its overrun, the earliest first."""
+    if job.is_over:
+        return []
     seen, contract = job.evidence, job.contract
     rows = []
-    if contract.latency and not seen.ended:
+    if contract.latency:
         since = (job.stored or None) if seen.earliest is None else seen.earliest
         if since is not None:
-            rows.append((max(1, since + contract.latency + 1), "latency", since))
+            rows.append(Limit(max(1, since + contract.latency + 1), "latency", since))
     if contract.run_time and seen.phase == "RUNNING" and (since := job.running or seen.start) is not None:
-        rows.append((max(1, since + contract.run_time + 1), "runTime", since))
-    return sorted(rows)
+        rows.append(Limit(max(1, since + contract.run_time + 1), "runTime", since))
+    if job.run is not None and (overrun := job.run.ruling.overrun):
+        rows.append(overrun._replace(exceeded_at=max(1, overrun.exceeded_at)))
+    return sorted(rows, key=lambda limit: (limit.exceeded_at, limit.name))
 
 
 def watch(world: World, job: Job) -> None:
     """Set an open job's settle timer to expire at its next `runTime` or `latency` limit."""
     seen, now, before = job.evidence, max(world.log_time, job.stored), job.due
-    if seen.phase == "RUNNING" and seen.start is None and job.contract.run_time and DISPUTED not in job.flags:
+    is_timed = seen.phase == "RUNNING" and job.contract.run_time and not job.is_decided
+    if is_timed and seen.start is None and DISPUTED not in job.flags:
         job.running = job.running or max(1, now if seen.latest is None else seen.latest)
     else:
         job.running = 0
     limits = [] if DISPUTED in job.flags else limits_of(job)
-    job.due = limits[0][0] if limits else 0
-    if not seen.ended and (job.due == 0 or before != job.due > now):
+    job.due = limits[0].exceeded_at if limits else 0
+    if not job.is_over and (job.due == 0 or before != job.due > now):
         job.flags.discard(BEYOND_LIMIT)
     if job.due != before:
         job.timers["settle"] = 0

@@ -346,7 +346,7 @@ def _ns(text: str | None) -> int | None:
     return duration(text) if text is not None else None
 
 
-def compiled(tree: Any, version: int = 4) -> Contract:
+def compiled(tree: Any, version: int = 5) -> Contract:
     """Compile a contract from the result of `document_of` under a fold version. Raises ValueError."""
     document = _DOCUMENT(last_of_equals(tree))
     spec = document["spec"]
@@ -361,6 +361,8 @@ def compiled(tree: Any, version: int = 4) -> Contract:
         raise BadJson("the field needs fold version 4")
     if version < 4 and spec.keys() & _PROFILE.keys():
         raise BadJson("the description of a series needs fold version 4")
+    if version >= 5 and spec.get("splitBy") == []:
+        lists.remove([])
     if not all(0 < len(items) == len(set(items)) for items in lists):
         raise BadJson("a list is empty or repeats an item")
     check_terms(spec, len(canonical(document)), version)

@@ -4,10 +4,12 @@ from __future__ import annotations
 
 from typing import Any
 
-from finality.verify.refold.job_state import BEYOND_LIMIT, EXPIRED, LEASE_LOST, Job
+from finality.verify.refold.attempts.history_field import history_of_delta, history_of_outcome
+from finality.verify.refold.attempts.run import Limit
+from finality.verify.refold.job_state import BEYOND_LIMIT, EXPIRED, Job
 from finality.verify.refold.partition_interface import World
 from finality.verify.refold.requirements.await_evidence import basis_of, term_fields
-from finality.verify.refold.requirements.evaluate import Judgement, judge, late_judgement, outcome_of
+from finality.verify.refold.requirements.evaluate import Judgement, judge_job, late_judgement, outcome_of
 from finality.verify.refold.requirements.quantities import short_time
 from finality.verify.refold.time_limits import limits_of
 
@@ -37,31 +39,52 @@ def described(world: World, job: Job) -> dict[str, Any]:
     return fields | {"reruns": job.reruns} if job.requests and job.reruns else fields
 
 
-def _judge(job: Job) -> Judgement:
-    labels, name = job.labels, job.name
-    if job.is_v4 and job.contract.needs_labels:
-        shown = job.description.fields()
-        values = shown.get("labels", {}) | job.label_values
-        labels, name = {key: text for key, text in values.items() if text is not None}, shown.get("name", "")
-    return judge(job.contract, job.evidence, labels, name, LEASE_LOST in job.flags, job.findings, job.is_v4)
-
-
 def _is_cut_short(job: Job, delta: dict[str, str]) -> bool:
     exceeded = ("UNMET", "UNKNOWN") if BEYOND_LIMIT in job.flags else ("UNMET",)
     return job.slot is not None or any(delta.get(item) in exceeded for item in ("latency", "runTime"))
 
 
+def _exceeded_limit(job: Job) -> Limit | None:
+    return job.run.ruling.shown.exceeded if job.run is not None and job.run.ruling.shown is not None else None
+
+
+def _stays_overdue(job: Job) -> bool:
+    """Return whether a job that was overdue keeps that mark although it has ended or is decided."""
+    if job.run is None or BEYOND_LIMIT not in job.flags or not job.is_over:
+        return False
+    ruling = job.run.ruling
+    if len(ruling.listed) < 2 or ruling.shown is None or ruling.shown.result == "SATISFIED":
+        return False
+    return ruling.overrun is not None or bool(job.contract.latency)
+
+
+def _with_limit(job: Job, expected: dict[str, str], found: Judgement, limit: Limit, now: int) -> dict[str, str]:
+    """Make a limit UNMET in a judgement, and return the expected values. A limit in use counts until `now`."""
+    if limit.name in ("phase", "finishBy"):
+        return expected
+    until = now if limit.used_until is None else limit.used_until
+    found.actual[limit.name] = short_time(until - limit.since)
+    found.delta = dict(sorted({**found.delta, limit.name: "UNMET"}.items()))
+    if limit.name == "deadline":
+        return {**expected, "deadline": "<= " + short_time(job.contract.deadline or 0)}
+    return expected
+
+
 def outcome_entry(world: World, job: Job, flag: int = 0) -> dict[str, Any]:
     """Build the outcome entry that the job would get if it became final now, without its descriptive fields."""
     seen, contract = job.evidence, job.contract
-    judgement = _judge(job)
+    judgement = judge_job(job)
     took = None if seen.slot is None or seen.end is None else seen.end - seen.slot
     is_first_attempt = world.fold_version >= 3 and seen.attempts < 2 and not job.reruns and not job.is_v4
     is_late = is_first_attempt and took is not None and took > (contract.deadline or took)
     outcome = outcome_of(job, judgement.delta, job.flags | {flag} | ({EXPIRED} if is_late else set()))
+    if job.is_decided:
+        outcome = outcome_of(job, judgement.delta, set() if seen.ended else {EXPIRED})
     expected = contract.expected
     is_cut_short = job.is_v4 and outcome == "CANCELLED" and _is_cut_short(job, judgement.delta)
-    if outcome == "EXPIRED":
+    if exceeded := _exceeded_limit(job):
+        expected = _with_limit(job, expected, judgement, exceeded, world.log_time)
+    elif outcome == "EXPIRED":
         is_late = is_late or (job.is_v4 and seen.end is not None)
         expected, judgement = late_judgement(job, judgement, job.timers["deadline"] or is_late)
     entry = {
@@ -76,6 +99,7 @@ def outcome_entry(world: World, job: Job, flag: int = 0) -> dict[str, Any]:
         "phase": seen.phase,
     }
     rest = {
+        "attempt_history": history_of_outcome(job, entry),
         "created": _text(seen.created),
         "end": _text(seen.end),
         "marks": job.marks + ["CUT_SHORT"] * is_cut_short,
@@ -93,15 +117,26 @@ def say_delta(world: World, job: Job) -> None:
     """Emit an open job's unmet requirements, unless they equal its last delta."""
     seen, contract = job.evidence, job.contract
     late = 0 if seen.ended else lateness(world, job)
-    expected, judgement = late_judgement(job, _judge(job), late) if late else (contract.expected, _judge(job))
-    due = "due" if seen.ended or is_overdue(world, job) else "pending"
+    judgement = judge_job(job)
+    is_waiting = job.is_v5 and seen.ended and bool(job.command)
+    if is_waiting and outcome_of(job, judgement.delta, job.flags) == "EXPIRED":
+        late = lateness(world, job) or 1
+    expected, judgement = late_judgement(job, judgement, late)
+    due = "due" if job.is_over or is_overdue(world, job) else "pending"
     marks = job.marks
+    limit = _exceeded_limit(job)
     if "OVERDUE" in marks:
-        due, (_, limit, since) = "due", limits_of(job)[0]
-        judgement.actual[limit], judgement.delta[limit] = short_time(max(world.log_time, job.due) - since), "UNMET"
+        due = "due"
+        limit = limits_of(job)[0]
+    if limit is not None:
+        expected = _with_limit(job, expected, judgement, limit, max(world.log_time, job.due))
+    if _stays_overdue(job):
+        marks.append("OVERDUE")
+    history = history_of_delta(job)
+    attempts = [f"#{row['number']}:{row['phase']}:{row.get('result', '')}" for row in history]
     missing = [f"{item}={verdict}" for item, verdict in judgement.delta.items()]
     stamp, gains = [f"@{basis_of(job)}:{job.evidence_number}"] if contract.terms else [], job.description.gains
-    signature = " ".join([due, seen.phase, *missing, *marks, *judgement.stages, *stamp, *gains])
+    signature = " ".join([due, seen.phase, *missing, *marks, *judgement.stages, *attempts, *stamp, *gains])
     if signature == job.signature:
         return
     if seen.ended and judgement.delta and not job.basis and set(judgement.delta) <= set(contract.terms):
@@ -123,6 +158,8 @@ def say_delta(world: World, job: Job) -> None:
         rest |= {"attempts": seen.attempts, "created": _text(seen.created), "start": _text(seen.start)}
         entry |= described(world, job) if is_whole else job.description.brief_fields()
         rest["reruns"] = job.requests and job.reruns
+    if history or is_waiting:
+        rest |= {"attempt_history": history, "end": _text(seen.end)}
     if stamp:
         rest |= {"end": _text(seen.end), "reason": seen.reason, "word": seen.word, **term_fields(job)}
     world.say("delta", _with_known(entry, rest), job)

@@ -6,13 +6,13 @@ from dataclasses import dataclass
 from typing import Any
 
 from finality.core.cel import Facts
-from finality.verify.refold.job_state import CASCADED, EXPIRED, Job
+from finality.verify.refold.job_state import CASCADED, EXPIRED, LEASE_LOST, Job
 from finality.verify.refold.merge_events import Evidence
 from finality.verify.refold.requirements.contracts import Contract
 from finality.verify.refold.requirements.quantities import short_time
 from finality.verify.refold.requirements.schedules import FINISH, finish_at, finish_found
 
-__all__ = ["Judgement", "finish_of", "judge", "late_judgement", "outcome_of"]
+__all__ = ["Judgement", "finish_of", "judge", "judge_job", "late_judgement", "outcome_of"]
 
 _PREDICATE = {
     "true": ("true", ""),
@@ -57,7 +57,7 @@ def judge(
     if contract.latency is not None:
         pairs["latency"] = _length(contract.latency, created, seen.end)
     if contract.retries is not None:
-        retries = seen.attempts - 1
+        retries = seen.judged_attempts - 1
         met = retries <= contract.retries
         pairs["retries"] = (str(retries), "" if met else "UNMET") if retries >= 0 else ("MISSING", "UNKNOWN")
     if "finishBy" in contract.expected:
@@ -79,6 +79,16 @@ def judge(
         if verdict:
             delta[item] = verdict
     return Judgement(actual, delta, stages)
+
+
+def judge_job(job: Job) -> Judgement:
+    """Evaluate a job against its own contract."""
+    labels, name = job.labels, job.name
+    if job.is_v4 and job.contract.needs_labels:
+        shown = job.description.fields()
+        values = shown.get("labels", {}) | job.label_values
+        labels, name = {key: text for key, text in values.items() if text is not None}, shown.get("name", "")
+    return judge(job.contract, job.evidence, labels, name, LEASE_LOST in job.flags, job.findings, job.is_v4)
 
 
 def finish_of(seen: Evidence) -> int | None:
@@ -161,8 +171,8 @@ def _metric(bound: Any, known: tuple[Any, str, bool] | None) -> tuple[str, str]:
 
 def _facts(seen: Evidence, created: int | None, labels: dict[str, str], name: str, fenced: bool) -> Facts:
     numbers = {"parts": float(len(seen.parts))}
-    if seen.attempts:
-        numbers |= {"attempts": float(seen.attempts), "retries": float(seen.attempts - 1)}
+    if attempts := seen.judged_attempts:
+        numbers |= {"attempts": float(attempts), "retries": float(attempts - 1)}
     for title, begin in (("run_time_ms", seen.start), ("latency_ms", created)):
         if begin is not None and seen.end is not None and seen.end >= begin:
             numbers[title] = (seen.end - begin) / 1_000_000

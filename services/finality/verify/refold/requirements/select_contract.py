@@ -7,6 +7,8 @@ from collections.abc import Iterable
 from typing import TYPE_CHECKING, Any
 from urllib.parse import unquote
 
+from finality.verify.refold.job_description import LABELS
+
 if TYPE_CHECKING:
     from finality.verify.refold.job_state import Job
     from finality.verify.refold.requirements.contracts import Contract
@@ -76,6 +78,8 @@ def revealed(contracts: Catalog, job: Job, event: dict[str, Any]) -> Contract | 
     old: dict[str, Any] = {field: known.texts.get(field, (0, ""))[1] for field in ("name", "series")}
     new = {field: old[field] or event[field] for field in old}
     if new == old and job.contract.version:
+        return None
+    if new == old and job.is_v5 and min(len(event["labels"]), len(known.labels)) >= LABELS:
         return None
     old["labels"] = {name: value for name, (_, value) in known.labels.items()}
     new["labels"] = event["labels"] | old["labels"]

@@ -1,0 +1,169 @@
+"""Gives each attempt its result, and chooses the one that the job shows (section 32 of the specification)."""
+
+from __future__ import annotations
+
+from finality.verify.refold.attempts.attempt_limits import due_time, limits_of_attempt, restart_of
+from finality.verify.refold.attempts.history_field import unmet_texts
+from finality.verify.refold.attempts.list_attempts import Numbering
+from finality.verify.refold.attempts.run import Attempt, Limit, Request, Ruling, Run
+from finality.verify.refold.attempts.show_attempt import show
+from finality.verify.refold.attempts.times import earliest, first_known, is_before
+from finality.verify.refold.job_state import EXPIRED, Job
+from finality.verify.refold.requirements.evaluate import Judgement, judge_job, outcome_of
+
+__all__ = ["judge_attempts"]
+
+_DUE_LIMITS = ("deadline", "finishBy")
+
+
+def judge_attempts(job: Job, run: Run, is_open: bool) -> None:
+    """Judge the attempts of a job, and make it show the one that counts."""
+    numbering = Numbering(run.reports.in_order(), job.evidence)
+    run.ruling = _Visit(job, run, numbering.listed(), is_open).rule()
+
+
+class _Visit:
+    """One pass over the listed attempts, with the facts that it tracks."""
+
+    def __init__(self, job: Job, run: Run, listed: list[Attempt], is_open: bool) -> None:
+        self.job = job
+        self.run = run
+        self.is_open = is_open
+        self.ruling = Ruling(listed)
+        self.is_settled = False
+        self.has_missed = False
+        self.has_failed = False
+
+    def rule(self) -> Ruling:
+        job = self.job
+        listed = self.ruling.listed
+        for place, attempt in enumerate(listed):
+            before = listed[place - 1] if place else None
+            follower = listed[place + 1] if place + 1 < len(listed) else None
+            request = self._request_of(before)
+            show(job, listed, attempt)
+            attempt.restart = restart_of(job, attempt, before, request)
+            job.restart = attempt.restart
+            if request is not None and self._is_beyond_expiry(attempt, follower, request.expiry):
+                self._note_overrun(Limit(request.expiry, "phase", request.expiry))
+            if attempt.ended:
+                self._visit_ended(attempt, follower)
+            else:
+                self._visit_open(attempt, follower)
+        self.ruling.shown = self._choose() if listed else None
+        show(job, listed, self.ruling.shown)
+        return self.ruling
+
+    def _request_of(self, attempt: Attempt | None) -> Request | None:
+        if attempt is None or attempt is self.ruling.listed[-1]:
+            return None
+        return self.run.requests.get(attempt.number)
+
+    def _note_overrun(self, limit: Limit) -> None:
+        self.ruling.overrun = self.ruling.overrun or limit
+
+    def _is_beyond_expiry(self, attempt: Attempt, follower: Attempt | None, expiry: int) -> bool:
+        contract = self.job.contract
+        if contract.deadline or contract.latency or "finishBy" in contract.expected:
+            return False
+        if contract.run_time and (attempt.ended or attempt.phase == "RUNNING"):
+            return is_before(expiry, attempt.running)
+        if attempt.ended:
+            return is_before(expiry, attempt.end)
+        return follower is None or is_before(expiry, follower.began)
+
+    def _visit_ended(self, attempt: Attempt, follower: Attempt | None) -> None:
+        job = self.job
+        request = self._request_of(attempt)
+        found = judge_job(job)
+        for item in job.contract.terms:
+            found.delta.pop(item, None)
+        attempt.result = outcome_of(job, found.delta, set())
+        if attempt.result == "SATISFIED" and job.contract.terms and request is not None:
+            attempt.result = request.outcome
+        stands = follower is not None and request is None and self._has_settled(attempt, follower)
+        is_dropped = attempt.result == "CANCELLED" or (attempt.phase == "SKIPPED" and not job.contract.version)
+        is_late = attempt.result == "EXPIRED" or "UNMET" in (found.delta.get("runTime"), found.delta.get("latency"))
+        is_superseded = attempt.result == "UNPROVEN" and follower is not None and not stands and request is None
+        self.is_settled = self.is_settled or stands
+        if attempt.result == "SATISFIED":
+            self.ruling.held = attempt
+            self.ruling.overrun = None
+            self.is_settled = True
+            self.has_missed = False
+            self.has_failed = False
+            return
+        if attempt.phase == "CANCELLED" and self.has_missed:
+            self.is_settled = True
+            self.has_failed = True
+        elif (is_dropped and not is_late) or is_superseded:
+            return
+        else:
+            self.ruling.held = attempt
+            self.has_missed = True
+            self.has_failed = self.has_failed or stands
+        if is_late or not is_dropped:
+            self._record_miss(attempt, found)
+
+    def _has_settled(self, attempt: Attempt, follower: Attempt) -> bool:
+        settle = self.job.contract.settle
+        began = first_known(follower.began, follower.end)
+        return not settle or (began is not None and attempt.end is not None and began - attempt.end >= settle)
+
+    def _record_miss(self, attempt: Attempt, found: Judgement) -> None:
+        job = self.job
+        seen = job.evidence
+        contract = job.contract
+        ends = [] if seen.reason == "NEVER_BEGAN" else [due_time(job)]
+        if found.delta.get("runTime") == "UNMET" and attempt.start is not None and contract.run_time:
+            ends.append(attempt.start + contract.run_time)
+            self._note_overrun(Limit(attempt.start + contract.run_time + 1, "runTime", attempt.start, attempt.end))
+        if found.delta.get("latency") == "UNMET" and seen.earliest is not None and contract.latency:
+            ends.append(seen.earliest + contract.latency)
+        if attempt.number >= 2 and attempt.start is not None:
+            ends = [end for end in ends if is_before(attempt.start, end)]
+        attempt.missed = earliest(attempt.end, *[end for end in ends if is_before(end, attempt.end)])
+        attempt.unmet = unmet_texts(found.actual, found.delta)
+
+    def _visit_open(self, attempt: Attempt, follower: Attempt | None) -> None:
+        limits = limits_of_attempt(self.job, attempt, follower, self.is_settled)
+        overused = [limit for limit in limits if limit.is_overused]
+        for limit in overused:
+            if limit.name == "runTime":
+                self._note_overrun(limit)
+        request = self._request_of(attempt)
+        if follower is None or not (overused or request):
+            return
+        attempt.result = "EXPIRED"
+        if overused:
+            attempt.missed = overused[0].exceeded_at - 1
+            attempt.exceeded = next((limit for limit in overused if limit.name in _DUE_LIMITS), overused[0])
+        if not self.has_failed:
+            self.ruling.held = attempt
+            self.has_missed = True
+        is_past_due = attempt.exceeded is not None and attempt.exceeded.name in _DUE_LIMITS
+        if request is None and (self.is_settled or is_past_due):
+            self.has_failed = True
+            self.is_settled = True
+
+    def _choose(self) -> Attempt:
+        ruling = self.ruling
+        last = ruling.listed[-1]
+        if last.ended:
+            return ruling.held or last
+        earlier = ruling.held or next((one for one in reversed(ruling.listed) if one.ended), None)
+        if earlier is None or (self.is_open and not self.is_settled):
+            return last
+        if self.has_failed:
+            return earlier
+        if not self.is_open and EXPIRED in self.job.flags:
+            return last
+        first = next(iter(limits_of_attempt(self.job, last, None, self.is_settled)), None)
+        waited = self.run.waited
+        if first is None or waited < first.exceeded_at:
+            ruling.watched = first
+            return earlier
+        last.result = "EXPIRED"
+        last.missed = first.exceeded_at - 1
+        last.exceeded = first._replace(used_until=first_known(first.used_until, waited))
+        return last

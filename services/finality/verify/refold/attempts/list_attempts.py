@@ -1,0 +1,144 @@
+"""Assigns a job's reports to attempts, and lists those attempts (section 31 of the specification)."""
+
+from __future__ import annotations
+
+from bisect import bisect_right
+
+from finality.verify.refold.attempts.reports import (
+    ENDING,
+    INTERRUPTED,
+    INTERRUPTION,
+    RUNNING,
+    VALUES,
+    Report,
+    Reports,
+    joined,
+)
+from finality.verify.refold.attempts.run import Attempt, Run
+from finality.verify.refold.attempts.times import earliest, first_known, is_before, latest, sort_key
+from finality.verify.refold.merge_events import Evidence
+
+__all__ = ["Numbering", "trim"]
+
+_KEPT_ATTEMPTS = 10
+_UNNUMBERED_REPORTS = 32
+
+
+class Numbering:
+    """The assignment of reports to attempts. `groups` has the reports of each attempt, by its number."""
+
+    def __init__(self, reports: list[Report], seen: Evidence) -> None:
+        self._seen = seen
+        self._reruns = {one.number for one in reports if one.order[0] == 2}
+        self._last_unnumbered = self._count_unnumbered(reports)
+        self._beginnings: dict[int, int | None] = {}
+        for one in reports:
+            if one.number and one.number not in self._reruns:
+                first = earliest(self._beginnings.get(one.number), one.first)
+                self._beginnings[one.number] = first_known(seen.numbered.get(one.number), first)
+        placed = [(one, one.number or self._attempt_at(one.first)) for one in reports]
+        revisions = [(one.order, number) for one, number in placed if one.claims and one.order[0] == 1]
+        self.groups: dict[int, list[Report]] = {}
+        for one, number in placed:
+            attempt = min(number, max(revisions)[1]) if revisions and one.order[0] == 1 else number
+            self.groups.setdefault(attempt, []).append(one)
+
+    def _count_unnumbered(self, reports: list[Report]) -> int:
+        numbers = self._seen.numbered.keys() - self._reruns
+        if numbers:
+            return max(1, min(numbers) - 1)
+        if self._seen.starts:
+            return len(self._seen.starts)
+        return 0 if any(one.claims and one.claims[-1][2] == "NEVER_BEGAN" for one in reports) else 1
+
+    def _attempt_at(self, time: int | None) -> int:
+        begun = [number for number, since in self._beginnings.items() if time is None or is_before(since, time + 1)]
+        if begun:
+            attempt = max(begun)
+        else:
+            count = len(self._seen.starts) if time is None else bisect_right(self._seen.starts, time)
+            attempt = min(max(1, count), self._last_unnumbered)
+        return min(attempt, min(self._reruns) - 1) if self._reruns else attempt
+
+    def _start_of(self, number: int) -> int | None:
+        starts = self._seen.starts[: self._last_unnumbered]
+        return self._seen.numbered.get(number, starts[number - 1] if 0 < number <= len(starts) else None)
+
+    def listed(self) -> list[Attempt]:
+        """Return the attempts that have a claim, in order."""
+        found: list[Attempt] = []
+        for number, reports in sorted(self.groups.items()):
+            attempts = _attempts_of(number, reports, self._start_of(number))
+            if attempts and found and found[-1].is_reopened:
+                attempts[0].began = earliest(attempts[0].began, found.pop().began)
+            found += attempts
+        return found
+
+
+def _attempts_of(number: int, reports: list[Report], start: int | None) -> list[Attempt]:
+    claims = [one for one in reports if one.kind != VALUES]
+    if not claims:
+        return []
+    ending = max((one.order for one in claims if one.kind == ENDING), default=None)
+    later = [one for one in claims if ending is not None and one.order > ending]
+    attempt = _timed(number, [one for one in claims if ending is None or one.order <= ending], start)
+    if values := [one for one in reports if one.kind == VALUES]:
+        attempt.values = joined(values)
+    return [attempt, _reopened(attempt, later)] if later else [attempt]
+
+
+def _timed(number: int, claims: list[Report], start: int | None) -> Attempt:
+    opened = earliest(*[one.first for one in claims if one.kind != ENDING])
+    running = [one for one in claims if one.kind == RUNNING]
+    attempt = Attempt(number, joined(claims), start=start)
+    attempt.began = earliest(start, opened)
+    attempt.since = first_known(start, opened)
+    attempt.running = first_known(start, earliest(*[one.first for one in running]))
+    attempt.left = latest(attempt.running, *[one.last for one in running])
+    if attempt.phase in INTERRUPTED:
+        border = sort_key(attempt.left)
+        pauses = [one for one in claims if one.kind == INTERRUPTION and sort_key(one.last) >= border]
+        times = [one.last if sort_key(one.first) < border else one.first for one in pauses]
+        attempt.left = min(times, key=sort_key, default=attempt.left)
+    return attempt
+
+
+def _reopened(ended: Attempt, claims: list[Report]) -> Attempt:
+    attempt = _timed(ended.number, claims, None)
+    attempt.is_reopened = True
+    if sort_key(attempt.began) < sort_key(ended.end):
+        attempt.began = ended.end
+        attempt.since = attempt.claimed.last
+        attempt.left = attempt.claimed.last
+        attempt.running = attempt.claimed.last if attempt.phase == "RUNNING" else None
+    return attempt
+
+
+def trim(run: Run, seen: Evidence) -> bool:
+    """Drop and merge the reports of a judged run that has too many. Return whether any has changed."""
+    reports = run.reports.in_order()
+    if len(reports) <= _KEPT_ATTEMPTS:
+        return False
+    numbering = Numbering(reports, seen)
+    ruling = run.ruling
+    kept = set(sorted(numbering.groups)[-_KEPT_ATTEMPTS:])
+    kept |= {one.number for one in (ruling.shown, ruling.held, *ruling.listed[-1:]) if one is not None}
+    must_merge = sum(one.number == 0 for one in reports) > _UNNUMBERED_REPORTS
+    if not must_merge and kept >= numbering.groups.keys():
+        return False
+    run.reports = Reports()
+    for number in sorted(kept):
+        group = numbering.groups[number]
+        for report in _merge_unnumbered(group) if must_merge else group:
+            run.reports.add(report)
+    run.requests = {number: request for number, request in run.requests.items() if number in kept}
+    seen.bounded = seen.bounded or run.reports.has_overflowed
+    return True
+
+
+def _merge_unnumbered(reports: list[Report]) -> list[Report]:
+    by_kind: dict[int, list[Report]] = {}
+    for one in reports:
+        if not one.number:
+            by_kind.setdefault(one.kind, []).append(one)
+    return [one for one in reports if one.number] + [joined(same) for same in by_kind.values()]
