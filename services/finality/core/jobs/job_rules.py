@@ -126,12 +126,12 @@ class JobRules:
         job.merge(event, at, version=state.fold_version, order=order)
         if job.flags & ON_TRIAL:
             return_to_stable(state, job)
+        self._follow_attempts(job)
         self._amend(job, before, size, pending)
         return ""
 
     def _amend(self, job: Job, before: OutcomeEntry, size: int, pending: bool) -> None:
         state = self.state
-        self._follow_attempts(job)
         after = self.outcome(job, job.contract, "amendment")
         if not pending:
             state.rebury(job)
@@ -430,8 +430,10 @@ class JobRules:
             elif kind == LEASE and extra.lease == due:
                 state.touch(job)
                 lose(job)
-                self._follow_attempts(job)
-                self._publish_delta(job, contract)
+                if job.attempt_records is None:
+                    self._publish_delta(job, contract)
+                else:  # A predicate that reads `fenced` may now choose another attempt.
+                    self.settle(job, contract, self._follow_attempts(job))
             elif kind == COMMAND and extra.command_timer == due:
                 state.touch(job)
                 compensate.timed_out(state, job, contract)
