@@ -165,9 +165,9 @@ def with_validator(reports, documents):
 class Site:
     """Ingest and the fold of one partition. counts: those of ingest. entries: all that the fold has made."""
 
-    def __init__(self, documents, now):
+    def __init__(self, documents, now, version=5):
         voters = (Voters(1, "primary", ("r1",)),)
-        self.fold = Fold(Genesis(1, str(now * SECOND), "n", Parameters(), 1, "primary", voters, 4))
+        self.fold = Fold(Genesis(1, str(now * SECOND), "n", Parameters(), 1, "primary", voters, version))
         self.counts = Counter()
         self.entries = []
         self._position = 1

@@ -54,12 +54,12 @@ def event(rng, job, now):
     return head | some(rng, 0.25, usual) | some(rng, 0.08, rare) | arrival
 
 
-def scheduled_history(seed, length=300):
-    """One in four starts on fold version 3, and one in three has reports that are behind."""
+def scheduled_history(seed, length=300, version=4):
+    """One in four starts on the fold version before, and one in three has reports that are behind."""
     rng = Random(seed)
     now = 10**15
     voters = (Voters(1, "primary", ("r1",)),)
-    genesis = Genesis(1, str(now), "n", Parameters(digest_every=20), 1, "primary", voters, 3 + (seed % 4 > 0))
+    genesis = Genesis(1, str(now), "n", Parameters(digest_every=20), 1, "primary", voters, version - (seed % 4 == 0))
     history = History(encode_genesis(genesis))
     commands = 0
 
@@ -70,7 +70,10 @@ def scheduled_history(seed, length=300):
         if number % 100 < 3 or number == 60:
             commands += 1
             applied = {"op": "contract", "document": contract(rng, f"c{number % 3}")}
-            add(COMMAND, {"epoch": 1, "number": commands, **({"op": "fold", "fold": 4} if number == 60 else applied)})
+            add(
+                COMMAND,
+                {"epoch": 1, "number": commands, **({"op": "fold", "fold": version} if number == 60 else applied)},
+            )
         elif rng.random() < 0.25:
             now += STEP * rng.choice((1, 1, 1, 2, 12))
             add(TICK, tick(rng, now) if seed % 3 == 0 else {"at": str(now)})

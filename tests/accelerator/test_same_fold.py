@@ -19,6 +19,7 @@ from finality.core.quorum.replica import Replica
 from finality.core.quorum.state_topic import MARKER, Contents
 from finality.core.records import EVENT, KIND
 from support.histories.drawn import HOME, History
+from support.histories.retried_runs import retried_history
 from support.histories.timed_runs import timed_history
 
 ROUNDS = range(int(os.environ.get("FINALITY_EFFORT", "0")) or 1)
@@ -65,7 +66,7 @@ def compare(history: History, rng: Random) -> tuple[int, int]:
 @pytest.mark.parametrize("first", [round_ * 60 + part for round_ in ROUNDS for part in (0, 30)])
 def test_drawn_histories(first):
     counts = [
-        compare(plain_history(seed, version=(2, 3, 3, 4, 4)[seed % 5]), Random(seed))
+        compare(plain_history(seed, version=(2, 3, 4, 4, 5, 5)[seed % 6]), Random(seed))
         for seed in range(first, first + 30)
     ]
     accelerated, fallbacks = map(sum, zip(*counts, strict=True))
@@ -79,9 +80,19 @@ def test_histories_with_the_rules_of_version_4(first):
     assert accelerated > fallbacks / 10
 
 
+@pytest.mark.parametrize("first", [round_ * 20 for round_ in ROUNDS])
+def test_histories_with_the_rules_of_version_5(first):
+    seeds = range(first, first + 20)
+    counts = [compare(retried_history(seed)[0], Random(seed)) for seed in seeds]
+    counts += [compare(timed_history(seed, version=5)[0], Random(seed)) for seed in seeds]
+    accelerated, fallbacks = map(sum, zip(*counts, strict=True))
+    assert accelerated > fallbacks / 20
+
+
+@pytest.mark.parametrize("version", [4, 5])
 @pytest.mark.parametrize("first", [round_ * 40 for round_ in ROUNDS])
-def test_histories_of_scheduled_and_imported_runs(first):
-    counts = [compare(scheduled_history(seed), Random(seed)) for seed in range(first, first + 40)]
+def test_histories_of_scheduled_and_imported_runs(first, version):
+    counts = [compare(scheduled_history(seed, version=version), Random(seed)) for seed in range(first, first + 40)]
     accelerated, fallbacks = map(sum, zip(*counts, strict=True))
     assert accelerated > fallbacks
 
@@ -94,7 +105,7 @@ def damaged(value: bytes, rng: Random) -> bytes:
 @pytest.mark.parametrize("first", [round_ * 20 for round_ in ROUNDS])
 def test_damaged_events_are_read_or_rejected_alike(first):
     for seed in range(first, first + 20):
-        rng, history = Random(seed), plain_history(seed, version=3 + seed % 2)
+        rng, history = Random(seed), plain_history(seed, version=3 + seed % 3)
         records = [
             replace(row, value=damaged(row.value, rng)) if (KIND, EVENT) in row.headers else row
             for row in history.records
@@ -102,9 +113,10 @@ def test_damaged_events_are_read_or_rejected_alike(first):
         compare(History(history.genesis, records), rng)
 
 
+@pytest.mark.parametrize("version", [3, 4, 5])
 @pytest.mark.parametrize("seed", ROUNDS)
-def test_a_damaged_item_never_gives_the_saved_digest(seed):
-    rng, history = Random(seed), plain_history(seed, 120, version=4 - seed % 2)
+def test_a_damaged_item_never_gives_the_saved_digest(seed, version):
+    rng, history = Random(seed), plain_history(seed, 120, version=version)
     replica = Replica(history.genesis, 0, HOME)
     for record in history.all:
         replica.feed(record)

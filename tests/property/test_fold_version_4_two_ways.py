@@ -10,33 +10,12 @@ import pytest
 
 from finality.core.contracts.contract import compile_contract
 from finality.core.event import decode_event
-from finality.core.jobs.fold import Fold
 from finality.core.jobs.job import NO_TIME, Job
 from finality.core.jobs.serialize_job import export_job
-from finality.core.jobs.state import State
-from finality.core.log.genesis import decode_genesis
-from finality.verify.refold.restore_snapshot import restored
-from finality.verify.refold.state_machine import Folding
+from support.histories.three_ways import compare
 from support.histories.timed_runs import contract, event, timed_history
 
 ROUNDS = range(int(os.environ.get("FINALITY_EFFORT", "0")) or 1)
-
-
-def compare(history):
-    """The reference rules alone, the Python fast path, and the verifier's implementation."""
-    genesis, document = decode_genesis(history.genesis), json.loads(history.genesis)
-    reference, usual, second = Fold(genesis, State(genesis)), Fold(genesis, State(genesis)), Folding(document)
-    reference._usual.fold = lambda values, number, made: number
-    for position, record in enumerate(history.records, 2):
-        kind = record.headers[0][1]
-        wanted = [made.entry for made in reference.step(position, kind, None, record.value, ())]
-        assert [made.entry for made in usual.step(position, kind, None, record.value, ())] == wanted, record
-        assert second.fold(position, kind, record.value, []) == wanted, record
-        if position % 49 == 0:
-            items, index = sorted(reference.state.items()), reference.state.index
-            assert sorted(usual.state.items()) == items
-            assert sorted(second.items()) == items
-            usual, second = Fold(genesis, State.restore(genesis, items, index)), restored(document, items, index)
 
 
 @pytest.mark.parametrize("first", [40 * number for number in ROUNDS])

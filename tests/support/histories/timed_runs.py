@@ -1,4 +1,4 @@
-"""Histories on a scale of minutes that reach the rules of fold version 4: values, limits, imports and reruns."""
+"""Histories on a scale of minutes that reach the rules of fold versions 4 and 5: values, limits, imports and reruns."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from random import Random
 
 from finality.core.log.genesis import Genesis, Parameters, Voters, encode_genesis
 from finality.core.quorum.replica import Replica
-from finality.core.records import COMMAND, EVENT, KIND, TICK, Record
+from finality.core.records import COMMAND, EVENT, EVIDENCE, KIND, TICK, Record
 from support.histories.drawn import HOME, History
 
 STEP = 10 * 10**9
@@ -71,12 +71,19 @@ def tick(rng, now):
     return {"at": str(now)} | {name: value for name, value in (("behind", behind), ("gaps", gaps)) if value}
 
 
-def timed_history(seed, length=200, log_time="ticks"):
-    """The history and its entries. One in four starts on version 3, and one in three has only common features."""
+def evidence(rng, entry, number):
+    """The validator's answer to an entry of a job with terms across runs."""
+    finding = {"actual": "x", "job": "", "verdict": rng.choice(("MET", "UNMET"))}
+    return {"basis": entry["basis"], "items": {"after.import": finding}, "job": entry["job"], "number": number}
+
+
+def timed_history(seed, length=200, log_time="ticks", version=4, draw_contract=contract, draw_event=event):
+    """The history and its entries. One in four starts a version earlier, and one in three has no rare features."""
     rng, now, rare, entries = Random(seed), 10**15, 0.2 * (seed % 3 > 0), []
     parameters = Parameters(digest_every=50, settle="0", log_time=log_time)
     voters = (Voters(1, "primary", ("r1",)),)
-    history = History(encode_genesis(Genesis(1, str(now), "n", parameters, 1, "primary", voters, 3 + (seed % 4 > 0))))
+    first = version - (seed % 4 == 0)
+    history = History(encode_genesis(Genesis(1, str(now), "n", parameters, 1, "primary", voters, first)))
     replica = Replica(history.genesis, 0, HOME)
     replica.feed(history.all[0])
 
@@ -88,19 +95,21 @@ def timed_history(seed, length=200, log_time="ticks"):
         replica.window.clear()
 
     for number in range(length):
-        dice, drawn = rng.random(), event(rng, number // 8 + rng.randrange(4), now, rare)
+        dice, drawn = rng.random(), draw_event(rng, number // 8 + rng.randrange(4), now, rare)
         requests = [entry["id"] for entry in entries[-15:] if entry["kind"] == "command"]
         if number == length // 4:
-            add(COMMAND, {"op": "fold", "fold": 4})
+            add(COMMAND, {"op": "fold", "fold": version})
         elif number < 3 or dice < 0.03:
             op = rng.choice(("contract", "rollout")) if number > 2 else "contract"
-            add(COMMAND, {"op": op, "document": contract(rng, f"c{number % 3}", rare), "upto": 50})
+            add(COMMAND, {"op": op, "document": draw_contract(rng, f"c{number % 3}", rare), "upto": 50})
         elif dice < 0.07:
             op = rng.choice(("close", "quarantine", "release", "release", "rerun", "rerun"))
             add(COMMAND, {"op": op, "job": drawn["job"], "name": "again\nops", "upto": 90})
         elif dice < 0.3:
             now += STEP * rng.randint(1, 5)
             add(TICK, tick(Random(f"{seed}/{now}"), now) if seed % 3 == 1 else {"at": str(now)})
+        elif version >= 5 and dice > 0.85 and "basis" in entries[-1]:
+            add(EVIDENCE, evidence(rng, entries[-1], number))
         elif requests and dice < 0.45:
             add(EVENT, drawn | {"job": "default/s/prod/rerun/" + requests[-1], "repairs": requests[-1]})
         else:

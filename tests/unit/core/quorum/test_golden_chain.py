@@ -30,6 +30,7 @@ from support.histories.borg_history import (
     sample_events,
     tell,
 )
+from support.histories.retried_runs import retried_history
 from support.histories.timed_runs import timed_history
 from support.histories.varied_history import varied_records
 from support.tree import ROOT
@@ -40,6 +41,8 @@ CONTRACTS = {"borg-contract": CONTRACT, "borg-default": None}
 VERSION_2 = ("varied-2", "borg-packs-2")
 VERSION_3 = ("varied-3", "borg-packs-3", "described-3")
 VERSION_4 = ("varied-4", "borg-packs-4", "described-4", "timed-4", "common-4", "switched-4")
+VERSION_5 = ("varied-5", "borg-packs-5", "described-5", "retried-5", "numbered-5", "switched-5")
+RETRIED_SEEDS = {"retried-5": 1, "numbered-5": 3, "switched-5": 8}
 TIMED_SEEDS = {"timed-4": 1, "common-4": 3, "switched-4": 4}
 
 
@@ -93,6 +96,17 @@ def of_version_4(name: str) -> Told:
     if name == "borg-packs-4":
         return fold(first, head(first, CONTRACT) + pack_records(sample_events(limit=10_000)))
     history = plain_history(4, 2_000, 4) if name == "described-4" else timed_history(TIMED_SEEDS[name], 3_000)[0]
+    return fold(history.genesis, list(history.all))
+
+
+def of_version_5(name: str) -> Told:
+    """The retried histories have runs with many attempts, and one of them starts on version 4."""
+    first = encode(msgspec.json.decode(genesis(**VARIED)) | {"fold_version": 5})
+    if name == "varied-5":
+        return fold(first, head(first) + varied_records(7, 6_000))
+    if name == "borg-packs-5":
+        return fold(first, head(first, CONTRACT) + pack_records(sample_events(limit=10_000)))
+    history = plain_history(5, 2_000, 5) if name == "described-5" else retried_history(RETRIED_SEEDS[name], 1_500)[0]
     return fold(history.genesis, list(history.all))
 
 
@@ -167,6 +181,12 @@ def test_fold_version_4_gives_the_chains_that_were_written_down(name: str) -> No
 
 
 @pytest.mark.slow(also_in_python=True)
+@pytest.mark.parametrize("name", VERSION_5)
+def test_fold_version_5_gives_the_chains_that_were_written_down(name: str) -> None:
+    assert list(lines(name, of_version_5(name))) == expected(name)
+
+
+@pytest.mark.slow(also_in_python=True)
 def test_records_handed_out_twice_give_the_entries_of_one() -> None:
     first = genesis(digest_every=10**9)
     records = event_records(sample_events(revisions=False, limit=20_000))
@@ -191,6 +211,8 @@ def write() -> None:
         made += lines(name, of_version_3(name))
     for name in VERSION_4:
         made += lines(name, of_version_4(name))
+    for name in VERSION_5:
+        made += lines(name, of_version_5(name))
     GOLDEN.write_text("\n".join(sorted(made)) + "\n")
 
 

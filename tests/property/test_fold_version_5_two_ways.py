@@ -1,0 +1,96 @@
+"""Both implementations agree on the rules of fold version 5, also after they have loaded a saved state."""
+
+from __future__ import annotations
+
+import json
+import os
+
+import pytest
+
+from accelerator.plain_jobs import python_alone
+from finality.core.jobs.fold import Fold
+from finality.core.log.genesis import Genesis, Parameters, Voters
+from support.histories.retried_runs import retried_history
+from support.histories.three_ways import compare
+
+SEEDS = 36
+ROUNDS = range(int(os.environ.get("FINALITY_EFFORT", "0")) or 1)
+
+
+def cases_in_entries(entries):
+    """Yield the cases that the attempt histories of these entries show."""
+    for entry in entries:
+        history = entry.get("attempt_history", ())
+        numbers = [attempt["number"] for attempt in history]
+        cases = {
+            "rerun": any("rerun" in attempt for attempt in history),
+            "reopened attempt": len(set(numbers)) < len(numbers),
+            "dropped attempts": len(numbers) >= 10 and entry["attempts"] > len(numbers),
+            "terms across runs": bool(history) and "evidence" in entry,
+            "overtaken attempt": any(attempt.get("decides") for attempt in history[:-1]),
+            "overdue": bool(history) and "OVERDUE" in entry.get("marks", ()),
+            "expired further attempt": bool(history) and entry["kind"] == "amendment" and "end" not in entry,
+        }
+        yield from (case for case, is_reached in cases.items() if is_reached)
+
+
+def cases_in_items(items):
+    """Yield the cases that these state items show."""
+    for item in items:
+        row = json.loads(item.partition(b"\0")[2])
+        if item.startswith(b"w/"):
+            yield "attempt timer"
+        if not item.startswith(b"j/") or len(row) < 25:
+            continue
+        reports, requests, _ = row[24]
+        if requests:
+            yield "request"
+        if any(number == 0 and first != last for number, _, first, last, *_ in reports):
+            yield "merged unnumbered reports"
+
+
+def crosses_switch(entries):
+    """Whether a job that was open at the switch to version 5 got its outcome after it."""
+    switch = next(place for place, entry in enumerate(entries) if entry.get("op") == "fold")
+    opened = {entry["job"] for entry in entries[:switch] if entry["kind"] == "delta"}
+    return any(entry["kind"] == "outcome" and entry["job"] in opened for entry in entries[switch:])
+
+
+@pytest.mark.slow(also_in_python=True)
+@pytest.mark.parametrize("first", [SEEDS * number for number in ROUNDS])
+def test_all_implementations_agree(first):
+    reached = set()
+    for seed in range(first, first + SEEDS):
+        history, entries = retried_history(seed, log_time="ticks" if seed % 5 else "events")
+        reached.update(cases_in_items(compare(history, restore_every=23)), cases_in_entries(entries))
+        if json.loads(history.genesis)["fold_version"] == 4 and crosses_switch(entries):
+            reached.add("open at the switch")
+    assert reached == {
+        "attempt timer",
+        "dropped attempts",
+        "expired further attempt",
+        "merged unnumbered reports",
+        "open at the switch",
+        "overdue",
+        "overtaken attempt",
+        "reopened attempt",
+        "request",
+        "rerun",
+        "terms across runs",
+    }
+
+
+@pytest.mark.parametrize("identity", [{}, {"attempt": 1}])
+def test_the_fast_path_folds_a_first_attempt_and_leaves_the_second(identity):
+    with python_alone():
+        fold = Fold(Genesis(1, "1", "n", Parameters(), 1, "primary", (Voters(1, "primary", ("r1",)),), 5))
+    events = [
+        {"phase": "PENDING", "at": "1", **identity},
+        {"phase": "RUNNING", "at": "2", "start": "2", **identity},
+        {"phase": "SUCCEEDED", "at": "3", **identity},
+    ]
+    values = [json.dumps(event | {"job": "default/s/i/run/1"}).encode() for event in events]
+    retry = {"job": "default/s/i/run/2", "phase": "RUNNING", "at": "4", "attempt": 2}
+    made = []
+    assert fold._usual.fold([*values, json.dumps(retry).encode()], 0, made) == len(events)
+    assert [row.kind for row in made][:2] == ["delta", "delta"]

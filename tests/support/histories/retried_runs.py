@@ -1,0 +1,68 @@
+"""Timed histories whose runs have many attempts, which reach the rules of fold version 5."""
+
+from __future__ import annotations
+
+from support.histories import timed_runs
+from support.histories.timed_runs import PHASES, STEP, some, timed_history
+
+LONG_RUN = "default/s/prod/run/long"
+
+
+def contract(rng, name, rare):
+    """A timed contract that may also have requirements whose result differs between attempts."""
+    document = timed_runs.contract(rng, name, rare)
+    further = {
+        "splitBy": [],
+        "after": [{"series": "import"}],
+        "stages": ["read", "write"],
+        "limits": rng.choice(({"retries": 1}, {"retries": 0, "runTime": "40s"})),
+        "reconcilePolicy": "strict",
+        "ordering": {"revisions": "contiguous"},
+    }
+    spec = document["spec"] | some(rng, rare, further)
+    if rng.random() < rare:
+        spec["jobLease"] = {"ttl": "30s", "keepAlive": "10s", "longestStep": "10s"}
+        spec["predicates"] = [{"name": "p", "cel": rng.choice(("fenced", "!fenced", "attempts < 2"))}]
+    if "after" in spec:
+        spec["evidenceWait"] = "1m"
+    return document | {"spec": spec}
+
+
+def event(rng, job, now, rare):
+    """A timed event. Some belong to one run that is tried again throughout the history."""
+    drawn = timed_runs.event(rng, job - job % 2, now, rare)
+    further = {
+        "conditions": {rng.choice(("read", "write")): True},
+        "lease": {"holder": "w", "op": "grant"},
+        "revision": str(now // STEP % 7),
+        "phase": rng.choice(("PAUSED", "CANCELLING", "UNKNOWN")),
+    }
+    drawn |= some(rng, 0.3, {"message": rng.choice("xy")}) | some(rng, rare, further)
+    if rng.random() < rare / 10:
+        prefix = rng.choice(("m", "finality.m")) + rng.choice("ab")
+        drawn["metrics"] = {f"{prefix}{number}": "1" for number in range(40)}
+        drawn["conditions"] = dict.fromkeys(drawn["metrics"], True)
+    if rng.random() < 0.7:
+        return drawn
+    return drawn | {"job": LONG_RUN, "at": str(now - rng.randrange(STEP)), "phase": rng.choice(PHASES)}
+
+
+def numbered_event(rng, job, now, rare):
+    """The same, where the long run numbers its attempts."""
+    drawn = event(rng, job, now, rare)
+    return drawn | {"attempt": job + 1} if drawn["job"] == LONG_RUN and rng.random() < 0.8 else drawn
+
+
+def unnumbered_event(rng, job, now, rare):
+    """The same, where only their starts tell attempts apart."""
+    drawn = event(rng, job, now, rare)
+    drawn.pop("attempt", None)
+    if drawn["job"] == LONG_RUN and rng.random() < 0.8:
+        drawn.pop("start", None)
+    return drawn
+
+
+def retried_history(seed, length=200, log_time="ticks"):
+    """The history and its entries. One in four starts on version 4."""
+    draw_event = (event, numbered_event, unnumbered_event)[seed // 3 % 3]
+    return timed_history(seed, length, log_time, 5, contract, draw_event)

@@ -1,0 +1,31 @@
+"""Folds a history with the general rules alone, with the Python fast path, and with the refold."""
+
+from __future__ import annotations
+
+import json
+
+from finality.core.jobs.fold import Fold
+from finality.core.jobs.state import State
+from finality.core.log.genesis import decode_genesis
+from finality.verify.refold.restore_snapshot import restored
+from finality.verify.refold.state_machine import Folding
+
+
+def compare(history, restore_every=49):
+    """Assert equal entries and items, also after restores. Return every item that was restored."""
+    saved = set()
+    genesis, document = decode_genesis(history.genesis), json.loads(history.genesis)
+    reference, usual, second = Fold(genesis, State(genesis)), Fold(genesis, State(genesis)), Folding(document)
+    reference._usual.fold = lambda values, number, made: number
+    for position, record in enumerate(history.records, 2):
+        kind = record.headers[0][1]
+        wanted = [made.entry for made in reference.step(position, kind, None, record.value, ())]
+        assert [made.entry for made in usual.step(position, kind, None, record.value, ())] == wanted, record
+        assert second.fold(position, kind, record.value, []) == wanted, record
+        if position % restore_every == 0:
+            items, index = sorted(reference.state.items()), reference.state.index
+            assert sorted(usual.state.items()) == items
+            assert sorted(second.items()) == items
+            saved.update(items)
+            usual, second = Fold(genesis, State.restore(genesis, items, index)), restored(document, items, index)
+    return saved
