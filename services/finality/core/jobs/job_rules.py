@@ -51,6 +51,7 @@ from finality.core.jobs.job import (
     CASCADED,
     EXPIRED,
     ON_TRIAL,
+    PASSED_GAP,
     QUARANTINED,
     Job,
     OrderKey,
@@ -140,11 +141,11 @@ class JobRules:
             after.cls = "outcome" if after.verdict != before.verdict else "evidence"
             self.emit(after, job)
 
-    def _follow_attempts(self, job: Job) -> bool:
+    def _follow_attempts(self, job: Job, is_judged: bool = False) -> bool:
         """Judge the job's attempts again, if it has several. Return whether other events now determine its phase."""
         if (attempts := job.attempt_records) is None:
             return False
-        moved = follow_attempts(self.state, job, attempts)
+        moved = follow_attempts(self.state, job, attempts, is_judged)
         if job.key not in self.state.jobs:
             watch_attempt(self.state, job, attempts)
         return moved
@@ -278,7 +279,7 @@ class JobRules:
                 leave_family(state, extra.root, job.key)
         job.signature = ""
         state.finish(job)
-        self._follow_attempts(job)
+        self._follow_attempts(job, is_judged=not job.flags & PASSED_GAP)  # Held events may just have been merged.
         entry = self.outcome(job, contract, "outcome")
         entry.time = str(state.real_time)
         self.emit(entry, job)

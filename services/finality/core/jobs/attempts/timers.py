@@ -13,15 +13,19 @@ from finality.core.jobs.timers import ATTEMPT, DEADLINE
 __all__ = ["follow_attempts", "watch_attempt"]
 
 
-def follow_attempts(state: State, job: Job, attempts: Attempts) -> bool:
-    """Judge a job's attempts after a change, and return whether other events now determine its phase."""
+def follow_attempts(state: State, job: Job, attempts: Attempts, is_judged: bool = False) -> bool:
+    """Judge a job's attempts after a change, and return whether other events now determine its phase.
+
+    `is_judged` says that the job has only become final since its last judgement, which matters only to an open attempt.
+    """
     is_final = job.key not in state.jobs
     shown = (job.order, job.rivals, job.phase)
     restart = attempts.listed[-1].restart if attempts.listed else None
     was_decided = attempts.is_decided
     if job.due and job.flags & BEYOND_LIMIT and not attempts.waited:
         attempts.waited = max(state.log_time, 1)
-    judge_attempts(job, attempts, is_final)
+    if not (is_judged and attempts.listed and attempts.listed[-1].has_ended):
+        judge_attempts(job, attempts, is_final)
     if trim_reports(job, attempts):
         judge_attempts(job, attempts, is_final)
     if is_final and (number := attempts.last_number) is not None:
