@@ -66,7 +66,7 @@ def run_seed(
     world = World(str(seed))
     kind = world.dice("sites").random()
     signs = 0.45 < kind < 0.55 and can_sign()
-    fold = world.dice("fold").choice((*FOLD_VERSIONS, FOLD_VERSION))
+    fold = world.dice("fold").choice(FOLD_VERSIONS)
     site = SimulatedSite(world, has_second=kind < 0.5, forgets=kind > 0.9, signs=signs, fold=fold)
     struck = draw_faults(world.dice("faults"), kinds, site.names, _LOAD) if faults is None else list(faults)
     if faults is None and site.second is not None:
