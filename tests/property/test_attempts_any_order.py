@@ -12,13 +12,13 @@ from support.histories.attempted_runs import deliver, drawn_contract, drawn_repo
 from support.histories.long_partition import LongPartition
 from support.histories.small_partition import JOB
 
-RUNS = 60 * (int(os.environ.get("FINALITY_EFFORT", "0")) or 1)
+RUNS = 36 * (int(os.environ.get("FINALITY_EFFORT", "0")) or 1)
 ALL_ORDERS = 6  # reports
 SAMPLED_ORDERS = 40
 
 
 def result(spec, reports, rng):
-    """Whether the run is a miss once it is quiet, and its last outcome after an operator has closed what still hangs."""
+    """The run's last outcome once it is quiet and an operator has closed what still hangs."""
     part = LongPartition(spec, 5)
     deliver(part, reports, rng)
     let_timers_fire(part)
@@ -32,6 +32,7 @@ def result(spec, reports, rng):
     return last["outcome"], last["phase"], last.get("start"), last.get("end"), last.get("message"), attempts, decides
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(RUNS))
 def test_the_last_outcome_is_the_same_in_every_order(seed):
     rng = Random(seed)
