@@ -1,10 +1,11 @@
-"""A replica's throughput under fold version 4 over that under version 3, in CPU time and without any server."""
+"""A replica's throughput under a fold version over that under the one before, in CPU time and without any server."""
 
 from __future__ import annotations
 
 import json
 import time
 from contextlib import nullcontext
+from datetime import datetime, timedelta
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
@@ -27,17 +28,40 @@ __all__ = ["versions"]
 
 _RUNS, _PACK, _ROUNDS = 5_000, 250, 5
 _START = 1_790_000_000 * 10**9
+_CASES = ((4, False, 0.9), (5, False, 0.95), (5, True, 0.8))  # the version, whether runs are retried, and the target
 
 
 def _record(kind, value, *headers):
     return Record(0, 0, None, value, ((KIND, kind), *headers))
 
 
-def _input():
+def _with_retries(lines):
+    """Let one run in ten fail at its first ending, and end in that way only in a second attempt."""
+    endings = 0
+    for line in lines:
+        event = json.loads(line)
+        is_ending = event["phase"] in ("SUCCEEDED", "FAILED")
+        endings += is_ending
+        if not is_ending or endings % 10:
+            yield line
+            continue
+        shared = {name: value for name, value in event.items() if name not in ("message", "metrics")}
+        ended = datetime.fromisoformat(event["at"])
+        failed_at = (ended - timedelta(seconds=3)).isoformat()
+        retried_at = (ended - timedelta(seconds=2.5)).isoformat()
+        yield json.dumps(shared | {"at": failed_at, "phase": "FAILED", "message": "connection lost"}).encode()
+        yield json.dumps(shared | {"at": retried_at, "attempt": 2, "phase": "RUNNING", "start": retried_at}).encode()
+        yield json.dumps(event | {"attempt": 2}).encode()
+
+
+def _input(has_retries):
     """The realistic workload, whose contracts have a metric, a run time and a deadline."""
     with TemporaryDirectory() as folder:
         workload, source = write_workload("realistic", Path(folder), _RUNS), source_by_name("canonical")
-        events = [encode_event(source.map(line, ()).events[0]) for line in workload.events.read_bytes().splitlines()]
+        lines = workload.events.read_bytes().splitlines()
+        events = [
+            encode_event(source.map(line, ()).events[0]) for line in (_with_retries(lines) if has_retries else lines)
+        ]
         documents = [yaml.safe_load(path.read_text()) for path in workload.contracts]
     for number, document in enumerate(documents, 1):
         yield _record(
@@ -49,30 +73,37 @@ def _input():
         yield _record(TICK, b'{"at":"%d"}' % (_START + at * 10**7))
 
 
-def _round(records):
-    """The cost of each version. They take turns record by record, so a busy machine slows both alike."""
-    replicas, costs = {}, {3: 0, 4: 0}
+def _round(records, new):
+    """The cost of a version and of the one before. They take turns, so a busy machine slows both alike."""
+    old = new - 1
+    replicas = {}
+    costs = {old: 0, new: 0}
     for version in costs:
         voters = (Voters(1, "primary", ("r1",)),)
         genesis = encode_genesis(Genesis(1, str(_START), "n", Parameters(), 1, "primary", voters, version))
         replicas[version] = Replica(genesis, 0, HOME)
         replicas[version].feed(_record(GENESIS, genesis))
     for number, record in enumerate(records):
-        for version in (3, 4) if number % 4 < 2 else (4, 3):
+        for version in (old, new) if number % 4 < 2 else (new, old):
             began = time.process_time_ns()
             replicas[version].feed(record)
             replicas[version].window.clear()
             costs[version] += time.process_time_ns() - began
     assert all(len(replica.fold.state.tombstones) > 0.9 * _RUNS for replica in replicas.values())
-    return costs[4], costs[3]
+    return costs[new], costs[old]
 
 
 def versions() -> list[Table]:
-    """The ratio with the accelerator, if it is installed, and without it."""
-    records, ratios = list(_input()), []
-    for name, mode in (("accelerator", nullcontext), ("Python", python_alone))[ACCELERATOR.module is None :]:
-        with mode():
-            costs = [_round(records) for _ in range(_ROUNDS)]
-        ratios.append(ratio_of(f"fold version 4 over 3, {name}", *zip(*costs, strict=True)))
-    rows = [Row(ratio.name, ratio.median, "×", note="the target is at least 0.9") for ratio in ratios]
-    return [Table("Throughput of fold version 4", rows, tuple(ratios))]
+    """The ratios with the accelerator, if it is installed, and without it."""
+    ratios = []
+    rows = []
+    for version, has_retries, target in _CASES:
+        records = list(_input(has_retries))
+        title = f"fold version {version} over {version - 1}" + " with retries" * has_retries
+        for name, mode in (("accelerator", nullcontext), ("Python", python_alone))[ACCELERATOR.module is None :]:
+            with mode():
+                costs = [_round(records, version) for _ in range(_ROUNDS)]
+            ratio = ratio_of(f"{title}, {name}", *zip(*costs, strict=True))
+            ratios.append(ratio)
+            rows.append(Row(ratio.name, ratio.median, "×", note=f"the target is at least {target}"))
+    return [Table("Throughput of the fold versions", rows, tuple(ratios))]
