@@ -179,6 +179,8 @@ def _check_jobs(site: SimulatedSite, work: Work, said: dict[str, tuple[str, str]
     unsure = {job for _, record in _lost(site) for job in work.wanted if f'"{job}"'.encode() in (record.value or b"")}
     unsure |= work.unsure
     wanted, found = ({job: row for job, row in rows.items() if job not in unsure} for rows in (work.wanted, said))
+    if site.fold < 5:  # A job may have begun on either side of the switch.
+        wanted |= {job: row for job, row in work.wanted_before_5.items() if found.get(job) == row}
     return check_outcomes(wanted, found)
 
 

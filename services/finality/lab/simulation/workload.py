@@ -47,12 +47,14 @@ class Work:
     """The workload of one run.
 
     `sends` is in time order. `wanted` maps each job key to its expected (phase, outcome). `unsure` holds the jobs whose
-    outcome is not checked. `checks` are further checks to run at the end.
+    outcome is not checked. `checks` are further checks to run at the end. `wanted_before_5` has the results that
+    differ for a job that begins before the switch to fold version 5.
     """
 
     def __init__(self, dice: Random, jobs: int) -> None:
         self.sends: list[Send] = []
         self.wanted: dict[str, tuple[str, str]] = {}
+        self.wanted_before_5: dict[str, tuple[str, str]] = {}
         self.unsure: set[str] = set()
         self.checks: list[Callable[[], list[Finding]]] = []
         for number in range(jobs):
@@ -94,6 +96,9 @@ class Work:
                 for _ in range(2 if dice.random() < 0.15 else 1):
                     self._tell(dice, min(begin + dice.random() * 0.1, 1), value)
         self.wanted[job] = (ending, _ENDINGS[ending]) if ending else ("", "")
+        if ending == "CANCELLED" and attempts > 1:  # A cancelled retry does not erase the failure before it.
+            self.wanted_before_5[job] = self.wanted[job]
+            self.wanted[job] = ("FAILED", "VIOLATED")
 
     def _tell(self, dice: Random, at: float, value: bytes) -> None:
         topic = dice.choice(tuple(RAW))
