@@ -60,7 +60,7 @@ def better_contract(state: State, job: Job, name: str, labels: Mapping[str, str]
     whole = job.description.whole if job.description else None
     old_name, old_labels, old_series = (whole.name, whole.labels, whole.series) if whole else ("", {}, "")
     gains_label = not job.contract.version and not labels.keys() <= old_labels.keys()
-    if job.is_v5 and min(len(labels), len(old_labels)) >= MAX_LABELS:
+    if job.is_v5 and min(len(labels), len(old_labels)) >= MAX_LABELS - 1:
         gains_label = False  # Ingest has kept the label in place of another, because a newer contract names it.
     if not (gains_label or (name and not old_name) or (series and not old_series)):
         return None

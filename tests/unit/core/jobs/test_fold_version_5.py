@@ -138,6 +138,8 @@ def test_a_late_attempt_is_judged_by_its_own_times():
     entry = deliver(part, [report(2, "CANCELLED", 500, 510), report(1, "SUCCEEDED", 0, 400)])
     assert (entry["outcome"], entry["actual"]["deadline"]) == ("EXPIRED", "6m40s")
     assert entry["attempt_history"][0]["missed"] == str(START + 5 * MINUTE)
+    entry = deliver(part, [report(3, "SUCCEEDED", 900, 910)])
+    assert (entry["outcome"], entry["attempt_history"][0]["unmet"]) == ("SATISFIED", {"deadline": "6m40s"})
 
 
 @pytest.mark.parametrize(

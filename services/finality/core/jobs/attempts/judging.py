@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from itertools import zip_longest
 
+from finality.core.contracts.quantity import format_duration
 from finality.core.jobs.attempts.grouping import list_attempts
 from finality.core.jobs.attempts.limits import first_miss, limits_of, outlasted_request, restarts, run_time_limit
 from finality.core.jobs.attempts.records import NO_TIME, Attempt, Attempts, Limit
@@ -126,6 +127,9 @@ class _Results:
             self._has_failed |= stands
             self._has_missed = True
         if not is_dropped or is_late:
+            if result == "EXPIRED" and contract.deadline and NO_TIME not in (job.begun, end):
+                actual = actual | {"deadline": format_duration(end - job.begun)}
+                delta = delta | {"deadline": "UNMET"}
             attempt.unmet = unmet_of(actual, delta)
             attempt.missed = first_miss(job, attempt, delta)
             self.overrun = self.overrun or run_time_limit(job, attempt.start, end)

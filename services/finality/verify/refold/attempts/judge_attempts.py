@@ -10,6 +10,7 @@ from finality.verify.refold.attempts.show_attempt import show
 from finality.verify.refold.attempts.times import earliest, first_known, is_before
 from finality.verify.refold.job_state import EXPIRED, Job
 from finality.verify.refold.requirements.evaluate import Judgement, judge_job, outcome_of
+from finality.verify.refold.requirements.quantities import short_time
 
 __all__ = ["judge_attempts"]
 
@@ -123,7 +124,13 @@ class _Visit:
         if attempt.number >= 2 and attempt.start is not None:
             ends = [end for end in ends if is_before(attempt.start, end)]
         attempt.missed = earliest(attempt.end, *[end for end in ends if is_before(end, attempt.end)])
-        attempt.unmet = unmet_texts(found.actual, found.delta)
+        actual = dict(found.actual)
+        delta = dict(found.delta)
+        origin = self.job.begun
+        if attempt.result == "EXPIRED" and self.job.contract.deadline and not (origin is None or attempt.end is None):
+            actual["deadline"] = short_time(attempt.end - origin)
+            delta["deadline"] = "UNMET"
+        attempt.unmet = unmet_texts(actual, delta)
 
     def _visit_open(self, attempt: Attempt, follower: Attempt | None) -> None:
         limits = limits_of_attempt(self.job, attempt, follower, self.is_settled)

@@ -79,7 +79,7 @@ def revealed(contracts: Catalog, job: Job, event: dict[str, Any]) -> Contract | 
     new = {field: old[field] or event[field] for field in old}
     if new == old and job.contract.version:
         return None
-    if new == old and job.is_v5 and min(len(event["labels"]), len(known.labels)) >= LABELS:
+    if new == old and job.is_v5 and min(len(event["labels"]), len(known.labels)) >= LABELS - 1:
         return None
     old["labels"] = {name: value for name, (_, value) in known.labels.items()}
     new["labels"] = event["labels"] | old["labels"]
