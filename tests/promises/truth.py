@@ -184,7 +184,7 @@ def _with_further_attempt(run, truth, attempt):
     standing = [miss for miss in truth.misses if miss.repair is None]
     is_left_open = attempt.ending == "hung" and (result.verdict != "missed" or attempt.started_by == "operator")
     if result.verdict == "healthy" and is_delivered([attempt]):
-        repaired = tuple(replace(miss, repair=miss.repair or attempt) for miss in truth.misses)
+        repaired = tuple(_repaired_by(miss, attempt) for miss in truth.misses)
         return Truth("healthy" if truth.verdict == "healthy" else "met", repaired)
     is_in_time = attempt.end <= _limit(run, attempt, attempt.start)[0]
     if is_left_open or (attempt.ending == "killed" and (truth.verdict == "missed" or is_in_time)):
@@ -198,6 +198,13 @@ def _with_further_attempt(run, truth, attempt):
     further = replace(miss, at=max(miss.at, attempt.start), is_certain=is_certain, number=number)
     is_missed = result.verdict == "missed" or (truth.verdict == "missed" and result.verdict != "healthy")
     return Truth("missed" if is_missed else "undecided", (*truth.misses, further))
+
+
+def _repaired_by(miss, attempt):
+    """A failure that is reported only after its retry has started need not be shown if the success follows closely."""
+    is_overtaken = miss.attempt is not None and attempt.start < miss.attempt.arrival("end") < inf
+    is_hidden = exempt("late-report", is_overtaken and attempt.arrival("end") < miss.known + miss.wait + _LOG_LAG_S)
+    return replace(miss, repair=miss.repair or attempt, is_certain=miss.is_certain and not is_hidden)
 
 
 def _limit(run, attempt, origin):
