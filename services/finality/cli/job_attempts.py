@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from contextlib import suppress
 
 import typer
 
@@ -10,7 +11,7 @@ from finality.api.declarations.jobs import ListedAttempt
 from finality.cli.output import plain, show_table
 from finality.cli.recorded_jobs import short_error
 from finality.clock import NS_PER_MS, show_moment
-from finality.core.contracts.quantity import format_duration
+from finality.core.contracts.quantity import format_duration, parse_duration
 from finality.core.plurals import counted
 
 __all__ = ["show_attempts"]
@@ -48,12 +49,23 @@ def _duration(attempt: ListedAttempt) -> str:
     if "start" not in attempt or "end" not in attempt:
         return ""
     duration_ns = int(attempt["end"]) - int(attempt["start"])
-    return format_duration(-(-duration_ns // NS_PER_MS) * NS_PER_MS) if duration_ns >= 0 else ""
+    return _rounded(duration_ns) if duration_ns >= 0 else ""
+
+
+def _rounded(duration_ns: int) -> str:
+    return format_duration(-(-duration_ns // NS_PER_MS) * NS_PER_MS)
+
+
+def _shown(item: str, actual: str) -> str:
+    with suppress(ValueError):  # The duration may be unknown.
+        return _rounded(parse_duration(actual)) if item in ("deadline", "latency", "runTime") else actual
+    return actual
 
 
 def _details(attempt: ListedAttempt) -> list[str]:
     """Return what an attempt missed, its error and its rerun. The table already has the phase."""
-    lines = [f"missed {item} ({actual})" for item, actual in attempt.get("unmet", {}).items() if item != "phase"]
+    unmet = attempt.get("unmet", {})
+    lines = [f"missed {item} ({_shown(item, actual)})" for item, actual in unmet.items() if item != "phase"]
     if error := short_error(attempt.get("message", "")):
         lines.append(error)
     if "rerun" in attempt:

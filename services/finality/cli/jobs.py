@@ -237,9 +237,9 @@ def _print_job(answer: Mapping[str, Any]) -> None:
     show_table(("item", "expected", "actual", "verdict"), rows)
     if advice := what_to_send(answer["outcome"], answer["delta"], answer["actual"]):
         typer.echo(plain(advice))
-    if answer["outcome"] == "EXPIRED" and "deadline" not in answer["expected"]:
-        typer.echo("the deadline had passed; fold version 1 does not record by how much")
     attempts = answer.get("attempt_history", ())
+    if answer["outcome"] == "EXPIRED" and not answer["expected"].keys() & {"deadline", "finishBy"} and not attempts:
+        typer.echo("the deadline had passed; fold version 1 does not record by how much")
     show_attempts(attempts)
     for entry in (entry for entry in answer["history"] if "sender" in entry):
         arrived = rfc3339(int(entry["arrived"]))

@@ -62,7 +62,7 @@ export function result(job, children, ...more) {
     failedChildren(children),
     job.state === 'missed' ? null : errorText(isProblem(job.state) ? job : { message: job.message }),
     items.length ? element('ul', { class: 'lacks' }, items.map((item) => element('li', {}, users(item)))) : null,
-    job.advice ? element('p', { class: 'note' }, 'Evidence is missing: ', users(job.advice), '.') : null,
+    job.advice ? element('p', { class: 'note' }, job.state === 'unproven' ? 'Evidence is missing: ' : 'Note: ', users(job.advice), '.') : null,
     buttons.length ? element('div', { class: 'buttons' }, buttons) : null)
 }
 

@@ -5,7 +5,7 @@ import { element } from './elements.js'
 /** The label and explanation for each of the API's `state` values, worst first. */
 export const STATES = {
   failed: ['Failed', 'This run did not meet its contract.'],
-  expired: ['Timed out', 'This run did not finish before its deadline.'],
+  expired: ['Timed out', 'This run did not finish within its time limit.'],
   missed: ['Missed', 'This run was expected, but it never started.'],
   overdue: ['Overdue', 'This run has not finished, and a requirement is overdue.'],
   unproven: ['Unproven', 'The evidence is missing or contradictory, so Finality cannot tell whether this run succeeded.'],
