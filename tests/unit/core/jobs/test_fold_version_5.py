@@ -132,6 +132,40 @@ def test_a_start_that_the_ending_corrects_leaves_no_attempt_open(ending):
     assert outcomes(part) == ["SATISFIED"]
 
 
+@pytest.mark.parametrize("limit", [RUN_TIME, {"deadline": "1m"}])
+@pytest.mark.parametrize("first", [[], [report(1, "FAILED", -20, -19)]])
+@pytest.mark.parametrize("order", [1, -1])
+def test_an_ending_without_a_number_ends_the_attempt_that_had_started(limit, first, order):
+    part = site(limit | {"settle": "30s"})
+    ending = {"phase": "SUCCEEDED", "at": START + 5 * SECOND}
+    entry = deliver(part, [*first, *[report(len(first) + 1, "RUNNING", 0), ending][::order]], DAY)
+    assert (outcomes(part), len(entry.get("attempt_history", ()))) == (["SATISFIED"], 2 * len(first))
+
+
+@pytest.mark.parametrize(("phase", "outcome"), [("FAILED", "VIOLATED"), ("SUCCEEDED", "SATISFIED")])
+@pytest.mark.parametrize("has_revisions", [False, True])
+def test_a_retry_that_is_cancelled_in_its_queue_needs_neither_a_number_nor_a_start(phase, outcome, has_revisions):
+    later = [{"phase": phase, "at": START + hours * HOUR} for phase, hours in (("PENDING", 1), ("CANCELLED", 2))]
+    reports = [report(0, phase, 0, 5), *later]
+    reports = [one | ({"revision": at} if has_revisions else {}) for at, one in enumerate(reports)]
+    for order in permutations(reports):
+        assert deliver(site({"settle": "15s", "deadline": "90m"}), order)["outcome"] == outcome
+
+
+def test_a_cancellation_within_settle_corrects_the_ending():
+    cancelled = {"phase": "CANCELLED", "at": START + 6 * SECOND}
+    assert deliver(site({"settle": "15s"}), [report(0, "FAILED", 0, 5), cancelled])["outcome"] == "CANCELLED"
+
+
+@pytest.mark.parametrize(
+    "limit", [{"limits": {"latency": "10m"}}, {"expect": {"cron": "0 5 * * *", "finishBy": "06:00"}}]
+)
+def test_a_cancelled_further_attempt_has_not_exceeded_a_limit_that_passed_before_it_began(limit):
+    finish = {"phase": "", "metrics": {"finality.finish_by": str(START // SECOND + 600)}}
+    reports = [finish, report(1, "SUCCEEDED", 0, 10, created=START), report(2, "CANCELLED", 3_600, 3_610)]
+    assert deliver(site(limit), reports)["outcome"] == "SATISFIED"
+
+
 def test_a_late_attempt_is_judged_by_its_own_times():
     part = site({"deadline": "5m", "settle": "30s"})
     passes(part, HOUR)

@@ -5,9 +5,11 @@ from __future__ import annotations
 from bisect import bisect_right
 from collections.abc import Iterable
 
+from msgspec.structs import replace
+
 from finality.core.jobs.attempts.records import ENDING, FACTS, INTERRUPTED, NO_TIME, RUNNING, Attempt, Attempts, Report
 from finality.core.jobs.attempts.reports import INTERRUPTIONS, add_report, earliest, joined
-from finality.core.jobs.job import MANY, Job
+from finality.core.jobs.job import MANY, Job, OrderKey
 
 __all__ = ["MAX_LISTED", "list_attempts", "trim_reports"]
 
@@ -19,20 +21,22 @@ _BY_REVISION = 1  # the first element of an order key
 def list_attempts(job: Job, attempts: Attempts) -> list[Attempt]:
     """Return the attempts that have reported a phase, in order."""
     found: list[Attempt] = []
+    numbered = job.numbered or {}
     groups, starts = _grouped(job, attempts)
     for number in sorted(groups):
-        claims = [report for report in groups[number] if report.kind != FACTS]
+        reports = [_numbered(one, number) for one in groups[number]] if number in numbered else groups[number]
+        claims = [report for report in reports if report.kind != FACTS]
         if not claims:
             continue
-        facts = _merged(report for report in groups[number] if report.kind == FACTS)
-        ending = _merged(report for report in claims if report.kind == ENDING)
-        later = [report for report in claims if report.order > ending.order] if ending is not None else []
-        own = [report for report in claims if report.order <= ending.order] if ending and later else claims
+        facts = _merged(report for report in reports if report.kind == FACTS)
+        ending = _followed_ending(claims, job.contract.settle)
+        own = claims if ending is None else [report for report in claims if report.order <= ending.order]
         attempt = _attempt_of(number, own, facts, starts.get(number, NO_TIME))
         if len(found) > 1 and found[-1].number == found[-2].number:
             attempt.began = earliest(attempt.began, found.pop().began)  # It only announced this attempt.
         found.append(attempt)
-        if ending is not None and later:
+        if ending is not None:
+            later = [report for report in claims if report.order > ending.order]
             found.append(_reopened(number, later, ending.end))
     return found
 
@@ -99,6 +103,35 @@ def _grouped(job: Job, attempts: Attempts) -> tuple[dict[int, list[Report]], dic
     return groups, dict(enumerate(job.starts[:before_numbered], 1)) | numbered
 
 
+def _numbered(report: Report, number: int) -> Report:
+    """Let a report that is ordered by its time rank as if it had named its attempt."""
+    if report.order[:2] != (0, 0) and (report.message is None or report.message[0][:2] != (0, 0)):
+        return report
+    message = report.message and (_with_number(report.message[0], number), report.message[1])
+    return replace(report, order=_with_number(report.order, number), message=message)
+
+
+def _with_number(order: OrderKey, number: int) -> OrderKey:
+    return (0, number, order[2]) if order[:2] == (0, 0) else order
+
+
+def _followed_ending(claims: list[Report], settle: int) -> Report | None:
+    """Return the ending after which these claims describe a further attempt without a number or a start, or None."""
+    endings = [report for report in claims if report.kind == ENDING]
+    last = _merged(endings)
+    if last is None:
+        return None
+    if last.claims[-1][1] == "CANCELLED":  # It corrects only an ending that is numbered or had not settled.
+        others = (one for one in endings if not one.number and one.claims[-1][1] != "CANCELLED")
+        stood = _merged(
+            one for one in others if one.order < last.order and NO_TIME != one.end <= last.end - max(settle, 1)
+        )
+        if stood is not None:
+            return stood
+    later = (report for report in claims if report.order > last.order)
+    return last if any(report.order[0] == last.order[0] or report.is_of_rerun for report in later) else None
+
+
 def _merged(reports: Iterable[Report]) -> Report | None:
     merged = None
     for report in reports:
@@ -126,9 +159,9 @@ def _attempt_of(number: int, claims: list[Report], facts: Report | None, start: 
 
 
 def _reopened(number: int, claims: list[Report], end: int) -> Attempt:
-    """Describe the further attempt that a source announces by a later revision, before it has a number or a start."""
+    """Describe the further attempt that has neither a number nor a start of its own."""
     attempt = _attempt_of(number, claims, None, NO_TIME)
-    if attempt.began < end:  # Its reports were merged with those from before the ending.
+    if attempt.began < end and not attempt.has_ended:  # Its reports were merged with those from before the ending.
         attempt.began = end
         attempt.since = attempt.left = attempt.claim.last
         attempt.running = attempt.since if attempt.phase == "RUNNING" else NO_TIME

@@ -110,6 +110,10 @@ class _Results:
         end = attempt.claim.end
         stands = following is not None and not requested_for and _stands(contract.settle, end, following)
         is_late = result == "EXPIRED" or "UNMET" in (delta.get("runTime"), delta.get("latency"))
+        is_further_cancelled = attempt.phase == "CANCELLED" and result != "SATISFIED" and self._is_settled
+        if is_further_cancelled and not NO_TIME != attempt.since < first_miss(job, attempt, delta) < end:
+            result = attempt.result = "CANCELLED"  # It has exceeded only limits that had passed before it began.
+            is_late = False
         is_dropped = result == "CANCELLED" or (attempt.phase == "SKIPPED" and not contract.version)
         self._ended = attempt
         self._is_settled |= stands or result == "SATISFIED"

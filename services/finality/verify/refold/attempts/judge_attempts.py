@@ -20,7 +20,7 @@ _DUE_LIMITS = ("deadline", "finishBy")
 def judge_attempts(job: Job, run: Run, is_open: bool) -> None:
     """Judge the attempts of a job, and make it show the one that counts."""
     numbering = Numbering(run.reports.in_order(), job.evidence)
-    run.ruling = _Visit(job, run, numbering.listed(), is_open).rule()
+    run.ruling = _Visit(job, run, numbering.listed(job.contract.settle), is_open).rule()
 
 
 class _Visit:
@@ -85,6 +85,12 @@ class _Visit:
         stands = follower is not None and request is None and self._has_settled(attempt, follower)
         is_dropped = attempt.result == "CANCELLED" or (attempt.phase == "SKIPPED" and not job.contract.version)
         is_late = attempt.result == "EXPIRED" or "UNMET" in (found.delta.get("runTime"), found.delta.get("latency"))
+        if attempt.phase == "CANCELLED" and attempt.result != "SATISFIED" and self.is_settled:
+            missed = self._missed_time(attempt, found)
+            if not (is_before(attempt.since, missed) and is_before(missed, attempt.end)):
+                attempt.result = "CANCELLED"
+                is_dropped = True
+                is_late = False
         is_superseded = attempt.result == "UNPROVEN" and follower is not None and not stands and request is None
         self.is_settled = self.is_settled or stands
         if attempt.result == "SATISFIED":
@@ -111,19 +117,24 @@ class _Visit:
         began = first_known(follower.began, follower.end)
         return not settle or (began is not None and attempt.end is not None and began - attempt.end >= settle)
 
-    def _record_miss(self, attempt: Attempt, found: Judgement) -> None:
+    def _missed_time(self, attempt: Attempt, found: Judgement) -> int | None:
         job = self.job
         seen = job.evidence
         contract = job.contract
         ends = [] if seen.reason == "NEVER_BEGAN" else [due_time(job)]
         if found.delta.get("runTime") == "UNMET" and attempt.start is not None and contract.run_time:
             ends.append(attempt.start + contract.run_time)
-            self._note_overrun(Limit(attempt.start + contract.run_time + 1, "runTime", attempt.start, attempt.end))
         if found.delta.get("latency") == "UNMET" and seen.earliest is not None and contract.latency:
             ends.append(seen.earliest + contract.latency)
         if attempt.number >= 2 and attempt.start is not None:
             ends = [end for end in ends if is_before(attempt.start, end)]
-        attempt.missed = earliest(attempt.end, *[end for end in ends if is_before(end, attempt.end)])
+        return earliest(attempt.end, *[end for end in ends if is_before(end, attempt.end)])
+
+    def _record_miss(self, attempt: Attempt, found: Judgement) -> None:
+        run_time = self.job.contract.run_time
+        if found.delta.get("runTime") == "UNMET" and attempt.start is not None and run_time:
+            self._note_overrun(Limit(attempt.start + run_time + 1, "runTime", attempt.start, attempt.end))
+        attempt.missed = self._missed_time(attempt, found)
         actual = dict(found.actual)
         delta = dict(found.delta)
         origin = self.job.begun

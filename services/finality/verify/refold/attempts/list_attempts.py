@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from bisect import bisect_right
+from dataclasses import replace
 
 from finality.verify.refold.attempts.reports import (
     ENDING,
@@ -16,7 +17,7 @@ from finality.verify.refold.attempts.reports import (
 )
 from finality.verify.refold.attempts.run import Attempt, Run
 from finality.verify.refold.attempts.times import earliest, first_known, is_before, latest, sort_key
-from finality.verify.refold.merge_events import Evidence
+from finality.verify.refold.merge_events import Evidence, Order
 
 __all__ = ["Numbering", "trim"]
 
@@ -64,22 +65,49 @@ class Numbering:
         starts = self._seen.starts[: self._last_unnumbered]
         return self._seen.numbered.get(number, starts[number - 1] if 0 < number <= len(starts) else None)
 
-    def listed(self) -> list[Attempt]:
+    def listed(self, settle: int) -> list[Attempt]:
         """Return the attempts that have a claim, in order."""
         found: list[Attempt] = []
         for number, reports in sorted(self.groups.items()):
-            attempts = _attempts_of(number, reports, self._start_of(number))
+            ranked = [_ranked(one, number) for one in reports] if number in self._seen.numbered else reports
+            attempts = _attempts_of(number, ranked, self._start_of(number), settle)
             if attempts and found and found[-1].is_reopened:
                 attempts[0].began = earliest(attempts[0].began, found.pop().began)
             found += attempts
         return found
 
 
-def _attempts_of(number: int, reports: list[Report], start: int | None) -> list[Attempt]:
+def _ranked(report: Report, number: int) -> Report:
+    def key(order: Order) -> Order:
+        return (0, number, order[2]) if order[0] == order[1] == 0 else order
+
+    message = None if report.message is None else (key(report.message[0]), report.message[1])
+    return replace(report, order=key(report.order), message=message)
+
+
+def _border(claims: list[Report], settle: int) -> Order | None:
+    """Return the order key above which an attempt's claims belong to a reopened attempt, if they do."""
+    endings = [one for one in claims if one.kind == ENDING]
+    if not endings:
+        return None
+    final = joined(endings)
+    settled = [
+        one.order
+        for one in endings
+        if one.number == 0 and one.claims[-1][1] != "CANCELLED" and one.order < final.order
+        if one.end is not None and final.end is not None and final.end - one.end >= max(1, settle)
+    ]
+    if settled and final.claims[-1][1] == "CANCELLED":
+        return max(settled)
+    kinds = {one.order[0] for one in claims if one.order > final.order}
+    return final.order if kinds & {final.order[0], 2} else None
+
+
+def _attempts_of(number: int, reports: list[Report], start: int | None, settle: int) -> list[Attempt]:
     claims = [one for one in reports if one.kind != VALUES]
     if not claims:
         return []
-    ending = max((one.order for one in claims if one.kind == ENDING), default=None)
+    ending = _border(claims, settle)
     later = [one for one in claims if ending is not None and one.order > ending]
     attempt = _timed(number, [one for one in claims if ending is None or one.order <= ending], start)
     if values := [one for one in reports if one.kind == VALUES]:
@@ -106,7 +134,7 @@ def _timed(number: int, claims: list[Report], start: int | None) -> Attempt:
 def _reopened(ended: Attempt, claims: list[Report]) -> Attempt:
     attempt = _timed(ended.number, claims, None)
     attempt.is_reopened = True
-    if sort_key(attempt.began) < sort_key(ended.end):
+    if sort_key(attempt.began) < sort_key(ended.end) and not attempt.ended:
         attempt.began = ended.end
         attempt.since = attempt.claimed.last
         attempt.left = attempt.claimed.last
