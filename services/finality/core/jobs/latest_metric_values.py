@@ -21,6 +21,7 @@ if TYPE_CHECKING:
     from finality.core.jobs.job import Job, Metric, OrderKey
 
 __all__ = [
+    "MAX_NAMES",
     "OWN_PREFIX",
     "Value",
     "Values",
@@ -34,11 +35,10 @@ __all__ = [
     "reported_values",
 ]
 
-OWN_PREFIX = (
-    "finality."  # These metrics belong to the whole run. From fold version 5 on, they have a limit of their own.
-)
+# These metrics belong to the whole run. From fold version 5 on, they have a limit of their own.
+OWN_PREFIX = "finality."
+MAX_NAMES = 64
 _NO_TIME = -(2**63)
-_MAX_NAMES = 64
 _FAILED_ATTEMPT = -1
 _NO_PHASE_RANK = 8  # At equal times, an event without a phase follows the open phases and precedes the ending.
 
@@ -92,7 +92,7 @@ def merge_values(job: Job, event: Event, order: OrderKey) -> bool:
     _merge(extra.values, metrics, origin)
     if labels:
         _merge(extra.label_values, labels, origin)
-    if len(extra.values) <= _MAX_NAMES and len(extra.label_values) <= _MAX_NAMES:
+    if len(extra.values) <= MAX_NAMES and len(extra.label_values) <= MAX_NAMES:
         return False
     own = {name for name in extra.values if job.is_v5 and name.startswith(OWN_PREFIX)}
     limited = ((extra.values, own), (extra.values, extra.values.keys() - own), (extra.label_values, extra.label_values))
@@ -116,7 +116,7 @@ def joined_values(one: Values | None, other: Values | None) -> tuple[Values, boo
     for name, kinds in (other or {}).items():
         for value in kinds.values():
             _add(table.setdefault(name, {}), value)
-    return table, len(table) > _MAX_NAMES and _limit(table, table)
+    return table, len(table) > MAX_NAMES and _limit(table, table)
 
 
 def attempt_metrics(job: Job, values: Values | None, phase: str) -> dict[str, Metric]:
@@ -184,7 +184,7 @@ def _needed_labels(job: Job, event: Event) -> dict[str, str]:
 
 
 def _limit(table: Values, names: Iterable[str]) -> bool:
-    dropped = sorted(names, key=lambda name: (name != FINISH_METRIC, name))[_MAX_NAMES:]
+    dropped = sorted(names, key=lambda name: (name != FINISH_METRIC, name))[MAX_NAMES:]
     for name in dropped:
         del table[name]
     return bool(dropped)

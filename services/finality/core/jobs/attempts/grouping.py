@@ -28,7 +28,7 @@ def list_attempts(job: Job, attempts: Attempts) -> list[Attempt]:
         claims = [report for report in reports if report.kind != FACTS]
         if not claims:
             continue
-        facts = _merged(report for report in reports if report.kind == FACTS)
+        facts = _merged([report for report in reports if report.kind == FACTS])
         ending = _followed_ending(claims, job.contract.settle)
         own = claims if ending is None else [report for report in claims if report.order <= ending.order]
         attempt = _attempt_of(number, own, facts, starts.get(number, NO_TIME))
@@ -118,7 +118,7 @@ def _with_number(order: OrderKey, number: int) -> OrderKey:
 def _followed_ending(claims: list[Report], settle: int) -> Report | None:
     """Return the ending after which these claims describe a further attempt without a number or a start, or None."""
     endings = [report for report in claims if report.kind == ENDING]
-    last = _merged(endings)
+    last = _merged(endings) if len(claims) > 1 else None
     if last is None:
         return None
     if last.claims[-1][1] == "CANCELLED":  # It corrects only an ending that is numbered or had not settled.

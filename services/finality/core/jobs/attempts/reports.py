@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 from finality.core.event import ENDED, Event
 from finality.core.jobs.attempts.records import ENDING, FACTS, INTERRUPTED, NO_TIME, QUEUED, RUNNING, Attempts, Report
 from finality.core.jobs.claims import merge_claims
-from finality.core.jobs.latest_metric_values import OWN_PREFIX, Value, Values, joined_values, reported_values
+from finality.core.jobs.latest_metric_values import MAX_NAMES, OWN_PREFIX, Value, Values, joined_values, reported_values
 
 if TYPE_CHECKING:
     from finality.core.jobs.job import Content, Job, OrderKey
@@ -89,8 +89,8 @@ def add_report(attempts: Attempts, report: Report) -> bool:
     """Merge a report into the one with the same key. Return whether that has dropped values or conditions."""
     key = (report.number, report.kind, 0 if report.number else report.first)
     known = attempts.reports.get(key)
-    if report.kind != FACTS:
-        attempts.reports[key] = report if known is None else joined(known, report)[0]
+    if known is None and not report.conditions and max(len(report.values or ()), len(report.labels or ())) <= MAX_NAMES:
+        attempts.reports[key] = report
         return False
     attempts.reports[key], has_dropped = joined(known or Report(*key[:2], NO_TIME, NO_TIME, report.order), report)
     return has_dropped
