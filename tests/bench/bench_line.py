@@ -46,7 +46,7 @@ from finality.site.open_site import OpenSite
 from finality.site.replay import send_files
 from support.histories.borg_history import SAMPLE, event_records, sample_events
 
-__all__ = ["OUTCOMES", "check_log", "fold_line", "line", "outcomes_in"]
+__all__ = ["OUTCOMES", "check_log", "fold_line", "line", "outcomes_in", "reconcile"]
 
 OUTCOMES = {"SATISFIED": 29_782, "CANCELLED": 19_570, "VIOLATED": 682}
 _ROUNDS = 5
@@ -63,6 +63,11 @@ class _Said(msgspec.Struct):
 
 def fold_line(site: OpenSite, rounds: Rounds, contracts: int = 0) -> None:
     """One round of our own services on filled raw topics. With contracts, it lasts until all jobs have settled."""
+    _project(site, reconcile(site, rounds, contracts), rounds, contracts)
+
+
+def reconcile(site: OpenSite, rounds: Rounds, contracts: int) -> dict[int, int]:
+    """Run ingest and then the reconciler. Return the index of each partition's last entry."""
     ingest = ingest_of(site)
     rounds.add(INGEST, drive(ingest.step, lambda: ingest.counts["events"] >= rounds.events, "ingest"))
     ingest.close()
@@ -78,7 +83,7 @@ def fold_line(site: OpenSite, rounds: Rounds, contracts: int = 0) -> None:
 
     rounds.add(RECONCILER, drive(loop.step, done, "the reconciler"))
     loop.close()
-    _project(site, {replica.partition: replica.tip.index for replica in replicas}, rounds, contracts)
+    return {replica.partition: replica.tip.index for replica in replicas}
 
 
 def _project(site: OpenSite, ends: dict[int, int], rounds: Rounds, contracts: int) -> None:

@@ -23,12 +23,12 @@ from finality.runtime.build import reconciler_of
 from finality.site.open_site import OpenSite
 from finality.site.replay import send_files
 
-__all__ = ["realistic"]
+__all__ = ["apply_contracts", "realistic"]
 
 _ROUNDS = 5
 
 
-def _apply(site: OpenSite, contracts: list[Path]) -> None:
+def apply_contracts(site: OpenSite, contracts: list[Path]) -> None:
     """A reconciler copies the contracts into the input log, where they have to precede the events."""
     for contract in contracts:
         apply_contract(site, contract)
@@ -39,7 +39,7 @@ def _apply(site: OpenSite, contracts: list[Path]) -> None:
 
 def _round(stack: Stack, namespace: str, workload: Workload, rounds: Rounds) -> OpenSite:
     site, _ = new_site(stack, namespace, log_time="ticks")
-    _apply(site, workload.contracts)
+    apply_contracts(site, workload.contracts)
     *_, sent = send_files(site, workload.source, [workload.events])
     assert sent == rounds.events
     fold_line(site, rounds, len(workload.contracts))

@@ -1,4 +1,7 @@
-"""A replica's throughput under a fold version over that under the one before, in CPU time and without any server."""
+"""The throughput under a fold version over that under the one before, in CPU time.
+
+The reconciler runs on a real broker, as in `bench_realistic.py`. A replica without any server shows the fold's share.
+"""
 
 from __future__ import annotations
 
@@ -6,14 +9,20 @@ import json
 import time
 from contextlib import nullcontext
 from datetime import datetime, timedelta
+from functools import partial
 from pathlib import Path
 from tempfile import TemporaryDirectory
+from unittest.mock import patch
 
 import yaml
 
 from accelerator.plain_jobs import python_alone
+from bench.bench_line import reconcile
 from bench.bench_ratios import ratio_of
+from bench.bench_realistic import apply_contracts
+from bench.bench_rounds import RECONCILER, Rounds
 from bench.bench_rows import Row, Table
+from bench.bench_site import new_site
 from bench.workloads import write_workload
 from finality.accelerator import ACCELERATOR
 from finality.core.event import encode_event
@@ -21,14 +30,18 @@ from finality.core.log.genesis import Genesis, Parameters, Voters, encode_genesi
 from finality.core.log.packs import STEPS
 from finality.core.quorum.replica import Replica
 from finality.core.records import COMMAND, GENESIS, KIND, PACK, SOURCE, TICK, Record
+from finality.kafka.setup.topic_plan import new_genesis
+from finality.lab.stack import Stack
+from finality.site.replay import send_files
 from finality.sources.registry import source_by_name
 from support.histories.drawn import HOME
 
 __all__ = ["versions"]
 
 _RUNS, _PACK, _ROUNDS = 5_000, 250, 5
+_RUNS_ON_A_BROKER = 20_000
 _START = 1_790_000_000 * 10**9
-_CASES = ((4, False, 0.9), (5, False, 0.95), (5, True, 0.8))  # the version, whether runs are retried, and the target
+_CASES = ((4, False), (5, False), (5, True))  # the version, and whether runs are retried
 
 
 def _record(kind, value, *headers):
@@ -93,17 +106,40 @@ def _round(records, new):
     return costs[new], costs[old]
 
 
+def _reconciler_ratio(stack, folder, has_retries):
+    """The reconciler under fold version 5 and under version 4. The versions take turns in going first."""
+    workload = write_workload("realistic", folder, _RUNS_ON_A_BROKER)
+    lines = workload.events.read_bytes().splitlines()
+    lines = list(_with_retries(lines)) if has_retries else lines
+    workload.events.write_bytes(b"".join(line + b"\n" for line in lines))
+    rounds = {4: Rounds(len(lines)), 5: Rounds(len(lines))}
+    title = "reconciler, fold version 5 over 4" + " with retries" * has_retries
+    for number in range(_ROUNDS):
+        print(f"{title}: round {number + 1} of {_ROUNDS}", flush=True)
+        for version in sorted(rounds, reverse=number % 2):
+            with patch("finality.site.setup.new_genesis", partial(new_genesis, fold_version=version)):
+                site, _ = new_site(stack, f"v{version}r{has_retries:d}n{number}", log_time="ticks")
+            assert site.genesis.fold_version == version
+            apply_contracts(site, workload.contracts)
+            *_, sent = send_files(site, workload.source, [workload.events])
+            assert sent == len(lines)
+            reconcile(site, rounds[version], len(workload.contracts))
+    return ratio_of(title, rounds[5].costs(RECONCILER), rounds[4].costs(RECONCILER))
+
+
 def versions() -> list[Table]:
-    """The ratios with the accelerator, if it is installed, and without it."""
-    ratios = []
-    rows = []
-    for version, has_retries, target in _CASES:
+    """The reconciler's ratios, and a replica's with the accelerator, if it is installed, and without it."""
+    with (
+        TemporaryDirectory(prefix="finality-bench-") as folder,
+        Stack.start(Path(folder), "bench", with_dr=False, tied=True) as stack,
+    ):
+        ratios = [_reconciler_ratio(stack, Path(folder), has_retries) for has_retries in (False, True)]
+    for version, has_retries in _CASES:
         records = list(_input(has_retries))
-        title = f"fold version {version} over {version - 1}" + " with retries" * has_retries
+        title = f"replica, fold version {version} over {version - 1}" + " with retries" * has_retries
         for name, mode in (("accelerator", nullcontext), ("Python", python_alone))[ACCELERATOR.module is None :]:
             with mode():
                 costs = [_round(records, version) for _ in range(_ROUNDS)]
-            ratio = ratio_of(f"{title}, {name}", *zip(*costs, strict=True))
-            ratios.append(ratio)
-            rows.append(Row(ratio.name, ratio.median, "×", note=f"the target is at least {target}"))
+            ratios.append(ratio_of(f"{title}, {name}", *zip(*costs, strict=True)))
+    rows = [Row(ratio.name, ratio.median, "×") for ratio in ratios]
     return [Table("Throughput of the fold versions", rows, tuple(ratios))]
