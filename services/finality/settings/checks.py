@@ -353,7 +353,8 @@ def is_private(host: str) -> bool:
 
 
 def _check_kubernetes(context: Context) -> None:
-    options, place = context.kubernetes, f"{context.path}: kubernetes"
+    options = context.kubernetes
+    place = f"{context.path}: kubernetes"
     for name in (*options.namespaces, *options.tenants, options.lease):
         if not _KUBERNETES_NAME.fullmatch(name):
             raise UsageError(f"{place}: {name[:70]!r} is not a Kubernetes name; use a-z, 0-9 and '-'")
@@ -387,7 +388,8 @@ def _check_collectors(context: Context) -> None:
         wrong = _wrong_collector_times(row) or _wrong_collector_settings(row) or _wrong_collector_connection(row)
         if not _NAME.fullmatch(name):
             wrong = "the name may contain only letters, digits, '-' and '_'"
-        source, url = context.sources.get(row.kind, SourceOptions()), (row.url or GITHUB_URL).rstrip("/")
+        source = context.sources.get(row.kind, SourceOptions())
+        url = (row.url or GITHUB_URL).rstrip("/")
         keys = (row.kind, row.tenant or source.tenant, row.instance or source.instance)
         other, other_url = servers.setdefault(keys, (name, url))
         if other_url != url and row.kind != "temporal":  # Temporal's run IDs are unique across servers.
@@ -423,7 +425,8 @@ def _wrong_collector_settings(row: CollectorOptions) -> str:
 
 
 def _wrong_collector_connection(row: CollectorOptions) -> str:
-    url, has_token = row.url or (GITHUB_URL if row.kind == "github" else ""), bool(row.token_env or row.token_file)
+    url = row.url or (GITHUB_URL if row.kind == "github" else "")
+    has_token = bool(row.token_env or row.token_file)
     if row.kind != "slurm" and not _COLLECTOR_URL.fullmatch(url):
         return "url must be the server's address without a login, such as https://ci.example.com"
     if row.token_env and row.token_file:

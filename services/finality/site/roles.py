@@ -173,7 +173,8 @@ def problems_of(document: dict[str, Any], site: OpenSite | None, active: OpenSit
 
 def standby_problem(document: dict[str, Any], lags: list[dict[str, Any]]) -> str:
     """Why a standby could not take over now, or "". The limits for its lag are those of a switchover."""
-    name, running = document["site"], sum(row["lives"] is True for row in document["voters"])
+    name = document["site"]
+    running = sum(row["lives"] is True for row in document["voters"])
     records = max((row["records"] or 0 for row in lags), default=0)
     age_ms = max((row["age_ms"] for row in lags), default=0)
     lag = f"{counted(records, 'record', grouped=True)} ({age_ms / 1000:.0f} s) behind"

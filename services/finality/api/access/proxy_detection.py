@@ -27,11 +27,14 @@ _FIRST_PERSON = 1_000  # UID_MIN of login.defs
 _NOBODY = range(60_001, 65_536)  # `nobody`, and the dynamic users of systemd
 _REMEMBERED = 1_000  # The maximum number of cached connections.
 Endpoint = tuple[str, int]
-_NETLINK_SOCK_DIAG, _BY_FAMILY, _IS_REQUEST = 4, 20, 1
+_NETLINK_SOCK_DIAG = 4
+_BY_FAMILY = 20
+_IS_REQUEST = 1
 _HEADER = struct.Struct("=IHHII")  # length, type, flags, sequence number, sender
 _QUESTION = struct.Struct("=BBxxI36sIQ")  # family, protocol, states, ports and addresses, interface, cookie
 _ANSWER = struct.Struct("=4x4s56xII")  # ports, user, inode
-_ALL_STATES, _NO_COOKIE = 2**32 - 1, 2**64 - 1
+_ALL_STATES = 2**32 - 1
+_NO_COOKIE = 2**64 - 1
 
 
 class SocketOwner(NamedTuple):

@@ -40,7 +40,8 @@ def own_slot(run: Run, applied: Applied) -> str:
     start = first_start(run)
     if not run.slot or run.labels.get(TRIGGER) in ("scheduled", *UNSCHEDULED) or not run.contract[1]:
         return run.slot
-    contract, grace = applied.get((run.tenant, run.contract[0])), _HOUR
+    contract = applied.get((run.tenant, run.contract[0]))
+    grace = _HOUR
     if contract is not None and contract.version == run.contract[1]:
         if contract.expect is None or (contract.deadline is None and run.phase != "CANCELLED"):
             return run.slot

@@ -77,7 +77,8 @@ class Durations:
         if len(self._sorted) < LEAST:
             return None
         longer = self._sorted[bisect_right(self._sorted, elapsed) :]
-        half, low = (len(longer) + 1) / 2, elapsed
+        half = (len(longer) + 1) / 2
+        low = elapsed
         for passed, high in enumerate([*longer, inf]):
             # The probability that the synthetic run may add between `low` and `high`.
             room = half - (len(longer) - passed)

@@ -221,9 +221,11 @@ def _changes(site: OpenSite, position: LogPosition, note_loss: Callable[[int], N
     """Yield a partition's index changes up to a position, after verifying each block's quorum and hash chain."""
     if not position.index:
         return
-    partition, start = position.partition, _oldest_start(site, position.partition)
+    partition = position.partition
+    start = _oldest_start(site, position.partition)
     records = site.records("log", partition, start.first if start else 0)
-    where, is_first = f"entry {position.index} of partition {partition}", True
+    where = f"entry {position.index} of partition {partition}"
+    is_first = True
     for record, entries, _ in certify({partition: view_of(site, partition, start)}, records):
         if entries and is_first and entries[0].number > 1:
             if entries[0].number > position.index:
@@ -245,6 +247,7 @@ def _oldest_start(site: OpenSite, partition: int) -> LogStart | None:
     """Find the oldest verifiable block of a truncated log, by following the chain back from the saved state."""
     if (saved := saved_state(site, partition)) is None:
         return None
-    tip, offset = saved.block.before, saved.block.offset
+    tip = saved.block.before
+    offset = saved.block.offset
     blocks = blocks_before(site.kafka, site.names.topic("log"), partition, offset, tip)
     return LogStart(tip, offset, frozenset(entries[0].offset for entries in blocks))

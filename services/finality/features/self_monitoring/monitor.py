@@ -319,8 +319,10 @@ def check_log_time(site: OpenSite, now: int) -> Iterator[Finding]:
     """Check that every partition of the active site gets clock ticks, and report the sources that are behind."""
     if site.genesis.parameters.log_time != "ticks":
         return
-    topic, partitions = site.names.topic("input"), range(site.genesis.partitions)
-    starts, ends = offsets_at(site.kafka, topic, partitions, now - _RECENT_MS), end_offsets(site.kafka, topic)
+    topic = site.names.topic("input")
+    partitions = range(site.genesis.partitions)
+    starts = offsets_at(site.kafka, topic, partitions, now - _RECENT_MS)
+    ends = end_offsets(site.kafka, topic)
     ticks = [
         first_tick(site, one, max(starts[one], ends[one] - _TAIL), ends[one])
         or first_tick(site, one, starts[one], ends[one])

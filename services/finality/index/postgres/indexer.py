@@ -48,7 +48,9 @@ class Leases:
     """The leases of one indexer. `owned` are its partitions."""
 
     def __init__(self, base: Database, partitions: int, lease_s: float = LEASE_S) -> None:
-        self._base, self._partitions, self._lease_ms = base, partitions, int(lease_s * 1_000)
+        self._base = base
+        self._partitions = partitions
+        self._lease_ms = int(lease_s * 1_000)
         self._name = secrets.token_hex(8)
         self.owned: tuple[int, ...] = ()
 

@@ -255,7 +255,8 @@ def _pass_on(repaired: Future[Any], described: Future[Any]) -> None:
     if (error := described.exception()) is not None:
         repaired.set_exception(error)
         return
-    description, healthy = described.result(), SimpleNamespace(topic_id=object())
+    description = described.result()
+    healthy = SimpleNamespace(topic_id=object())
     if sys.getrefcount(description.topic_id) == sys.getrefcount(healthy.topic_id) + 1:  # A fixed library is left alone.
         _release(description.topic_id)
     repaired.set_result(description)

@@ -58,7 +58,8 @@ _RIGHTS = {"input": ("READ", "WRITE", "DELETE"), "log": ("READ", "WRITE", "DELET
 _PATIENCE_S = 30.0
 _LOOK_S = 1.0
 _WRITE_S = 600.0  # a state may have millions of items
-_BATCH_RECORDS, _BATCH_BYTES = 5_000, 16_000_000
+_BATCH_RECORDS = 5_000
+_BATCH_BYTES = 16_000_000
 _COPY_S = 60.0
 _REPORT_S = 10.0
 
@@ -119,7 +120,8 @@ class LogCopy:
         return self._landed
 
     def _append(self, appender: KafkaAppender) -> None:
-        source, block = self._source, self._block
+        source = self._source
+        block = self._block
         tail = LogTail(source.home, self._tail.tip, self._tail.place)
         count = size = 0
         reported_at = monotonic()
@@ -130,7 +132,8 @@ class LogCopy:
                 continue
             headers = [*carried(record.headers), (COPY, encode_copy(CopyMark(tail.place, record.offset)))]
             appender.append(self._partition, record.key, record.value, headers, record.timestamp)
-            count, size = count + 1, size + len(record.value or b"")
+            count += 1
+            size += len(record.value or b"")
             if count >= _BATCH_RECORDS or size >= _BATCH_BYTES:
                 self._confirm(appender)
                 count = size = 0

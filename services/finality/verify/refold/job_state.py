@@ -269,7 +269,8 @@ class Job:
         self.date = next((time for time in (seen.latest, seen.end, seen.start, seen.created) if time is not None), None)
         self.latest, self.rare = seen.latest, self.rare or seen.rare
         if self.run is None:  # The evidence of a job with reports follows from a judgement, so it is kept.
-            self._stone, self._facts = self.item(), None
+            self._stone = self.item()
+            self._facts = None
 
     def continue_from(self, item: bytes) -> None:
         """Load the job's evidence and description from its state item. The caller has set all other fields."""

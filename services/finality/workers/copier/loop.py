@@ -345,7 +345,8 @@ class Freshness:
         accepted at the source and confirmed at the target.
         """
         if self._end is None:
-            self._end, self._place = end, -1
+            self._end = end
+            self._place = -1
         if self._end is None:
             return
         if self._place < 0 and position >= self._end.offset:

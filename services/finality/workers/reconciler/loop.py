@@ -363,7 +363,8 @@ class LastSave:
         return not unsaved or now - self._began > _LIMIT_NS
 
     def _is_saved(self, place: PartitionContext, now: int) -> bool:
-        replica, flusher = place.seat.replica, place.flusher
+        replica = place.seat.replica
+        flusher = place.flusher
         if flusher is None or place.view is None or replica.quarantine is not None:
             return True
         if not place.claim.holds(place.view):

@@ -83,11 +83,13 @@ def judge(
 
 def judge_job(job: Job) -> Judgement:
     """Evaluate a job against its own contract."""
-    labels, name = job.labels, job.name
+    labels = job.labels
+    name = job.name
     if job.is_v4 and job.contract.needs_labels:
         shown = job.description.fields()
         values = shown.get("labels", {}) | job.label_values
-        labels, name = {key: text for key, text in values.items() if text is not None}, shown.get("name", "")
+        labels = {key: text for key, text in values.items() if text is not None}
+        name = shown.get("name", "")
     return judge(job.contract, job.evidence, labels, name, LEASE_LOST in job.flags, job.findings, job.is_v4)
 
 
