@@ -8,6 +8,7 @@ from __future__ import annotations
 from typing import NamedTuple
 
 from promises.judge.output_topic import verdict_of
+from promises.judge.results import is_placeholder
 from promises.model import TENANTS
 from promises.views import TROUBLED
 
@@ -46,7 +47,7 @@ def _answers(views, tenant):
     names = {series["name"] for series in views.series if series["tenant"] == tenant and series["status"] in TROUBLED}
     alerts = {name: views.firing(tenant, name) for alert in views.alerts for name in alert["affected"]}
     published = [entry for key, entry in (views.outcomes or {}).items() if key.startswith(f"{tenant}/")]
-    own = [entry for entry in published if "/expected/" not in entry["job"] and verdict_of(entry) != "neither"]
+    own = [entry for entry in published if not is_placeholder(entry["job"]) and verdict_of(entry) != "neither"]
     return {
         "last outcome": {entry["job"].partition("/")[2]: verdict_of(entry) for entry in own},
         "verdict": {key: " and ".join(sorted(own)) for key, own in verdicts.items()},

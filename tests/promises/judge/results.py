@@ -26,7 +26,12 @@ def satisfied_is_true(case):
 
 def is_slot_of(key, run):
     """Whether a job is the placeholder of a run that also has a job of its own, whose outcome is then the run's."""
-    return "/expected/" in key and bool(run.started_by("scheduler"))
+    return is_placeholder(key) and bool(run.started_by("scheduler"))
+
+
+def is_placeholder(key):
+    """The marker is in the key's instance or, if the contract selects an instance, in its ID."""
+    return "/expected/" in key or "/expected:" in key
 
 
 def misses_are_noticed(case):
