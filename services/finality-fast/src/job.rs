@@ -194,10 +194,17 @@ impl<'a> Job<'a> {
             (false, true) => event.order()? < self.order,
             (false, false) => false,
         };
+        let is_requeued = has_run_time
+            && match (self.phase, event.phase) {
+                ("RUNNING", "PENDING") => event.order()? > self.order,
+                ("PENDING", "RUNNING") => event.order()? <= self.order,
+                _ => false,
+            };
         Some(
             event.attempt > 1
                 || (event.attempt == 0 && has_new_start)
                 || (has_run_time && (is_interrupted(event.phase) || is_interrupted(self.phase)))
+                || is_requeued
                 || changes_ending,
         )
     }

@@ -179,7 +179,7 @@ def test_a_late_attempt_is_judged_by_its_own_times():
 @pytest.mark.parametrize(
     ("fold", "left_s", "is_overdue"), [(4, 600, False), (5, 600, True), (5, 61, True), (5, 60, False)]
 )
-@pytest.mark.parametrize("phase", ["CANCELLING", "PAUSED", "RETRYING"])
+@pytest.mark.parametrize("phase", ["CANCELLING", "PAUSED", "RETRYING", "PENDING"])
 def test_an_overrun_counts_after_the_run_has_left_running(fold, left_s, is_overdue, phase):
     part = site(RUN_TIME, fold)
     passes(part, 10 * MINUTE)
@@ -187,6 +187,18 @@ def test_an_overrun_counts_after_the_run_has_left_running(fold, left_s, is_overd
     assert "marks" not in deliver(part, reports, 20 * SECOND)  # Its ending may still be on its way.
     passes(part, MINUTE)
     assert ("OVERDUE" in part.last(JOB).get("marks", ())) == is_overdue
+
+
+@pytest.mark.parametrize("number", [0, 1, 2])
+@pytest.mark.parametrize("has_run", [False, True])
+def test_a_run_that_is_queued_again_stays_overdue_but_one_that_never_ran_is_not(number, has_run):
+    phases = (("PENDING", 0), ("RUNNING", 0), ("PENDING", 600))[:: 1 if has_run else 2]
+    reports = [report(number, phase, 0) | {"at": START + seconds * SECOND} for phase, seconds in phases]
+    for order in permutations(reports):
+        part = site(RUN_TIME)
+        passes(part, 10 * MINUTE)
+        deliver(part, order, 2 * MINUTE)
+        assert ("OVERDUE" in part.last(JOB).get("marks", ())) == has_run
 
 
 @pytest.mark.parametrize(("fold", "delta"), [(4, {}), (5, {"deadline": "UNMET"})])

@@ -7,8 +7,18 @@ from collections.abc import Iterable
 
 from msgspec.structs import replace
 
-from finality.core.jobs.attempts.records import ENDING, FACTS, INTERRUPTED, NO_TIME, RUNNING, Attempt, Attempts, Report
-from finality.core.jobs.attempts.reports import INTERRUPTIONS, add_report, earliest, joined
+from finality.core.jobs.attempts.records import (
+    ENDING,
+    FACTS,
+    INTERRUPTED,
+    NO_TIME,
+    QUEUED,
+    RUNNING,
+    Attempt,
+    Attempts,
+    Report,
+)
+from finality.core.jobs.attempts.reports import add_report, earliest, joined
 from finality.core.jobs.job import MANY, Job, OrderKey
 
 __all__ = ["MAX_LISTED", "list_attempts", "trim_reports"]
@@ -151,11 +161,20 @@ def _attempt_of(number: int, claims: list[Report], facts: Report | None, start: 
             ran = max(ran, report.last)
     attempt = Attempt(number, claim, facts, start, earliest(start, opened), opened if start == NO_TIME else start)
     attempt.running = running if start == NO_TIME else start
-    attempt.left = ran = max(ran, attempt.running)
-    if attempt.phase in INTERRUPTIONS:
-        later = (report for report in claims if report.kind == INTERRUPTED and report.last >= ran)
-        attempt.left = min((one.first if one.first >= ran else one.last for one in later), default=ran)
+    attempt.left = max(ran, attempt.running)
+    if attempt.phase != "RUNNING" and not attempt.has_ended:
+        attempt.left = _left_running(claims, attempt.left)
     return attempt
+
+
+def _left_running(claims: list[Report], ran: int) -> int:
+    """Return the first report of another open phase after the time `ran`, at which the attempt was still RUNNING."""
+    borders = {INTERRUPTED: ran}
+    if any(report.kind == RUNNING for report in claims):  # A source can give a start to a run that is still queued.
+        borders[QUEUED] = ran + 1
+    known = (report for report in claims if report.kind in borders and report.claims[-1][1] != "UNKNOWN")
+    later = (report for report in known if report.last >= borders[report.kind])
+    return min((one.first if one.first >= borders[one.kind] else one.last for one in later), default=ran)
 
 
 def _reopened(number: int, claims: list[Report], end: int) -> Attempt:

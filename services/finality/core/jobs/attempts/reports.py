@@ -12,11 +12,12 @@ from finality.core.jobs.latest_metric_values import MAX_NAMES, OWN_PREFIX, Value
 if TYPE_CHECKING:
     from finality.core.jobs.job import Content, Job, OrderKey
 
-__all__ = ["INTERRUPTIONS", "add_event", "add_report", "earliest", "joined", "needs_reports", "start_reports"]
+__all__ = ["add_event", "add_report", "earliest", "joined", "needs_reports", "start_reports"]
 
-INTERRUPTIONS = frozenset(("PAUSED", "RETRYING", "CANCELLING"))
+_INTERRUPTIONS = frozenset(("PAUSED", "RETRYING", "CANCELLING"))
+_REQUEUED = ("RUNNING", "PENDING")  # an earlier and a later phase
 _MAX_CONDITIONS = 64
-_KINDS = {"RUNNING": RUNNING, **dict.fromkeys(INTERRUPTIONS, INTERRUPTED), **dict.fromkeys(ENDED, ENDING)}
+_KINDS = {"RUNNING": RUNNING, **dict.fromkeys(_INTERRUPTIONS, INTERRUPTED), **dict.fromkeys(ENDED, ENDING)}
 
 
 def needs_reports(job: Job, attempt: int, start: str, phase: str, end: int, order: OrderKey) -> bool:
@@ -28,7 +29,9 @@ def needs_reports(job: Job, attempt: int, start: str, phase: str, end: int, orde
         return True
     if start and not attempt and job.starts and int(start) != job.starts[0]:
         return True
-    if job.contract.run_time and (phase in INTERRUPTIONS or job.phase in INTERRUPTIONS):
+    if job.contract.run_time and (phase in _INTERRUPTIONS or job.phase in _INTERRUPTIONS):
+        return True
+    if job.contract.run_time and ((job.phase, phase) if order > job.order else (phase, job.phase)) == _REQUEUED:
         return True
     if job.phase in ENDED:
         return (phase, end) != (job.phase, job.end) if phase in ENDED else bool(phase) and order > job.order
@@ -121,7 +124,7 @@ def earliest(one: int, other: int) -> int:
 
 def _time_of(phase: str, at: int, start: int, end: int) -> int:
     """Return the time by which an event without an attempt number is assigned to an attempt."""
-    if end != NO_TIME and (phase in ENDED or phase in INTERRUPTIONS):
+    if end != NO_TIME and (phase in ENDED or phase in _INTERRUPTIONS):
         # A retry can start in the instant in which the attempt before it ends.
         return max(start, end - (start != NO_TIME or phase in ("FAILED", "RETRYING")))
     return max(at, start) if phase == "RUNNING" or at == NO_TIME else at

@@ -36,6 +36,9 @@ def needs_reports(job: Job, one: Observation) -> bool:
         return True
     if job.contract.run_time and (phase in INTERRUPTED or seen.phase in INTERRUPTED):
         return True
+    earlier, later = (seen.phase, phase) if one.order > seen.order else (phase, seen.phase)
+    if job.contract.run_time and earlier == "RUNNING" and later == "PENDING":
+        return True
     if not seen.ended:
         return phase in ENDED and one.order < seen.order
     if phase in ENDED:

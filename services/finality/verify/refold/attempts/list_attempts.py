@@ -7,7 +7,6 @@ from dataclasses import replace
 
 from finality.verify.refold.attempts.reports import (
     ENDING,
-    INTERRUPTED,
     INTERRUPTION,
     RUNNING,
     VALUES,
@@ -123,10 +122,12 @@ def _timed(number: int, claims: list[Report], start: int | None) -> Attempt:
     attempt.since = first_known(start, opened)
     attempt.running = first_known(start, earliest(*[one.first for one in running]))
     attempt.left = latest(attempt.running, *[one.last for one in running])
-    if attempt.phase in INTERRUPTED:
+    if attempt.phase != "RUNNING" and not attempt.ended:
         border = sort_key(attempt.left)
         pauses = [one for one in claims if one.kind == INTERRUPTION and sort_key(one.last) >= border]
         times = [one.last if sort_key(one.first) < border else one.first for one in pauses]
+        requeued = [one for one in claims if running and one.claims[-1][1] == "PENDING" and sort_key(one.last) > border]
+        times += [one.first if sort_key(one.first) > border else one.last for one in requeued]
         attempt.left = min(times, key=sort_key, default=attempt.left)
     return attempt
 
