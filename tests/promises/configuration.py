@@ -8,7 +8,6 @@ from dataclasses import dataclass, field
 from math import inf
 from pathlib import Path
 
-from finality.core.log.genesis import FOLD_VERSION
 from promises.model import TENANTS
 from promises.receivers import Receiver, usual_receivers
 from promises.reporters import TOPIC
@@ -25,7 +24,7 @@ class Setup:
     tables: str = ""  # Further TOML, which follows the receivers.
     retention_days: int = 400
     index_url: str = ""
-    fold: int = FOLD_VERSION  # the version with which the site starts
+    fold: int | None = None  # the version with which the site starts, if that is not the newest
     memory_days: int = 30
     digest_every: int = 10_000  # The site forgets old jobs each time that it has read this many records.
     skips_idle_time: bool = False  # The services are stepped less often while only their heartbeats are written.

@@ -18,7 +18,7 @@ from unittest.mock import patch
 
 from finality.cli.main import command_line
 from finality.core.errors import FinalityError
-from finality.core.log.genesis import Genesis, Parameters, Voters, encode_genesis
+from finality.core.log.genesis import FOLD_VERSION, Genesis, Parameters, Voters, encode_genesis
 from finality.core.records import GENESIS, KIND
 from finality.features.scripts import command as script_command
 from finality.features.scripts.child import Exit
@@ -122,7 +122,8 @@ class VirtualInstallation:
         voters = tuple(Voters(1, name, ("r1",)) for name in names)
         nonce = self.world.dice("genesis").randbytes(16).hex()
         parameters = Parameters(self.setup.digest_every, memory=str(self.setup.memory_days * 86_400 * SECOND))
-        genesis = Genesis(1, str(self.wall_ns()), nonce, parameters, PARTITIONS, "primary", voters, self.setup.fold)
+        fold = self.setup.fold or FOLD_VERSION
+        genesis = Genesis(1, str(self.wall_ns()), nonce, parameters, PARTITIONS, "primary", voters, fold)
         record = (None, encode_genesis(genesis), ((KIND, GENESIS),))
         for partition in range(PARTITIONS):
             self._active.kafka.append("input", partition, *record)
