@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import time
 from collections import Counter
 
@@ -14,6 +15,14 @@ from finality.verify import said_of_jobs
 __all__ = ["Watch"]
 
 
+def last_attempt(entry: bytes, said: tuple[str, str]) -> tuple[str, str]:
+    """Return the phase and the result of an entry's last attempt. Both are empty while it or its job is open."""
+    if not said[1] or b'"attempt_history":' not in entry:
+        return said
+    last = json.loads(entry)["attempt_history"][-1]
+    return (last["phase"], last["result"]) if "result" in last else ("", "")
+
+
 class Watch:
     """The attested log, followed by acceptance: the latest word on every job, and who leads each partition."""
 
@@ -23,6 +32,7 @@ class Watch:
         starts = dict.fromkeys(partitions, 0)
         self._reader = KafkaReader(site.kafka, site.names.topic("log"), starts, SystemClock(), dense=True)
         self.said: dict[str, tuple[str, str]] = {}
+        self.last_attempts: dict[str, tuple[str, str]] = {}  # as `said`, but of each job's last attempt
         self.blocks = 0
         self.heard_at = time.monotonic()
         self.longest_silence_s = 0.0
@@ -36,7 +46,10 @@ class Watch:
                 self.longest_silence_s = max(self.longest_silence_s, now - self.heard_at)
                 self.heard_at = now
                 self.blocks += 1
-                self.said.update(said_of_jobs(row.entry for row in entries))
+                for row in entries:
+                    said = said_of_jobs([row.entry])
+                    self.said |= said
+                    self.last_attempts |= {job: last_attempt(row.entry, pair) for job, pair in said.items()}
 
     @property
     def terms(self) -> int:

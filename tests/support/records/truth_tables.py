@@ -79,11 +79,11 @@ def truth_of(recorded: TruthSet) -> dict[str, str]:
 
 
 def await_truth(case: Case, source: str, truth: dict[str, str]) -> None:
-    """Wait until the certified log says of exactly these jobs of a source how they ended."""
+    """Wait until the certified log says of exactly these jobs of a source how their last attempts ended."""
     begin = f"default/{source}/"
 
     def differing() -> dict[str, tuple[str, str]]:
-        found = {job: ending_of(said) for job, said in case.watch.said.items() if job.startswith(begin)}
+        found = {job: ending_of(said) for job, said in case.watch.last_attempts.items() if job.startswith(begin)}
         jobs = sorted(truth.keys() | found.keys())
         return {job: (truth.get(job, ""), found.get(job, "")) for job in jobs if truth.get(job) != found.get(job)}
 
