@@ -16,10 +16,11 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from urllib.error import HTTPError
 from urllib.request import Request, urlopen
 
-from finality.core.names import Names
 from finality.kafka.client.connection import KafkaSettings
 from finality.kafka.client.read_to_end import end_offsets, read_to_end
 from finality.lab.proxy import Mode
+from finality.settings import load_context
+from finality.site.open_site import open_site
 from promises.configuration import write_configuration
 from promises.reporters import TOPIC
 from serve.served import write_config
@@ -107,8 +108,9 @@ class RealInstallation:
             return is_stored
 
     def published_outcomes(self):
-        settings = self._kafka[self._active].settings
-        topic = Names().topic("outcomes")
+        site = open_site(load_context(str(self._config)), self._active)
+        settings = site.kafka
+        topic = site.names.topic("outcomes")
         partitions = end_offsets(settings, topic)
         return [
             record.value
