@@ -5,6 +5,7 @@ These checks compare two plays of one tape. They never decide which of two answe
 
 from __future__ import annotations
 
+import re
 from typing import NamedTuple
 
 from promises.judge.output_topic import verdict_of
@@ -43,7 +44,7 @@ def _answers(views, tenant):
     rows = [row for row in views.report if row.tenant == tenant and row.verdict != "neither"]
     verdicts = {}
     for row in rows:
-        verdicts.setdefault(row.keys[-1].partition("/")[2], []).append(row.verdict)
+        verdicts.setdefault(_subject(row.keys[-1]), []).append(row.verdict)
     names = {series["name"] for series in views.series if series["tenant"] == tenant and series["status"] in TROUBLED}
     alerts = {name: views.firing(tenant, name) for alert in views.alerts for name in alert["affected"]}
     published = [entry for key, entry in (views.outcomes or {}).items() if key.startswith(f"{tenant}/")]
@@ -54,6 +55,12 @@ def _answers(views, tenant):
         "status": {name.removeprefix(f"{tenant}/"): "failing or late" for name in names},
         "alert": {name: _standing(own) for name, own in alerts.items() if own},
     }
+
+
+def _subject(key):
+    """A slot that a late report has revealed has seconds in its key. It is the same slot as without them."""
+    subject = key.partition("/")[2]
+    return re.sub(r"(T\d\d:\d\d):\d\dZ", r"\1Z", subject) if is_placeholder(key) else subject
 
 
 def _standing(alerts):
