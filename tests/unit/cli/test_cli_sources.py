@@ -44,13 +44,29 @@ def told(document: Document) -> dict[str, str]:
 
 
 def borg_truth(path: Path, *id_columns: int, code: int) -> dict[str, str]:
-    """The trace's own rule, on its rows alone: sort by (time, code); updates (7, 8) are no state."""
+    """The phase of each job, from its rows alone. They sort by (time, code), and updates (7, 8) are no state."""
     raw = path.read_bytes()
     text = (gzip.decompress(raw) if path.suffix == ".gz" else raw).decode()
     found: dict[str, list[tuple[int, int]]] = defaultdict(list)
     for row in (line.split(",") for line in text.splitlines()):
         found["-".join(row[place] for place in id_columns)].append((int(row[0]), int(row[code])))
-    return {job: BORG[[what for _, what in sorted(rows) if what < 7][-1]] for job, rows in found.items()}
+    return {job: deciding_phase([BORG[what] for _, what in sorted(rows) if what < 7]) for job, rows in found.items()}
+
+
+def deciding_phase(phases: list[str]) -> str:
+    """A cancelled retry leaves the earlier ending in force. So does an open retry of a run that is settled."""
+    attempts: list[list[str]] = [[]]
+    for phase in phases:
+        if phase == "RUNNING" and "RUNNING" in attempts[-1]:
+            attempts.append([])
+        attempts[-1].append(phase)
+    held = ""
+    is_settled = False
+    for attempt in attempts:
+        ending = next((phase for phase in reversed(attempt) if phase not in ACTIVE), "")
+        is_settled |= ending == "SUCCEEDED" or (ending == "CANCELLED" and bool(held))
+        held = held if ending in ("", "CANCELLED") else ending
+    return held if held and (is_settled or phases[-1] not in ACTIVE) else phases[-1]
 
 
 @pytest.mark.slow
