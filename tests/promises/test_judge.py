@@ -116,17 +116,9 @@ def test_a_run_without_a_time_limit_is_no_miss_while_it_hangs(calm_day):
 
 
 @pytest.mark.parametrize(
-    ("gap", "paused_s", "verdict"),
-    [
-        ((0, 20), 30, "undecided"),
-        ((-25, -5), 8, "undecided"),
-        ((0, 20), 41, "missed"),
-        ((0, 2), 12, "missed"),
-        ((-31, -11), 6, "missed"),
-        ((6, 26), 30, "missed"),
-    ],
+    ("gap", "paused_s"), [((0, 20), 30), ((-25, -5), 8), ((0, 20), 41), ((0, 2), 12), ((-31, -11), 6), ((6, 26), 30)]
 )
-def test_a_pause_hides_an_overrun_only_while_a_gap_holds_the_timer(calm_day, gap, paused_s, verdict):
+def test_a_pause_hides_no_overrun_even_if_a_gap_holds_the_timer(calm_day, gap, paused_s):
     company, seen = copy.deepcopy(calm_day)
     miss = next(one for one in Judge(company, seen).misses if one.attempt and one.attempt.ending == "hung")
     miss.run.version = Terms(*miss.run.terms.place, {"limits": {"runTime": "5m"}})
@@ -134,7 +126,7 @@ def test_a_pause_hides_an_overrun_only_while_a_gap_holds_the_timer(calm_day, gap
     limit = miss.attempt.start + 300
     company.faults.append(Fault("kafka", "", limit + gap[0], limit + gap[1]))
     miss.attempt.reports.append(Report("PAUSED", limit + paused_s, delivered=limit + paused_s))
-    assert Judge(company, seen).truth[miss.run].verdict == verdict
+    assert Judge(company, seen).truth[miss.run].verdict == "missed"
 
 
 def show_everything_as(outcome, state):
