@@ -92,8 +92,8 @@ class Served:
         assert status in (200, 404, 503), text
         return json.loads(text) if status == 200 else None
 
-    def send(self, job: str, phase: str) -> None:
-        event = {"job": job, "phase": phase}
+    def send(self, job: str, phase: str, **fields) -> None:
+        event = {"job": job, "phase": phase, **fields}
         assert request(f"{self.url}/api/v1/events/canonical", event, self.token) == (202, '{"records":1}')
 
     def shows(self, job: str, outcome: str) -> None:

@@ -14,11 +14,33 @@ import msgspec
 
 from finality.core.errors import DependencyError, Retry
 
-__all__ = ["Candidates", "Database", "IndexPending", "IndexUnusable", "Rows", "Texts", "placeholders", "sql_list"]
+__all__ = [
+    "Candidates",
+    "Database",
+    "IndexDamaged",
+    "IndexPending",
+    "IndexUnusable",
+    "Rows",
+    "Texts",
+    "placeholders",
+    "sql_list",
+]
 
 
 class IndexUnusable(DependencyError):
     """The index cannot be opened or written."""
+
+
+class IndexDamaged(IndexUnusable, Retry):
+    """The index holds invalid data, so it must be rebuilt. The argument says what was found."""
+
+    @property
+    def finding(self) -> str:
+        """What was found."""
+        return str(self.args[0])
+
+    def __str__(self) -> str:
+        return f"the job index is damaged ({self.finding}) and must be rebuilt; retry when that has finished"
 
 
 class IndexPending(Retry):

@@ -13,7 +13,7 @@ from finality.index.filter_groups import KIND, Kind
 from finality.index.job_counts import Tallied, Tallies
 from finality.index.job_query import MISS
 from finality.index.judge_jobs import delete_verdicts, judge_jobs
-from finality.index.packed_entries import unpack
+from finality.index.packed_entries import intact, unpack
 from finality.index.past_entries import period_time, write_past
 from finality.index.places import bounded_time, changed_ms
 from finality.index.recoveries import ChangedJob
@@ -211,7 +211,7 @@ class JobBatch:
 def _job_of(base: Database, row: Sequence[Any]) -> Job:
     entry = Entry._make(row[17:-1])
     stored = _Stored(Texts(*row[2:5]), row[5], Tallied(Kind._make(row[10:16]), *row[6:10]))
-    return Job(row[0], row[1], decode_run(unpack(base, entry.entry), row[-1]), entry, stored, bool(row[16]))
+    return Job(row[0], row[1], decode_run(unpack(base, entry.entry), intact(row[-1])), entry, stored, bool(row[16]))
 
 
 def _columns(

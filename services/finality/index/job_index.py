@@ -8,14 +8,13 @@ Queries are answered at any time from what the file holds. If the log does not c
 index is compared with the log again. New topics after a failback are found within a minute.
 
 If the index itself fails, as on a full disk, it raises a system alert and reopens its file until that works. Its
-callers see an unavailable dependency meanwhile.
+callers see an unavailable dependency meanwhile. A damaged file is set aside first, so the index is rebuilt.
 
 With `index.url`, the index is in PostgreSQL. Indexers write it, and a step here only reads what they have written.
 """
 
 from __future__ import annotations
 
-import fcntl
 import sqlite3
 import tempfile
 import threading
@@ -23,7 +22,7 @@ from collections.abc import Mapping, Sequence
 from concurrent.futures import Future
 from contextlib import suppress
 from pathlib import Path
-from typing import IO, NamedTuple
+from typing import NamedTuple
 
 from finality.clock import SystemClock
 from finality.core.alerts import COMPONENT_FAILED
@@ -32,8 +31,11 @@ from finality.core.interfaces import Clock
 from finality.core.log.read_entries import CertifiedEntry
 from finality.core.metrics import Figure
 from finality.index.catch_up_status import CATCHING_UP, Backlog
-from finality.index.database import IndexPending, IndexUnusable
+from finality.index.database import IndexDamaged, IndexPending, IndexUnusable
+from finality.index.file_errors import write_error
 from finality.index.follow_log import LogFollower, follow_site
+from finality.index.index_file import IndexFile
+from finality.index.past_entries import complete_since
 from finality.index.postgres.shared_index import UNAVAILABLE, SharedIndex
 from finality.index.read_index import IndexReader
 from finality.index.write_index import Change
@@ -89,7 +91,8 @@ class JobIndex:
         is_temporary = file is None and self.shared is None
         self._folder = tempfile.TemporaryDirectory(prefix="finality-index-") if is_temporary else None
         self._path = file or Path(self._folder.name if self._folder else "") / "index.sqlite"
-        self._claim: IO[bytes] | None = None
+        self._file = IndexFile(self._path)
+        self._must_report_loss = False
         self._site: OpenSite | None = None
         self._follower: LogFollower | None = None
         self._progress = _Progress()
@@ -167,8 +170,7 @@ class JobIndex:
         FAILURES.resolve(COMPONENT_FAILED, _SUBJECT)
         self._restart()
         self.jobs.close()
-        if self._claim is not None:
-            self._claim.close()
+        self._file.close()
         if self._folder is not None:
             self._folder.cleanup()
 
@@ -187,11 +189,10 @@ class JobIndex:
             raise
         except FinalityError as error:
             if isinstance(error, IndexUnusable) or (isinstance(error, UsageError) and self._has_opened):
-                raise self._failed(str(error)) from None
+                raise self._failed(error) from None
             raise
         except sqlite3.Error as error:
-            advice = "free some space on its disk, or delete the file if it is damaged"
-            raise self._failed(f"the job index {self._path} cannot be written: {error}; {advice}") from None
+            raise self._failed(write_error(self._path, error)) from None
         except Exception as error:
             raise self._failed(f"the job index has failed and will be reopened: {describe_error(error)}") from None
         self._pending_since = 0.0
@@ -203,25 +204,32 @@ class JobIndex:
             FAILURES.resolve(COMPONENT_FAILED, _SUBJECT)
         return count
 
-    def _failed(self, text: str) -> Retry:
+    def _failed(self, cause: FinalityError | str) -> Retry:
         """Report a failure of the index, and return the error to raise.
 
         The follower has read records that the file lacks, so a new follower must resume from the file's position.
         """
-        self._failure, self._reopen_at = text, self._now_s() + _REOPEN_S
-        FAILURES.report(COMPONENT_FAILED, _SUBJECT, text)
         self._restart()
+        text = self._file.set_aside(cause) if isinstance(cause, IndexDamaged) and self.shared is None else str(cause)
         self.jobs.disconnect()
+        self._failure = text
+        self._reopen_at = self._now_s() + _REOPEN_S
+        FAILURES.report(COMPONENT_FAILED, _SUBJECT, text)
         if self.shared is not None:
             self.jobs.catching_up = UNAVAILABLE
         return IndexPending(text)
 
     def _advance(self) -> int:
         follower = self._follower or self._follow()
+        if self.shared is None:
+            self._file.check()
         if follower.is_backfilling:  # Subscribers start afterwards, because they rely on a complete index.
             count = follower.step()
             self._progress = _Progress(rows=follower.rows)
             return count
+        if self._must_report_loss:  # Pruning has not started, so the new file lacks only what the log lacks.
+            self._file.report_loss(self.jobs.ask(complete_since))
+            self._must_report_loss = False
         wanted = self._subscribers
         self._started = [row for row in self._started if row in wanted]
         for subscriber in wanted:
@@ -254,7 +262,8 @@ class JobIndex:
 
     def _follow(self) -> LogFollower:
         if self.shared is None:
-            self._claim_file()
+            self._file.claim()
+            self._must_report_loss = self._file.has_unreported_loss
         self._site = open_site(self._context, self._name)
         try:
             if self.shared is None:
@@ -267,25 +276,6 @@ class JobIndex:
             raise Retry(f"the job index needs a saved state to start from: {fault.detail}") from None
         self._looked, self._has_opened = self._now_s(), True
         return self._follower
-
-    def _claim_file(self) -> None:
-        """Lock the index, because two writers would count jobs twice.
-
-        The lock has a separate file, because SQLite takes its own locks on the index file.
-        """
-        if self._claim is not None:
-            return
-        try:
-            self._path.parent.mkdir(parents=True, exist_ok=True)
-            claim = self._path.with_name(f"{self._path.name}.lock").open("ab")
-        except OSError as error:
-            raise IndexUnusable(f"--index {self._path} cannot be written: {error.strerror}; use another file") from None
-        try:
-            fcntl.flock(claim, fcntl.LOCK_EX | fcntl.LOCK_NB)
-        except BlockingIOError:
-            claim.close()
-            raise DependencyError(f"another process is using the job index {self._path}; use another --index") from None
-        self._claim = claim
 
     def _restart(self) -> None:
         if self._follower is not None:

@@ -9,9 +9,9 @@ from __future__ import annotations
 
 from base64 import b64decode, b64encode
 from collections.abc import Sequence
-from typing import Any
+from typing import Any, TypeVar
 
-from finality.index.database import Database, IndexUnusable
+from finality.index.database import Database, IndexDamaged, IndexUnusable
 
 try:
     from compression import zstd  # type: ignore[import-not-found]
@@ -21,7 +21,7 @@ except ImportError:
     except ImportError:  # Python 3.14 can be built without it.
         zstd = None
 
-__all__ = ["Packer", "dictionary_fact", "make_dictionary", "stored_packer", "unpack"]
+__all__ = ["Packer", "dictionary_fact", "intact", "make_dictionary", "stored_packer", "unpack"]
 
 _MAGIC = b"\x28\xb5\x2f\xfd"
 # Stored entries cannot be read without exactly these bytes, so they must never change.
@@ -40,6 +40,7 @@ _COMMON = (
     b'"start":"17000000000","stored":"17000000","time":"17000000000"}'
 )
 _BUILT_IN = zstd and zstd.ZstdDict(_COMMON, is_raw=True).as_digested_dict
+_Json = TypeVar("_Json", bytes, bytes | None)
 _LEVEL = 3
 _TABLE_BYTES = 1_000  # A dictionary starts with tables for entropy coding.
 _MAX_LOADED = 100
@@ -61,14 +62,24 @@ class Packer:
 
 
 def unpack(base: Database, stored: bytes) -> bytes:
-    """Restore the exact bytes of a stored entry."""
+    """Restore the exact bytes of a stored entry. Raises `IndexDamaged` if that is impossible."""
     if stored.startswith(b"{"):
-        return stored
+        return intact(stored)
     if zstd is None:
         raise IndexUnusable("the job index is compressed, but this Python lacks compression.zstd; use another Python")
     frame = _MAGIC + stored
-    dictionary = _dictionary(base, zstd.get_frame_info(frame).dictionary_id)
-    return bytes(zstd.ZstdDecompressor(dictionary).decompress(frame))
+    try:
+        dictionary = _dictionary(base, zstd.get_frame_info(frame).dictionary_id)
+        return intact(bytes(zstd.ZstdDecompressor(dictionary).decompress(frame)))
+    except zstd.ZstdError:
+        raise IndexDamaged("an entry cannot be decompressed") from None
+
+
+def intact(document: _Json) -> _Json:
+    """Return stored JSON, or raise `IndexDamaged`. SQLite does not notice if the last page of a long row is zeroed."""
+    if document and document.endswith(b"\0"):
+        raise IndexDamaged("the end of an entry is zeroed")
+    return document
 
 
 def stored_packer(base: Database, number: int) -> Packer:
@@ -99,8 +110,8 @@ def _dictionary(base: Database, number: int) -> Any:
     if (known := _LOADED.get(number)) is not None:
         return known
     row = base.execute("select text from facts where name = ?", (dictionary_fact(number),)).fetchone()
-    if row is None:
-        raise IndexUnusable(f"the job index lacks its dictionary {number}; delete the index, so that it is rebuilt")
+    if row is None or "\0" in row[0]:
+        raise IndexDamaged(f"it lacks its dictionary {number}")
     if len(_LOADED) >= _MAX_LOADED:
         _LOADED.clear()
     return _LOADED.setdefault(number, zstd.ZstdDict(b64decode(row[0])).as_digested_dict)

@@ -15,7 +15,7 @@ from typing import Concatenate, NamedTuple, ParamSpec, Protocol, TypeVar
 from finality.core.errors import Retry
 from finality.core.results.success_rate import Achieved
 from finality.index.count_outcomes import Counted, count_since, find_misses
-from finality.index.database import Database
+from finality.index.database import Database, IndexDamaged
 from finality.index.filter_groups import count_by_contract, count_by_outcome
 from finality.index.find_jobs import find_jobs
 from finality.index.find_runs import RunQuery, find_runs
@@ -29,6 +29,7 @@ from finality.index.find_series import (
     periods_of,
     recent_runs,
 )
+from finality.index.index_file import inode_of, report_damage
 from finality.index.job_query import RERUNS, Cursor, JobQuery
 from finality.index.member_table import Health, current_members, health_of, standing_after
 from finality.index.read_in_log_order import Journal
@@ -83,6 +84,12 @@ class SeriesRuns(NamedTuple):
     members: int
 
 
+class _Connection(NamedTuple):
+    base: Database
+    generation: int
+    inode: int
+
+
 class IndexReader:
     """A thread-safe reader of the index, with a pool of connections.
 
@@ -95,7 +102,8 @@ class IndexReader:
         self.redacted: Callable[[], frozenset[str]] = frozenset
         self._path = path
         self._most_s = most_s
-        self._free: LifoQueue[Database | None] = LifoQueue()
+        self._generation = 0  # The connections of an earlier one may belong to a file that has been replaced.
+        self._free: LifoQueue[_Connection | None] = LifoQueue()
         for _ in range(connections):
             self._free.put(None)
 
@@ -109,17 +117,29 @@ class IndexReader:
         """Borrow a connection that reads one snapshot of the index. Raises `Retry` at the time limit."""
         limit = self._most_s if most_s is None else most_s
         try:
-            base = self._free.get(timeout=limit)
+            held = self._free.get(timeout=limit)
         except Empty:
             raise Retry("too many concurrent job queries; retry in a moment") from None
+        path = self._path
+        inode = 0
         try:
-            path = self._path
-            base = base or (connect(path, is_reader=True) if isinstance(path, Path) else path.connect())
-            base.hidden = self.redacted()
-            with base.reading(limit):
-                yield base
+            generation = self._generation
+            if held is not None and held.generation != generation:
+                held.base.close()
+                held = None
+            if held is None:
+                inode = inode_of(path) if isinstance(path, Path) else 0
+                base = connect(path, is_reader=True) if isinstance(path, Path) else path.connect()
+                held = _Connection(base, generation, inode)
+            held.base.hidden = self.redacted()
+            with held.base.reading(limit):
+                yield held.base
+        except IndexDamaged as damage:
+            if isinstance(path, Path):
+                report_damage(path, held.inode if held else inode, damage)
+            raise
         finally:
-            self._free.put(base)
+            self._free.put(held)
 
     def snapshot(self, max_s: float) -> AbstractContextManager[Database]:
         """A connection for several queries that must see the same state."""
@@ -296,22 +316,23 @@ class IndexReader:
             return {row[0]: (row[1], row[2]) for row in base.execute("select partition, number, at from marks")}
 
     def disconnect(self) -> None:
-        """Close the idle connections, so that later queries see a file that has replaced this one."""
+        """Make later queries use new connections, so that they see a file that has replaced this one."""
+        self._generation += 1
         idle = []
         with suppress(Empty):
             while True:
                 idle.append(self._free.get_nowait())
         for connection in idle:
             if connection is not None:
-                connection.close()
+                connection.base.close()
             self._free.put(None)
 
     def close(self) -> None:
         """Close the idle connections."""
         while not self._free.empty():
-            base = self._free.get_nowait()
-            if base is not None:
-                base.close()
+            held = self._free.get_nowait()
+            if held is not None:
+                held.base.close()
 
 
 def _series(base: Database, rows: Sequence[SeriesRow]) -> list[SeriesRuns]:

@@ -8,7 +8,7 @@ from typing import Any, NamedTuple
 import msgspec
 
 from finality.index.database import Database, sql_list
-from finality.index.packed_entries import unpack
+from finality.index.packed_entries import intact, unpack
 from finality.index.places import changed_ms
 from finality.index.redaction import hide_entry
 from finality.index.runs import Run, decode_run
@@ -70,7 +70,7 @@ def read_rows(base: Database, found: Iterable[Sequence[Any]]) -> list[Row]:
     """Convert the result of a query for `COLUMNS` to rows, decompressed and redacted."""
     rows = []
     for values in found:
-        entry, inherited = unpack(base, values[4]), values[12]
+        entry, inherited = unpack(base, values[4]), intact(values[12])
         if base.hidden:
             entry, inherited = hide_entry(base.hidden, entry, inherited)
         rows.append(Row._make((*values[:4], entry, *values[5:12], inherited)))

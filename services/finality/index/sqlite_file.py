@@ -18,7 +18,8 @@ from itertools import chain
 from typing import Any
 
 from finality.core.errors import Retry
-from finality.index.database import Candidates, Database, Rows, Texts
+from finality.index.database import Candidates, Database, IndexDamaged, Rows, Texts
+from finality.index.file_errors import code_of, is_damage
 from finality.index.search_text import shares_texts, tag_of
 from finality.runtime.telemetry.health import made_progress
 
@@ -60,13 +61,19 @@ class SqliteFile(sqlite3.Connection):
 
     @contextmanager
     def reading(self, limit_s: float) -> Iterator[None]:
-        """Open a transaction that reads one snapshot of the index. Raises `Retry` after `limit_s`."""
+        """Open a transaction that reads one snapshot of the index. Raises `Retry` after `limit_s`, or on damage."""
         deadline = time.monotonic() + limit_s
         try:
             self.set_progress_handler(lambda: time.monotonic() > deadline, _STEPS)
             self.execute("begin")
             yield
-        except sqlite3.OperationalError as error:
+        except sqlite3.DatabaseError as error:
+            if is_damage(error):
+                raise IndexDamaged(str(error)) from None
+            if not isinstance(error, sqlite3.OperationalError):
+                raise
+            if code_of(error) not in (sqlite3.SQLITE_INTERRUPT, sqlite3.SQLITE_BUSY):
+                raise Retry(f"the job index cannot be read: {error}; retry in a moment") from None
             raise Retry(
                 f"the job index did not respond within {limit_s:g} s ({error}); narrow the query, or retry"
             ) from None

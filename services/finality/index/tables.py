@@ -31,6 +31,7 @@ from urllib.parse import quote
 
 from finality.core.errors import Retry, UsageError
 from finality.index.database import IndexUnusable
+from finality.index.file_errors import is_damage, write_error
 from finality.index.job_query import MISS
 from finality.index.past_entries import add_past_table
 from finality.index.places import PLACE_BITS, changed_ms, order_time, place_of
@@ -153,6 +154,7 @@ _MIGRATED_AT_ONCE = 10_000
 
 def connect(path: Path, is_reader: bool = False) -> SqliteFile:
     """Open a connection that any thread may use. A reader does not create the file. Raises `DependencyError`."""
+    connection = None
     try:
         address = f"file:{quote(str(path.absolute()))}?mode={'rw' if is_reader else 'rwc'}"
         connection = sqlite3.connect(
@@ -162,23 +164,23 @@ def connect(path: Path, is_reader: bool = False) -> SqliteFile:
         if is_reader:
             connection.execute("pragma query_only = on")
     except sqlite3.Error as error:
-        if is_reader:
+        if connection is not None:
+            connection.close()
+        if is_reader and not is_damage(error):
             raise Retry("the job index is being initialised; retry in a moment") from None
-        raise IndexUnusable(
-            f"the job index {path} cannot be opened: {error}; choose another file with --index"
-        ) from None
+        raise write_error(path, error) from None
     return connection
 
 
 def open_tables(path: Path, history: str) -> SqliteFile:
     """Open the writer's connection, and create or migrate the tables. The data of any other history is dropped.
 
-    Raises `UsageError` if the file is not an index, and `DependencyError` if it cannot be written.
+    Raises `UsageError` for another program's database, and `DependencyError` if it is damaged or cannot be written.
     """
     try:
         path.touch(0o600)  # The file is private, because it holds the jobs of all tenants.
     except OSError as error:
-        raise IndexUnusable(f"--index {path} cannot be written: {error.strerror}; choose another file") from None
+        raise write_error(path, error) from None
     connection = connect(path)
     try:
         connection.execute("pragma journal_mode = wal")
@@ -201,12 +203,7 @@ def open_tables(path: Path, history: str) -> SqliteFile:
                 add_verdict_table(connection)
     except sqlite3.DatabaseError as error:
         connection.close()
-        if isinstance(error, sqlite3.OperationalError):
-            raise IndexUnusable(
-                f"the job index {path} cannot be written: {error}; check its folder and the free disk space"
-            ) from None
-        kind = UsageError if error.sqlite_errorcode == sqlite3.SQLITE_NOTADB else IndexUnusable
-        raise kind(f"--index {path} is not a valid job index ({error}); delete it, or choose another file") from None
+        raise write_error(path, error) from None
     return connection
 
 

@@ -1,0 +1,18 @@
+"""Finality notices, explains and survives faults that leave most of a site working."""
+
+import os
+import subprocess
+import sys
+
+import pytest
+
+from support.tree import ROOT
+
+
+@pytest.mark.parametrize("story", ["damaged_index"])
+def test_a_site_copes_with_a_partial_fault(story):
+    paths = os.pathsep.join(str(ROOT / name) for name in ("services", "tests"))
+    variables = os.environ | {"PYTHONPATH": paths, "PYTHONHASHSEED": "0"}
+    words = [sys.executable, "-m", "promises.partial_faults", story]
+    done = subprocess.run(words, env=variables, capture_output=True, check=False)
+    assert done.returncode == 0, done.stderr.decode()
