@@ -10,16 +10,16 @@ from collections import defaultdict
 from collections.abc import Callable, Mapping
 
 from finality.features.alerts.alert_state import DeliveryState, StoredAlert
+from finality.features.alerts.http_post import Answer
 from finality.features.alerts.outbox.state_machine import Outbox
 from finality.features.alerts.receiver_delivery import Line, ReceiverHealth
-from finality.features.alerts.receivers.interface import Verdict
+from finality.features.alerts.receivers.slack_bot import TOKEN_ERRORS
 from finality.features.series.destinations import is_destination, receiver_for
 from finality.options import ReceiverOptions
 
 __all__ = ["DestinationLines"]
 
 _Key = tuple[str, str]  # a tenant and a destination
-_MAILBOX_FAULTS = ("450", "451", "452")  # A mail server can defer one address while it accepts all others.
 
 
 class DestinationLines:
@@ -33,7 +33,7 @@ class DestinationLines:
         self._receivers = receivers
         self._connect = connect
         self._lines: dict[_Key, Line] = {}
-        self._health: dict[str, ReceiverHealth] = {}
+        self._last_success: dict[str, int] = {}  # by receiver, in ms UTC
 
     @property
     def lines(self) -> list[Line]:
@@ -58,27 +58,42 @@ class DestinationLines:
         return [(line, grouped.get(key, {})) for key, line in self._lines.items()]
 
     def count_results(self, own_lines: Mapping[str, Line]) -> None:
-        """Add the destinations' latest delivery results to the counters and health of the receivers that serve them.
+        """Add the destinations' latest delivery results to the counters of the receivers that serve them.
 
-        A failure counts against a receiver only if it would affect all tenants. The counters get the prefix
-        `destination_`, because a configuration reload is rolled back if a receiver's own requests fail.
+        The counters get the prefix `destination_`, because a configuration reload is rolled back if a receiver's own
+        requests fail.
         """
         for key, line in self._lines.items():
             if line.sent:
                 receiver = receiver_for(self._receivers, *key)
-                is_shared_fault = Verdict.LATER.value in line.sent and not line.health.fault.startswith(_MAILBOX_FAULTS)
-                if is_shared_fault:
-                    self._health[receiver] = line.health._replace(name=receiver)
-                else:
-                    self._health[receiver] = ReceiverHealth(receiver, line.health.last_success)
+                self._last_success[receiver] = max(self._last_success.get(receiver, 0), line.health.last_success)
                 own_lines[receiver].sent.update({f"destination_{result}": n for result, n in line.sent.items()})
                 line.sent.clear()
 
     def health_with(self, own: ReceiverHealth) -> ReceiverHealth:
-        """Combine a receiver's health for its own recipients with that for destinations."""
-        other = self._health.get(own.name, own)
-        worse = other if other.fault and not own.fault else own
-        return worse._replace(last_success=max(own.last_success, other.last_success))
+        """Combine a receiver's health for its own recipients with that for destinations.
+
+        Failing destinations count against the receiver, and so stop the heartbeat, only if it has delivered nothing
+        since they failed. If they belong to one tenant and may themselves be the cause, nothing else may work either.
+        """
+        own = own._replace(last_success=max(own.last_success, self._last_success.get(own.name, 0)))
+        failing = [
+            (key[0], line.health, failure)
+            for key, line in self._lines.items()
+            if (failure := line.failure) is not None and receiver_for(self._receivers, *key) == own.name
+        ]
+        if own.fault or not failing:
+            return own
+        unrelieved = [(tenant, health) for tenant, health, _ in failing if health.failing_since > own.last_success]
+        is_shared = len({tenant for tenant, _ in unrelieved}) > 1
+        counted = [health for _, health in unrelieved if is_shared or not self._can_deliver()]
+        counted += [health for _, health, failure in failing if _affects_all_destinations(failure)]
+        return counted[0]._replace(name=own.name, last_success=own.last_success) if counted else own
+
+    def _can_deliver(self) -> bool:
+        """Whether a receiver has recipients of its own, or an open queue has delivered its latest message."""
+        has_recipients = not all(receiver.has_only_destinations for receiver in self._receivers.values())
+        return has_recipients or any(line.health.last_success and not line.health.fault for line in self.lines)
 
     def _has_lists(self) -> bool:
         return any(receiver.allow for receiver in self._receivers.values())
@@ -95,6 +110,11 @@ class DestinationLines:
                     since = _failing_since(line, alert.told.get(name))
                     found[tenant] = ReceiverHealth(f"{name} of tenant {tenant}", 0, since, fault, tenant=tenant)
         return list(found.values())
+
+
+def _affects_all_destinations(failure: Answer) -> bool:
+    """Whether a retried failure is about the server or the login. SMTP retries a code from 500 on only for that."""
+    return failure.status == 0 or failure.status >= 500 or failure.text in TOKEN_ERRORS
 
 
 def _failing_since(line: Line | None, told: DeliveryState | None) -> int:

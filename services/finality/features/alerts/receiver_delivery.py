@@ -71,7 +71,8 @@ class Line:
 
     `sent` counts the requests by result, and `senders` are those of the process. `renewed` is when the receiver's
     settings were last reloaded, in ms UTC; messages that it rejected before then are sent once more. A destination
-    supplies its own `channel`, and a Slack bot its `threads`.
+    supplies its own `channel`, and a Slack bot its `threads`. `failure` is the last response while that has left a
+    message to be retried.
     """
 
     def __init__(
@@ -92,6 +93,7 @@ class Line:
         self.name = name
         self.health = ReceiverHealth(name)
         self.sent: Counter[str] = Counter()
+        self.failure: Answer | None = None
         self.renewed = 0
         self.channel = channel or (senders or Senders()).channel(name, options, kind, route, clock)
         self._options = options
@@ -303,6 +305,7 @@ class Line:
         Messages that keep failing or are only repeats go after the others.
         """
         due = []
+        has_work = False
         rhythm = self._kind.rhythm
         tick = self._tick()
         self._pauses = {ident: pause for ident, pause in self._pauses.items() if ident in alerts}
@@ -311,12 +314,15 @@ class Line:
             message = next_message(alert, told, backlog(ident), rhythm, now, self.renewed, ident in acknowledged)
             if message is None or self._failed.is_waiting(alert.title):
                 continue
+            has_work = True
             pause = self._pauses.get(ident, _Pause())
             pause = pause if pause.identity == message.identity else _Pause()
             if pause.until <= tick:
                 last = told.at if told is not None and told.how == "taken" and is_repeat(told, message) else 0
                 urgency = (pause.until, last, alert.opened, ident)
                 due.append((urgency, pause.batch or rhythm.batch, _Request(ident, told, message, pause.attempts + 1)))
+        if not has_work:
+            self.failure = None
         if not due:
             return []
         _, size, first = min(due)
@@ -347,6 +353,7 @@ class Line:
 
     def _count(self, answer: Answer, verdict: Verdict, fault: str, now: int) -> None:
         self.sent[verdict.value] += 1
+        self.failure = answer if verdict is Verdict.LATER else None
         failing = self.health._replace(failing_since=self.health.failing_since or now, fault=fault)
         self.health = ReceiverHealth(self.name, now) if verdict is Verdict.TAKEN else failing
         if _is_retried(answer, verdict):

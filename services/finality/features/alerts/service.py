@@ -277,6 +277,7 @@ class Alerting:
         channels = [line.channel for line in self._all_lines()] + [editor.channel for editor in self._editors]
         return any(channel.awaits_response for channel in channels)
 
+    @_locked
     def receivers(self) -> list[ReceiverHealth]:
         """Return the delivery health of each receiver, and an entry for each tenant that has a failing destination."""
         own = [self._destinations.health_with(line.health)._replace(is_disabled=line.is_gone) for line in self._lines]

@@ -17,7 +17,7 @@ from finality.features.alerts.receivers.interface import Rhythm, Verdict, verdic
 from finality.features.alerts.receivers.slack_card import Card, card_of, content_of
 from finality.options import SLACK_URL
 
-__all__ = ["THREAD_ERRORS", "SlackBot"]
+__all__ = ["THREAD_ERRORS", "TOKEN_ERRORS", "SlackBot"]
 
 _CHANNEL_GAP_MS = 1_000
 _EDIT_GAP_MS = 1_200
@@ -32,18 +32,20 @@ THREAD_ERRORS = frozenset(
     }
 )
 _PARTLY_DONE = frozenset({"fatal_error", "internal_error"})
-# Slack recovers from these by itself, or an operator can correct the token. All other errors reject the message.
-_RETRIED = _PARTLY_DONE | {
+# No channel can get a message until an operator has corrected the token.
+TOKEN_ERRORS = frozenset(
+    {"account_inactive", "invalid_auth", "not_allowed_token_type", "not_authed", "token_expired", "token_revoked"}
+)
+# Slack recovers from these by itself, or an operator can correct them. All other errors reject the message.
+_RETRIED = {
+    *_PARTLY_DONE,
+    *TOKEN_ERRORS,
     "access_denied",
     "accesslimited",
-    "account_inactive",
     "ekm_access_denied",
     "external_channel_migrating",
-    "invalid_auth",
     "message_limit_exceeded",
     "missing_scope",
-    "not_allowed_token_type",
-    "not_authed",
     "org_login_required",
     "rate_limited",
     "ratelimited",
@@ -51,8 +53,6 @@ _RETRIED = _PARTLY_DONE | {
     "service_unavailable",
     "team_access_not_granted",
     "team_added_to_org",
-    "token_expired",
-    "token_revoked",
     "update_failed",
 }
 
