@@ -129,6 +129,7 @@ class LogFollower:
         self._numbers = {partition: view.tip.index for partition, view in views.items()}
         self._block_entries = 0.0
         self._timers_at_s = 0.0
+        self._awaiting_timers: set[int] = set()
 
     def step(self, timeout_s: float = BEAT_S) -> int:
         """Read a batch, write it and notify the callback.
@@ -197,13 +198,26 @@ class LogFollower:
         return bool(self._backfills)
 
     def fire_timers(self, monotonic_s: float, now_ns: int) -> None:
-        """Mark overdue attempts every few seconds. After an interruption, their endings get time to arrive first."""
+        """Mark overdue attempts every few seconds. After an interruption, their endings get time to arrive first.
+
+        A partition with a backlog or with unwritten entries may hold such an ending, so only its own timers wait.
+        """
         is_interrupted = not self._timers_at_s or monotonic_s - min(self._timers_at_s, self.heard_s()) > _PAUSE_S
         if is_interrupted:
             self._timers_at_s = monotonic_s + _PAUSE_S
-        elif monotonic_s >= self._timers_at_s and 0 <= self.behind() <= _RECORDS and not self.is_holding:
+            self._awaiting_timers = set()
+        elif monotonic_s >= self._timers_at_s:
             self._timers_at_s = monotonic_s + _TIMERS_S
-            self._writer.mark_overdue(self._numbers.keys(), now_ns - _IN_TRANSIT_NS)
+            self._awaiting_timers = set(self._numbers)
+        if ready := {partition for partition in self._awaiting_timers if self._is_current(partition)}:
+            self._writer.mark_overdue(ready, now_ns - _IN_TRANSIT_NS)
+            self._awaiting_timers -= ready
+
+    def _is_current(self, partition: int) -> bool:
+        is_unwritten = self._unwritten is not None and partition in self._unwritten.marks
+        if self._backfills or is_unwritten or self._schedule.holds(partition) or (lag := self._log.lag()) is None:
+            return False
+        return lag <= _RECORDS or not self._log.has_unread(partition)
 
     def prune(self, retention_ms: int, now_ms: int) -> bool:
         """Delete some finished jobs that are older than the retention. Returns whether more may be left."""
@@ -362,6 +376,10 @@ class WriteSchedule:
     def entries(self) -> int:
         """The number of log entries that are held in memory and not yet written."""
         return sum(map(len, (*self._pending.values(), *self._due)))
+
+    def holds(self, partition: int) -> bool:
+        """Whether a partition has records that no batch has covered yet."""
+        return partition in self._pending or any(pending.partition == partition for pending in self._due)
 
     def add(
         self,

@@ -70,7 +70,7 @@ def test_timers_fire_only_while_the_index_has_been_current_for_a_while(monkeypat
     log = Mock(lag=Mock(return_value=0))
     writer = Mock(open_misses=list)
     monkeypatch.setattr(follow_log, "LogReader", lambda *_: log)
-    follower = follow_log.LogFollower(writer, {}, None, Mock())
+    follower = follow_log.LogFollower(writer, {0: Mock()}, None, Mock())
     fired = []
     for now_s in range(100, 300):
         log.ends_fetched_at.return_value = (140 if 140 < now_s < 250 else now_s) * 10**9

@@ -251,6 +251,48 @@ def test_only_a_burst_of_open_runs_waits_at_the_end_of_the_log(tmp_path, monkeyp
     assert len(told.call_args.args[0]) == 601
 
 
+def test_a_busy_partition_delays_only_its_own_timers_and_only_until_it_is_written(tmp_path, monkeypatch):
+    """Two partitions get a burst of open runs for minutes, and are written at different times. The third is idle."""
+    clock = SimpleNamespace(monotonic=Mock())
+    monkeypatch.setattr(follow_log, "time", clock)
+    monkeypatch.setattr(follow_log, "_BURST_ENTRIES", 100)
+    blocks = {0: [], 1: [], 2: []}
+    fired = {partition: [] for partition in blocks}
+
+    def mark_overdue(writer, partitions, now_ns):
+        for partition in partitions:
+            assert follower.numbers()[partition] == 100 * len(blocks[partition]), "it has no unwritten entry"
+            fired[partition].append(second)
+
+    monkeypatch.setattr(IndexWriter, "mark_overdue", mark_overdue)
+    monkeypatch.setattr(follow_log.LogFollower, "heard_s", lambda follower: second)
+    waiting = {
+        partition: iter(blocks_of([run_entry(f"{partition}-{n}", 0, "") for n in range(13_000)], partition, 100))
+        for partition in (0, 1)
+    }
+    with closing(follower_of(open_tables(tmp_path / "i", "h"), Log(blocks, {}, lambda: 100))) as follower:
+        for second in range(1, 130):
+            clock.monotonic.return_value = second
+            for partition in (0, 1) if second > 10 else (0,):
+                blocks[partition].append(next(waiting[partition]))
+            follower.step()
+            assert follower.is_holding
+            follower.fire_timers(second, 0)
+    assert fired == {0: [31, 62, 93, 124], 1: [41, 72, 103], 2: list(range(31, 130, 5))}
+
+
+def test_a_backlog_in_one_partition_delays_no_timer_of_another(tmp_path, monkeypatch):
+    fired = Mock()
+    monkeypatch.setattr(IndexWriter, "mark_overdue", fired)
+    monkeypatch.setattr(follow_log.LogFollower, "heard_s", lambda follower: 100)
+    blocks = {0: blocks_of([run_entry(str(number), 0) for number in range(500)], 0, 1), 1: []}
+    with closing(follower_of(open_tables(tmp_path / "i", "h"), Log(blocks, {}, lambda: 1))) as follower:
+        for second in (50, 100):
+            follower.step()
+            follower.fire_timers(second, 0)
+    assert [call.args[0] for call in fired.call_args_list] == [{1}]
+
+
 def test_pruned_runs_are_not_counted_again_when_their_partition_is_rebuilt(tmp_path):
     entries = [run_entry(str(day), 24 * day, time=str(T0 + 24 * day * HOUR)) for day in range(4)]
     blocks = {0: blocks_of(entries, 0, 1)}
