@@ -26,6 +26,7 @@ from finality.features.schedules.contract_schedule import ContractSchedule, Surr
 from finality.features.schedules.contract_versions import Place
 from finality.features.schedules.expected_runs import RETIRED_NS, TIMETABLES, Decided, decided_in, timetable_id
 from finality.features.schedules.input_runs import InputRuns, Rereader, read_runs
+from finality.features.schedules.long_past import LongPast
 from finality.features.schedules.outage_slots import NotJudged
 from finality.features.schedules.slot_pauses_and_labels import SeriesSlots
 from finality.features.schedules.started_runs import Begun
@@ -87,6 +88,7 @@ class ScheduleChecker:
         self._events = OwnEvents(site)
 
         self._runs: InputRuns | None = None
+        self._long_past = LongPast(site)
         self._current_from = 0
         # Runs since an edit may be waiting for their finish time, so they must not queue behind a long pass.
         self._recent = Rereader(site, clock)
@@ -117,6 +119,8 @@ class ScheduleChecker:
         events.
         """
         has_read = self._runs is None or self._runs.log_time >= self._current_from
+        waiting = (self._schedules.get(timetable_id(*place)) for place in self._long_past.places)
+        has_read &= not any(schedule is not None and schedule.runs_need_evidence for schedule in waiting)
         return bool(self._review_at) and has_read and not self._shared.unsent and not self._unmatched
 
     def watch(self, contracts: Iterable[Contract], history: ContractHistory | None = None) -> None:
@@ -149,14 +153,12 @@ class ScheduleChecker:
         found = self._match_runs()
         found += sum(self._reread(rereader) for rereader in (self._earlier, self._recent))
         try:
-            self._unmatched.extend((begun, False) for begun in runs.step())
+            runs = self._read_input(runs)
         except IntegrityFault as fault:
             if fault.name != "RETENTION_OVERTOOK":
                 raise
             self._open_input()
             return found
-        self._await_changes(runs.changes)
-        self._unmatched.extend((begun, True) for begun in runs.former_runs)
         found += self._match_runs()
         if (gaps := runs.ticks.gaps) and gaps[-1] != self._reviewed_gap:
             for ident, schedule in self._schedules.items():
@@ -172,6 +174,7 @@ class ScheduleChecker:
         if self._runs is not None:
             self._runs.close()
         self._runs = None
+        self._long_past.close()
         self._unmatched.clear()
         self._recent.close()
         self._earlier.close()
@@ -282,19 +285,39 @@ class ScheduleChecker:
         self._retired = unused
 
     def _open_input(self) -> None:
-        """Open the input log at a time before the first run that may fill an undecided slot."""
+        """Open the input log before the first run that may fill an undecided slot, except for the long past."""
         gaps = list(self._noted_gaps)
         former = {} if self._runs is None else self._runs.former
         if self._runs is not None:
             gaps += self._runs.ticks.gaps
             self._runs.close()
         self._runs = None
-        first = min(schedule.periods.first_run_time() for schedule in self._schedules.values())
-        self._runs = read_runs(self._site, first - _HOUR)
+        starts = {schedule.place: schedule.periods.first_run_time() - _HOUR for schedule in self._schedules.values()}
+        self._runs = read_runs(self._site, self._long_past.plan(starts, self._clock.wall_ns()))
         self._runs.ticks.add_gaps(gaps)
         self._runs.contracts_at = self._shared.versions.selectors_at
         self._runs.former = former
         self._current_from = self._clock.wall_ns()
+        self._matched.update(self._schedules)  # This wakes those that were waiting for the long past.
+
+    def _read_input(self, main: InputRuns) -> InputRuns:
+        """Read a batch of new input and one of the long past, and return the main reader, which may be another."""
+        past = self._long_past
+        if not past.is_near(main):
+            self._queue_runs(main.step(), main, lambda place: place not in past)
+            self._await_changes(main.changes)
+        if (second := past.reader(main)) is None:
+            return main
+        runs, places = second
+        self._queue_runs(runs.step(main.offsets), runs, places.__contains__)
+        self._runs = past.replace(main)
+        if self._runs is runs:
+            self._matched.update(timetable_id(*place) for place in places)  # This wakes them.
+        return self._runs
+
+    def _queue_runs(self, found: list[Begun], runs: InputRuns, serves: Callable[[Place], bool]) -> None:
+        for batch, is_former in ((found, False), (runs.former_runs, True)):
+            self._unmatched.extend((begun, is_former) for begun in batch if serves((begun.tenant, begun.contract)))
 
     def _reread(self, rereader: Rereader) -> int:
         begun, complete = rereader.step(self._shared.versions.current)
@@ -363,7 +386,7 @@ class ScheduleChecker:
         return found
 
     def _is_rereading(self, place: Place) -> bool:
-        return place in self._recent or place in self._earlier
+        return place in self._recent or place in self._earlier or place in self._long_past
 
     def _wake(self, ident: str) -> None:
         schedule = self._schedules[ident]

@@ -95,6 +95,12 @@ class ContractSchedule:
         """The newest version of the contract that has a schedule."""
         return self.periods.all[-1].timetable.contract
 
+    @property
+    def runs_need_evidence(self) -> bool:
+        """Whether the outcome of a run can depend on the finish time or the slot that the checker sends it."""
+        contracts = (period.timetable.contract for period in self.periods.open())
+        return any(contract.finish_by or contract.deadline for contract in contracts)
+
     def forget_series(self) -> None:
         """Forget which series have scheduled runs, because the contract may select other runs after an edit."""
         self._scheduled = ScheduledSeries(self._has_scheduled_run)

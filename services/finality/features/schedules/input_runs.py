@@ -32,6 +32,7 @@ class InputRuns:
     - `contracts_at`: returns the contracts that were in force when an event was stored, by tenant. The caller sets it.
     - `former`: a second selection, by replaced versions. Each step leaves the runs that it finds in `former_runs`.
     - `changes`: the contracts that the last step saw applied or removed, each with the command's epoch and number.
+    - `offsets`: the offset after the last processed record of each partition.
     """
 
     def __init__(self, reader: RecordReader, partitions: int, at_head: Iterable[int] = ()) -> None:
@@ -40,6 +41,8 @@ class InputRuns:
         self.former_runs: list[Begun] = []
         self.changes: dict[Place, tuple[int, int]] = {}
         self.blind_until = 0
+        self.offsets: dict[int, int] = {}
+        self._held: list[Record] = []
         self._at_head = set(at_head)
         self._reader = reader
         self.ticks = Completeness(partitions)
@@ -52,17 +55,20 @@ class InputRuns:
         """The time up to which all partitions have been read, in ns UTC, or 0 if it is not known yet."""
         return self.ticks.log_time
 
-    def step(self) -> list[Begun]:
+    @property
+    def is_full(self) -> bool:
+        """Whether it holds so many records for later steps that it reads no further ones."""
+        return len(self._held) >= _BATCH
+
+    def step(self, until: Mapping[int, int] | None = None) -> list[Begun]:
         """Read one batch of the input log without blocking, and return the started runs.
 
-        Raises as `RecordReader.poll` does.
+        Records from the offsets `until` on are held for a later step. Raises as `RecordReader.poll` does.
         """
         found = []
         self.former_runs = []
         self.changes = {}
-        records = self._reader.poll(self._portion.count, 0)
-        self._portion.learn(records)
-        for record in single_records(records):
+        for record in single_records(self._next_records(until)):
             kind = next((content for name, content in record.headers if name == KIND), None)
             if record.partition in self._at_head:
                 self._head(record, kind)
@@ -78,6 +84,19 @@ class InputRuns:
     def close(self) -> None:
         """Free the connection."""
         self._reader.close()
+
+    def _next_records(self, until: Mapping[int, int] | None) -> list[Record]:
+        records = self._held
+        if not self.is_full:
+            polled = self._reader.poll(self._portion.count, 0)
+            self._portion.learn(polled)
+            records = [*records, *polled]
+        self._held = []
+        if until is not None:
+            self._held = [record for record in records if record.offset >= until.get(record.partition, 0)]
+            records = [record for record in records if record.offset < until.get(record.partition, 0)]
+        self.offsets |= {record.partition: record.offset + 1 for record in records}
+        return records
 
     def _head(self, record: Record, kind: bytes | None) -> None:
         """Detect missing input from a partition's oldest records, and advance `blind_until` past it.
