@@ -113,6 +113,12 @@ def run(
             row.require_usable(shared.context)
         return row.build(launch)
 
-    main = Runner(bound, build, Policy(inf if service.value == "ingest" and origin else wait, is_main=True))
+    policy = Policy(
+        inf if service.value == "ingest" and origin else wait,
+        is_main=True,
+        origin=origin or ("primary" if service.value == "copier" else ""),
+        turn=launch.turn if row.has_replica else 0,
+    )
+    main = Runner(bound, build, policy)
     settings = Origin(lambda: load_context(context.path), lambda _: [service.value])
     run_process(Host(logging.form), main, launch, logging, settings, http)

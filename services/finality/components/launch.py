@@ -37,3 +37,9 @@ class Launch(NamedTuple):
     supervised: bool = False
     announce: Callable[[str], None] = lambda url: None
     start_locked: bool = False
+
+    @property
+    def turn(self) -> int:
+        """The replica's place among the site's voters, which decides the order in which the watchdog rebuilds them."""
+        site = self.shared.context.sites.get(self.shared.site)
+        return list(site.voters).index(self.replica) if site is not None and self.replica in site.voters else 0

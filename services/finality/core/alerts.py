@@ -9,6 +9,7 @@ alert's current state, which is why the topic is compacted.
 | QUARANTINED | a replica's result differs from the quorum's | INPUT, FOLD |
 | STALLED | entries are pending and nothing is certified or published | VOTERS, SPLIT, REDIS, LEADER, LOG |
 | CLOCK | a machine's clock is far from the time of a quorum of voters | FAST, SLOW |
+| DUPLICATE_VOTER | two processes have served one voter and partition for over a minute | PROCESS |
 | RETENTION | a reader still needs records that have used up half of their retention | READER |
 | DIFFERS | a learner's result differs from the quorum's | class of the first difference |
 | COLLECTOR_BEHIND | a collector is more than its `max_lag` behind | ERROR, RATE_LIMIT, BACKLOG |
@@ -26,6 +27,7 @@ from finality.core.hashing import encode
 
 __all__ = [
     "COMPONENT_FAILED",
+    "COMPONENT_STALLED",
     "FAILURE_NAMES",
     "ITEM_SET_ASIDE",
     "LOGIN_FAILED",
@@ -40,12 +42,13 @@ __all__ = [
 ]
 
 # These alerts are valid only while the process that raised them is running. The others stay valid after it stops.
-PASSING = ("STALLED", "CLOCK", "RETENTION", "COLLECTOR_BEHIND")
+PASSING = ("STALLED", "CLOCK", "RETENTION", "COLLECTOR_BEHIND", "DUPLICATE_VOTER")
 COMPONENT_FAILED = "COMPONENT_FAILED"
+COMPONENT_STALLED = "COMPONENT_STALLED"
 TASK_FAILED = "TASK_FAILED"
 ITEM_SET_ASIDE = "ITEM_SET_ASIDE"
 LOGIN_FAILED = "LOGIN_FAILED"
-FAILURE_NAMES = (COMPONENT_FAILED, TASK_FAILED, ITEM_SET_ASIDE, LOGIN_FAILED)
+FAILURE_NAMES = (COMPONENT_FAILED, COMPONENT_STALLED, TASK_FAILED, ITEM_SET_ASIDE, LOGIN_FAILED)
 # Self-monitoring raises these. They also travel as a `Failure`.
 MONITOR_NAMES = (
     "COMPONENT_STOPPED",

@@ -51,7 +51,7 @@ class Spread:
             self.add(max(wall_ns / 1e9 - timestamp / 1e3, 0.0))
 
 
-def by_label(name: str, counts: Mapping[str, int]) -> list[Figure]:
+def by_label(name: str, counts: Mapping[str, float]) -> list[Figure]:
     """Return one sample for each key. The mapping is copied atomically, because its owner may add a key at any time."""
     return [Figure(name, count, (key,)) for key, count in sorted(dict(counts).items())]
 
@@ -294,6 +294,12 @@ FIGURES: Mapping[str, MetricDefinition] = {
     "finality_watchdog_stuck": MetricDefinition("gauge", "1 while a step of a component is overdue", ("component",)),
     "finality_watchdog_interrupts_total": MetricDefinition(
         "counter", "Steps that the watchdog interrupted", ("component",)
+    ),
+    "finality_watchdog_waiting_seconds": MetricDefinition(
+        "gauge", "How long the oldest due work of a stage has not moved", ("component",)
+    ),
+    "finality_watchdog_rebuilds_total": MetricDefinition(
+        "counter", "Times that the watchdog rebuilt a stalled stage", ("component",)
     ),
     # placer
     "finality_placer_ready": MetricDefinition(

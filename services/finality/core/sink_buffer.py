@@ -17,6 +17,7 @@ from operator import attrgetter
 
 from finality.core.errors import IntegrityFault
 from finality.core.interfaces import Sink
+from finality.core.progress import Work
 from finality.core.records import Out
 
 __all__ = ["Transfer"]
@@ -72,6 +73,10 @@ class Transfer:
             self.tail = report.place
             landed += self._drop(report.place)
         return landed
+
+    def work(self) -> list[Work]:
+        """Return this link's progress for the watchdog, if the sink is opening or records are unconfirmed."""
+        return [Work(f"writing {self._name}", self.tail)] if len(self) or self.tail < 0 else []
 
     @property
     def ready(self) -> bool:

@@ -12,6 +12,7 @@ import traceback
 from collections.abc import Callable, Mapping
 from contextlib import suppress
 from enum import Enum
+from functools import partial
 from math import inf
 from typing import NamedTuple
 
@@ -19,9 +20,11 @@ from finality import __version__
 from finality.core.alerts import COMPONENT_FAILED
 from finality.core.errors import Disposition, Failed, Fenced, FinalityError, Retry, UsageError
 from finality.core.interfaces import Level
+from finality.core.progress import Work
 from finality.runtime.failure_alerts import FAILURES, FATAL, describe_error
 from finality.runtime.run_loop import Loop, Stop, drain, patiently, run_steps
 from finality.runtime.service_log import SERVICE_LOG, ServiceLog
+from finality.runtime.stages import Stage
 from finality.runtime.telemetry.collect import ServiceMetrics
 from finality.runtime.telemetry.health import Pulse
 
@@ -60,6 +63,7 @@ class Policy(NamedTuple):
     - With `may_be_fenced`, losing its role is not fatal.
     - With `gates_readiness`, the process is ready only while this component is.
     - With `restarts`, an error restarts the component instead of ending the process.
+    - `origin` and `turn` are described at `Stage`.
     """
 
     wait_s: float
@@ -67,6 +71,8 @@ class Policy(NamedTuple):
     may_be_fenced: bool = False
     gates_readiness: bool = True
     restarts: bool = False
+    origin: str = ""
+    turn: int = 0
 
 
 class Runner:
@@ -98,6 +104,14 @@ class Runner:
         self._failures = 0  # The failures since the component was last stable.
         self._built_at = 0.0
         self._has_worked = False
+        self._is_rebuilding = False
+        self.stage = Stage(
+            self.name,
+            self._rebuild,
+            origin=policy.origin,
+            origin_may_be_lost=bool(policy.origin) and labels["service"] == "ingest",
+            turn=policy.turn,
+        )
 
     @property
     def name(self) -> str:
@@ -133,6 +147,11 @@ class Runner:
         """Wait until the component has ended. Returns False on a timeout."""
         return self._done.wait(max(timeout_s, 0.0))
 
+    def _rebuild(self) -> None:
+        """Ask the component to close after its current step. It is then built again."""
+        self._is_rebuilding = True
+        self._stop.ask()
+
     def _write(self, level: Level, event: str, text: str, values: Mapping[str, object]) -> None:
         SERVICE_LOG.write(level, event, text, {**self.labels, **values})
 
@@ -140,6 +159,7 @@ class Runner:
         SERVICE_LOG.route(self.log)
         self.thread_id = threading.get_ident()
         self.pulse.bind_to_thread()
+        self.stage.open()
         try:
             wait_s = self.policy.wait_s
             while not self._is_ending:
@@ -153,6 +173,7 @@ class Runner:
                 self.error = error
         finally:
             FAILURES.resolve(COMPONENT_FAILED, self.name)
+            self.stage.close()
             self.phase, self.ended_at = Phase.ENDED, time.monotonic()
             ended()
             self._done.set()
@@ -205,7 +226,9 @@ class Runner:
         self.metrics.forget()
         self.log.reset()
         self.pulse.restart()
-        if has_failed:  # A reload does this once for all components.
+        self.stage.waiting = {}
+        if has_failed or self._is_rebuilding:  # A reload does this once for all components.
+            self._is_rebuilding = False
             collect_closed()
         while True:
             self.phase = Phase.BUILDING
@@ -240,10 +263,13 @@ class Runner:
 
         Such an error can only mean that a file or a server has changed, which may be temporary.
         """
+        self.pulse.work_sources = []
         try:
             return self._build()
-        except UsageError as error:
-            if self.is_built and not self.is_on_trial:
+        except FinalityError as error:
+            starting = [Work("starting", 0, str(error))]
+            self.stage.sample(lambda: starting)
+            if isinstance(error, UsageError) and self.is_built and not self.is_on_trial:
                 raise Retry(str(error)) from None
             raise
 
@@ -252,12 +278,22 @@ class Runner:
             self.is_idle = loop.wind_down()
             return 0
         self.is_idle = self.winds_down
-        count = loop.step()
+        try:
+            count = loop.step()
+        except FinalityError as error:
+            self.stage.sample(partial(self._work, str(error)))
+            raise
+        self.stage.sample(self._work)
         self._has_worked = True
         if self._failures and time.monotonic() - self._built_at >= _STABLE_S:
             self._failures = 0
             FAILURES.resolve(COMPONENT_FAILED, self.name)
         return count
+
+    def _work(self, error: str = "") -> list[Work]:
+        """Return the work that the component has published. `error` is why its last step failed."""
+        failing = [Work("its work", 0, error)] if error else []
+        return [*(row for source in self.pulse.work_sources for row in source()), *failing]
 
     def _report(self, event: str, text: str, **values: object) -> None:
         self.log.event(event, f"{self.name} at {self.labels['site']} {text}", "info", **values)

@@ -1,7 +1,8 @@
 """Finds a step that does not return: it logs the stack, then interrupts the step, then ends the process.
 
 The watchdog counts its own ticks instead of reading a clock, so a process that was stopped, suspended or starved of CPU
-is not mistaken for a stuck one. `watchdog_process.py` covers the case in which this thread cannot run either.
+is not mistaken for a stuck one. `watchdog_process.py` covers the case in which this thread cannot run either,
+and `stalls.py` the case in which steps return although their work does not move.
 """
 
 from __future__ import annotations
@@ -100,8 +101,10 @@ class Watchdog:
             is_watched = timeout_s > 0 and runner.phase in (Phase.STEPPING, Phase.CLOSING)
             if not is_watched or age_s < watch.stuck_s:
                 watch.stuck_s, watch.stage = 0.0, 0
+                runner.stage.stuck_s = 0.0
                 continue
             watch.stuck_s = min(watch.stuck_s + _TICK_S, age_s)
+            runner.stage.stuck_s = watch.stuck_s if runner.pulse.has_stepped or watch.interrupts else 0.0
             if not watch.stage:
                 watch.limit_s = _limit_s(runner, timeout_s, watch.interrupts)
             self._escalate(runner, watch)
@@ -140,6 +143,7 @@ class Watchdog:
         elif watch.stage == 1 and watch.stuck_s >= _INTERRUPT * watch.limit_s:
             watch.stage, watch.interrupts = 2, watch.interrupts + 1
             self._interrupts[runner.name] += 1
+            runner.stage.count_rebuild()
             _log(runner, "step_interrupted", f"{text}, so it is interrupted; its stack: {_stack_of(runner)}")
             ctypes.pythonapi.PyThreadState_SetAsyncExc(ctypes.c_ulong(runner.thread_id), ctypes.py_object(Interrupted))
         elif watch.stage == 2 and watch.stuck_s >= _RESTART * watch.limit_s and not self._is_closing(runner, watch):

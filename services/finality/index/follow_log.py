@@ -20,6 +20,7 @@ from typing import Protocol
 from finality.clock import show_moment
 from finality.core.interfaces import RecordReader
 from finality.core.log.read_entries import CertifiedEntry, LogStart, LogView
+from finality.core.progress import Work
 from finality.core.results.job_table import Checkpoint, decode_checkpoint, encode_checkpoint
 from finality.core.results.rows_from_state import entries_of_state
 from finality.core.results.success_rate import Achieved
@@ -126,6 +127,7 @@ class LogFollower:
         self._unwritten: Batch | None = None
         self._read_records = 0
         self.indexed_records = 0
+        self._moves = 0  # the steps that have read or written something
         self._numbers = {partition: view.tip.index for partition, view in views.items()}
         self._block_entries = 0.0
         self._timers_at_s = 0.0
@@ -140,6 +142,7 @@ class LogFollower:
         self.indexed_records = 0
         if self._backfills:
             self.indexed_records = self._backfills[0].step()
+            self._moves += bool(self.indexed_records)
             self._backfills = [row for row in self._backfills if not row.is_done]
             return self.indexed_records
         # Writing can need Kafka for a contract's labels, so the batch is kept until it has succeeded.
@@ -150,6 +153,7 @@ class LogFollower:
             return 0
         self._unwritten = None
         self.indexed_records = count
+        self._moves += bool(count or self._read_records)
         if marks:
             self._numbers |= {partition: mark.number for partition, mark in marks.items()}
             last = {change.run.job: change for change in changes if not change.request}
@@ -248,6 +252,12 @@ class LogFollower:
     def entries_behind(self) -> float:
         """Estimate the number of entries that are not indexed yet, from the size of the last blocks."""
         return max(self.behind() - self._schedule.records, 0) * self._block_entries + self._schedule.entries
+
+    def work(self, waits_for: str = "") -> list[Work]:
+        """Return the progress of reading and writing for the watchdog. `waits_for` names another writer, if any."""
+        is_due = self._unwritten is not None or self.is_holding or self.is_backfilling
+        writing = [Work("writing the job index", self._moves, waits_for)] if is_due else []
+        return [*writing, *self._log.work()]
 
     def heard_s(self) -> float:
         """Return when the end offsets were last fetched, in monotonic seconds, or 0 before the first fetch."""

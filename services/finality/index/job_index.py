@@ -21,6 +21,7 @@ import threading
 from collections.abc import Mapping, Sequence
 from concurrent.futures import Future
 from contextlib import suppress
+from functools import partial
 from pathlib import Path
 from typing import NamedTuple
 
@@ -30,6 +31,7 @@ from finality.core.errors import DependencyError, FinalityError, IntegrityFault,
 from finality.core.interfaces import Clock
 from finality.core.log.read_entries import CertifiedEntry
 from finality.core.metrics import Figure
+from finality.core.progress import Work
 from finality.index.catch_up_status import CATCHING_UP, Backlog
 from finality.index.database import IndexDamaged, IndexPending, IndexUnusable
 from finality.index.file_errors import write_error
@@ -40,6 +42,7 @@ from finality.index.postgres.shared_index import UNAVAILABLE, SharedIndex
 from finality.index.read_index import IndexReader
 from finality.index.write_index import Change
 from finality.runtime.failure_alerts import FAILURES, describe_error
+from finality.runtime.stages import Stage
 from finality.settings import Context
 from finality.site.open_site import OpenSite, open_site
 
@@ -105,6 +108,9 @@ class JobIndex:
         self._prune_at = self._reopen_at = self._pending_since = 0.0
         self._failure = ""
         self._has_opened = False
+        self._must_rebuild = False
+        self._stage = Stage(_SUBJECT, self._ask_to_rebuild)
+        self._stage.open()
         self.jobs = IndexReader(self.shared or self._path, 24)  # Exports and reports can hold 16 connections.
         self.jobs.catching_up = CATCHING_UP
 
@@ -127,10 +133,12 @@ class JobIndex:
             return running.result()
         try:
             count = self._advance_or_recover()
+            self._stage.sample(self._work)
             running.set_result(count)
             return count
         except BaseException as error:
             running.set_exception(error)
+            self._stage.sample(partial(self._work, str(error)))
             raise
         finally:
             with self._lock:
@@ -168,11 +176,21 @@ class JobIndex:
     def close(self) -> None:
         """Release files and connections. No step may be running."""
         FAILURES.resolve(COMPONENT_FAILED, _SUBJECT)
+        self._stage.close()
         self._restart()
         self.jobs.close()
         self._file.close()
         if self._folder is not None:
             self._folder.cleanup()
+
+    def _ask_to_rebuild(self) -> None:
+        self._must_rebuild = True
+
+    def _work(self, error: str = "") -> list[Work]:
+        """Return the due work for the watchdog. `error` is why the last step failed."""
+        if error or self._follower is None:
+            return [Work("writing the job index", None, error or "it is being reopened")]
+        return self._follower.work("no indexer has stored the entries; start one" if self.shared else "")
 
     def _now_s(self) -> float:
         return self._clock.monotonic_ns() / 1e9
@@ -220,6 +238,9 @@ class JobIndex:
         return IndexPending(text)
 
     def _advance(self) -> int:
+        if self._must_rebuild:
+            self._must_rebuild = False
+            self._restart()
         follower = self._follower or self._follow()
         if self.shared is None:
             self._file.check()

@@ -37,17 +37,19 @@ from confluent_kafka import Consumer, KafkaError, KafkaException, Message, Topic
 
 from finality.core.errors import DependencyError, FinalityError, Retry
 from finality.core.interfaces import Clock, Log, log_of
+from finality.core.progress import Work
 from finality.kafka.client.connection import KafkaSettings, open_consumer
 from finality.kafka.client.errors import translate
 from finality.kafka.client.group_reader import committed_rows
 from finality.kafka.client.reader import CONSUMER
-from finality.kafka.client.shared_admin import shared_admin
+from finality.kafka.client.shared_admin import is_retired, shared_admin
 from finality.kafka.client.watch import Edge, ask_offsets, offsets_at_once
 from finality.kafka.demand import Demand
 
-__all__ = ["NOT_KNOWN_YET", "KafkaLagWatch", "Unread"]
+__all__ = ["NOT_KNOWN_YET", "WATCHDOG_BOUND_S", "KafkaLagWatch", "Unread"]
 
 NOT_KNOWN_YET = "the position of ingest is not known yet"
+WATCHDOG_BOUND_S = 50.0  # A watch that only serves the watchdog asks the brokers every five seconds.
 _CALL_S = 5.0
 _STALLED_MS = 2_500  # By default, this is one round.
 _TELL_NS = 1_000_000_000
@@ -122,6 +124,8 @@ class KafkaLagWatch:
         self._since = self._called_at = -(2**62)  # when the current series of calls started, and the last call
         self._answer: tuple[int, dict[str, str]] | None = None  # the time of the last query, and the result for `late`
         self._stalled: frozenset[str] = frozenset()
+        self._unmoved: list[Unread] = []  # the records that were also the first unread ones in the round before
+        self._rounds = 0  # those that got an answer
         self._trouble = "no broker has responded"
         self._demand = Demand()
         self._thread: threading.Thread | None = None
@@ -142,10 +146,7 @@ class KafkaLagWatch:
 
         The key "" means all topics. Never blocks.
         """
-        if self._thread is None:
-            self._thread = threading.Thread(target=self._run, name="lag-watch", daemon=True)
-            self._thread.start()
-        self._demand.want()
+        self._want_round()
         now = self._clock.monotonic_ns()
         if now - self._called_at > self._bound_ms * 1_000_000:  # A new leader must not use an earlier result.
             self._since, self._answer = now, None
@@ -159,9 +160,26 @@ class KafkaLagWatch:
         """The topics in which ingest makes no progress. Calls of `late` or `held` keep this up to date."""
         return self._stalled
 
+    def work(self, full_polls: int = 0) -> list[Work]:
+        """Return what the group has to read, for the watchdog. Never blocks.
+
+        `full_polls` counts the reader's full batches. While it grows, other partitions may be filling the batches.
+        """
+        self._want_round()
+        reading = [
+            Work(f"reading partition {row.partition} of {row.topic}", (row.offset, full_polls)) for row in self._unmoved
+        ]
+        return [*reading, Work("fetching the end offsets of its topics", (self._rounds, full_polls))]
+
     def close(self) -> None:
         """End the thread, which then releases its connections. Does not wait."""
         self._demand.close()
+
+    def _want_round(self) -> None:
+        if self._thread is None:
+            self._thread = threading.Thread(target=self._run, name="lag-watch", daemon=True)
+            self._thread.start()
+        self._demand.want()
 
     # -- on the thread --------------------------------------------------------------------------
 
@@ -175,6 +193,8 @@ class KafkaLagWatch:
             try:
                 unread = round_.unread()
                 stalled = frozenset(row.topic for row in unread if row.waited_ms >= _STALLED_MS and not row.is_open)
+                self._unmoved = [row for row in unread if row.waited_ms and row.age_ms >= 0 and not row.is_open]
+                self._rounds += 1
                 old = [row for row in unread if row.age_ms < 0 or row.age_ms > self._bound_ms]
                 late: dict[str, str] = {}
                 for row in sorted(old, key=lambda row: (row.age_ms < 0, row.age_ms), reverse=True):
@@ -213,6 +233,8 @@ class _Round:
 
     def unread(self) -> list[Unread]:
         """Return each partition's first unread record, skipping those known to be recent. Raises `DependencyError`."""
+        if is_retired(self._admin):
+            self._admin = shared_admin(self._settings)
         try:
             topics = self._consumer.list_topics(timeout=_CALL_S).topics
             places = [

@@ -38,6 +38,7 @@ from finality.runtime.other_sites import LagEverywhere, lag_watch_of, others_of,
 from finality.runtime.run_loop import spare_collector
 from finality.runtime.service_log import SERVICE_LOG, tell_troubles
 from finality.runtime.start_check import require_copier_start, require_start
+from finality.runtime.telemetry.health import publish_work
 from finality.runtime.telemetry.traces import TracedInput, Traces
 from finality.site.open_site import OpenSite, redis_options, vote_store_of
 from finality.site.voter_keys import signer_of
@@ -92,6 +93,7 @@ def reconciler_of(
     found = _recovered(site, partitions)
     origins = {partition: ReplicaStart(row.position, row.reason, row.records) for partition, row in found.items()}
     ports = _ports_of(site, replica, found, boot, probe if probe is not None else NoStepHook())
+    readers = cast(list[KafkaReader], [ports.input, ports.log, ports.control])
     key = site.context.site(site.name).signing_key
     sign = signer_of(Path(site.context.path).parent / key) if key else None
     me = Identity(replica, boot, __version__, site.context.fingerprint, sign)
@@ -99,7 +101,9 @@ def reconciler_of(
     if traces is not None:
         traced = TracedInput(ports.input, ports.probe, replicas, traces)
         ports = ports._replace(input=cast(RecordReader, traced), probe=traced)
-    return Reconciler(replicas, me, adapt(ports), options, CatchUps(began_at, origins, SERVICE_LOG))
+    reconciler = Reconciler(replicas, me, adapt(ports), options, CatchUps(began_at, origins, SERVICE_LOG))
+    publish_work(lambda: reconciler.work([row for reader in readers for row in reader.work()]))
+    return reconciler
 
 
 def _ports_of(
@@ -203,6 +207,7 @@ def learner_of(site: OpenSite, name: str, slot: str) -> Learner:
     logs = {one: starts[one].marker.block_offset if one in starts else 0 for one in partitions}
     readers = (site.reader("input", inputs), site.reader("log", logs))
     tell_troubles("kafka_away", site.name, *readers, site=site.name)
+    publish_work(*(reader.work for reader in readers))
     alerts = KafkaAlerts(site.kafka, site.names, name, SERVICE_LOG)
     return Learner(site.genesis_value, partitions, site.home, name, readers, alerts, SERVICE_LOG, starts)
 
@@ -257,6 +262,7 @@ def copier_of(source: OpenSite, target: OpenSite, slot: str, probe: StepHook | N
             for kind, rows in (("input", inputs), ("log", logs))
         ]
         tell_troubles("kafka_away", site.name, *found, site=site.name)
+        publish_work(*(reader.work for reader in found))
         return found
 
     (source_input, source_log), (target_input, target_log) = readers(source, "source"), readers(target, "target")
@@ -271,4 +277,6 @@ def copier_of(source: OpenSite, target: OpenSite, slot: str, probe: StepHook | N
         clock=clock,
         probe=probe,
     )
-    return Copier(source.home, tails, ports)
+    copier = Copier(source.home, tails, ports)
+    publish_work(copier.work)
+    return copier

@@ -17,10 +17,12 @@ from finality.kafka.recover_source_offsets import offset_behind
 from finality.kafka.send_command import read_control
 from finality.kafka.setup import create_topics as admin
 from finality.kafka.setup.topic_plan import write_limit
+from finality.kafka.source_lag import WATCHDOG_BOUND_S, KafkaLagWatch
 from finality.runtime.other_sites import is_open_at, others_of, owed_by, reads_packs_at
 from finality.runtime.read_batching import BEAT_S, gathering
 from finality.runtime.service_log import SERVICE_LOG, tell_troubles
 from finality.runtime.start_check import require_start
+from finality.runtime.telemetry.health import publish_work
 from finality.runtime.telemetry.traces import TracedSources, Traces
 from finality.settings import Context
 from finality.settings.scrubbing import secrets_of
@@ -91,7 +93,16 @@ def ingest_of(
         partial(offset_behind, site.kafka, site.names),
         dict if origin is None else owed_by(origin, site),
     )
-    return Ingest(
+    lag = KafkaLagWatch(
+        (origin or site).kafka,
+        site.names.group("ingest"),
+        prefix,
+        WATCHDOG_BOUND_S,
+        clock,
+        SERVICE_LOG,
+        select=lambda topic: not topics or topic in topics,
+    )
+    ingest = Ingest(
         gathering(reader if traces is None else cast(GroupReader, TracedSources(reader, traces)), BEAT_S),
         input_appender(site),
         site.genesis.partitions,
@@ -103,7 +114,10 @@ def ingest_of(
         roles=roles,
         watch=reader,
         log=SERVICE_LOG,
+        on_close=lag.close,
     )
+    publish_work(lambda: ingest.work(lag.work))
+    return ingest
 
 
 def roles_of(site: OpenSite, stands_by: bool) -> Roles:
@@ -111,6 +125,7 @@ def roles_of(site: OpenSite, stands_by: bool) -> Roles:
     clock = SystemClock()
     control = KafkaReader(site.kafka, site.names.control, {0: 0}, clock, dense=True)
     tell_troubles("kafka_away", site.name, control, site=site.name)
+    publish_work(control.work)
     others = others_of(site, clock)
     return Roles(site.home, control, ControlLog(), others, is_open_at(site), stands_by, reads_packs_at(site))
 

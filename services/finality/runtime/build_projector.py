@@ -21,6 +21,7 @@ from finality.runtime.report_progress import ProgressReports
 from finality.runtime.run_loop import CombinedLoop, Loop
 from finality.runtime.service_log import SERVICE_LOG, tell_troubles
 from finality.runtime.start_check import require_start
+from finality.runtime.telemetry.health import publish_work
 from finality.site.log_reader import origin_of
 from finality.site.open_site import OpenSite, read_model_of
 from finality.workers.job_table_writer import ReadModelWriter
@@ -78,7 +79,7 @@ def plain_projector_of(site: OpenSite, slot: str, probe: StepHook | None = None)
     inputs = InputRecords(
         kafka, names.topic("input"), partial(_accepted_loss, site), partial(last_commit, kafka, names)
     )
-    return Projector(
+    projector = Projector(
         {partition: LogView(site.genesis_value, partition, site.home, start) for partition, start in starts.items()},
         gathering(log, OUTPUT_BEAT_S),
         open_sink,
@@ -88,6 +89,8 @@ def plain_projector_of(site: OpenSite, slot: str, probe: StepHook | None = None)
         late=late,
         topics=topics,
     )
+    publish_work(projector.work, log.work)
+    return projector
 
 
 def _accepted_loss(site: OpenSite, partition: int) -> InputLoss | None:
@@ -110,4 +113,9 @@ def read_model_writer_of(site: OpenSite, slot: str) -> ReadModelWriter:
     model = read_model_of(site)
     SERVICE_LOG.asks("redis_away", lambda: str(model.trouble or ""), site=site.name)
     batches = gathering(log, OUTPUT_BEAT_S)
-    return ReadModelWriter(views, batches, model, clock, secrets.token_hex(8), origin=partial(origin_of, site))
+    writer = ReadModelWriter(views, batches, model, clock, secrets.token_hex(8), origin=partial(origin_of, site))
+    publish_work(
+        lambda: writer.work(str(model.trouble or "")),
+        lambda: [row._replace(what=f"{row.what} for the job table") for row in log.work()],
+    )
+    return writer

@@ -13,6 +13,7 @@ from typing import NamedTuple
 from finality.core.interfaces import RecordReader, unread_of
 from finality.core.log.accept_blocks import LogTip
 from finality.core.log.read_entries import CertifiedEntry, LogStart, LogView
+from finality.core.progress import Work
 from finality.core.records import Record
 from finality.core.results.job_table import Checkpoint, ReadModelStart
 from finality.core.results.rows_from_state import entries_of_state
@@ -129,6 +130,11 @@ class LogReader:
         """When the oldest of the known end offsets was fetched, in monotonic ns; 0 until all are known."""
         ends = [self._records.end(partition) for partition in self.views]
         return min((end.fetched_at if end is not None else 0 for end in ends), default=0)
+
+    def work(self) -> list[Work]:
+        """Return the progress in each partition for the watchdog, if the reader measures it."""
+        found: list[Work] = getattr(self._records, "work", list)()
+        return found
 
     def close(self) -> None:
         """Close the connection."""

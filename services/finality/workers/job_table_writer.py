@@ -25,6 +25,7 @@ from finality.core.interfaces import Clock, RecordReader
 from finality.core.log.accept_blocks import LogTip
 from finality.core.log.read_entries import LogView
 from finality.core.metrics import Figure
+from finality.core.progress import Work
 from finality.core.records import Record
 from finality.core.results.job_table import (
     Checkpoint,
@@ -130,6 +131,14 @@ class ReadModelWriter:
         return [
             Figure("finality_table_rows_total", self.counts["rows"]),
             Figure("finality_table_lag_records", self.behind()),
+        ]
+
+    def work(self, store_trouble: str) -> list[Work]:
+        """Return the partitions whose writes or checkpoint are outstanding, for the watchdog."""
+        return [
+            Work(f"writing partition {partition} of the job table", (part.mark, part.waiting[0]), store_trouble)
+            for partition, part in self._parts.items()
+            if part.queue or part.mark is None
         ]
 
     def behind(self) -> int:

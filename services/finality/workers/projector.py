@@ -35,6 +35,7 @@ from finality.core.jobs.outcome import OUTCOMES
 from finality.core.log.read_entries import CertifiedEntry, LogView
 from finality.core.metrics import Figure, Spread, by_label
 from finality.core.names import PLAIN_TOPICS
+from finality.core.progress import Work
 from finality.core.records import Record
 from finality.core.results.output_record import TOPICS, EntrySummary, PlainRecords, read_said
 from finality.core.sink_buffer import Transfer
@@ -170,6 +171,10 @@ class Projector:
                 if (lag := unread_of(self._log, partition)) is not None
             ],
         ]
+
+    def work(self) -> list[Work]:
+        """Return the output partitions that are not up to date with what was read, for the watchdog."""
+        return [row for targets in self._targets.values() for target in targets.values() for row in target.link.work()]
 
     def publish_rest(self) -> bool:
         """Publish the entries that were already read, without reading more of the log.

@@ -16,7 +16,7 @@ from support.waiting import until
 
 
 class Follower:
-    """Stands in for the reader of the log. `work` is what its next step does."""
+    """Stands in for the reader of the log. `next_step` is what its next step does."""
 
     rows = 0
     indexed_records = 1
@@ -24,7 +24,8 @@ class Follower:
     is_holding = False
 
     def __init__(self):
-        self.work, self.steps, self.opened = lambda: 1, 0, 0
+        self.next_step = lambda: 1
+        self.steps = self.opened = 0
 
     def follow(self, site, path, tell, other):
         self.tell, self.opened = tell, self.opened + 1
@@ -32,12 +33,15 @@ class Follower:
 
     def step(self):
         self.steps += 1
-        count = self.work()
+        count = self.next_step()
         self.tell([], {0: self.steps})
         return count
 
     def numbers(self):
         return {0: self.steps}
+
+    def work(self, waits_for):
+        return []
 
     def __getattr__(self, name):
         return lambda *_: 1
@@ -77,7 +81,7 @@ def test_a_caller_that_arrives_during_a_step_receives_its_error(follower, index)
         release.wait()
         raise Retry("no broker")
 
-    follower.work = slow
+    follower.next_step = slow
     with ThreadPoolExecutor(2) as pool:
         first = pool.submit(index.step)
         inside.wait()
@@ -86,7 +90,7 @@ def test_a_caller_that_arrives_during_a_step_receives_its_error(follower, index)
         release.set()
         assert [str(caller.exception()) for caller in (first, second)] == ["no broker"] * 2
     assert follower.steps == 1
-    follower.work = lambda: 7
+    follower.next_step = lambda: 7
     assert index.step() == 7
 
 
@@ -101,11 +105,11 @@ def test_subscribers_learn_where_they_start_also_after_the_index_started_over(fo
     def diverges():
         raise IntegrityFault("LOG_SHRUNK", "gone")
 
-    follower.work = diverges
+    follower.next_step = diverges
     with pytest.raises(Retry, match="LOG_SHRUNK"):
         index.step()
     assert (index.behind(), index.leads()) == (-1, False)
-    follower.work = lambda: 1
+    follower.next_step = lambda: 1
     index.step()
     assert early.calls == [("started", 0), ("written", 1)]
     assert late.calls == [("started", 1), ("written", 2), ("started", 3), ("written", 4)]

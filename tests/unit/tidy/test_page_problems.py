@@ -108,6 +108,8 @@ def test_every_alert_has_its_line() -> None:
         for code in codes(node.value.elts[0])
     }
     causes |= {code for node in nodes() if isinstance(node, ast.Call) for code in _of_quarantine(node)}
+    alerts = [node for node in nodes() if isinstance(node, ast.Call) and getattr(node.func, "attr", "") == "_alert"]
+    causes |= {code for node in alerts if len(node.args) > 1 for code in codes(node.args[1])}
     conditional = {code for node in nodes() if isinstance(node, ast.Assign) for code in _chosen_cause(node)}
     compare("Alerts", causes | conditional, written("Alerts", 1))
 

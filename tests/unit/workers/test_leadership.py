@@ -260,3 +260,21 @@ def test_a_ledger_that_is_away_is_told_as_such() -> None:
 def test_a_clock_far_from_the_quorum_s_is_told(wall: int, cause: str) -> None:
     found = Desk("p1").alarms.look(None, ALIVE, True, wall * SECOND, 0)
     assert [alert.cause for alert in found] == ([cause] if cause else [])
+
+
+def test_another_process_of_the_same_voter_is_reported_after_a_minute_until_it_stops():
+    desk = Desk("p1")
+
+    def alerts_after(seconds, boot, clock=None):
+        for second in seconds:
+            desk.rows["p1"] = VoterState("p1", boot if second % 2 else "boot", clock or second)
+            desk.alarms.note_own_row(desk.view, "boot", second * SECOND)
+        found = desk.alarms.look(desk.view, {}, False, 0, second * SECOND)
+        return [alert.name for alert in found]
+
+    assert alerts_after(range(100), "earlier", clock=5) == []  # The row of a dead process does not change.
+    assert alerts_after(range(100, 155), "restarting") == []
+    assert alerts_after(range(155, 180), "boot") == []
+    assert alerts_after(range(180, 235), "twin") == []
+    assert alerts_after(range(235, 245), "twin") == ["DUPLICATE_VOTER"]
+    assert alerts_after(range(245, 265), "boot") == []

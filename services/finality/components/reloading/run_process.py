@@ -13,9 +13,13 @@ from finality.components.reloading.process_status_reports import Reports
 from finality.components.reloading.reloader import Hooks, Reloader
 from finality.components.reloading.validate import clusters_of
 from finality.components.table import COMPONENTS
+from finality.core.errors import FinalityError
 from finality.core.names import Names
 from finality.host.host import Host
 from finality.host.runner import Runner
+from finality.host.stalls import StallWatch
+from finality.kafka.client.connection import KafkaSettings
+from finality.kafka.client.connection_check import log_in
 from finality.kafka.setup.permissions import rights_of
 from finality.plugins.registry import PLUGINS
 from finality.runtime.log_lines import open_lines
@@ -30,6 +34,7 @@ from finality.settings.scrubbing import configure_scrubber, secrets_of
 __all__ = ["Logging", "Origin", "run_process"]
 
 _LOGINS_S = 1.0
+_STALLS_S = 1.0
 
 
 class Logging:
@@ -76,8 +81,9 @@ def run_process(host: Host, main: Runner, launch: Launch, logging: Logging, orig
     reloader = Reloader(host, shared, hooks)
     reports = Reports(reloader, shared, role)
     trail.started(reloader.good.flat)
-    host.figures = reports.figures
     host.timeout_s = lambda: seconds(shared.context.watchdog.timeout) if shared.context.watchdog.enabled else 0
+    stalls = StallWatch(host.timeout_s, lambda other: _probe(shared.context, (shared.site, other)))
+    host.figures = lambda: [*reports.figures(), *stalls.figures()]
 
     def report() -> None:
         # A new installation has no topics until the main component is built.
@@ -89,13 +95,26 @@ def run_process(host: Host, main: Runner, launch: Launch, logging: Logging, orig
     threading.Thread(target=reloader.run, name="reloader", daemon=True).start()
     threading.Thread(target=report, name="reports", daemon=True).start()
     watching = repeat(lambda: LOGIN_WATCH.step(clusters_of(shared.context), shared.site), _LOGINS_S, "logins")
+    watching_stalls = repeat(stalls.step, _STALLS_S, "stalls")
     try:
         host.run(main, http)
     finally:
         watching.set()
+        watching_stalls.set()
         reports.close()
         PLUGINS.close()
         shared.release()
+
+
+def _probe(context: Context, sites: Sequence[str]) -> str:
+    """Connect a new client to the Kafka of each of these sites. Return why that failed, or ""."""
+    try:
+        for name in sites:
+            if name in context.sites:
+                log_in(KafkaSettings.of(context.sites[name].kafka))
+    except FinalityError as error:
+        return str(error)
+    return ""
 
 
 def _writes_notes(context: Context, selected: Sequence[str]) -> bool:

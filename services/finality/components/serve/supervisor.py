@@ -132,6 +132,7 @@ class Supervisor:
         # Events must still be accepted while a shared index is unavailable.
         gates = not reads_former_site and not (self._shared.context.index.url and row.needs_index)
         policy = Policy(inf, may_be_fenced=True, gates_readiness=gates, restarts=not row.is_engine)
+        policy = policy._replace(origin=task.origin, turn=launch.turn if row.has_replica else 0)
         return Runner(labels, lambda: row.build(launch), policy)
 
 

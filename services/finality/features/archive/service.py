@@ -11,9 +11,11 @@ import time
 from finality.core.contracts.parse_durations import parse_written_duration
 from finality.core.errors import FinalityError, Retry
 from finality.core.metrics import Figure
+from finality.core.progress import Work
 from finality.features.archive.store import open_store, options_of
 from finality.features.archive.writer import ArchiveWriter
 from finality.runtime.service_log import SERVICE_LOG
+from finality.runtime.telemetry.health import publish_work
 from finality.settings import Context
 
 __all__ = ["Archiver"]
@@ -30,9 +32,11 @@ class Archiver:
         self._interval_s = parse_written_duration(context.archive.interval) / 1e9
         self._current_at = time.monotonic()  # when the last successful write began
         self._trouble = ""
+        self._is_writing = False
         self._closed = threading.Event()
         self._thread = threading.Thread(target=self._run, name="archive", daemon=True)
         self._thread.start()
+        publish_work(self._work)
 
     def step(self) -> int:
         """Report whether the last write failed."""
@@ -56,9 +60,17 @@ class Archiver:
         self._closed.set()
         self._thread.join(_RETRY_S)
 
+    def _work(self) -> list[Work]:
+        """Return the write that is under way or has failed. While it fails, only new bytes count as progress."""
+        writer = self._writer
+        if self._trouble:
+            return [Work("writing the archive", writer.written, self._trouble)]
+        return [Work("writing the archive", (writer.written, writer.partitions_done))] if self._is_writing else []
+
     def _run(self) -> None:
         while not self._closed.is_set():
             began = time.monotonic()
+            self._is_writing = True
             try:
                 self._writer.write()
                 self._current_at, self._trouble = began, ""
@@ -66,6 +78,7 @@ class Archiver:
                 self._trouble = str(error)
             except Exception as error:  # The thread must not die silently.
                 self._trouble = f"unexpected {type(error).__name__}: {error}"
+            self._is_writing = False
             self._closed.wait(min(self._interval_s, _RETRY_S) if self._trouble else self._interval_s)
 
     def _stop_if_closed(self) -> None:

@@ -48,6 +48,7 @@ class ArchiveWriter:
         self._tracks: dict[tuple[str, str, int], Track] = {}
         self._notes: dict[str, NotesWriter] = {}
         self.written = self.gaps = self.last_gap_ms = 0
+        self.partitions_done = 0
 
     def write(self) -> list[str]:
         """Archive everything that is new. Returns the sites that are now archived, the active one first."""
@@ -81,6 +82,7 @@ class ArchiveWriter:
         try:
             for partition in range(site.genesis.partitions):
                 self._write_partition(site, stream, partition)
+                self.partitions_done += 1
         except IntegrityFault as fault:
             if fault.name != "RETENTION_OVERTOOK":
                 raise

@@ -13,10 +13,24 @@ __all__ = ["Finding", "group_findings"]
 
 _MAX_EACH = 5  # alerts of one name; further findings share one more alert
 _WAIT_S = 90
-_SHORT_WAITS_S = {"RECEIVER_DISABLED": 0, "QUARANTINED": 0, "KAFKA_UNREACHABLE": 60, "SITE_SILENT": 60}
+_SHORT_WAITS_S = {
+    "RECEIVER_DISABLED": 0,
+    "QUARANTINED": 0,
+    "COMPONENT_STALLED": 30,  # It has already lasted for minutes, but is still reported briefly after an outage.
+    "DUPLICATE_VOTER": 30,
+    "KAFKA_UNREACHABLE": 60,
+    "SITE_SILENT": 60,
+}
 # All of these mean that outcomes are not being decided. An earlier one explains the later ones.
 _OUTAGE = ("KAFKA_UNREACHABLE", "STALLED", "LOG_TIME_HELD", "PROBE_LOST")
-_BY_SUBJECT = ("COMPONENT_FAILED", "COMPONENT_STOPPED", "RECEIVER_DISABLED", "RECEIVER_FAILING", "SITE_SILENT")
+_BY_SUBJECT = (
+    "COMPONENT_FAILED",
+    "COMPONENT_STALLED",
+    "COMPONENT_STOPPED",
+    "RECEIVER_DISABLED",
+    "RECEIVER_FAILING",
+    "SITE_SILENT",
+)
 _LATE_REPORTS = ("SOURCE_BEHIND", "COLLECTOR_BEHIND")
 
 
@@ -37,7 +51,9 @@ class Finding(msgspec.Struct, frozen=True):
 
     @property
     def hides_misses(self) -> bool:
-        """Whether a miss may go unnoticed while this problem lasts."""
+        """Whether a miss may go unnoticed, or be missing from an output, while this problem lasts."""
+        if self.name == "COMPONENT_STALLED":
+            return True
         if self.name.startswith("COMPONENT_"):
             return self.subject in ("api", "validator", "index", "collector", "kubernetes")
         return self.name in (*_OUTAGE, *_LATE_REPORTS, "TASK_FAILED")
@@ -57,11 +73,25 @@ class Finding(msgspec.Struct, frozen=True):
         return self.name.lower()
 
 
+def _without_explained(findings: list[Finding]) -> list[Finding]:
+    """Leave out the stalled stages that only wait for the end of an outage which has an alert of its own."""
+    names = {row.name for row in findings}
+    explained = {"copier"} if "SITE_SILENT" in names else set()
+    if any(row.name == "STALLED" and row.text.endswith("(REDIS)") for row in findings):
+        explained.add("projector")  # Its job table waits for the same Redis as the voters.
+    if "KAFKA_UNREACHABLE" in names:
+        explained |= {row.subject for row in findings}
+    return [row for row in findings if row.name != "COMPONENT_STALLED" or row.subject not in explained]
+
+
 def group_findings(findings: Iterable[Finding]) -> dict[str, Finding]:
     """Group problems by the system alert that they share, and return the problem that best explains each group."""
     groups: dict[str, Finding] = {}
     counts: Counter[str] = Counter()
-    for row in sorted(findings, key=lambda row: (_OUTAGE.index(row.name) if row.name in _OUTAGE else 0, row.subject)):
+    for row in sorted(
+        _without_explained(list(findings)),
+        key=lambda row: (_OUTAGE.index(row.name) if row.name in _OUTAGE else 0, row.subject),
+    ):
         if row.group in groups:
             continue
         counts[row.name] += 1

@@ -23,6 +23,7 @@ from finality.index.postgres.schema import prepare_schema
 from finality.index.postgres.shared_index import SharedIndex
 from finality.index.write_index import IndexWriter, Mark
 from finality.runtime.service_log import SERVICE_LOG
+from finality.runtime.telemetry.health import publish_work
 from finality.settings import Context
 from finality.site.input_ticks import is_log_time_held
 from finality.site.log_reader import view_of
@@ -109,6 +110,7 @@ class Indexer:
         self._is_prepared = False
         self._balance_at = self._prune_at = 0.0
         self._rows, self._behind = 0, -1
+        publish_work(lambda: self._follower.work() if self._follower is not None else [])
 
     def step(self) -> int:
         """Index a few log records. Raises `DependencyError`, and can be retried."""

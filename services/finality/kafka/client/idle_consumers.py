@@ -20,7 +20,7 @@ from confluent_kafka.admin import ClusterMetadata  # type: ignore[attr-defined]
 from finality.kafka.client.connection import KafkaSettings, open_consumer
 from finality.kafka.client.reader import CONSUMER, Isolation, close_quietly
 
-__all__ = ["borrowed", "quick_metadata"]
+__all__ = ["borrowed", "discard_idle_consumers", "quick_metadata"]
 
 _KEEP_S = 5.0
 _SHORT_READS: dict[str, object] = {
@@ -38,6 +38,7 @@ class _Idle(NamedTuple):
     isolation: Isolation
     consumer: Consumer
     since: float
+    opened: float
 
 
 class _Pool:
@@ -47,13 +48,15 @@ class _Pool:
         self._lock = threading.Lock()
         self._idle: list[_Idle] = []
         self._closer: threading.Thread | None = None
+        self.discarded_at = float("-inf")  # Consumers that were opened before this time are not lent again.
         self._is_watched = False
         self._exiting = threading.Event()
 
     def take(self, settings: KafkaSettings, isolation: Isolation | None) -> _Idle | None:
         with self._lock:
             for place, row in reversed(list(enumerate(self._idle))):
-                if row.settings == settings and isolation in (None, row.isolation):
+                is_usable = row.opened > self.discarded_at and isolation in (None, row.isolation)
+                if is_usable and row.settings == settings:
                     return self._idle.pop(place)
         return None
 
@@ -88,6 +91,11 @@ _POOL = _Pool()
 atexit.register(_POOL.close)
 
 
+def discard_idle_consumers() -> None:
+    """Never lend an existing consumer again, including one that is lent now. They are closed as unused ones are."""
+    _POOL.discarded_at = monotonic()
+
+
 @contextmanager
 def _lent(row: _Idle) -> Iterator[Consumer]:
     try:
@@ -107,7 +115,7 @@ def borrowed(settings: KafkaSettings, topic: str, isolation: Isolation) -> Itera
     row = _POOL.take(settings, isolation)
     if row is None:
         consumer, _ = open_consumer(settings, f"{topic}.tail", {**_SHORT_READS, "isolation.level": isolation})
-        row = _Idle(settings, isolation, consumer, 0.0)
+        row = _Idle(settings, isolation, consumer, 0.0, monotonic())
     with _lent(row) as consumer:
         yield consumer
         consumer.unassign()

@@ -25,6 +25,7 @@ from confluent_kafka import Consumer, KafkaError, KafkaException, Message, Topic
 
 from finality.core.errors import Disposition, FinalityError, IntegrityFault
 from finality.core.interfaces import Clock, End
+from finality.core.progress import Work
 from finality.core.records import Record
 from finality.kafka.client.connection import KafkaSettings, open_consumer
 from finality.kafka.client.errors import translate
@@ -116,6 +117,8 @@ class KafkaReader:
         self._open_consumer = partial(open_consumer, settings, f"{topic}.reader", config)
         self._consumer, self.events = self._open_consumer()
         self._stall = _StallCheck()
+        self._full_polls = 0
+        self._was_polled = False  # since the last call of `work`
 
     @property
     def topic_id(self) -> str:
@@ -133,6 +136,7 @@ class KafkaReader:
         Raises `IntegrityFault` (LOG_SHRUNK, RETENTION_OVERTOOK or TOPIC_RECREATED), and then again at every later call.
         Raises `DependencyError` if the cluster is unreachable, and the next call then resumes at the same position.
         """
+        self._was_polled = True
         if self._fault is None:
             self._fault = self._watch.tick(self._positions)
         if self._fault is not None:
@@ -140,9 +144,28 @@ class KafkaReader:
         if self._error is not None:
             self._act_on_error()
         records = self._accept(self._consume(limit, timeout_s))
-        if len(records) < limit and self._stall.is_stalled(self._positions, self._watch.ends, self._skipped):
+        if len(records) >= limit:
+            self._full_polls += 1
+        elif self._stall.is_stalled(self._positions, self._watch.ends, self._skipped):
             self._replace_consumer()
         return records
+
+    def work(self) -> list[Work]:
+        """Return the progress in each partition, for the watchdog.
+
+        A partition moves when a record is read, when the brokers confirm that there is none, or while other partitions
+        fill every batch. Only in a dense topic does an end offset beyond the position prove that a record is waiting.
+        """
+        if not self._was_polled:  # The caller is busy with what it has read, and reports that work itself.
+            return []
+        self._was_polled = False
+        found = []
+        for partition, position in self._positions.items():
+            end = self._watch.ends.get(partition)
+            confirmed_at = end.fetched_at if end is not None and (position >= end.offset or not self._dense) else 0
+            what = f"reading partition {partition} of {self._where}"
+            found.append(Work(what, (position, confirmed_at, self._full_polls)))
+        return found
 
     def position(self, partition: int) -> int:
         """Return the offset of the next record that `poll` will return."""

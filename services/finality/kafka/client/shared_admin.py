@@ -8,18 +8,19 @@ processes the requests of one connection in order.
 from __future__ import annotations
 
 from time import monotonic
-from weakref import WeakValueDictionary
+from weakref import WeakSet, WeakValueDictionary
 
 from confluent_kafka.admin import AdminClient
 
 from finality.kafka.client.connection import KafkaSettings, open_admin
 
-__all__ = ["shared_admin"]
+__all__ = ["is_retired", "retire_shared_admins", "shared_admin"]
 
 _KEEP_S = 5.0
 _Key = tuple[tuple[str, str], ...]
 _in_use: WeakValueDictionary[_Key, AdminClient] = WeakValueDictionary()
 _recent: dict[_Key, tuple[float, AdminClient]] = {}  # keeps a client open between two requests
+_retired: WeakSet[AdminClient] = WeakSet()
 
 
 def shared_admin(settings: KafkaSettings) -> AdminClient:
@@ -36,3 +37,17 @@ def shared_admin(settings: KafkaSettings) -> AdminClient:
         client = _in_use[key] = open_admin(settings, "finality.questions")
     _recent[key] = (now, client)
     return client
+
+
+def retire_shared_admins() -> list[AdminClient]:
+    """Stop handing out the current clients, and return them. Code that keeps a client must check `is_retired`."""
+    clients = list(_in_use.copy().values())
+    _retired.update(clients)
+    _in_use.clear()
+    _recent.clear()
+    return clients
+
+
+def is_retired(client: AdminClient) -> bool:
+    """Whether the caller must replace this client by calling `shared_admin` again."""
+    return client in _retired

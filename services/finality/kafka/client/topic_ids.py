@@ -14,7 +14,7 @@ from finality.core.errors import Retry
 from finality.kafka.client.connection import KafkaSettings
 from finality.kafka.client.errors import TopicAbsent
 from finality.kafka.client.read_to_end import describe
-from finality.kafka.client.shared_admin import shared_admin
+from finality.kafka.client.shared_admin import is_retired, shared_admin
 from finality.kafka.client.watch import topic_ids
 
 __all__ = ["TopicIds"]
@@ -48,6 +48,9 @@ class TopicIds:
 
     def watch(self, topics: Collection[str]) -> Mapping[str, str]:
         """The latest known ids. Requests them again every two seconds, and never waits for the answer."""
+        if self._admin is not None and is_retired(self._admin):
+            self._admin = None
+            self._pending = {}
         for topic in [topic for topic, answer in self._pending.items() if answer.done()]:
             answer = self._pending.pop(topic)
             if answer.exception() is None:

@@ -29,7 +29,7 @@ from finality.core.plurals import counted
 from finality.kafka.client.connection import Admin, KafkaSettings
 from finality.kafka.client.errors import TopicAbsent, error_of, meaning, translate
 from finality.kafka.client.offset_lookup import EARLIEST, LATEST
-from finality.kafka.client.shared_admin import shared_admin
+from finality.kafka.client.shared_admin import is_retired, shared_admin
 from finality.kafka.client.shared_requests import SharedRounds, rounds_of
 
 __all__ = [
@@ -220,7 +220,7 @@ class TopicWatch:
         clock: Clock,
         isolation: str,
     ) -> None:
-        self._admin = shared_admin(settings)
+        self._settings = settings
         self._where = f"topic {topic} at {settings.servers}"
         self._topic = topic
         self._partitions = sorted(partitions)
@@ -229,19 +229,24 @@ class TopicWatch:
         self.ends: dict[int, End] = {}
         self.topic_id = ""
         self.trouble = ""  # why the last request for end offsets failed
-        self._asked_ends: tuple[int, Mapping[int, int], Offsets] | None = None
-        self._asked_id: Future[Any] | None = None
         self._asked_at = self._next_ends = 0
         self._next_id = 0
         self._places = [(topic, partition) for partition in self._partitions]
-        self._end_rounds = rounds_of(self._admin, isolation)
-        self._id_rounds = rounds_of(self._admin, "ids")
-        self._shared_rounds: SharedRounds | None = None  # the shared rounds to rejoin at `_alone_until`
         self._alone_until = 0
         self._before_ends: tuple[int, Mapping[int, int]] | None = None  # a time, and the positions at that time
         self._id_since = 0
         self._below: dict[int, int] = {}  # end offsets below the position, awaiting confirmation
         self._strange = ""  # a changed topic ID or "gone", awaiting confirmation
+        self._use_shared_client()
+
+    def _use_shared_client(self) -> None:
+        """Take the process's current admin client, and abandon the requests that were sent with another."""
+        self._admin = shared_admin(self._settings)
+        self._asked_ends: tuple[int, Mapping[int, int], Offsets] | None = None
+        self._asked_id: Future[Any] | None = None
+        self._end_rounds = rounds_of(self._admin, self._isolation)
+        self._id_rounds = rounds_of(self._admin, "ids")
+        self._shared_rounds: SharedRounds | None = None  # the shared rounds to rejoin at `_alone_until`
 
     def open(self, timeout_s: float) -> None:
         """Fetch the topic's ID. Raises `TopicAbsent` if the topic is missing, and `UsageError` if a partition is."""
@@ -273,6 +278,8 @@ class TopicWatch:
         has_request = self._asked_ends is not None or self._asked_id is not None
         if not has_request and now < min(self._next_ends, self._next_id) - _EARLY_NS:
             return None
+        if is_retired(self._admin):
+            self._use_shared_client()
         if self._shared_rounds is not None and now >= self._alone_until:
             self._end_rounds = self._shared_rounds
             self._shared_rounds = None

@@ -9,9 +9,11 @@ from __future__ import annotations
 
 import threading
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 
-__all__ = ["HANGS_S", "Pulse", "made_progress"]
+from finality.core.progress import Work
+
+__all__ = ["HANGS_S", "Pulse", "made_progress", "publish_work"]
 
 HANGS_S = 60.0  # The longest legitimate step is a flush or a request that times out.
 _CURRENT = threading.local()
@@ -21,7 +23,8 @@ class Pulse:
     """The health of one service.
 
     `hindrance` is what keeps the service from working, or "" if nothing does. If it is empty, `judge` is called, and
-    returns any other reason not to be ready, such as a replica that is still catching up.
+    returns any other reason not to be ready, such as a replica that is still catching up. `work_sources` holds
+    what the service passed to `publish_work` while it was built.
     """
 
     def __init__(self, clock: Callable[[], float] = time.monotonic) -> None:
@@ -30,6 +33,7 @@ class Pulse:
         self._moves = False
         self.hindrance = "the service is starting"
         self.judge: Callable[[], str] = lambda: ""
+        self.work_sources: list[Callable[[], Iterable[Work]]] = []
 
     def beat(self) -> None:
         """Record that a step has completed successfully."""
@@ -54,6 +58,7 @@ class Pulse:
         """Record that the service was closed and will be rebuilt, which may take any length of time."""
         self._moves = False
         self.judge = lambda: ""
+        self.work_sources = []
         self.wait("the service is restarting")
 
     @property
@@ -81,3 +86,12 @@ def made_progress() -> None:
     """Tell the watchdog that the calling component is working, although its step has not ended yet."""
     if (pulse := getattr(_CURRENT, "pulse", None)) is not None:
         pulse.touch()
+
+
+def publish_work(*sources: Callable[[], Iterable[Work]]) -> None:
+    """Tell the watchdog where to find the due work of the component that the calling thread is building.
+
+    The component's thread calls each source between two steps. Without a host, this does nothing.
+    """
+    if (pulse := getattr(_CURRENT, "pulse", None)) is not None:
+        pulse.work_sources += sources

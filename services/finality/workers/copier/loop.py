@@ -26,6 +26,7 @@ from finality.core.log.accept_input import Home
 from finality.core.log.partition_copy import Copy, InputTail, LogTail, rebuild_advice
 from finality.core.metrics import Figure
 from finality.core.plurals import counted
+from finality.core.progress import Work
 from finality.core.records import Out, Record
 from finality.core.sink_buffer import Transfer
 from finality.workers.copier.target_sink import Stream, partition_of
@@ -277,6 +278,10 @@ class Copier:
             since = min(lane.input.fresh.at, lane.log.fresh.at)
             found.append(Figure("finality_copy_age_seconds", (now - since) / 1e9, (place,)))
         return found
+
+    def work(self) -> list[Work]:
+        """Return the target partitions that lack records which were read, for the watchdog."""
+        return [row for lane in self._lanes.values() for flow in (lane.input, lane.log) for row in flow.link.work()]
 
     def close(self) -> None:
         """Close the connections. In-flight records may still be written, which the next copier detects."""

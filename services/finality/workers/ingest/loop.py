@@ -38,6 +38,7 @@ from finality.core.interfaces import (
 from finality.core.log.accept_input import Home
 from finality.core.log.control_topic import ControlLog
 from finality.core.metrics import Figure, Spread
+from finality.core.progress import Work
 from finality.core.records import Headers
 from finality.sources.base import Source
 from finality.workers.ingest.delays import Delays
@@ -123,7 +124,9 @@ class Ingest:
         watch: SourceWatch | None = None,
         log: Log | None = None,
         records: RecordMapper | None = None,
+        on_close: Callable[[], None] = lambda: None,
     ) -> None:
+        self._on_close = on_close
         self._reader = reader
         self._watch = watch
         self._log = log
@@ -140,6 +143,9 @@ class Ingest:
         self._places: set[SourcePartition] = set()  # the source partitions in the current batch
         self._open_in = 1  # the epoch whose command every input partition is known to have
         self._open = 0  # appended records without a delivery report
+        self._acknowledged = 0
+        self._full_polls = 0
+        self._is_writing = False
         self._heard_at = 0
         self._appended_at = -1  # the timestamp of the batch's first record, in ms
         self._times = Spread()
@@ -168,7 +174,8 @@ class Ingest:
         exit so that the next session repeats the batch. Raises `Retry` while the brokers do not respond, and `Fenced`
         if the site is not active.
         """
-        if not self._may_write():
+        self._is_writing = self._may_write()
+        if not self._is_writing:
             return 0
         self._restart_after_loss()
         self._commit()
@@ -182,6 +189,7 @@ class Ingest:
             if not batch:
                 return 0
             read = len(batch)
+            self._full_polls += read >= self._options.batch
             self._places = {raw.place for raw in batch}
             self._appended_at = batch[0].record.timestamp
             self._work = self._mapper.map(batch, self._sessions, packs)
@@ -206,8 +214,16 @@ class Ingest:
         found.append(Figure("finality_ingest_seconds", self._times))
         return [*found, *self._rates.figures(), Figure("finality_unacknowledged_records", self._open)]
 
+    def work(self, unread: Callable[[int], list[Work]]) -> list[Work]:
+        """Return the due work for the watchdog. `unread` gives that of the source topics; see `KafkaLagWatch.work`."""
+        if not self._is_writing:
+            return []
+        writing = [Work("writing the input topic", self._acknowledged)] if self._work is not None else []
+        return [*writing, *unread(self._full_polls)]
+
     def close(self) -> None:
         """Leave the consumer group. The next session resends the unacknowledged records."""
+        self._on_close()
         self._reader.close()
         self._appender.close()
         if self._roles is not None:
@@ -324,6 +340,7 @@ class Ingest:
         self._appender.flush(0.5)
         reports = self._appender.poll()
         self._open -= len(reports)
+        self._acknowledged += len(reports)
         for report in reports:
             if report.error:
                 raise _must_end(report)

@@ -41,6 +41,7 @@ from finality.core.interfaces import (
 )
 from finality.core.log.control_topic import ControlLog
 from finality.core.metrics import Figure, Spread, by_label
+from finality.core.progress import Work
 from finality.core.quorum.replica import Replica
 from finality.core.quorum.votes import (
     LeaseWrite,
@@ -63,6 +64,7 @@ from finality.workers.reconciler.write_ticks_and_commands import InputWriter
 __all__ = ["Reconciler", "ReconcilerInterfaces", "ReconcilerOptions"]
 
 _TELL_NS = 1_000_000_000
+_RESTART_NS = 300 * 10**9  # A voter that went silent within this time may be loading its state.
 _FIRST_FOLD = 3
 _TRIES = 2  # Ingest may keep writing, and then another voter or the next start saves the state.
 _FOLLOWER_NS = 500_000_000  # A leader that was stopped at the same moment needs this voter for its quorum.
@@ -161,6 +163,8 @@ class Reconciler:
         self._told_at = self._round_at = -(2**62)
         self._fold_times = Spread()
         self._open_alerts: Counter[str] = Counter()
+        self._unwritten: list[Work] = []
+        self._voters_seen_at: dict[str, int] = {}
         self._last_save: LastSave | None = None
 
     @property
@@ -205,6 +209,18 @@ class Reconciler:
         for place in self._places.values():
             found += place.figures(now)
         return found
+
+    def work(self, reading: list[Work]) -> list[Work]:
+        """Return the readers' work and the blocks that cannot be written, for the watchdog.
+
+        While another voter may be restarting, this one is not rebuilt, because the quorum could need both.
+        """
+        now = self._ports.clock.monotonic_ns()
+        alive = {voter for place in self._places.values() for voter in place.clocks.moving(now)} | {self._me.replica}
+        self._voters_seen_at |= dict.fromkeys(alive, now)
+        silent = [voter for voter, at in self._voters_seen_at.items() if 0 < now - at < _RESTART_NS]
+        waits_for = f"it is not rebuilt while the voter {silent[0]} may be restarting" if silent else ""
+        return [row._replace(waits_for=waits_for) for row in (*reading, *self._unwritten)]
 
     def drain(self) -> None:
         """Save the state at the end of the input during shutdown, before `close`. This takes at most a few seconds."""
@@ -316,6 +332,11 @@ class Reconciler:
             opened.append(Alert("RETENTION", first.seat.replica.home.site, self._me.replica, 0, cause, text))
         sure = [partition for partition, place in self._places.items() if place.claim.is_sure(now)]
         self._open_alerts = Counter([alert.name for alert in opened])
+        self._unwritten = [
+            Work(f"writing partition {alert.partition} of the certified log", alert.index)
+            for alert in opened
+            if (alert.name, alert.cause) == ("STALLED", "LOG")
+        ]
         self._ports.alerts.show(opened, sure)
 
 

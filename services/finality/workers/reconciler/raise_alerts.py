@@ -12,6 +12,7 @@ from __future__ import annotations
 
 from collections import Counter, defaultdict
 from collections.abc import Mapping
+from typing import NamedTuple
 
 from finality.core.alerts import Alert
 from finality.core.log.genesis import Voters
@@ -22,12 +23,22 @@ from finality.core.quorum.votes import HashAtIndex, PartitionView, quorum_clock
 __all__ = ["Alarms"]
 
 _CLOCK_NS = 5_000_000_000  # the tolerated clock skew; the clocks in the rows are up to a second old
+_TWIN_NS = 60 * 10**9  # A rolling restart may overlap two processes for this long.
+_TWIN_SILENT_NS = 15 * 10**9
+
+
+class _Twin(NamedTuple):
+    """Another process of the same voter: its last clock, and when it was first and last seen (monotonic ns)."""
+
+    clock_ns: int
+    first: int
+    last: int
 
 
 class Alarms:
     """Computes one partition's alerts. `name` is the voter ID, and `stall_ms` is how long entries may wait."""
 
-    __slots__ = ("_index", "_name", "_replica", "_since", "_stall_ns")
+    __slots__ = ("_index", "_name", "_replica", "_since", "_stall_ns", "_twin")
 
     def __init__(self, replica: Replica, name: str, stall_ms: int) -> None:
         self._replica = replica
@@ -35,6 +46,16 @@ class Alarms:
         self._stall_ns = stall_ms * 1_000_000
         self._index = -1
         self._since = 0
+        self._twin: _Twin | None = None
+
+    def note_own_row(self, view: PartitionView, boot: str, now: int) -> None:
+        """Notice when a process with another boot ID has written this voter's row in Redis."""
+        row = view.rows.get(self._name)
+        twin = self._twin
+        if row is None or row.boot == boot or (twin is not None and twin.clock_ns == row.clock_ns):
+            return
+        first = twin.first if twin is not None and now - twin.last <= _TWIN_SILENT_NS else now
+        self._twin = _Twin(row.clock_ns, first, now)
 
     def look(
         self, view: PartitionView | None, clocks: Mapping[str, int], speaks: bool, wall: int, now: int
@@ -50,9 +71,10 @@ class Alarms:
             return [self._quarantined()]
         if not replica.window or replica.tip.index != self._index or not replica.agrees:
             self._index, self._since = replica.tip.index, now
+        found = self._duplicate(now)
         if voters is None or replica.tip.active != replica.home:
-            return []
-        found = self._clock(quorum_clock(clocks, voters.voters, voters.quorum), wall)
+            return found
+        found += self._clock(quorum_clock(clocks, voters.voters, voters.quorum), wall)
         if speaks and now - self._since > self._stall_ns:
             found.append(self._stalled(view, clocks, voters))
         return found
@@ -79,6 +101,16 @@ class Alarms:
             f"--partition {self._replica.partition}', then fix and restart the faulty replica"
         )
         return self._alert("QUARANTINED", left.cause, text, left.number, left.position)
+
+    def _duplicate(self, now: int) -> list[Alert]:
+        twin = self._twin
+        if twin is None or twin.last - twin.first <= _TWIN_NS or now - twin.last > _TWIN_SILENT_NS:
+            return []
+        text = (
+            f"two processes have been running as the voter {self._name} for over a minute, and count as one in the "
+            "quorum; stop one of them, or give it its own --replica. 'finality site status' lists both"
+        )
+        return [self._alert("DUPLICATE_VOTER", "PROCESS", text)]
 
     def _clock(self, quorum_ns: int | None, wall: int) -> list[Alert]:
         if quorum_ns is None or abs(wall - quorum_ns) <= _CLOCK_NS:

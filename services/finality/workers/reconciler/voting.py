@@ -141,6 +141,7 @@ class Voting:
     def _decide(self, place: PartitionContext, view: PartitionView, now: int) -> None:
         seat = place.seat
         place.clocks.look(view.rows, now)
+        place.alarms.note_own_row(view, self._me.boot, now)
         place.claim.look(view, now)
         if not place.claim.holds(view):
             if seat.role is not Role.FOLLOWER:
