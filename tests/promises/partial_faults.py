@@ -34,7 +34,36 @@ def damaged_index(folder):
     assert "the job index was damaged" in str(alert)
 
 
-STORIES = {story.__name__: story for story in (damaged_index,)}
+def slow_clock(folder):
+    """A host's clock is two hours behind. Another host's clock is right, but its report has waited in the spool."""
+    teams = Teams(folder, [], Setup(usual_receivers()))
+    teams.apply("acme", "all", selector={"series": "*"}, deadline="30m", alerts={"groupBy": "series"})
+
+    def script(name, ident, lag_s, phase="RUNNING"):
+        start = teams.site.wall_ns() - lag_s * 10**9
+        report = {"name": name, "id": f"{ident:016}", "phase": phase, "start": start, "host": name}
+        teams.ask("acme", "script-runs", [report | ({} if phase == "RUNNING" else {"end": start + 10**9})])
+        return f"acme/script/default/run/{name}@{ident:016}"
+
+    script("wrapped", 1, 7_200, "SUCCEEDED")
+    script("spooled", 2, 10_800, "SUCCEEDED")
+    teams.site.wait(120)
+    jobs = {"wrapped": script("wrapped", 3, 7_200), "spooled": script("spooled", 4, 7_200)}
+    jobs["pushed"] = "acme/canonical/prod/run/pushed"
+    start = str(teams.site.wall_ns() - 7_200 * 10**9)
+    teams.ask(
+        "acme", "events/canonical", {"job": jobs["pushed"], "series": "pushed", "phase": "RUNNING", "start": start}
+    )
+    teams.site.wait(150)
+    for series, job in jobs.items():
+        state = teams.ask("acme", f"jobs/{job}/contract-state")
+        (message,) = [row for row in teams.sent("acme") if row["data"]["series"] == series]
+        shown = teams.ask("acme", "operations/jobs/show", {"key": job})
+        hints = ["clock is probably behind" in str(view) for view in (state["advice"], message, shown)]
+        assert (state["outcome"], hints) == ("EXPIRED", [series != "spooled"] * 3), series
+
+
+STORIES = {story.__name__: story for story in (damaged_index, slow_clock)}
 
 if __name__ == "__main__":
     load_product()

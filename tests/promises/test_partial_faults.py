@@ -9,7 +9,7 @@ import pytest
 from support.tree import ROOT
 
 
-@pytest.mark.parametrize("story", ["damaged_index"])
+@pytest.mark.parametrize("story", ["damaged_index", "slow_clock"])
 def test_a_site_copes_with_a_partial_fault(story):
     paths = os.pathsep.join(str(ROOT / name) for name in ("services", "tests"))
     variables = os.environ | {"PYTHONPATH": paths, "PYTHONHASHSEED": "0"}

@@ -19,6 +19,7 @@ from finality.core.job_key import partition_of
 from finality.core.log.accept_blocks import LogTip
 from finality.core.log.read_entries import CertifiedEntry
 from finality.core.results.job_filter import FoundJob, JobFilter, find_jobs
+from finality.index.clock_hint import clock_hint
 from finality.index.jobs_by_key import count_by_origin, first_jobs, newest_first
 from finality.index.read_index import IndexReader
 from finality.index.redaction import hide_fields, hide_history
@@ -126,6 +127,10 @@ class RunStore:
         index = self._current_index(_INDEX_WAIT_S)
         return self._from_job_table(query, visitor) if index is None else self._from_index(index, query, visitor)
 
+    def clock_hint(self, run: Run) -> str:
+        """Return a sentence if a run has probably expired because of its sender's clock. No index is built for it."""
+        return clock_hint(run, lambda: self._current_index(_INDEX_WAIT_S))
+
     def _current_index(self, limit_s: float) -> IndexReader | None:
         """Return an index that a service keeps, if it reaches the end of the site's log within this time."""
         return None
@@ -200,6 +205,10 @@ class FollowedRunStore(RunStore):
             if is_reachable:
                 return super().select(query, visitor)
         return self._from_index(self.complete_index(), query, visitor)
+
+    def clock_hint(self, run: Run) -> str:
+        """See `RunStore`."""
+        return clock_hint(run, lambda: self._index)
 
     def _with_standing_outcome(self, found: FoundRun | None) -> FoundRun | None:
         """Replace a reopened run with its version in the job index.

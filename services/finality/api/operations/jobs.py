@@ -125,7 +125,7 @@ def show_job(caller: Caller, backend: Backend, key: str) -> JobDetails:
     job = _shown_job(found)
     if run.outcome != "SATISFIED" and (excuse := _excuse(backend, run)):
         job["excuse"] = msgspec.to_builtins(excuse_document(key, excuse))
-    notes = [text for text in (standing_miss(run), waits_for(run)) if text]
+    notes = [text for text in (standing_miss(run), waits_for(run), backend.runs.clock_hint(run)) if text]
     if found.history is None:
         job["history_unavailable"] = True
         if requests := _action_requests(caller, backend, key):

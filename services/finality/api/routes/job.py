@@ -80,7 +80,9 @@ def require_current(catching_up: str) -> None:
 def _with_notes(backend: ServedBackend, row: Row, state: ContractState) -> ContractState:
     if not state.final:
         state.probe = backend.notes.listing.probe(parse_job_key(state.key).tenant, state.contract[0])
-    return with_excuse(state, backend.notes.series, row.run)
+    run = row.run
+    state.advice = state.advice or backend.runs.clock_hint(run)
+    return with_excuse(state, backend.notes.series, run)
 
 
 def job_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:

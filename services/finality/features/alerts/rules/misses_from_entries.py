@@ -32,6 +32,7 @@ from finality.features.alerts.service import Alerting
 from finality.features.series.labels import labels_of_run
 from finality.features.series.profile import Profile
 from finality.index.attempt_timers import overdue_attempts
+from finality.index.clock_hint import clock_hint
 from finality.index.job_query import JobQuery
 from finality.index.launched_spark_runs import is_left_to_launcher
 from finality.index.read_index import IndexReader, Row
@@ -258,7 +259,8 @@ class Problems:
         needed = 1 if run.member.has_lost_label else self._rules(run).failure_threshold
         streak = self._facts.streak(run, facts, needed, self._will_miss) if needed > 1 else 1
         downstream = self._downstream(tenant, run.group)
-        text = remarks_on(run, streak, downstream, self._facts.successor(tenant, run))
+        hint = clock_hint(run, lambda: self._jobs)
+        text = remarks_on(run, streak, downstream, self._facts.successor(tenant, run), hint)
         miss = miss_of(self._alerting.routed(self.problem(run.miss, row, text)))
         miss.missed = facts.at // 10**6
         known = self._alerting.outbox.misses.latest("subject", run.job)
