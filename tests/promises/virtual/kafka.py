@@ -97,6 +97,10 @@ class Reader(Client):
             self._cluster.wait(timeout_s)
         return found
 
+    def work(self):
+        """No watchdog runs in virtual time."""
+        return []
+
     def position(self, partition):
         return self._positions[partition]
 
