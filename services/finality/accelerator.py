@@ -8,7 +8,7 @@ from typing import Any
 
 __all__ = ["ACCELERATOR", "Accelerator"]
 
-_INTERFACE = 5
+_INTERFACE = 6
 
 
 class Accelerator:

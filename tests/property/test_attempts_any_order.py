@@ -8,7 +8,13 @@ from random import Random
 
 import pytest
 
-from support.histories.attempted_runs import deliver, drawn_contract, drawn_reports, let_timers_fire
+from support.histories.attempted_runs import (
+    deliver,
+    drawn_contract,
+    drawn_further_reports,
+    drawn_reports,
+    let_timers_fire,
+)
 from support.histories.long_partition import LongPartition
 from support.histories.small_partition import JOB
 
@@ -34,10 +40,11 @@ def result(spec, reports, rng):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("seed", range(RUNS))
-def test_the_last_outcome_is_the_same_in_every_order(seed):
+@pytest.mark.parametrize("draw", [drawn_reports, drawn_further_reports])
+def test_the_last_outcome_is_the_same_in_every_order(draw, seed):
     rng = Random(seed)
     spec = drawn_contract(rng)
-    reports = drawn_reports(rng)
+    reports = draw(rng)
     expected = result(spec, reports, rng)
     if len(reports) <= ALL_ORDERS:
         orders = map(list, permutations(reports))

@@ -28,6 +28,8 @@ def cases_in_entries(entries):
             "dropped attempts": len(numbers) >= 10 and entry["attempts"] > len(numbers),
             "terms across runs": bool(history) and "evidence" in entry,
             "overtaken attempt": any(attempt.get("decides") for attempt in history[:-1]),
+            "failure that waits after a success": entry.get("outcome") == "SATISFIED"
+            and any(attempt.get("result") == "VIOLATED" for attempt in history[-1:]),
             "overdue": bool(history) and "OVERDUE" in entry.get("marks", ()),
             "expired further attempt": bool(history) and entry["kind"] == "amendment" and "end" not in entry,
         }
@@ -69,6 +71,7 @@ def test_all_implementations_agree(first):
         "attempt timer",
         "dropped attempts",
         "expired further attempt",
+        "failure that waits after a success",
         "merged unnumbered reports",
         "open at the switch",
         "overdue",

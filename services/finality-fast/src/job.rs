@@ -185,13 +185,24 @@ impl<'a> Job<'a> {
     }
 
     /// Whether Python must keep the job's attempts apart from this event on, as in `core/jobs/attempts/reports.py`.
-    pub fn needs_reports(&self, event: &Event, has_run_time: bool) -> Option<bool> {
+    pub fn needs_reports(&self, event: &Event, has_run_time: bool, settle: i128) -> Option<bool> {
         let is_interrupted = |phase| matches!(phase, "PAUSED" | "RETRYING" | "CANCELLING");
         let has_new_start = event.start != NO_TIME && self.starts.first().is_some_and(|&start| start != event.start);
         let changes_ending = match (has_ended(self.phase), has_ended(event.phase)) {
             (true, true) => (event.phase, known_or(event.end, event.at)) != (self.phase, self.end),
-            (true, false) => !event.phase.is_empty() && event.order()? > self.order,
-            (false, true) => event.order()? < self.order,
+            (true, false) if event.phase.is_empty() => false,
+            (true, false) => {
+                let order = event.order()?;
+                let is_after_end = order.0 == 0 && self.end != NO_TIME && order.2.div_euclid(16) > i128::from(self.end);
+                order > self.order || self.phase == "CANCELLED" || is_after_end
+            }
+            (false, true) => {
+                let opened = if self.order.0 == 0 { self.order.2.div_euclid(16) } else { self.latest.into() };
+                let end = known_or(event.end, event.at);
+                let margin = if event.phase == "CANCELLED" { settle } else { 0 };
+                let has_times = !self.phase.is_empty() && opened != i128::from(NO_TIME) && end != NO_TIME;
+                event.order()? < self.order || (has_times && opened > i128::from(end) - margin)
+            }
             (false, false) => false,
         };
         let is_requeued = has_run_time

@@ -42,7 +42,7 @@ pub fn observe<'a>(mut job: Job<'a>, shape: &Shape, event: &Event<'a>, time: Tim
     if is_overdue || (!job.is_v4 && shape.has_schedule && event.slot != NO_TIME) {
         return None;
     }
-    if job.is_v5 && job.needs_reports(event, shape.limit("runTime").is_some())? {
+    if job.is_v5 && job.needs_reports(event, shape.limit("runTime").is_some(), shape.settle)? {
         return None;
     }
     let parent = job.description.text(PARENT);

@@ -43,6 +43,30 @@ def drawn_reports(rng: Random) -> list[dict]:
     return [report | ({"revision": at + 1} if has_revisions else {}) for at, report in enumerate(reports)]
 
 
+def drawn_further_reports(rng: Random) -> list[dict]:
+    """The reports of a run that ends and is tried again, in order.
+
+    Either each attempt has its number and the first one succeeds, or there are two that share a number or have none.
+    """
+    is_numbered = rng.random() < 0.4
+    shared = rng.choice((0, 1))
+    if is_numbered:
+        endings = ["SUCCEEDED", "FAILED", rng.choice((*ENDINGS, "RUNNING"))]
+    else:
+        endings = rng.choice((["FAILED", "CANCELLED"], ["SUCCEEDED", "CANCELLED"], ["SUCCEEDED", "SUCCEEDED"]))
+    reports = []
+    time = START
+    for number, ending in enumerate(endings, 1):
+        identity = {"attempt": number, "start": time} if is_numbered else {"attempt": shared}
+        if number > 1 or not is_numbered:
+            phase = rng.choice(("RUNNING", "PENDING", "RETRYING")) if number > 1 else "RUNNING"
+            reports.append({"phase": phase, "at": time, **identity})
+        time += rng.choice((2, 10)) * SECOND
+        reports.append({"phase": ending, "at": time, "metrics": {"rows": "1"}, **identity})
+        time += rng.choice((1, 1, 45, 600)) * SECOND
+    return reports
+
+
 def deliver(part: LongPartition, reports: list[dict], rng: Random) -> None:
     """Deliver each report no earlier than it was made, and sometimes long after."""
     for report in reports:

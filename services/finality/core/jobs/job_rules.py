@@ -442,7 +442,7 @@ class JobRules:
                     self.conclude(job, contract, 0)
 
     def _fire_watch(self, due: int, key: str) -> None:
-        """Amend the outcome of a finished job whose further attempt is still open beyond a limit."""
+        """Amend the outcome of a finished job whose further attempt is open beyond a limit, or was not retried."""
         state = self.state
         limit, timer = state.watches.get(key, (0, 0))
         if timer != due:

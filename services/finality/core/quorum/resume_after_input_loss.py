@@ -27,9 +27,10 @@ from finality.core.hashing import encode
 from finality.core.jobs.apply_commands import Control
 from finality.core.jobs.attempts.judging import judge_attempts
 from finality.core.jobs.attempts.records import Attempts
+from finality.core.jobs.attempts.timers import watch_attempt
 from finality.core.jobs.describing.description import describe
 from finality.core.jobs.fold import Fold
-from finality.core.jobs.job import CASCADED, CLOSED, EXPIRED, NO_TIME, QUARANTINED, STALE, Job, OrderKey
+from finality.core.jobs.job import CASCADED, CLOSED, EXPIRED, NO_TIME, QUARANTINED, STALE, Job, OrderKey, order_key
 from finality.core.jobs.job_rules import JobRules
 from finality.core.jobs.latest_metric_values import OWN_PREFIX
 from finality.core.jobs.state import State
@@ -102,6 +103,8 @@ class _Rebuild:
                 job.contract = state.contracts.get((job.contract.tenant, *entry["contract"]), job.contract)
             _with_attempts(_restate, job, entry)
             state.rebury(job)
+            if (attempts := job.attempt_records) is not None:
+                watch_attempt(state, job, attempts)
 
     def _take_command(self, entry: dict[str, Any]) -> None:
         place = (entry["epoch"], entry["number"])
@@ -177,7 +180,10 @@ def _with_attempts(restore: Callable[[Job, dict[str, Any]], None], job: Job, ent
         is_shown = row.get("decides") or (row is rows[-1] and not any("decides" in other for other in rows))
         known = {name: row[name] for name in ("phase", "start", "end", "message") if name in row}
         event = replace(shown if is_shown else Event(), job=job.key, attempt=row["number"], **known)
-        job.merge(event, int(event.end or event.start or NO_TIME), version=5)
+        at = int(event.end or event.start or NO_TIME)
+        job.merge(event, at, version=5)
+        if is_shown:
+            job.order = order_key(event, at, 5)
     judge_attempts(job, extra.attempts, is_final=entry["kind"] != "delta")
 
 

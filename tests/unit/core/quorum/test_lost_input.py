@@ -18,6 +18,7 @@ from finality.core.quorum.replica import AcceptedBlock
 from finality.core.quorum.resume_after_input_loss import start_after_loss
 from finality.core.records import KIND
 from support.histories.drawn import Shape, build
+from support.histories.long_partition import SECOND, START, LongPartition
 
 
 def fold_all(fold, records, control):
@@ -71,3 +72,22 @@ def test_no_certified_result_is_lost_or_given_twice(seed):
         said = [entry.decoded() for entry in fold_all(later, [record], control)]
         assert not [row for row in said if row["kind"] == "outcome" and row["job"] in final]
         final &= set(rebuilt.tombstones)
+
+
+def test_a_failure_that_waits_for_its_retry_is_still_published():
+    part = LongPartition({"settle": "10s"}, 5)
+    part.event("SUCCEEDED", attempt=1, at=START)
+    part.wait(1)
+    part.wait(20 * SECOND)
+    saved = State.restore(part.genesis, list(part.state.items()), part.state.index)
+    (lost,) = part.event("FAILED", attempt=2, at=part.time)
+    real = part.state
+    entry = CertifiedEntry(real.index, real.position, 0, json.dumps(lost).encode(), b"", b"", 0, 1, 1, ())
+    tip = LogTip(b"", real.sites, real.active, fold=5, index=real.index, position=real.position)
+
+    start = start_after_loss(part.genesis, saved, [entry], AcceptedBlock(0, tip, tip, 0, 1), ControlLog(), {})
+
+    part.fold = Fold(part.genesis, start.state)
+    part.wait(1)
+    part.wait(10 * SECOND)
+    assert (lost["outcome"], part.said[-1]["outcome"]) == ("SATISFIED", "VIOLATED")

@@ -18,13 +18,13 @@ from finality.core.jobs.attempts.records import (
     Attempts,
     Report,
 )
-from finality.core.jobs.attempts.reports import add_report, earliest, joined
+from finality.core.jobs.attempts.reports import add_report, earliest, joined, key_time
 from finality.core.jobs.job import MANY, Job, OrderKey
 
 __all__ = ["MAX_LISTED", "list_attempts", "trim_reports"]
 
 MAX_LISTED = 10  # The attempt whose result counts is kept in addition.
-_MAX_UNNUMBERED = 32  # Beyond this many reports without a number, those of the same attempt and kind are merged.
+_MAX_APART = 32  # Beyond this many endings and reports without a number, those of one attempt and kind are merged.
 _BY_REVISION = 1  # the first element of an order key
 
 
@@ -52,13 +52,13 @@ def list_attempts(job: Job, attempts: Attempts) -> list[Attempt]:
 
 
 def trim_reports(job: Job, attempts: Attempts) -> bool:
-    """Drop the reports of old attempts, and merge those without a number. Return whether anything has changed."""
+    """Drop the reports of old attempts, and merge those that are too many. Return whether anything has changed."""
     if len(attempts.reports) <= MAX_LISTED:
         return False
     groups, _ = _grouped(job, attempts)
     needed = [one.number for one in (attempts.shown, attempts.held, *attempts.listed[-1:]) if one is not None]
     kept = {*sorted(groups)[-MAX_LISTED:], *needed}
-    is_crowded = sum(not number for number, _, _ in attempts.reports) > _MAX_UNNUMBERED
+    is_crowded = sum(not number or kind == ENDING for number, kind, _ in attempts.reports) > _MAX_APART
     if len(kept) == len(groups) and not is_crowded:
         return False
     attempts.reports = {}
@@ -78,6 +78,14 @@ def _grouped(job: Job, attempts: Attempts) -> tuple[dict[int, list[Report]], dic
     """Return the reports and the start of each attempt, by its number."""
     reports = attempts.reports.values()
     numbered = job.numbered or {}
+    groups: dict[int, list[Report]] = {}
+    for report in reports:
+        if not report.number or report.order[0] > 0 or job.starts:
+            groups.clear()
+            break
+        groups.setdefault(report.number, []).append(report)
+    else:  # Usually, each report names its attempt and is ordered by time.
+        return groups, numbered
     reruns = {report.number for report in reports if report.is_of_rerun}
     begins: dict[int, int] = {}
     for report in reports:
@@ -104,7 +112,6 @@ def _grouped(job: Job, attempts: Attempts) -> tuple[dict[int, list[Report]], dic
 
     placed = [(number_of(report), report) for report in reports]
     revised = [(report.order, number) for number, report in placed if report.order[0] == _BY_REVISION and report.claims]
-    groups: dict[int, list[Report]] = {}
     latest = max(revised)[1] if revised else 0
     for number, report in placed:  # A source's latest revision describes its last attempt, whatever its number.
         groups.setdefault(min(number, latest) if revised and report.order[0] == _BY_REVISION else number, []).append(
@@ -131,15 +138,18 @@ def _followed_ending(claims: list[Report], settle: int) -> Report | None:
     last = _merged(endings) if len(claims) > 1 else None
     if last is None:
         return None
-    if last.claims[-1][1] == "CANCELLED":  # It corrects only an ending that is numbered or had not settled.
-        others = (one for one in endings if not one.number and one.claims[-1][1] != "CANCELLED")
-        stood = _merged(
-            one for one in others if one.order < last.order and NO_TIME != one.end <= last.end - max(settle, 1)
-        )
+    if last.claims[-1][1] == "CANCELLED":  # It corrects only an ending that had not settled and was not retried.
+        others = (one for one in endings if one.claims[-1][1] != "CANCELLED" and one.order < last.order)
+        earlier = (one for one in others if NO_TIME != one.end < last.end)
+        stood = _merged(one for one in earlier if one.end <= last.end - settle or _is_retried(one, claims))
         if stood is not None:
             return stood
     later = (report for report in claims if report.order > last.order)
     return last if any(report.order[0] == last.order[0] or report.is_of_rerun for report in later) else None
+
+
+def _is_retried(ending: Report, claims: list[Report]) -> bool:
+    return any(one.kind != ENDING and (one.order > ending.order or key_time(one.order) > ending.end) for one in claims)
 
 
 def _merged(reports: Iterable[Report]) -> Report | None:
@@ -152,14 +162,17 @@ def _merged(reports: Iterable[Report]) -> Report | None:
 def _attempt_of(number: int, claims: list[Report], facts: Report | None, start: int) -> Attempt:
     claim = _merged(claims)
     assert claim is not None
-    opened = running = ran = NO_TIME
+    opened = running = ran = succeeded = NO_TIME
     for report in claims:
         if report.kind != ENDING:
             opened = earliest(opened, report.first)
+        elif report.claims[-1][1] == "SUCCEEDED":
+            succeeded = earliest(succeeded, report.end)
         if report.kind == RUNNING:
             running = earliest(running, report.first)
             ran = max(ran, report.last)
     attempt = Attempt(number, claim, facts, start, earliest(start, opened), opened if start == NO_TIME else start)
+    attempt.succeeded = succeeded
     attempt.running = running if start == NO_TIME else start
     attempt.left = max(ran, attempt.running)
     if attempt.phase != "RUNNING" and not attempt.has_ended:

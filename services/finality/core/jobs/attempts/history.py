@@ -26,9 +26,8 @@ def history_of(state: State, job: Job, outcome: OutcomeEntry | None = None) -> t
         entry.decides = attempt is deciding
         if outcome is not None and entry.decides:
             entry.result = outcome.outcome
-            entry.unmet = (
-                unmet_of(outcome.actual, outcome.delta) if outcome.delta and attempt.result != "CANCELLED" else None
-            )
+            is_dropped = attempt.result == "CANCELLED" and not attempt.unmet
+            entry.unmet = unmet_of(outcome.actual, outcome.delta) if outcome.delta and not is_dropped else None
         elif entry.result == "SATISFIED" and job.contract.terms is not None:
             entry.result = "UNPROVEN"
         entries.append(entry)

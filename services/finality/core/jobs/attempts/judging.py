@@ -6,7 +6,14 @@ from itertools import zip_longest
 
 from finality.core.contracts.quantity import format_duration
 from finality.core.jobs.attempts.grouping import list_attempts
-from finality.core.jobs.attempts.limits import first_miss, limits_of, outlasted_request, restarts, run_time_limit
+from finality.core.jobs.attempts.limits import (
+    first_miss,
+    hidden_restart,
+    limits_of,
+    outlasted_request,
+    restarts,
+    run_time_limit,
+)
 from finality.core.jobs.attempts.records import NO_TIME, Attempt, Attempts, Limit
 from finality.core.jobs.job import EXPIRED, MAX_CONDITIONS, Job
 from finality.core.jobs.latest_metric_values import Values, attempt_metrics
@@ -31,6 +38,9 @@ def judge_attempts(job: Job, attempts: Attempts, is_final: bool) -> None:
         if (previous is not None or attempt.number > 1) and restarts(job, attempts, previous, attempt):
             attempt.restart = attempt.since
         _show(job, attempts, attempt)
+        if NO_TIME != attempt.succeeded < attempt.claim.end and (restart := hidden_restart(job, attempt)) is not None:
+            attempt.restart = restart
+            _show(job, attempts, attempt)
         results.add(previous, attempt, following)
         previous = attempt
     attempts.held = results.held
@@ -53,7 +63,8 @@ class _Results:
     """Follows the attempts in order.
 
     `held` is the latest attempt whose result counts. `is_settled` says that the run would have had an outcome before
-    its last attempt, and `has_failed` that a failure has stood since its last success.
+    its last attempt, and `has_failed` that a failure has stood since its last success. `success` stays in force while
+    every attempt after it has failed within its limits, and was retried within `settle` or may still be.
     """
 
     def __init__(self, job: Job, attempts: Attempts) -> None:
@@ -62,6 +73,8 @@ class _Results:
         self.held: Attempt | None = None
         self.overrun: Limit | None = None
         self._ended: Attempt | None = None
+        self._success: Attempt | None = None
+        self._shown_before = job.order
         self._is_settled = False
         self._has_failed = False
         self._has_missed = False
@@ -80,9 +93,10 @@ class _Results:
 
     def choose(self, last: Attempt, is_final: bool) -> Attempt:
         """Return the attempt that the job must show. The job shows the last one during the call."""
-        earlier = self.held or self._ended
+        success = None if self._has_failed else self._success
+        earlier = success or self.held or self._ended
         if last.has_ended:
-            return self.held or last
+            return success if success and is_final and self._awaits_retry(success, last) else self.held or last
         if earlier is None or not (is_final or self._is_settled):
             return last
         if self._has_failed:
@@ -97,6 +111,16 @@ class _Results:
         last.result = "EXPIRED"
         last.missed = limit.due - 1
         return last
+
+    def _awaits_retry(self, success: Attempt, last: Attempt) -> bool:
+        """Whether a published success stays the outcome until the failure after it has settled. If so, watch that."""
+        settle = self._job.contract.settle
+        due = last.claim.end + settle
+        is_published = self.held is not None and success.claim.order == self._shown_before != self.held.claim.order
+        if not (settle and is_published and due > self._attempts.waited):
+            return False
+        self._attempts.watched = Limit(due, "settle", last.claim.end)
+        return True
 
     def _add_ended(self, attempt: Attempt, following: Attempt | None, requested_for: str) -> None:
         job = self._job
@@ -118,7 +142,7 @@ class _Results:
         self._ended = attempt
         self._is_settled |= stands or result == "SATISFIED"
         if result == "SATISFIED":
-            self.held = attempt
+            self.held = self._success = attempt
             self.overrun = None
             self._has_failed = self._has_missed = False
             return
@@ -130,6 +154,8 @@ class _Results:
             self.held = attempt
             self._has_failed |= stands
             self._has_missed = True
+            if is_late or requested_for or attempt.claim.is_of_rerun:
+                self._success = None
         if not is_dropped or is_late:
             if result == "EXPIRED" and contract.deadline and NO_TIME not in (job.begun, end):
                 actual = actual | {"deadline": format_duration(end - job.begun)}
@@ -149,6 +175,7 @@ class _Results:
         attempt.missed = min(limits).due - 1 if limits else NO_TIME
         if not self._has_failed:
             self.held = attempt
+            self._success = None
             self._has_missed = True
             self._has_failed = not requested_for and (bool(has_expired) or self._is_settled)
             self._is_settled |= self._has_failed

@@ -8,7 +8,7 @@ from finality.core.jobs.attempts.records import NO_TIME, Attempt, Attempts, Limi
 from finality.core.jobs.job import Job
 from finality.core.jobs.outcome import finish_of
 
-__all__ = ["first_miss", "limits_of", "outlasted_request", "restarts", "run_time_limit"]
+__all__ = ["first_miss", "hidden_restart", "limits_of", "outlasted_request", "restarts", "run_time_limit"]
 
 
 def restarts(job: Job, attempts: Attempts, previous: Attempt | None, attempt: Attempt) -> bool:
@@ -25,6 +25,19 @@ def restarts(job: Job, attempts: Attempts, previous: Attempt | None, attempt: At
         return NO_TIME in (began, job.end) or began >= job.end + contract.settle
     due = _deadline(job)
     return due is not None and attempt.began >= due.due - 1
+
+
+def hidden_restart(job: Job, attempt: Attempt) -> int | None:
+    """Return the origin of the deadline if an attempt has succeeded in time, and has ended again after `settle`.
+
+    The later ending belongs to a further attempt. If that has no start, nothing shows that it took too long.
+    """
+    contract = job.contract
+    began = attempt.start if attempt.start > attempt.succeeded else attempt.claim.end
+    if not contract.deadline or began - attempt.succeeded < max(contract.settle, 1):
+        return None
+    due = _deadline(job)
+    return began if due is None or attempt.succeeded < due.due else None
 
 
 def limits_of(job: Job, attempt: Attempt, following: Attempt | None, follows_result: bool) -> Iterator[Limit]:

@@ -19,10 +19,11 @@ FACTS, QUEUED, RUNNING, INTERRUPTED, ENDING = range(5)  # the kinds of reports
 
 
 class Report(msgspec.Struct, gc=False):
-    """The merged events of one kind that have the same attempt number or, without a number, the same time.
+    """The merged events of one kind that have the same attempt number.
 
-    `first` and `last` are their earliest and latest time. A report of the kind FACTS has values, conditions and a
-    message, and any other has the `claims` of a phase.
+    Endings, and events without a number, must also have the same time. `first` and `last` are their earliest and
+    latest time. A report of the kind FACTS has values, conditions and a message, and any other has the `claims` of a
+    phase.
     """
 
     number: int
@@ -57,7 +58,8 @@ class Attempt(msgspec.Struct, gc=False, eq=False):
 
     `claim` is its deciding report, and `facts` has its values. `began` is its earliest sign, and its limits count from
     `since`. If it has not ended, it is known to have been RUNNING from `running` to `left`. `restart` is the origin of
-    its deadline, unless that is the run's. `missed` is the time of its miss.
+    its deadline, unless that is the run's. `missed` is the time of its miss. `succeeded` is the earliest end of a
+    success that it has reported, whatever it has reported since.
     """
 
     number: int
@@ -68,6 +70,7 @@ class Attempt(msgspec.Struct, gc=False, eq=False):
     since: int
     running: int = NO_TIME
     left: int = NO_TIME
+    succeeded: int = NO_TIME
     restart: int | None = None
     result: str = ""
     unmet: dict[str, str] | None = None
@@ -100,8 +103,8 @@ class Attempts:
     it was for and its expiry. `waited` is the log time at which a timer last found the run still open beyond a limit.
 
     `judge_attempts` derives the others. `shown` is the attempt whose evidence the job shows, and `held` the latest with
-    a result that counts. `overrun` is a limit that keeps an open run overdue, and `watched` the next limit of an open
-    attempt that follows a result.
+    a result that counts. `overrun` is a limit that keeps an open run overdue, and `watched` the next limit of an
+    attempt that follows a result. That is `settle` if the attempt has failed and may still be retried.
     """
 
     __slots__ = ("held", "listed", "overrun", "reports", "requests", "shown", "waited", "watched")

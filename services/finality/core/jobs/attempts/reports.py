@@ -12,7 +12,7 @@ from finality.core.jobs.latest_metric_values import MAX_NAMES, OWN_PREFIX, Value
 if TYPE_CHECKING:
     from finality.core.jobs.job import Content, Job, OrderKey
 
-__all__ = ["add_event", "add_report", "earliest", "joined", "needs_reports", "start_reports"]
+__all__ = ["add_event", "add_report", "earliest", "joined", "key_time", "needs_reports", "start_reports"]
 
 _INTERRUPTIONS = frozenset(("PAUSED", "RETRYING", "CANCELLING"))
 _REQUEUED = ("RUNNING", "PENDING")  # an earlier and a later phase
@@ -34,8 +34,20 @@ def needs_reports(job: Job, attempt: int, start: str, phase: str, end: int, orde
     if job.contract.run_time and ((job.phase, phase) if order > job.order else (phase, job.phase)) == _REQUEUED:
         return True
     if job.phase in ENDED:
-        return (phase, end) != (job.phase, job.end) if phase in ENDED else bool(phase) and order > job.order
-    return phase in ENDED and order < job.order
+        if phase in ENDED:
+            return (phase, end) != (job.phase, job.end)
+        return bool(phase) and (order > job.order or job.phase == "CANCELLED" or NO_TIME != job.end < key_time(order))
+    if phase not in ENDED:
+        return False
+    # An open report after an ending announces a retry. The ending before a cancellation may still be on its way.
+    opened = job.latest if job.order[0] else job.order[2] // 16
+    margin = job.contract.settle if phase == "CANCELLED" else 0
+    return order < job.order or (bool(job.phase) and NO_TIME not in (opened, end) and opened > end - margin)
+
+
+def key_time(order: OrderKey) -> int:
+    """Return the time of an open claim from its order key, or NO_TIME if it is not ordered by time."""
+    return NO_TIME if order[0] else order[2] // 16
 
 
 def start_reports(job: Job) -> Attempts:
@@ -90,7 +102,7 @@ def add_event(job: Job, attempts: Attempts, event: Event, at: int, order: OrderK
 
 def add_report(attempts: Attempts, report: Report) -> bool:
     """Merge a report into the one with the same key. Return whether that has dropped values or conditions."""
-    key = (report.number, report.kind, 0 if report.number else report.first)
+    key = (report.number, report.kind, 0 if report.number and report.kind != ENDING else report.first)
     known = attempts.reports.get(key)
     if known is None and not report.conditions and max(len(report.values or ()), len(report.labels or ())) <= MAX_NAMES:
         attempts.reports[key] = report

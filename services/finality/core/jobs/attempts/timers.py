@@ -42,12 +42,15 @@ def follow_attempts(state: State, job: Job, attempts: Attempts, is_judged: bool 
 
 
 def watch_attempt(state: State, job: Job, attempts: Attempts) -> None:
-    """Start, move or stop the timer of a finished job's open attempt."""
-    due = 0 if attempts.watched is None else max(attempts.watched.due, 1)
+    """Start, move or stop the timer of a finished job's further attempt."""
+    limit = attempts.watched
+    due = 0 if limit is None else max(limit.due, 1)
     if due == state.watches.get(job.key, (0, 0))[0]:
         return
-    if not due:
+    if limit is None:
         state.set_watch(job.key, None)
+    elif limit.item == "settle":
+        state.set_watch(job.key, (due, state.timers.start(state.log_time, job.key, ATTEMPT, job.contract.settle)))
     elif due > state.log_time:
         state.set_watch(job.key, (due, state.timers.until(job.key, ATTEMPT, due)))
     else:

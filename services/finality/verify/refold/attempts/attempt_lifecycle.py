@@ -71,7 +71,11 @@ def _watch(world: World, job: Job, run: Run) -> None:
         world.watches.pop(job.key, None)
         return
     due = max(1, limit.exceeded_at)
-    if job.key not in world.watches or world.watches[job.key][0] != due:
+    if job.key in world.watches and world.watches[job.key][0] == due:
+        return
+    if limit.name == "settle":
+        world.watches[job.key] = (due, world.start(job.key, "attempt", job.contract.settle))
+    else:
         world.watches[job.key] = (due, _timer_until(world, job, "attempt", due))
 
 

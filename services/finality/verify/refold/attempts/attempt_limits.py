@@ -6,7 +6,7 @@ from finality.verify.refold.attempts.run import Attempt, Limit, Request
 from finality.verify.refold.attempts.times import first_known, is_before, text_of
 from finality.verify.refold.job_state import Job
 
-__all__ = ["due_time", "limits_of_attempt", "restart_of"]
+__all__ = ["due_time", "limits_of_attempt", "restart_after_success", "restart_of"]
 
 
 def due_time(job: Job) -> int | None:
@@ -27,6 +27,18 @@ def restart_of(job: Job, attempt: Attempt, before: Attempt | None, request: Requ
     if _restarts(job, attempt, before, request):
         return text_of(attempt.since)
     return None if before is None else before.restart
+
+
+def restart_after_success(job: Job, attempt: Attempt) -> str | None:
+    """Return the restart of a further attempt that the shown attempt hides, or else the restart that it has."""
+    success = attempt.first_success
+    if not job.contract.deadline or success is None:
+        return attempt.restart
+    if not is_before(success, attempt.end) or is_before(due_time(job), success):
+        return attempt.restart
+    began = attempt.start if is_before(success, attempt.start) else attempt.end
+    is_further = began is not None and began - success >= max(1, job.contract.settle)
+    return text_of(began) if is_further else attempt.restart
 
 
 def _restarts(job: Job, attempt: Attempt, before: Attempt | None, request: Request | None) -> bool:

@@ -15,10 +15,10 @@ from finality.verify.refold.attempts.reports import (
     report_time,
 )
 from finality.verify.refold.attempts.run import Run
-from finality.verify.refold.attempts.times import earliest, first_known, is_before
+from finality.verify.refold.attempts.times import earliest, first_known, is_before, key_time
 from finality.verify.refold.latest_metric_values import OWN_PREFIX, Table
 from finality.verify.refold.merge_events import CONDITIONS, Evidence, Observation
-from finality.verify.refold.parse_events import ENDED, UNKNOWN_TIME, step_of, time_of
+from finality.verify.refold.parse_events import ENDED, step_of, time_of
 
 if TYPE_CHECKING:
     from finality.verify.refold.job_state import Job
@@ -39,11 +39,17 @@ def needs_reports(job: Job, one: Observation) -> bool:
     earlier, later = (seen.phase, phase) if one.order > seen.order else (phase, seen.phase)
     if job.contract.run_time and earlier == "RUNNING" and later == "PENDING":
         return True
-    if not seen.ended:
-        return phase in ENDED and one.order < seen.order
-    if phase in ENDED:
-        return (phase, first_known(one.end, one.at)) != (seen.phase, seen.end)
-    return bool(phase) and one.order > seen.order
+    if not phase or not seen.phase:
+        return False
+    end = first_known(one.end, one.at)
+    if seen.ended and phase in ENDED:
+        return (phase, end) != (seen.phase, seen.end)
+    if seen.ended:
+        return one.order > seen.order or seen.phase == "CANCELLED" or is_before(seen.end, key_time(one.order))
+    if phase == "CANCELLED" and end is not None:
+        end -= job.contract.settle
+    last_open = key_time(seen.order) if seen.order[0] == 0 else seen.latest
+    return phase in ENDED and (one.order < seen.order or is_before(end, last_open))
 
 
 def keep_reports(job: Job) -> Run:
@@ -103,8 +109,7 @@ def _time_of_evidence(seen: Evidence) -> int | None:
     start = None if is_before(seen.end, seen.start) else seen.start
     at = seen.latest
     if not seen.ended and seen.order[0] == 0:
-        moment = seen.order[2] // 16
-        at = None if moment == UNKNOWN_TIME else moment
+        at = key_time(seen.order)
     elif seen.phase == "RUNNING" and start is not None:
         at = start
     return report_time(seen.phase, at, start, seen.end)

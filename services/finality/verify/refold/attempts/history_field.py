@@ -42,7 +42,8 @@ def history_of_outcome(job: Job, entry: dict[str, Any]) -> list[dict[str, Any]]:
         members = _members(job, attempt, attempt is job.run.ruling.shown)
         if members["decides"]:
             members["result"] = entry["outcome"]
-            members["unmet"] = {} if attempt.result == "CANCELLED" else unmet_texts(entry["actual"], entry["delta"])
+            is_explained = attempt.result != "CANCELLED" or attempt.unmet
+            members["unmet"] = unmet_texts(entry["actual"], entry["delta"]) if is_explained else {}
         rows.append(_known(members))
     return rows
 

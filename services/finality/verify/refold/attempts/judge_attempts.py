@@ -2,7 +2,12 @@
 
 from __future__ import annotations
 
-from finality.verify.refold.attempts.attempt_limits import due_time, limits_of_attempt, restart_of
+from finality.verify.refold.attempts.attempt_limits import (
+    due_time,
+    limits_of_attempt,
+    restart_after_success,
+    restart_of,
+)
 from finality.verify.refold.attempts.history_field import unmet_texts
 from finality.verify.refold.attempts.list_attempts import Numbering
 from finality.verify.refold.attempts.run import Attempt, Limit, Request, Ruling, Run
@@ -31,6 +36,8 @@ class _Visit:
         self.run = run
         self.is_open = is_open
         self.ruling = Ruling(listed)
+        self.order_before = job.evidence.order
+        self.in_force: Attempt | None = None
         self.is_settled = False
         self.has_missed = False
         self.has_failed = False
@@ -45,12 +52,16 @@ class _Visit:
             show(job, listed, attempt)
             attempt.restart = restart_of(job, attempt, before, request)
             job.restart = attempt.restart
+            attempt.restart = restart_after_success(job, attempt)
+            job.restart = attempt.restart
             if request is not None and self._is_beyond_expiry(attempt, follower, request.expiry):
                 self._note_overrun(Limit(request.expiry, "phase", request.expiry))
             if attempt.ended:
                 self._visit_ended(attempt, follower)
             else:
                 self._visit_open(attempt, follower)
+            if self.has_failed:
+                self.in_force = None
         self.ruling.shown = self._choose() if listed else None
         show(job, listed, self.ruling.shown)
         return self.ruling
@@ -96,6 +107,7 @@ class _Visit:
         if attempt.result == "SATISFIED":
             self.ruling.held = attempt
             self.ruling.overrun = None
+            self.in_force = attempt
             self.is_settled = True
             self.has_missed = False
             self.has_failed = False
@@ -109,6 +121,8 @@ class _Visit:
             self.ruling.held = attempt
             self.has_missed = True
             self.has_failed = self.has_failed or stands
+            if is_late or request is not None or attempt.claimed.order[0] == 2:
+                self.in_force = None
         if is_late or not is_dropped:
             self._record_miss(attempt, found)
 
@@ -159,17 +173,29 @@ class _Visit:
         if not self.has_failed:
             self.ruling.held = attempt
             self.has_missed = True
+            self.in_force = None
         is_past_due = attempt.exceeded is not None and attempt.exceeded.name in _DUE_LIMITS
         if request is None and (self.is_settled or is_past_due):
             self.has_failed = True
             self.is_settled = True
 
+    def _settle_limit(self, last: Attempt) -> Limit | None:
+        """Return the limit until which a finished job keeps its success although its last attempt has ended."""
+        held = self.ruling.held
+        settle = self.job.contract.settle
+        if self.is_open or self.in_force is None or held is None or last.end is None or not settle:
+            return None
+        if self.order_before != self.in_force.claimed.order or self.order_before == held.claimed.order:
+            return None
+        return Limit(last.end + settle, "settle", last.end) if last.end + settle > self.run.waited else None
+
     def _choose(self) -> Attempt:
         ruling = self.ruling
         last = ruling.listed[-1]
         if last.ended:
-            return ruling.held or last
-        earlier = ruling.held or next((one for one in reversed(ruling.listed) if one.ended), None)
+            ruling.watched = self._settle_limit(last)
+            return (self.in_force if ruling.watched else ruling.held) or last
+        earlier = self.in_force or ruling.held or next((one for one in reversed(ruling.listed) if one.ended), None)
         if earlier is None or (self.is_open and not self.is_settled):
             return last
         if self.has_failed:

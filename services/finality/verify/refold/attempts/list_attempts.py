@@ -15,13 +15,13 @@ from finality.verify.refold.attempts.reports import (
     joined,
 )
 from finality.verify.refold.attempts.run import Attempt, Run
-from finality.verify.refold.attempts.times import earliest, first_known, is_before, latest, sort_key
+from finality.verify.refold.attempts.times import earliest, first_known, is_before, key_time, latest, sort_key
 from finality.verify.refold.merge_events import Evidence, Order
 
 __all__ = ["Numbering", "trim"]
 
 _KEPT_ATTEMPTS = 10
-_UNNUMBERED_REPORTS = 32
+_REPORTS_BY_TIME = 32
 
 
 class Numbering:
@@ -90,16 +90,23 @@ def _border(claims: list[Report], settle: int) -> Order | None:
     if not endings:
         return None
     final = joined(endings)
-    settled = [
-        one.order
-        for one in endings
-        if one.number == 0 and one.claims[-1][1] != "CANCELLED" and one.order < final.order
-        if one.end is not None and final.end is not None and final.end - one.end >= max(1, settle)
-    ]
-    if settled and final.claims[-1][1] == "CANCELLED":
-        return max(settled)
+    if final.claims[-1][1] == "CANCELLED":
+        opened = [one.order for one in claims if one.kind != ENDING]
+        standing = [one.order for one in endings if _outlasts(one, final, opened, settle)]
+        if standing:
+            return max(standing)
     kinds = {one.order[0] for one in claims if one.order > final.order}
     return final.order if kinds & {final.order[0], 2} else None
+
+
+def _outlasts(ending: Report, cancellation: Report, opened: list[Order], settle: int) -> bool:
+    """Return whether a cancellation follows an ending instead of correcting it. `opened` has the open claims' keys."""
+    if ending.claims[-1][1] == "CANCELLED" or ending.order >= cancellation.order:
+        return False
+    if ending.end is None or cancellation.end is None or ending.end >= cancellation.end:
+        return False
+    was_retried = any(order > ending.order or is_before(ending.end, key_time(order)) for order in opened)
+    return was_retried or cancellation.end - ending.end >= settle
 
 
 def _attempts_of(number: int, reports: list[Report], start: int | None, settle: int) -> list[Attempt]:
@@ -118,6 +125,7 @@ def _timed(number: int, claims: list[Report], start: int | None) -> Attempt:
     opened = earliest(*[one.first for one in claims if one.kind != ENDING])
     running = [one for one in claims if one.kind == RUNNING]
     attempt = Attempt(number, joined(claims), start=start)
+    attempt.first_success = earliest(*[one.end for one in claims if one.claims[-1][1] == "SUCCEEDED"])
     attempt.began = earliest(start, opened)
     attempt.since = first_known(start, opened)
     attempt.running = first_known(start, earliest(*[one.first for one in running]))
@@ -152,22 +160,21 @@ def trim(run: Run, seen: Evidence) -> bool:
     ruling = run.ruling
     kept = set(sorted(numbering.groups)[-_KEPT_ATTEMPTS:])
     kept |= {one.number for one in (ruling.shown, ruling.held, *ruling.listed[-1:]) if one is not None}
-    must_merge = sum(one.number == 0 for one in reports) > _UNNUMBERED_REPORTS
+    must_merge = sum(one.is_kept_by_time for one in reports) > _REPORTS_BY_TIME
     if not must_merge and kept >= numbering.groups.keys():
         return False
     run.reports = Reports()
     for number in sorted(kept):
         group = numbering.groups[number]
-        for report in _merge_unnumbered(group) if must_merge else group:
+        for report in _merge_alike(group) if must_merge else group:
             run.reports.add(report)
     run.requests = {number: request for number, request in run.requests.items() if number in kept}
     seen.bounded = seen.bounded or run.reports.has_overflowed
     return True
 
 
-def _merge_unnumbered(reports: list[Report]) -> list[Report]:
-    by_kind: dict[int, list[Report]] = {}
+def _merge_alike(reports: list[Report]) -> list[Report]:
+    alike: dict[tuple[int, int], list[Report]] = {}
     for one in reports:
-        if not one.number:
-            by_kind.setdefault(one.kind, []).append(one)
-    return [one for one in reports if one.number] + [joined(same) for same in by_kind.values()]
+        alike.setdefault((one.number, one.kind), []).append(one)
+    return [joined(same) for same in alike.values()]

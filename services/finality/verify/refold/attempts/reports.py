@@ -63,6 +63,11 @@ class Report:
     message: tuple[Order, str] | None = None
     has_overflowed: bool = False
 
+    @property
+    def is_kept_by_time(self) -> bool:
+        """Whether it merges only with a report that has the same first time."""
+        return self.number == 0 or self.kind == ENDING
+
     def row(self) -> list[Any]:
         """Serialize the report for the job's state item."""
         head = [self.number, self.kind, text_of(self.first), text_of(self.last), _order_row(self.order)]
@@ -120,7 +125,7 @@ class Reports:
 
     def add(self, report: Report) -> None:
         """Add a report, or merge it into the one with the same number and kind."""
-        place = (report.number, report.kind, 0 if report.number else sort_key(report.first))
+        place = (report.number, report.kind, sort_key(report.first) if report.is_kept_by_time else 0)
         if place in self._by_place:
             report = joined([self._by_place[place], report])
         self._by_place[place] = report

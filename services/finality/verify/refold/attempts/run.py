@@ -45,6 +45,7 @@ class Attempt:
     since: int | None = None
     running: int | None = None
     left: int | None = None
+    first_success: int | None = None
     restart: str | None = None
     result: str = ""
     missed: int | None = None

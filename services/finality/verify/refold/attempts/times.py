@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from finality.verify.refold.parse_events import UNKNOWN_TIME
 
-__all__ = ["earliest", "first_known", "is_before", "latest", "sort_key", "text_of"]
+__all__ = ["earliest", "first_known", "is_before", "key_time", "latest", "sort_key", "text_of"]
 
 
 def earliest(*times: int | None) -> int | None:
@@ -25,6 +25,12 @@ def first_known(*times: int | None) -> int | None:
 def is_before(one: int | None, other: int | None) -> bool:
     """Return whether both times are known and the first is the earlier one."""
     return one is not None and other is not None and one < other
+
+
+def key_time(order: tuple[int, int, int]) -> int | None:
+    """Return the `at` of an open claim, if its order key has it."""
+    time = order[2] // 16
+    return time if order[0] == 0 and time != UNKNOWN_TIME else None
 
 
 def sort_key(time: int | None) -> int:
