@@ -81,7 +81,8 @@ class StallWatch:
     def _check(self, stage: Stage) -> None:
         timeout_s = self._timeout_s() or _ALERT_S
         if _longest_wait(stage).seconds < min(timeout_s, _ALERT_S) / 2:
-            if not stage.rebuilds or stage.running_s >= timeout_s:
+            was_outage = stage in self._stalls and self._stalls[stage].trouble
+            if not stage.rebuilds or stage.running_s >= timeout_s or was_outage:
                 self._end_stall(stage)
             return
         stall = self._stalls.setdefault(stage, _Stall())
@@ -93,7 +94,7 @@ class StallWatch:
             stage.waiting = {}
             return
         longest = _longest_wait(stage)
-        if longest.seconds >= _ALERT_S or (stage.rebuilds and longest.seconds >= timeout_s):
+        if longest.seconds >= _ALERT_S or (stage.rebuilds and longest.seconds >= timeout_s and not stall.trouble):
             self._report(stage, stall, longest.work)
         if self._timeout_s() and stall.answers >= _ANSWERS:
             self._repair(stage, stall, timeout_s)

@@ -11,7 +11,7 @@ from unittest.mock import Mock
 import pytest
 from confluent_kafka import Consumer, KafkaError, KafkaException, Producer, TopicPartition
 
-from finality.core.errors import Disposition, FinalityError, IntegrityFault
+from finality.core.errors import Disposition, FinalityError, IntegrityFault, Retry
 from finality.core.interfaces import RawRecord, SourcePartition
 from finality.kafka.client.group_reader import KafkaGroupReader, progress_of
 from finality.lab.stack import Stack
@@ -227,3 +227,23 @@ def test_a_quiet_transactional_topic_is_read_to_its_end(kafka):
     one.reader.commit([(one.opened[0][0], 1)])
     until(lambda: committed() == 4, "an offset after both markers")
     one.reader.close()
+
+
+def test_no_call_blocks_while_the_coordinator_is_frozen(kafka, stack1):
+    topic = kafka.topic(1)
+    kafka.fill(topic, [b"a", b"b"])
+    first = _Reader(kafka, topic)
+    first.take(2)
+    place = first.opened[0][0]
+    (broker,) = stack1.brokers()
+    broker.pause()
+    try:
+        for call in (lambda: first.reader.commit([(place, 1)]), lambda: first.reader.poll(1, 0)):
+            with pytest.raises(Retry, match="no answer from the coordinator"):
+                call()
+        assert not any(first.reader.unread().values())
+    finally:
+        broker.resume()
+    kafka.fill(topic, [b"c"])
+    until(lambda: b"c" in [raw.record.value for raw in first.records], "the next record", first.poll)
+    first.reader.close()

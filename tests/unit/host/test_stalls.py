@@ -163,3 +163,16 @@ def test_an_outage_with_its_own_alert_explains_the_stages_that_wait_for_it():
     assert groups(Finding("STALLED", "r1", "no answer from Redis (REDIS)")) == {"copier", "outcomes"}
     assert groups(Finding("STALLED", "r1", "start r2 (VOTERS)")) == {"copier", "projector", "outcomes"}
     assert groups(Finding("KAFKA_UNREACHABLE", "", "")) == {"outcomes"}
+
+
+def test_an_outage_that_interrupts_a_step_leaves_no_alert_behind(process):
+    process.trouble = "no answer"
+    process.stage.count_rebuild()
+    process.run(100, STUCK)
+    assert process.alerts == []
+    process.stage.count_rebuild()
+    process.run(190, STUCK)
+    process.stage.count_rebuild()
+    assert len(process.alerts) == 1
+    process.run(4, process.moving)
+    assert process.alerts == []

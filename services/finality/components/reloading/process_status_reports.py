@@ -28,6 +28,8 @@ __all__ = ["Reports"]
 
 _LOOK_S = 1.0
 _AFTER_ERROR_S = 60.0
+# After these errors, the reports must resume as soon as Kafka does, or other processes take this one for stopped.
+_OUTAGE_ERRORS = ("_MSG_TIMED_OUT", "_TIMED_OUT", "_TRANSPORT", "REQUEST_TIMED_OUT", "INVALID_TIMESTAMP")
 _LAST_S = 0.5
 _TEXT = 400
 
@@ -57,7 +59,9 @@ class Reports:
             state = msgspec.structs.replace(report, at=0)
             if state != sent or time.monotonic() >= due:
                 error = self._send(report)
-                sent, due = state, time.monotonic() + (_AFTER_ERROR_S if error else EVERY_S)
+                is_refused = bool(error) and error not in _OUTAGE_ERRORS
+                sent = state
+                due = time.monotonic() + (_AFTER_ERROR_S if is_refused else EVERY_S)
                 if error and not self._has_warned:
                     self._has_warned = True
                     text = f"'finality site status' cannot show this process ({error}); if the topic 'processes' or "

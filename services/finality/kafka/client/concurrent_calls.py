@@ -10,10 +10,11 @@ from __future__ import annotations
 import threading
 from collections import deque
 from collections.abc import Callable, Iterable
+from concurrent.futures import Future
 from contextlib import suppress
 from typing import Generic, TypeVar
 
-__all__ = ["map_concurrently"]
+__all__ = ["call_in_background", "map_concurrently"]
 
 _Item = TypeVar("_Item")
 _Result = TypeVar("_Result")
@@ -75,3 +76,17 @@ class _Calls(Generic[_Item, _Result]):
             except caught as error:
                 self._errors[index] = error
                 self._waiting.clear()
+
+
+def call_in_background(call: Callable[[], _Result]) -> Future[_Result]:
+    """Start a call that may never return. Its thread is a daemon, so it cannot delay the exit of the process."""
+    future: Future[_Result] = Future()
+
+    def run() -> None:
+        try:
+            future.set_result(call())
+        except Exception as error:
+            future.set_exception(error)
+
+    threading.Thread(target=run, name="blocking-call", daemon=True).start()
+    return future

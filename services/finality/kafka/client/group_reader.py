@@ -14,14 +14,19 @@ ever. It is returned as unreadable records, one for each offset. A batch with a 
 `IntegrityFault`.
 
 Rebalance callbacks run inside `poll` and must not raise, because the fetched batch would be lost while the position
-advanced. They only record what happened, and `poll` acts on that before it returns any record. Commits are synchronous.
-The caller must retry a rejected commit for as long as it owns the partition.
+advanced. They only record what happened, and `poll` acts on that before it returns any record. The caller must retry a
+rejected commit for as long as it owns the partition.
+
+The client's `commit` and `close` have no timeout, and block for as long as the group's coordinator is silent. They
+therefore run on another thread. The client serves one call at a time, so `poll` raises `Retry` during a commit.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
+from concurrent.futures import Future, wait
 from contextlib import suppress
+from functools import partial
 from threading import Lock
 from typing import NamedTuple
 
@@ -31,7 +36,7 @@ from finality.core.errors import AccessDenied, Disposition, FinalityError, Integ
 from finality.core.interfaces import RawRecord, SourcePartition
 from finality.core.plurals import counted
 from finality.core.records import Record, committed_under
-from finality.kafka.client.concurrent_calls import map_concurrently
+from finality.kafka.client.concurrent_calls import call_in_background, map_concurrently
 from finality.kafka.client.connection import KafkaSettings, open_consumer
 from finality.kafka.client.errors import TopicAbsent, meaning, translate
 from finality.kafka.client.read_to_end import describe, start_offsets, watermarks_of
@@ -86,6 +91,7 @@ class KafkaGroupReader:
     ) -> None:
         """Create the consumer without joining the group yet. Raises `UsageError` for a topic that does not exist."""
         self._settings = settings
+        self._where = f"the group {group} at {settings.servers}"
         self._prefix = prefix
         self._over_gaps = over_gaps
         self._stood = stood
@@ -106,6 +112,7 @@ class KafkaGroupReader:
         self._consumer, self.events = open_consumer(settings, group, config)
         self._wanted = list(topics) or ["^" + prefix.replace(".", "[.]") + ".+"]
         self._is_member = False
+        self._committing: Future[object] | None = None
 
     def poll(self, limit: int, timeout_s: float) -> list[RawRecord]:
         """Return up to `limit` records of the currently assigned partitions.
@@ -113,11 +120,13 @@ class KafkaGroupReader:
         Raises `IntegrityFault` (RETENTION_OVERTOOK) if a resume offset was deleted, and `DependencyError` if the
         cluster is unreachable.
         """
+        self._await_commit()
         if not self._is_member:  # Join only now, because a member that does not poll blocks its group.
             self._is_member = True
             self._subscribe()
         with suppress(Retry):
             self.commit(self._markers.due(self._held.values()))
+        self._await_commit()
         with self._polling:
             self._note_ends()
             messages = self._consume(limit, timeout_s)
@@ -181,7 +190,7 @@ class KafkaGroupReader:
         Any thread may call this. The client runs one call at a time, and a poll loop hardly ever leaves a gap, so
         during a poll the end offsets are those from its start.
         """
-        if self._polling.acquire(blocking=False):
+        if not self._is_committing and self._polling.acquire(blocking=False):
             try:
                 self._note_ends()
             finally:
@@ -195,6 +204,7 @@ class KafkaGroupReader:
 
     def rejoin(self) -> None:
         """Release all partitions and subscribe again, so that each one resumes at its committed offset."""
+        self._await_commit()
         self._closed += self._held.values()
         self._held.clear()
         self._opened.clear()
@@ -207,8 +217,11 @@ class KafkaGroupReader:
         if not offsets:
             return
         places = [TopicPartition(place.topic, place.partition, offset, place.topic_id) for place, offset in offsets]
+        self._await_commit()
+        self._committing = call_in_background(partial(self._consumer.commit, offsets=places, asynchronous=False))
+        self._await_commit(_CALL_S)
         try:
-            self._consumer.commit(offsets=places, asynchronous=False)
+            self._committing.result()
             self._markers.committed(offsets)
         except KafkaException as error:
             problem = error.args[0]
@@ -217,11 +230,22 @@ class KafkaGroupReader:
             raise translate(problem, _WHERE) from None
 
     def close(self) -> None:
-        """Leave the group."""
+        """Leave the group. If its coordinator does not respond, the membership ends with the session's timeout."""
         try:
-            self._consumer.close()
-        except (KafkaException, RuntimeError) as error:
+            call_in_background(self._consumer.close).result(_CALL_S)
+        except (KafkaException, RuntimeError, TimeoutError) as error:
             self.events.last = str(error)
+
+    @property
+    def _is_committing(self) -> bool:
+        return self._committing is not None and not self._committing.done()
+
+    def _await_commit(self, timeout_s: float = _GATHER_S) -> None:
+        """Raise `Retry` if a commit is still under way after this time."""
+        if self._committing is not None and not wait([self._committing], timeout_s).done:
+            raise Retry(
+                f"no answer from the coordinator of {self._where} to a commit; check the brokers and the network"
+            )
 
     def _note_ends(self) -> None:
         ends = {}
