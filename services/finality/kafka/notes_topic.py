@@ -22,7 +22,7 @@ from finality.core.notes import Notes
 from finality.kafka.client.appender import KafkaAppender
 from finality.kafka.client.connection import KafkaSettings, open_consumer
 from finality.kafka.client.connection_check import greet
-from finality.kafka.client.errors import TopicAbsent
+from finality.kafka.client.errors import TopicAbsent, explained
 from finality.kafka.client.read_to_end import end_offsets, read_to_end
 from finality.kafka.client.reader import CONSUMER
 
@@ -240,7 +240,7 @@ class FollowedNotes:
             for key in self._on_way.values():
                 self.notes.lost(self._home, key)
             self._on_way = {}
-            self._pause(errors[0])
+            self._pause(explained(errors[0]))
 
     def _pause(self, trouble: str) -> None:
         self.trouble, self._looked = trouble, (-1, 0.0)

@@ -7,6 +7,8 @@ import json
 from pathlib import Path
 
 import httpx
+import pytest
+from confluent_kafka.admin import NewPartitions
 from litestar import Litestar
 from litestar.testing import TestClient
 
@@ -15,8 +17,8 @@ from finality.api.intake.kafka_producer import Outbox
 from finality.api.intake.routes import intake_routes
 from finality.core.names import Names
 from finality.core.records import Record
-from finality.kafka.client.read_to_end import read_to_end
-from finality.settings import load_context
+from finality.kafka.client.read_to_end import describe, end_offsets, read_to_end
+from finality.settings import Context, load_context
 from support.api.gate_case import GateCase
 from support.command import finality
 from support.servers.kafka_case import KafkaCase, fresh_name
@@ -74,4 +76,22 @@ def test_what_is_accepted_is_in_kafka_and_what_is_not_may_be_sent_again(
             assert (late.status_code, "retry-after" in late.headers) == (503, True), late.text
         until(lambda: deliver(client).status_code == 202, "the broker")
     assert {row.value for row in there("github")} == {RUN}
+    case.gate.close()
+
+
+def test_partitions_that_are_added_to_a_source_topic_cost_no_event(kafka: KafkaCase, monkeypatch: pytest.MonkeyPatch):
+    monkeypatch.setattr("finality.api.intake.kafka_producer._KNOWN_S", 0)
+    names = Names.of(fresh_name())
+    topic = kafka.create(names.raw("canonical"), 2, {})
+    case = GateCase()
+    token = {"authorization": f"Bearer {case.add('producer', ('acme',)).text}"}
+    events = [{"job": f"acme/canonical/prod/run/{number}", "phase": "FAILED"} for number in range(100)]
+    routes = intake_routes(Context(sites={}), case.gate, Outbox({"primary": kafka.settings}, names, lambda: "primary"))
+    with TestClient(Litestar([routes], exception_handlers=HANDLERS)) as client:
+        until(lambda: client.post("/api/v1/events/canonical", json=events, headers=token).is_success, "the first ones")
+        kafka.admin.create_partitions([NewPartitions(topic, 8)])[topic].result(30)
+        until(lambda: describe(kafka.settings, topic)[1] == 8, "the new partitions")
+        answer = client.post("/api/v1/events/canonical", json=events, headers=token)
+    assert answer.status_code == 202, answer.text
+    assert all(end_offsets(kafka.settings, topic).values())
     case.gate.close()

@@ -75,10 +75,15 @@ class Gate:
         return self._keeper.is_locked
 
     @property
+    def is_undecided(self) -> bool:
+        """Whether all callers are rejected only because another site, which may hold tokens, is unreachable."""
+        return not self.knows_anybody and bool(self._keeper.unread_sites)
+
+    @property
     def advice(self) -> str:
         """A hint for an unauthenticated caller on how to get access, or "" if there is none."""
         add = "create a token with 'finality api token add'"
-        if not self.knows_anybody and self._keeper.unread_sites:
+        if self.is_undecided:
             return f"anonymous access is off while another site is unreachable, because it may hold tokens; {add}"
         if self.issuer is None and not self._keeper.register.tokens:
             return f"no valid token exists; {add}"

@@ -24,7 +24,7 @@ from finality.api.intake.bodies import TooLarge
 from finality.api.intake.kafka_producer import Outbox
 from finality.api.intake.rate_buckets import RateBuckets
 from finality.api.intake.request_to_records import Foreign, Sent
-from finality.core.errors import DependencyError, Rejected, UsageError
+from finality.core.errors import DependencyError, OutOfContact, Rejected, UsageError
 from finality.core.note_collections import Write
 from finality.core.records import ADMITTED
 from finality.site.audit.sender_signatures import signer
@@ -81,7 +81,7 @@ class Admission:
         """
         if (sender := self.caller(request, key)) is not None:
             return sender
-        if self._gate.visitor(_credentials(request, key), {}) is not None:
+        if self._gate.is_undecided or self._gate.visitor(_credentials(request, key), {}) is not None:
             raise self.unknown(_credentials(request, key))
         if key:
             raise NotAuthorizedException(
@@ -91,11 +91,13 @@ class Admission:
             "authentication is required; send a token as the password or as a bearer token", headers=_BASIC
         )
 
-    def unknown(self, headers: Mapping[str, str]) -> HTTPException:
-        """Return the 401 or 403 error for a caller who may not send events.
+    def unknown(self, headers: Mapping[str, str]) -> Exception:
+        """Return the 401 or 403 error for a caller who may not send events, or 503 if that cannot be decided.
 
         It gives no details about a bad webhook signature.
         """
+        if self._gate.is_undecided:
+            return OutOfContact(self._gate.advice)
         if self._gate.visitor(headers, {}) is not None:
             return PermissionDeniedException("this request requires a token with the role producer or operator")
         return NotAuthorizedException(

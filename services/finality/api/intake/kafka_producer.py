@@ -3,6 +3,9 @@
 Only the server's event loop uses this module. Delivery reports are polled every few milliseconds while a request is
 waiting. After a timeout, it is unknown whether the records were stored. Sending them again is safe, because duplicate
 events change nothing.
+
+A producer keeps a topic's partition count, and an error such as a denied permission, for five minutes. It is therefore
+replaced when the count has changed, and after it has failed.
 """
 
 from __future__ import annotations
@@ -10,16 +13,17 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Callable, Mapping, Sequence
 from time import monotonic
-from typing import NamedTuple
 
 from litestar.concurrency import sync_to_thread
 
+from finality.api.intake.own_faults import own_faults
 from finality.api.intake.request_to_records import Sent
 from finality.core.errors import DependencyError, FinalityError, Rejected, Retry
 from finality.core.job_key import partition_of
 from finality.core.names import Names
 from finality.kafka.client.appender import DEFAULT_MAX_BYTES, KafkaAppender, record_bytes
 from finality.kafka.client.connection import KafkaSettings
+from finality.kafka.client.errors import explained
 from finality.kafka.client.read_to_end import describe
 
 __all__ = ["LIMIT_S", "Outbox"]
@@ -32,8 +36,11 @@ _KNOWN_S = 60.0  # How long a partition count is cached. Partitions can be added
 class _Line:
     """The producer of one topic. `open` has the tickets that await a delivery report, and `errors` the failures."""
 
-    def __init__(self, settings: KafkaSettings, topic: str, limit_s: float) -> None:
+    def __init__(self, settings: KafkaSettings, topic: str, partitions: int, limit_s: float) -> None:
         self.appender = KafkaAppender(settings, topic, message_timeout_s=limit_s)
+        self.partitions = partitions
+        self.check_at = monotonic() + _KNOWN_S
+        self.has_failed = False
         self.open: set[int] = set()
         self.errors: dict[int, str] = {}
 
@@ -47,11 +54,6 @@ class _Line:
             self.errors |= dict.fromkeys(self.open, self.appender.events.fatal)
             self.open.clear()
             self.appender.reset()
-
-
-class _Topic(NamedTuple):
-    partitions: int
-    asked_at: float
 
 
 class Outbox:
@@ -68,55 +70,66 @@ class Outbox:
         self._leader = leader
         self._limit_s = limit_s
         self._lines: dict[tuple[str, str], _Line] = {}
-        self._topics: dict[tuple[str, str], _Topic] = {}
 
     async def send(self, source: str, records: Sequence[Sent]) -> None:
         """Send the records, and return when Kafka has acknowledged all. `source` follows `raw.` in the topic's name.
 
-        Raises `Rejected` (TOO_LARGE) before any is sent, and `DependencyError` if one was not acknowledged in time.
+        Raises `Rejected` (TOO_LARGE) before any is sent, and `DependencyError` for every other failure.
         """
         for number, record in enumerate(records, 1):
             size = record_bytes(None, record.value, record.headers)
             if size > DEFAULT_MAX_BYTES:
                 raise Rejected("TOO_LARGE", f"event {number} has {size} bytes, at most {DEFAULT_MAX_BYTES}")
+        with own_faults():
+            await self._store(self._names.raw(source), records)
+
+    async def _store(self, topic: str, records: Sequence[Sent]) -> None:
         site = self._leader()
         if not site:
             raise Retry("the active site is not known yet; retry in a moment")
-        place, topic = (site, source), self._names.raw(source)
+        if site not in self._sites:
+            raise DependencyError(f"the active site {site} is not in the configuration; add it")
         deadline = monotonic() + self._limit_s
-        partitions = await self._partitions(place, topic)
-        line = self._lines.get(place) or self._lines.setdefault(place, _Line(self._sites[site], topic, self._limit_s))
+        line = await self._line(site, topic)
         tickets: set[int] = set()
         try:
             for record in records:
-                target = partition_of(record.key, partitions)
+                target = partition_of(record.key, line.partitions)
                 ticket = line.appender.append(target, None, record.value, record.headers)
                 tickets.add(ticket)
                 line.open.add(ticket)
             while tickets & line.open:
                 if monotonic() > deadline:
-                    raise DependencyError(
-                        f"topic {topic} did not acknowledge the events within {self._limit_s:g} s; send them again"
-                    )
+                    raise Retry(f"topic {topic} did not acknowledge the events within {self._limit_s:g} s")
                 await asyncio.sleep(_LOOK_S)
                 line.look()
             errors = sorted({line.errors[ticket] for ticket in tickets & line.errors.keys()})
             if errors:
-                raise DependencyError(f"topic {topic} did not accept the events ({', '.join(errors)}); send them again")
+                raise DependencyError(f"topic {topic} did not accept the events ({', '.join(map(explained, errors))})")
+        except FinalityError as error:
+            line.has_failed = True
+            if not isinstance(error, Retry):  # A producer that is only slow gets time until the next regular check.
+                line.check_at = 0.0
+            raise
         finally:
             line.open -= tickets
             for ticket in tickets:
                 line.errors.pop(ticket, None)
 
-    async def _partitions(self, place: tuple[str, str], topic: str) -> int:
-        known = self._topics.get(place)
-        if known is not None and monotonic() - known.asked_at < _KNOWN_S:
-            return known.partitions
+    async def _line(self, site: str, topic: str) -> _Line:
+        """Return a topic's producer. Requests that use a replaced one keep it until they have finished."""
+        known = self._lines.get((site, topic))
+        if known is not None:
+            if monotonic() < known.check_at:
+                return known
+            known.check_at = monotonic() + _KNOWN_S  # Other requests do not wait for this check.
         try:
-            _, count = await sync_to_thread(describe, self._sites[place[0]], topic, self._limit_s)
-        except FinalityError as error:
+            _, count = await sync_to_thread(describe, self._sites[site], topic, self._limit_s)
+        except DependencyError:
             if known is None:
-                raise DependencyError(f"{error}; run 'finality setup apply' to create the source topics") from None
-            count = known.partitions
-        self._topics[place] = _Topic(count, monotonic())
-        return count
+                raise
+            return known
+        line = self._lines.get((site, topic))
+        if line is None or line.partitions != count or line.has_failed:
+            line = self._lines[site, topic] = _Line(self._sites[site], topic, count, self._limit_s)
+        return line

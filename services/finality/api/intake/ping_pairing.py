@@ -18,6 +18,7 @@ from weakref import WeakValueDictionary
 import msgspec
 from litestar.concurrency import sync_to_thread
 
+from finality.api.intake.own_faults import own_faults
 from finality.core.errors import IntegrityFault
 from finality.core.note_collections import Collection, CollectionFull, Expiry, Limit, Write, after_days
 from finality.core.notes import Notes, note_key
@@ -76,12 +77,12 @@ class OpenRuns:
     """Pairs the end ping of a run with its start ping. Only the server's event loop calls the methods.
 
     `read` returns the records of the notes topic from an offset, or "beginning", to its end. `say` writes a record to
-    that topic. Both may block, and both raise `DependencyError`.
+    that topic. Both may block. If either fails, the methods raise `DependencyError`.
     """
 
     def __init__(self, read: Callable[[Any], Iterable[Record]], say: Write) -> None:
         self._read = read
-        self._say = say
+        self._say: Write = own_faults()(say)
         self._notes = Notes()
         self._offset = 0
         self._reading = asyncio.Lock()
@@ -132,7 +133,8 @@ class OpenRuns:
         async with self._reading:
             if self._read_at <= asked_at:  # Requests that have waited together share one read.
                 began = time.monotonic_ns()
-                self._offset, records = await sync_to_thread(self._fetch, self._offset)
+                with own_faults():
+                    self._offset, records = await sync_to_thread(self._fetch, self._offset)
                 for record in records:
                     self._notes.read("", record.key, record.value)
                     if (record.key or b"").startswith(_RUN_PREFIXES):

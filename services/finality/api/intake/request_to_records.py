@@ -65,7 +65,7 @@ def records_in(
         except Rejected as error:
             if error.code == "NO_RUN" and source.name == "openlineage" and _describes_no_run(value):
                 continue
-            if sender is not None and error.code == "PLUGIN_UNAVAILABLE":
+            if sender is not None and error.code in ("PLUGIN_UNAVAILABLE", "PLUGIN_FAILED"):
                 raise DependencyError(str(error)) from None
             if sender is not None:
                 raise UsageError(f"event {number}: {error}") from None

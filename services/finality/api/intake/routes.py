@@ -24,6 +24,7 @@ from finality.api.http.security_schemes import SENDERS
 from finality.api.intake.admission import Admission, refusals
 from finality.api.intake.bodies import BODY, MAX_EVENTS, cloudevent_headers, gunzip
 from finality.api.intake.kafka_producer import Outbox
+from finality.api.intake.own_faults import own_faults
 from finality.api.intake.rate_buckets import RateBuckets
 from finality.api.intake.request_to_records import BATCH, JSON, LINES, Foreign, Sent, records_in, values_in
 from finality.clock import SystemClock
@@ -253,7 +254,8 @@ class _DeclaredIntake:
         ]
         if len(found) > 1:
             raise UsageError(f"several tenants have a source {name}; add ?tenant={found[0].version.tenant} to the URL")
-        return self._mapper.source(found[0]) if found else None
+        with own_faults():
+            return self._mapper.source(found[0]) if found else None
 
     def records(self, source: Declared, media: str, headers: Mapping[str, str], body: bytes) -> list[Sent]:
         """The canonical records of a request. Raises `UsageError` if any record is invalid; none may be sent then."""

@@ -21,6 +21,7 @@ from finality.api.http.error_responses import may_answer
 from finality.api.http.security_schemes import SENDERS
 from finality.api.http.timestamps import time_of_ms
 from finality.api.intake.admission import Admission
+from finality.api.intake.own_faults import own_faults
 from finality.api.intake.routes import body_of
 from finality.api.nodes.reports import take_report
 from finality.core.results.agent_reports import Action, AgentReport, JobAnswer
@@ -106,7 +107,8 @@ def agent_routes(backend: ServedBackend, admission: Admission, by_root: Collecti
             report = msgspec.json.decode(await request.body(), type=AgentReport)
         except (msgspec.DecodeError, UnicodeError, RecursionError) as error:
             raise ClientException(f"the request body is not an agent's report: {str(error)[:200]}") from None
-        answers, records = await sync_to_thread(take_report, backend, sender, report, by_root)
+        with own_faults():
+            answers, records = await sync_to_thread(take_report, backend, sender, report, by_root)
         await admission.send("canonical", records, sender)
         return answers
 

@@ -29,7 +29,7 @@ from finality.core.errors import (
 )
 from finality.kafka.client.logins import LOGINS, LoginRefused
 
-__all__ = ["UNCLASSIFIED", "Meaning", "TopicAbsent", "error_of", "is_login_error", "meaning", "translate"]
+__all__ = ["UNCLASSIFIED", "Meaning", "TopicAbsent", "error_of", "explained", "is_login_error", "meaning", "translate"]
 
 
 class TopicAbsent(UsageError):
@@ -59,6 +59,9 @@ _DROP = Meaning(
 )
 _BIG = Meaning(Disposition.REJECT, Rejected, "the record is larger than the topic's max.message.bytes")
 _BAD = Meaning(Disposition.REJECT, Rejected, "the broker rejected this record")
+_CLOCK = Meaning(
+    Disposition.REJECT, Rejected, "this machine's clock is too far from the brokers'; correct the one that is wrong"
+)
 _FENCE = Meaning(Disposition.FENCE, Fenced, "another process has taken over")
 _ACCESS = Meaning(Disposition.HALT, AccessDenied, "this user does not have permission; check the ACLs")
 _NO_GROUP = Meaning(
@@ -155,7 +158,7 @@ _TABLE: dict[int, Meaning] = {
     KafkaError.MSG_SIZE_TOO_LARGE: _BIG,
     KafkaError.RECORD_LIST_TOO_LARGE: _BIG,
     KafkaError.INVALID_RECORD: _BAD,
-    KafkaError.INVALID_TIMESTAMP: _BAD,
+    KafkaError.INVALID_TIMESTAMP: _CLOCK,
     # Another process has fenced this one.
     KafkaError._FENCED: _FENCE,
     KafkaError.PRODUCER_FENCED: _FENCE,
@@ -238,6 +241,13 @@ def meaning(code: int) -> Meaning:
     """Return the classification of an error code, or `UNCLASSIFIED` if it is not in the table."""
     found = _TABLE.get(code, UNCLASSIFIED)
     return _LOGIN_AGAIN if found is _LOGIN and LOGINS.retries else found
+
+
+def explained(name: str) -> str:
+    """Return the error name from a delivery report, with its hint if the cause will not pass without an operator."""
+    found = _TABLE.get(getattr(KafkaError, name, KafkaError.UNKNOWN), UNCLASSIFIED)
+    is_lasting = found is not UNCLASSIFIED and found.disposition in (Disposition.REJECT, Disposition.HALT)
+    return f"{name}: {found.hint}" if is_lasting else name
 
 
 def is_login_error(error: KafkaError) -> bool:

@@ -62,6 +62,7 @@ _MOVED_ON = (
     KafkaError.REBALANCE_IN_PROGRESS,
     KafkaError._NO_OFFSET,
     KafkaError._STATE,
+    KafkaError.UNKNOWN_TOPIC_OR_PART,  # The topic was deleted, so the group will revoke its partitions.
 )
 _OUT_OF_RANGE = (KafkaError._AUTO_OFFSET_RESET, KafkaError.OFFSET_OUT_OF_RANGE, KafkaError._LOG_TRUNCATION)
 _DAMAGED = (KafkaError._BAD_MSG, KafkaError.INVALID_MSG, KafkaError.INVALID_MSG_SIZE)
