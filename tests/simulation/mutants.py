@@ -123,7 +123,7 @@ MUTANTS = (
     Mutant(
         "a lost append is waited for without end",
         SEAT,
-        "return bool(flight.error) or (flight.offset < 0 and now - flight.asked_at > READ_BACK_NS)",
+        "return bool(flight.error) or (flight.offset < 0 and is_overdue)",
         "return False",
         "split-kafka",
     ),

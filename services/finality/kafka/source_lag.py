@@ -236,7 +236,7 @@ class _Round:
         if is_retired(self._admin):
             self._admin = shared_admin(self._settings)
         try:
-            topics = self._consumer.list_topics(timeout=_CALL_S).topics
+            topics = self._consumer.list_topics(timeout=self._limit_s()).topics
             places = [
                 (name, partition)
                 for name, topic in sorted(topics.items())
@@ -259,6 +259,9 @@ class _Round:
         if self._peeking is not None:
             self._peeking.close()
 
+    def _limit_s(self) -> float:
+        return _CALL_S + self._settings.round_trip.allowance_s()
+
     def _late(self, places: list[_Place]) -> dict[_Place, int]:
         """Return the partitions that have unread records, each with ingest's offset.
 
@@ -267,7 +270,7 @@ class _Round:
         """
         if not places:
             return {}
-        rows = committed_rows(self._consumer, [TopicPartition(*place) for place in places], _CALL_S)
+        rows = committed_rows(self._consumer, [TopicPartition(*place) for place in places], self._limit_s())
         stands = {(row.topic, row.partition): row.offset for row in rows}
         now = self._clock.monotonic_ns()
         before = self._ends if now - self._ends_at < self._young_ns else {}
@@ -298,7 +301,8 @@ class _Round:
         """
         found: dict[_Place, tuple[int, int]] = {}
         left = set(late)
-        deadline = self._clock.monotonic_ns() + int(_CALL_S * 1e9)
+        limit_s = self._limit_s()
+        deadline = self._clock.monotonic_ns() + int(limit_s * 1e9)
         consumer.assign([TopicPartition(*place, offset) for place, offset in late.items()])
         try:
             while left:
@@ -310,7 +314,7 @@ class _Round:
                             found[place] = answer
                 if self._clock.monotonic_ns() > deadline:
                     raise Retry(
-                        f"{self._where}: {min(left)} returned no record within {_CALL_S:g} s; check the brokers"
+                        f"{self._where}: {min(left)} returned no record within {limit_s:g} s; check the brokers"
                     )
         finally:
             consumer.unassign()

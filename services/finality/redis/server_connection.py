@@ -7,7 +7,11 @@ minute.
 
 A script is sent with EVALSHA once it has run on this connection, and otherwise with EVAL, which loads it. That needs no
 extra round trip and no SCRIPT LOAD permission. A NOSCRIPT response, after the script cache was flushed, repeats the
-batch once with the full text within the same timeout. Every script is idempotent.
+batch once with the full text. Every script is idempotent.
+
+The time limit of an exchange is four times the duration of the last one, but at least `timeout_s` and at most a second.
+The first exchange and the one after a failure get the whole second, so a server that has become slow fails only once.
+The maximum lets a voter renew its lease in time.
 
 After a failure, the server is skipped for four times as long as the failure took, so that a frozen server costs the
 loop only a fifth of its time. The protocol is pinned to RESP2, so the ACL does not need HELLO.
@@ -38,6 +42,7 @@ from redis.exceptions import (
     RedisError,
     ResponseError,
 )
+from redis.exceptions import TimeoutError as RedisTimeoutError
 from redis.retry import Retry
 
 from finality.core.errors import DependencyError, FinalityError, UsageError
@@ -46,6 +51,8 @@ __all__ = ["Call", "RedisOptions", "Script", "Server"]
 
 _SHORTEST_PAUSE_S = 0.05
 _PAUSE_FACTOR = 4
+_LIMIT_FACTOR = 4
+_MAX_LIMIT_S = 1.0
 _WRONG_NAME = (62, 64)  # OpenSSL's X509_V_ERR_HOSTNAME_MISMATCH and X509_V_ERR_IP_ADDRESS_MISMATCH
 _NOT_IN_CHARGE = (ReadOnlyError, ClusterDownError)  # The second also covers MASTERDOWN.
 
@@ -54,7 +61,7 @@ _NOT_IN_CHARGE = (ReadOnlyError, ClusterDownError)  # The second also covers MAS
 class RedisOptions:
     """The options for connecting to Redis. Values in the URL take precedence, except for timeouts and retries.
 
-    `timeout_s` limits each connect and each exchange. `ca_file`, `cert_file` and `key_file` are PEM files for
+    `timeout_s` is the shortest time limit of an exchange. `ca_file`, `cert_file` and `key_file` are PEM files for
     `rediss://` URLs. `sentinel_username` and `sentinel_password` are the credentials for the Sentinels, if they require
     any.
     """
@@ -68,6 +75,11 @@ class RedisOptions:
     check_hostname: bool = True
     sentinel_username: str = ""
     sentinel_password: str = field(default="", repr=False)
+
+    @property
+    def max_timeout_s(self) -> float:
+        """The longest time limit of an exchange, and the limit of each step of connecting."""
+        return max(self.timeout_s, _MAX_LIMIT_S)
 
 
 class Script(NamedTuple):
@@ -151,8 +163,8 @@ def _connection(url: str, options: RedisOptions, configured_hosts: Sequence[str]
             arguments["configured_hosts"] = configured_hosts
     arguments |= parsed
     arguments |= {
-        "socket_timeout": options.timeout_s,
-        "socket_connect_timeout": options.timeout_s,
+        "socket_timeout": options.max_timeout_s,
+        "socket_connect_timeout": options.max_timeout_s,
         "retry": Retry(NoBackoff(), 0),
         "retry_on_timeout": False,
         "retry_on_error": [],
@@ -197,7 +209,7 @@ def translate(error: Exception, place: str) -> FinalityError:
         return DependencyError(f"Redis at {place} is in a cluster that is migrating its keys; retrying")
     if isinstance(error, ResponseError):
         return DependencyError(f"Redis at {place} rejected the request: {text}")
-    return DependencyError(f"Redis at {place} cannot be reached: {text}")
+    return DependencyError(f"Redis at {place} cannot be reached: {text.rstrip('.')}; check that it is running")
 
 
 class Server:
@@ -211,14 +223,16 @@ class Server:
         self, url: str, options: RedisOptions, clock: Callable[[], float], configured_hosts: Sequence[str] = ()
     ) -> None:
         self._wire, self.place = _connection(url, options, configured_hosts)
-        self._timeout_s = options.timeout_s
+        self._options = options
+        self._limit_s = options.max_timeout_s
+        self._silent_since: float | None = None
         self._clock = clock
         self._known: set[str] = set()
         self._calls: Sequence[Call] = ()
         self._reads: list[bytes] = []
         self._expected = 0
         self._began = 0.0
-        self._deadline = 0.0
+        self._sent_at = 0.0
         self._resume = 0.0
         self.trouble: FinalityError | None = None
         self.moved: dict[int, tuple[str, int]] = {}
@@ -246,7 +260,6 @@ class Server:
         except (RedisError, OSError, ValueError) as error:
             self._fail(error)
             return False
-        self._deadline = self._clock() + self._timeout_s
         return True
 
     def finish(self) -> list[Any] | None:
@@ -283,24 +296,38 @@ class Server:
     def _send(self) -> None:
         commands = [_packed(call, call.script.digest in self._known) for call in self._calls]
         self._wire.send_packed_command([b"".join(commands + self._reads)])  # one packet
+        self._sent_at = self._clock()
 
     def _receive(self) -> list[Any]:
         answers: list[Any] = []
         for _ in range(len(self._calls) + self._expected):
             # A server that responds slowly must not extend the timeout, so each read gets only the remaining time.
-            left = max(self._deadline - self._clock(), 0.001)
+            left = max(self._sent_at + self._limit_s - self._clock(), 0.001)
             try:
                 answers.append(self._wire.read_response(timeout=left))
             except ResponseError as error:
                 answers.append(error)
+        wanted_s = _LIMIT_FACTOR * (self._clock() - self._sent_at)
+        self._limit_s = min(max(wanted_s, self._options.timeout_s), self._options.max_timeout_s)
+        self._silent_since = None
         return answers
 
     def _fail(self, error: Exception) -> None:
         # Responses may still be in flight, and on this connection they would be mistaken for those of a later batch.
         self.close()
+        self._limit_s = self._options.max_timeout_s
         self._pause(error)
 
     def _pause(self, error: Exception) -> None:
         now = self._clock()
         self._resume = now + max(_SHORTEST_PAUSE_S, _PAUSE_FACTOR * (now - self._began))
-        self.trouble = translate(error, self.place)
+        if not isinstance(error, RedisTimeoutError):
+            self._silent_since = None
+            self.trouble = translate(error, self.place)
+            return
+        if self._silent_since is None:
+            self._silent_since = self._began
+        self.trouble = DependencyError(
+            f"Redis at {self.place} has given no answer for {max(now - self._silent_since, 1):.0f} s; check the "
+            f"network and the server's load, because each answer must arrive within {self._limit_s:g} s"
+        )

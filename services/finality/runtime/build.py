@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import secrets
 from collections.abc import Callable, Mapping
-from dataclasses import replace
 from functools import partial
 from pathlib import Path
 from typing import cast
@@ -116,7 +115,11 @@ def _ports_of(
     logs = {partition: row.log for partition, row in found.items()}
     ledger = vote_store_of(site, replica, boot)
     ledger.check()
-    SERVICE_LOG.asks("redis_away", lambda: "; ".join(ledger.troubles), site=site.name)
+
+    def redis_trouble() -> str:
+        return "; ".join(ledger.troubles)
+
+    SERVICE_LOG.asks("redis_away", redis_trouble, site=site.name)
     readers = (site.reader("input", inputs), site.reader("log", logs))
     readers[0].gather_s = _GATHER_S
     tell_troubles("kafka_away", site.name, *readers, site=site.name)
@@ -140,7 +143,9 @@ def _ports_of(
         intake=intake.gaps,
         validator=validator.gaps,
         retention=retention_watch_of(site),
-        reference_clock=RedisClock(site.redis.all, replace(redis_options(site.context, site.name), timeout_s=0.25)),
+        reference_clock=RedisClock(site.redis.all, redis_options(site.context, site.name)),
+        kafka_allowance_s=site.kafka.round_trip.allowance_s,
+        redis_trouble=redis_trouble,
         on_close=(lag.close,) if isinstance(lag, LagEverywhere) else (),
     )
     opened = (*readers, ports.control, ports.input_appender, ports.log_appender, ledger, others, intake, validator)

@@ -34,7 +34,7 @@ def test_time_outs_retries_and_protocol_are_ours_whatever_the_address_says(url: 
     connection = wire(url)
     assert connection.retry.get_retries() == 0
     assert connection.retry_on_error == []
-    assert connection.socket_timeout == connection.socket_connect_timeout == 0.25
+    assert connection.socket_timeout == connection.socket_connect_timeout == 1
     assert connection.protocol == 2
     assert connection.health_check_interval == 0
     assert connection.driver_info is None

@@ -55,6 +55,7 @@ THREADS = {
     "kafka/client/idle_consumers.py": "a service that reads nothing more must still close them",
     "kafka/client/group_reader.py": "a lock only: the metrics thread must not call the client during a poll",
     "kafka/client/offset_lookup.py": "a consumer's lookup blocks, and one dead leader must not delay the others",
+    "kafka/client/round_trip.py": "the admin client answers with futures",
     "kafka/client/shared_requests.py": "the loops of a process share one request",
     "lab/stack/restarts.py": "a dead server is restarted while the components wait for it",
     "tests/stack/kafka/test_offset_lookup.py": "lookups continue while the test stops brokers",

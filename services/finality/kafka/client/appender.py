@@ -179,7 +179,10 @@ class KafkaAppender:
         self.reset()
 
     def _open(self) -> Producer:
-        self._producer, self.events = open_producer(self._settings, f"{self._topic}.appender", self._config)
+        config = dict(self._config)
+        if config["message.timeout.ms"]:
+            config["message.timeout.ms"] += int(self._settings.round_trip.allowance_s() * 1000)
+        self._producer, self.events = open_producer(self._settings, f"{self._topic}.appender", config)
         return self._producer
 
     def _fail(self, error: BaseException) -> None:

@@ -34,6 +34,7 @@ from finality.kafka.client.logins import LOGINS, LoginKey, login_key
 from finality.kafka.client.msk_login import MSK_IAM, with_msk_login
 from finality.kafka.client.offset_lookup import OffsetLookup
 from finality.kafka.client.oidc_login import with_oidc_login
+from finality.kafka.client.round_trip import RoundTrip, round_trip_to
 from finality.kafka.client.token_client import open_with_token
 
 __all__ = ["Admin", "ClientEvents", "KafkaSettings", "open_admin", "open_consumer", "open_producer", "without_leak"]
@@ -117,6 +118,11 @@ class KafkaSettings(msgspec.Struct, frozen=True, repr_omit_defaults=True):
         """The configured `bootstrap.servers`, for use in messages."""
         return self.options[SERVERS]
 
+    @property
+    def round_trip(self) -> RoundTrip:
+        """The measured round trip to this cluster."""
+        return round_trip_to(self.servers)
+
     def __repr__(self) -> str:
         shown = ", ".join(f"{name}={_shown(name, value)}" for name, value in self.options.items())
         return f"KafkaSettings({shown})"
@@ -198,6 +204,7 @@ class Admin(AdminClient):
     """A Kafka admin client that looks up offsets through `offsets`, because `list_offsets` can crash (ADR 37)."""
 
     offsets: OffsetLookup
+    round_trip: RoundTrip
 
     def describe_topics(self, topics: TopicCollection, **options: Any) -> dict[str, Future[Any]]:  # type: ignore[override]
         """Describe topics without the library's memory leak."""
@@ -210,7 +217,8 @@ def open_admin(settings: KafkaSettings, client: str, *, keep_metadata: bool = Fa
     With `keep_metadata`, the client remembers leaders for 15 minutes instead of one second.
     """
     admin, _ = _open(Admin, settings, client, {"enable.sparse.connections": False} if keep_metadata else _ADMIN)
-    admin.offsets = OffsetLookup(partial(_open_offset_consumer, settings))
+    admin.round_trip = settings.round_trip
+    admin.offsets = OffsetLookup(partial(_open_offset_consumer, settings), admin.round_trip.allowance_s)
     return admin
 
 

@@ -14,6 +14,7 @@ from finality.core.errors import DependencyError, FinalityError
 from finality.kafka.client.connection import KafkaSettings, open_producer
 from finality.kafka.client.idle_consumers import quick_metadata
 from finality.kafka.client.logins import LOGINS, login_key
+from finality.kafka.client.round_trip import MAX_ALLOWANCE_S
 from finality.kafka.client.shared_token import distrust_token
 
 __all__ = ["greet", "log_in"]
@@ -43,28 +44,36 @@ def greet(settings: KafkaSettings, timeout_s: float = 8.0) -> None:
 
 def log_in(settings: KafkaSettings, timeout_s: float = 8.0) -> None:
     """As `greet`, but always on a new connection, because an open one can outlast its credentials."""
-    own = {
-        "socket.connection.setup.timeout.ms": max(1000, int(timeout_s * 500)),
-        "topic.metadata.refresh.interval.ms": -1,
-    }
-    client, events = open_producer(settings, "greeting", own)
-    deadline = monotonic() + timeout_s
+    client, events = open_producer(settings, "greeting", {"topic.metadata.refresh.interval.ms": -1})
+    began = monotonic()
+    deadline = began + timeout_s + settings.round_trip.allowance_s()
+    answer_s = _ANSWER_S
     while True:
         try:
-            client.list_topics(_ANY_TOPIC, timeout=_ANSWER_S)
+            client.list_topics(_ANY_TOPIC, timeout=answer_s)
             LOGINS.note_login(login_key(settings.options))
             return
-        except KafkaException:
-            client.poll(0)
+        except KafkaException as error:
+            # Without a connection, the error is _TRANSPORT. This one means that a broker has completed the handshake.
+            is_slow = error.args[0].code() == KafkaError._TIMED_OUT and answer_s == _ANSWER_S
+        if is_slow:
+            answer_s += MAX_ALLOWANCE_S
+            continue
+        client.poll(0)
         errors = {error.code(): error for error in events.errors.values()}
         is_over = monotonic() > deadline
         if KafkaError._AUTHENTICATION in errors or KafkaError._ALL_BROKERS_DOWN in errors or is_over:
             found = next((errors[code] for code in _CAUSES if code in errors), None)
             if found is not None:
                 raise _named(found, settings)
+        if is_over and KafkaError._ALL_BROKERS_DOWN in errors:
+            raise DependencyError(
+                f"Kafka at {settings.servers} closes each connection; check the port, security.protocol and any proxy"
+            )
         if is_over:
             raise DependencyError(
-                f"no broker at {settings.servers} responds; check the address, port and security.protocol"
+                f"Kafka at {settings.servers} has given no answer for {monotonic() - began:.0f} s; check the network, "
+                "the address, and whether the brokers are frozen or overloaded"
             )
 
 

@@ -131,7 +131,7 @@ def quick_metadata(settings: KafkaSettings, topic: str | None, timeout_s: float)
         return None
     try:
         with _lent(row) as consumer:
-            found: ClusterMetadata = consumer.list_topics(topic, timeout=timeout_s)
+            found: ClusterMetadata = consumer.list_topics(topic, timeout=timeout_s + settings.round_trip.allowance_s())
     except KafkaException:
         return None
     return found

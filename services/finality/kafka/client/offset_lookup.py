@@ -3,7 +3,8 @@
 `Consumer.offsets_for_times` sends the same ListOffsets request, with the consumer's isolation level. It blocks, it
 fails as a whole if one leader does not respond, and a consumer serves one call at a time. Each leader therefore has a
 thread of its own. These threads share one consumer, and open more only while a call is slow. Queued requests for one
-leader are sent as one if they have the same parameters and topics.
+leader are sent as one if they have the same parameters and topics. Over a slow link, the others would wait for several
+round trips, so they are sent concurrently there.
 """
 
 from __future__ import annotations
@@ -23,6 +24,7 @@ __all__ = ["EARLIEST", "LATEST", "Leaders", "OffsetLookup"]
 LATEST, EARLIEST = -1, -2  # Kafka's protocol reserves these timestamps.
 _TIMEOUTS = (KafkaError._TIMED_OUT, KafkaError._TIMED_OUT_QUEUE)
 _BUSY_S = 0.25  # A thread waits this long for a consumer before it opens another one.
+_SLOW_THREADS = 6  # for each leader behind a slow link
 _SPARE_S = 30.0  # Additional consumers are closed when no call has been slow for this long.
 
 _Place = tuple[str, int]
@@ -48,7 +50,7 @@ class Leaders(dict[_Place, int | None]):
 
 
 class _Consumers:
-    """The consumers of one isolation level. There is at most one for each leader."""
+    """The consumers of one isolation level. There is at most one for each thread."""
 
     def __init__(self, open_consumer: _Open, isolation: str) -> None:
         self._open, self._isolation = open_consumer, isolation
@@ -103,11 +105,11 @@ class _Request(NamedTuple):
 
 
 class _LeaderQueue:
-    """The requests for one leader and isolation level. The thread ends when this object is freed."""
+    """The requests for one leader and isolation level. The threads end when this object is freed."""
 
-    def __init__(self, consumers: _Consumers) -> None:
+    def __init__(self, consumers: _Consumers, threads: int) -> None:
         self._consumers = consumers
-        self._thread = ThreadPoolExecutor(1, "offsets")
+        self._thread = ThreadPoolExecutor(threads, "offsets")
         self._is_failing = False
         self._lock = threading.Lock()
         self._waiting: list[_Request] = []
@@ -191,12 +193,16 @@ def _retriable(error: Exception) -> Exception:
 
 
 class OffsetLookup:
-    """The offset requests for one cluster. Any thread may use it, and it opens nothing before the first request."""
+    """The offset requests for one cluster. Any thread may use it, and it opens nothing before the first request.
 
-    def __init__(self, open_consumer: _Open) -> None:
+    `allowance_s` is that of the cluster's `RoundTrip`.
+    """
+
+    def __init__(self, open_consumer: _Open, allowance_s: Callable[[], float] = float) -> None:
+        self._allowance_s = allowance_s
         self.leaders = Leaders()
         self._consumers = {level: _Consumers(open_consumer, level) for level in ("read_committed", "read_uncommitted")}
-        self._queues: dict[tuple[str, int | None], _LeaderQueue] = {}
+        self._queues: dict[tuple[str, int | None, int], _LeaderQueue] = {}
 
     def request(self, places: Iterable[_Place], timestamp: int, isolation: str, timeout_s: float) -> _Answers:
         """Return a future for each partition without waiting. Its result has the attribute `offset`."""
@@ -204,8 +210,10 @@ class OffsetLookup:
         by_leader: dict[int | None, _Answers] = {}
         for place, future in answers.items():
             by_leader.setdefault(self.leaders.get(place), {})[place] = future
+        threads = _SLOW_THREADS if self._allowance_s() else 1
         for leader, group in by_leader.items():
-            if (isolation, leader) not in self._queues:
-                self._queues.setdefault((isolation, leader), _LeaderQueue(self._consumers[isolation]))
-            self._queues[isolation, leader].submit(group, timestamp, timeout_s)
+            key = (isolation, leader, threads)
+            if key not in self._queues:
+                self._queues.setdefault(key, _LeaderQueue(self._consumers[isolation], threads))
+            self._queues[key].submit(group, timestamp, timeout_s)
         return answers

@@ -218,14 +218,13 @@ def _read_short(
 
     Return None after any error, or if the messages are too large.
     """
+    limit_s = _SHORT_S + settings.round_trip.allowance_s()
     with suppress(FinalityError, KafkaException), borrowed(settings, topic, isolation) as consumer:
-        consumer.list_topics(
-            topic, timeout=_SHORT_S
-        )  # Otherwise it looks for a new topic's leader only after a second.
+        consumer.list_topics(topic, timeout=limit_s)  # Otherwise it looks for a new topic's leader only after a second.
         consumer.assign([TopicPartition(topic, partition, first)])
         batches = []
         size = 0
-        for batch in _until(consumer, topic, end, _SHORT_S):
+        for batch in _until(consumer, topic, end, limit_s):
             size += sum(map(len, batch))
             if size > _SHORT_BYTES:
                 return None

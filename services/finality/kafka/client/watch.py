@@ -72,6 +72,11 @@ def ask(future: Future[Any], where: str, timeout_s: float) -> Any:
         raise Retry(f"{where}: no response within {timeout_s:g} s; check that the brokers are reachable") from None
 
 
+def _extended(admin: AdminClient, timeout_s: float) -> float:
+    """Return a time limit with the allowance for a slow cluster."""
+    return timeout_s + (admin.round_trip.allowance_s() if isinstance(admin, Admin) else 0)
+
+
 def cluster_metadata(admin: AdminClient, where: str, timeout_s: float, topic: str | None = None) -> ClusterMetadata:
     """Return the brokers with one topic, or with all topics. Raises the translated error."""
     try:
@@ -95,12 +100,13 @@ def ask_offsets(
     topic counts as missing only after two seconds, because brokers learn of a new topic at different times.
     """
     wanted = list(partitions)
-    deadline = monotonic() + timeout_s
+    deadline = monotonic() + _extended(admin, timeout_s)
     patience = monotonic() + _PATIENCE_NS / 1e9
     while True:
         futures = list_offsets(admin, topic, wanted, edge, isolation, min(timeout_s, _TRY_S))
+        wait_s = _extended(admin, timeout_s) + 1
         try:
-            found = {partition: int(ask(future, where, timeout_s + 1).offset) for partition, future in futures.items()}
+            found = {partition: int(ask(future, where, wait_s).offset) for partition, future in futures.items()}
             if min(found.values(), default=0) >= 0:
                 return found
             if monotonic() > deadline:
@@ -130,8 +136,10 @@ def _describe_topics(admin: AdminClient, topics: Sequence[str], timeout_s: float
         admin.offsets.leaders.has_timed_out = False
         with suppress(KafkaException):  # Without new metadata, the client waits a whole minute for a frozen broker.
             admin.list_topics(topics[0], timeout=_REFRESH_S)
+    timeout_s = _extended(admin, timeout_s)
     futures: dict[str, Future[Any]] = admin.describe_topics(TopicCollection(list(topics)), request_timeout=timeout_s)
     if isinstance(admin, Admin):
+        admin.round_trip.measure(futures[topics[0]])
         for future in futures.values():
             future.add_done_callback(admin.offsets.leaders.learn)
     return futures
@@ -142,7 +150,7 @@ def describe_patiently(admin: AdminClient, topic: str, where: str, timeout_s: fl
     patience = monotonic() + _PATIENCE_NS / 1e9
     while True:
         try:
-            return topic_ids(ask(describe_topic(admin, topic, timeout_s), where, timeout_s + 1))
+            return topic_ids(ask(describe_topic(admin, topic, timeout_s), where, _extended(admin, timeout_s) + 1))
         except TopicAbsent:
             if monotonic() > patience:
                 raise
@@ -165,7 +173,7 @@ def offsets_at_once(
 ) -> dict[tuple[str, int], int]:
     """Start or end offsets of several topics, in one attempt. A partition without an answer is left out."""
     futures = _list_places(admin, places, edge, isolation, timeout_s) if places else {}
-    wait(futures.values(), timeout_s + 1)
+    wait(futures.values(), _extended(admin, timeout_s) + 1)
     answered = {place: one.result().offset for place, one in futures.items() if one.done() and not one.exception()}
     return {place: offset for place, offset in answered.items() if offset >= 0}
 
@@ -176,7 +184,7 @@ def _list_places(
     if not isinstance(admin, Admin):
         return _list_with_foreign_client(admin, places, edge, isolation, timeout_s)
     timestamp = edge if isinstance(edge, int) else LATEST if edge == "end" else EARLIEST
-    return admin.offsets.request(places, timestamp, isolation, timeout_s)
+    return admin.offsets.request(places, timestamp, isolation, _extended(admin, timeout_s))
 
 
 def _list_with_foreign_client(

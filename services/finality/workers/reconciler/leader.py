@@ -124,7 +124,8 @@ class Leadership:
         flight = self._flight
         if flight is None:
             return False
-        return bool(flight.error) or (flight.offset < 0 and now - flight.asked_at > READ_BACK_NS)
+        is_overdue = not self._feed.is_within(now - flight.asked_at, READ_BACK_NS)
+        return bool(flight.error) or (flight.offset < 0 and is_overdue)
 
     def look(self, now: int) -> None:
         """Update the role from the certified log as read so far: complete the in-flight append if it was read back, and

@@ -122,6 +122,8 @@ class ReconcilerInterfaces(NamedTuple):
     is_stalled: Callable[[], bool] = bool  # see `LagEverywhere.is_stalled`
     collectors: Callable[[], Sequence[str]] = tuple  # see `CollectorWatch.behind`
     on_close: tuple[Callable[[], None], ...] = ()  # These release the connections and end the threads of the above.
+    kafka_allowance_s: Callable[[], float] = float  # see `RoundTrip.allowance_s`
+    redis_trouble: Callable[[], str] = str  # why the last exchange with `ledger` failed
 
 
 class Reconciler:
@@ -150,10 +152,11 @@ class Reconciler:
         self._voting = Voting(me, ports, self._options, self._writer)
         self._places: dict[int, PartitionContext] = {}
         for partition, replica in replicas.items():
-            feeds = (Liveness(ports.input, partition), Liveness(ports.log, partition))
+            allowance_s = ports.kafka_allowance_s
+            feeds = (Liveness(ports.input, partition, allowance_s), Liveness(ports.log, partition, allowance_s))
             seat = Leadership(replica, feeds[1], me, ports.log_appender, ports.probe)
             claim = LeaseHolder(replica, feeds, me, self._options.lease_ms, self._options.renew_ms)
-            alarms = Alarms(replica, me.replica, self._options.stall_ms)
+            alarms = Alarms(replica, me.replica, self._options.stall_ms, ports.redis_trouble)
             flusher = None
             if ports.open_state is not None:
                 flusher = Flusher(replica, ports.open_state, ports.probe, self._options.flush_ms)

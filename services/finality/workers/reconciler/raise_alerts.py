@@ -11,7 +11,7 @@ replica if there is no lease holder.
 from __future__ import annotations
 
 from collections import Counter, defaultdict
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from typing import NamedTuple
 
 from finality.core.alerts import Alert
@@ -36,11 +36,15 @@ class _Twin(NamedTuple):
 
 
 class Alarms:
-    """Computes one partition's alerts. `name` is the voter ID, and `stall_ms` is how long entries may wait."""
+    """Computes one partition's alerts. `name` is the voter ID, and `stall_ms` is how long entries may wait.
 
-    __slots__ = ("_index", "_name", "_replica", "_since", "_stall_ns", "_twin")
+    `redis_trouble` returns the vote store's last error.
+    """
 
-    def __init__(self, replica: Replica, name: str, stall_ms: int) -> None:
+    __slots__ = ("_index", "_name", "_redis_trouble", "_replica", "_since", "_stall_ns", "_twin")
+
+    def __init__(self, replica: Replica, name: str, stall_ms: int, redis_trouble: Callable[[], str] = str) -> None:
+        self._redis_trouble = redis_trouble
         self._replica = replica
         self._name = name
         self._stall_ns = stall_ms * 1_000_000
@@ -126,7 +130,7 @@ class Alarms:
         alive = [voter for voter in voters.voters if voter in clocks]
         silent = ", ".join(voter for voter in voters.voters if voter not in clocks)
         if view is None:
-            cause, why = "REDIS", "Redis is unreachable; restart it, even without its data"
+            cause, why = "REDIS", self._redis_trouble() or "Redis has given no answer"
         elif len(alive) < voters.quorum:
             cause, why = (
                 "VOTERS",

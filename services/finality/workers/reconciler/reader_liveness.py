@@ -7,6 +7,8 @@ long backlog never reaches the end, so advancing is what distinguishes it from a
 
 from __future__ import annotations
 
+from collections.abc import Callable
+
 from finality.core.interfaces import RecordReader, unread_of
 
 __all__ = ["WINDOW_NS", "Liveness"]
@@ -15,15 +17,16 @@ WINDOW_NS = 3_000_000_000
 
 
 class Liveness:
-    """Tracks the progress of one reader in one partition."""
+    """Tracks the progress of one reader in one partition. `allowance_s` extends the window while Kafka is slow."""
 
-    __slots__ = ("_alive_at", "_caught_up_at", "_partition", "_position", "_reader")
+    __slots__ = ("_alive_at", "_allowance_s", "_caught_up_at", "_partition", "_position", "_reader")
 
-    def __init__(self, reader: RecordReader, partition: int) -> None:
+    def __init__(self, reader: RecordReader, partition: int, allowance_s: Callable[[], float] = float) -> None:
+        self._allowance_s = allowance_s
         self._reader = reader
         self._partition = partition
         self._position = -1
-        self._alive_at = -WINDOW_NS
+        self._alive_at = -(2**62)
         self._caught_up_at = -1
 
     def look(self, now: int) -> None:
@@ -46,8 +49,12 @@ class Liveness:
             self._alive_at = now
 
     def is_alive(self, now: int) -> bool:
-        """Return whether the reader advanced or reached a freshly fetched end offset within the last three seconds."""
-        return now - self._alive_at <= WINDOW_NS
+        """Return whether the reader advanced or reached a freshly fetched end offset within the window."""
+        return self.is_within(now - self._alive_at, WINDOW_NS)
+
+    def is_within(self, waited_ns: int, limit_ns: int) -> bool:
+        """Whether a wait for Kafka is within a time limit and the allowance for a slow cluster."""
+        return waited_ns <= limit_ns or waited_ns <= limit_ns + self._allowance_s() * 1e9
 
     def stood_at_end_of(self, since: int) -> bool:
         """Whether the reader has reached an end offset that was fetched after `since` (monotonic ns)."""
