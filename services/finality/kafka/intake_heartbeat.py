@@ -9,7 +9,7 @@ from __future__ import annotations
 import threading
 import time
 from collections import deque
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
 
 from confluent_kafka import Consumer, KafkaException, TopicPartition
@@ -31,6 +31,7 @@ _FRESH = 3 * _SECOND
 _PATIENCE = 30 * _SECOND
 _LOOK_BACK = 60 * _SECOND
 _REMOVED = 86_400 * _SECOND  # An API that is silent for this long counts as removed. Kafka keeps beats no longer.
+_LATER_BEATS = 10  # Enough to include a beat of every API, whose clocks may differ.
 _CALL_S = 5.0
 _ABSENT_S = 30.0  # the interval between checks for a missing topic
 
@@ -84,7 +85,8 @@ class BeatReader:
     def read(self, since: int) -> Iterator[int]:
         """Yield the time of each new heartbeat, in ns UTC, up to the topic's current end.
 
-        The first call starts at `since`.
+        The first call starts at the first record that is dated `since` or later, which a wrong clock may have written
+        long before.
         """
         end = end_offsets(self._settings, self._topic, (0,), timeout_s=_CALL_S)[0]
         if self._consumer is None:
@@ -119,6 +121,7 @@ class IntakeWatch:
         self._read, self._clock, self._is_inline = read, clock, is_inline
         self._past: deque[tuple[int, int]] = deque(maxlen=100)
         self._since: int | None = None
+        self._backlog: list[int] = []  # the beats of the first read, until it is complete
         self._beat = self._looked_at = self._asked_at = self._fresh_at = 0
         self._has_failed = self._lacks_topic = False
         self._closed = threading.Event()
@@ -167,8 +170,10 @@ class IntakeWatch:
 
     def _look(self) -> None:
         began = self._clock.wall_ns()
+        while self._past and self._past[-1][1] > began + _SILENCE:  # The clock had jumped ahead, and is now corrected.
+            self._past.pop()
         try:
-            for stamp in self._read(self._since or 0):
+            for stamp in self._new_beats():
                 at = min(max(stamp, self._looked_at - _SECOND), self._clock.wall_ns())  # The API's clock may differ.
                 if self._beat and at - self._beat > _SILENCE:
                     self._past.append((self._beat, at))
@@ -182,3 +187,27 @@ class IntakeWatch:
         if self._has_failed and not self._beat and self._looked_at and began - self._looked_at > _SILENCE:
             self._past.append((self._looked_at, began))
         self._has_failed, self._looked_at = False, began
+
+    def _new_beats(self) -> Iterator[int]:
+        since = self._since or 0
+        if self._looked_at:
+            return self._read(since)
+        self._backlog.extend(self._read(since))
+        stamps = self._backlog
+        self._backlog = []
+        return reversed(list(_corrected_backwards(stamps, since, self._clock.wall_ns())))
+
+
+def _corrected_backwards(stamps: Sequence[int], since: int, now: int) -> Iterator[int]:
+    """Yield the times of the beats from `since` on, last first, and correct those from a clock that was ahead.
+
+    The order in the topic is reliable, so a beat that is dated after `now` or after the beats that follow it is wrong.
+    It would hide the silence after it. It counts as no later than its successor and the log time at the watch's start.
+    """
+    later = deque([now], maxlen=_LATER_BEATS)
+    at = now
+    for stamp in reversed(stamps):
+        at = stamp if stamp <= max(later) + _SECOND else min(at, since + _LOOK_BACK)
+        if at >= since:
+            later.append(at)
+            yield at

@@ -7,12 +7,13 @@ from itertools import islice
 from finality.core.errors import FinalityError
 from finality.core.log.ticks import Tick, read_tick
 from finality.core.records import KIND, TICK
-from finality.kafka.client.read_to_end import offsets_at, read_to_end
+from finality.kafka.client.read_to_end import offsets_at, read_to_end, start_offsets
 from finality.site.open_site import OpenSite
 
-__all__ = ["first_tick", "is_log_time_held"]
+__all__ = ["first_tick", "is_log_time_held", "last_tick"]
 
 _RECENT_MS = 15_000
+_MAX_CHUNK = 300
 _MAX_RECORDS = 50_000  # A partition gets a tick every second, and fewer records than this.
 
 
@@ -20,6 +21,26 @@ def first_tick(site: OpenSite, partition: int, start: int, end: int) -> Tick | N
     """Return the first tick between two offsets of a partition, or None."""
     records = read_to_end(site.kafka, site.names.topic("input"), partition, start, upto=end) if start < end else ()
     return next((read_tick(row.value) for row in islice(records, _MAX_RECORDS) if (KIND, TICK) in row.headers), None)
+
+
+def last_tick(site: OpenSite, partition: int, end: int, since_ms: int) -> Tick | None:
+    """Return a partition's last tick before the offset `end`, or None if it was written before `since_ms`.
+
+    This reads backwards, because a search by time would stop at any old record from a clock that was ahead.
+    """
+    topic = site.names.topic("input")
+    start = start_offsets(site.kafka, topic, (partition,))[partition]
+    count = 3
+    while end > start:
+        begin = max(start, end - count)
+        for row in reversed(list(read_to_end(site.kafka, topic, partition, begin, upto=end))):
+            if row.timestamp < since_ms:
+                return None
+            if (KIND, TICK) in row.headers:
+                return read_tick(row.value)
+        end = begin
+        count = min(10 * count, _MAX_CHUNK)
+    return None
 
 
 def is_log_time_held(site: OpenSite, partition: int, time_ns: int) -> bool:

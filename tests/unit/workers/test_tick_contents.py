@@ -1,5 +1,6 @@
 """From the API's heartbeat to the gaps in a leader's ticks."""
 
+from itertools import dropwhile
 from types import SimpleNamespace
 
 import pytest
@@ -28,8 +29,10 @@ class Site:
     def _read(self, since):
         if self.error:
             raise self.error
-        found, self._position = self.beats[self._position :], len(self.beats)
-        return (beat for beat in found if beat >= since)
+        found = self.beats[self._position :]
+        is_first = not self._position
+        self._position = len(self.beats)
+        return dropwhile(lambda beat: is_first and beat < since, found)  # Kafka seeks in the same way.
 
     def run(self, seconds, api=True, leader=True, skew=0):
         for _ in range(seconds):
@@ -65,6 +68,36 @@ def test_a_short_silence_a_stopped_leader_and_a_skewed_clock_leave_no_gap():
     site.run(100, leader=False)
     site.new_leader()
     assert site.run(1) == site.run(20, skew=-60) == site.run(20, skew=60) == site.run(20) == []
+
+
+@pytest.mark.parametrize(("skew", "corrected_s"), [(30, 20), (100, 0), (100, 20), (100, 90), (3_000, 0), (3_000, 90)])
+def test_a_corrected_clock_hides_no_later_stop(skew, corrected_s):
+    site = Site()
+    site.run(10)
+    site.run(80, skew=skew)
+    site.run(corrected_s)
+    site.run(35, api=False, leader=False)
+    site.new_leader()
+    stop = 90 + corrected_s
+    assert site.run(5)[-1][0] <= stop
+    assert site.run(1)[-1][1] >= stop + 35
+
+
+def test_two_apis_whose_clocks_differ_leave_no_gap():
+    site = Site()
+    for second in range(100):
+        site.run(1, leader=second < 10, skew=-30 * (second % 2))
+    site.new_leader()
+    assert site.run(20) == []
+
+
+def test_a_corrected_jump_of_the_leaders_clock_is_no_gap_later():
+    now = [START]
+    watch = IntakeWatch(lambda since: iter(now), SimpleNamespace(wall_ns=lambda: now[0]), is_inline=True)
+    for second in (1, 2, 3_003, 3_004, 5, 6):
+        now[0] = START + second * SECOND
+        known = watch.gaps(START, 0)
+    assert known == IntakeGaps((), 0)
 
 
 def test_a_silent_api_holds_deadlines_for_ten_minutes_and_counts_as_removed_after_a_day():

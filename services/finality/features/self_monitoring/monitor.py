@@ -50,7 +50,7 @@ from finality.settings.flattened import has_actions
 from finality.settings.scrubbing import scrub, secrets_of
 from finality.site.changes.process_reports import current_reports, missing_components
 from finality.site.collector_positions import POSITIONS, position_in
-from finality.site.input_ticks import first_tick
+from finality.site.input_ticks import last_tick
 from finality.site.open_site import OpenSite, open_site
 
 __all__ = ["Monitor", "check_collectors", "failure_findings"]
@@ -61,7 +61,6 @@ _HANDOVER_S = 5.0  # A new sender waits this long for the earlier one to notice,
 _STUCK_S = 60.0  # A validator whose loop has not run for this long is not working.
 _TIMEOUT_S = 10.0
 _RECENT_MS = 45_000
-_TAIL = 3
 
 
 class _Outbox(NamedTuple):
@@ -319,15 +318,8 @@ def check_log_time(site: OpenSite, now: int) -> Iterator[Finding]:
     """Check that every partition of the active site gets clock ticks, and report the sources that are behind."""
     if site.genesis.parameters.log_time != "ticks":
         return
-    topic = site.names.topic("input")
-    partitions = range(site.genesis.partitions)
-    starts = offsets_at(site.kafka, topic, partitions, now - _RECENT_MS)
-    ends = end_offsets(site.kafka, topic)
-    ticks = [
-        first_tick(site, one, max(starts[one], ends[one] - _TAIL), ends[one])
-        or first_tick(site, one, starts[one], ends[one])
-        for one in partitions
-    ]
+    ends = end_offsets(site.kafka, site.names.topic("input"))
+    ticks = [last_tick(site, one, ends[one], now - _RECENT_MS) for one in range(site.genesis.partitions)]
     if not all(ticks):
         text = "log time has stopped, so late and missing runs go unnoticed; check Redis, the voters and ingest"
         yield Finding("LOG_TIME_HELD", "", text)
