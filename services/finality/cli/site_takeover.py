@@ -108,8 +108,10 @@ def _show(document: dict[str, Any]) -> None:
     served = f", and certified its first entries {times['serving']} ms after the command" if "serving" in times else ""
     typer.echo(f"{new} is active in epoch {document['epoch']}{served}")
     for row in document["debts"]:
+        typer.echo(f"not reached: {row['what']} ({row['why']})")
+    if document["debts"]:
         typer.echo(
-            f"still pending: {row['what']} ({row['why']}); when that is resolved, run the command again with --to {new}"
+            f"{new} works without that; when the site is back, 'finality site status' lists any step that remains"
         )
     advice = f"next: run 'finality run ingest --from {old} --site {new}' ('finality serve' does this automatically)"
     if document["kind"] == "forced":

@@ -210,6 +210,6 @@ def test_the_command_says_what_to_start_and_how_far_it_came(
         list(VOTERS),
     )
     assert document["start"] == ["finality run copier --from dr --site primary"]
-    _, *hints, last = said.err.splitlines()
+    _, first, *hints = said.err.splitlines()
     assert [line.removeprefix("  start: ") for line in hints] == document["start"]
-    assert "'finality serve', it starts these services automatically" in last
+    assert "With 'finality serve', there is nothing to start" in first

@@ -182,10 +182,10 @@ def fail_back(
         if known != (step, missing(view)):
             known = step, missing(view)
             tell(line)
+            if known[1]:
+                tell("  With 'finality serve', there is nothing to start. Only if the sites use 'finality run':")
             for command in known[1]:
                 tell(f"  start: {command}")
-            if known[1]:
-                tell("  If the sites run 'finality serve', it starts these services automatically.")
         if step is Step.DONE or dry_run or (prepare and step is Step.MOVE):
             return view, created
         if step is Step.CREATE:
