@@ -68,9 +68,7 @@ def test_what_the_two_sites_must_agree_on_is_compared_before_anything_is_copied(
         configure(site, kind, name, right)
     admin, topic = open_admin(here.site.kafka, "test"), here.site.names.topic("input")
     admin.create_partitions([NewPartitions(topic, 3)])[topic].result(30)
-    copier = here.copier()
-    stops(copier, "SETTINGS_DIFFER")
-    assert "partitions is 3, should be 2" in copier.said
+    settled(here)  # Kafka cannot remove the added partition, and nothing uses it.
 
 
 def test_a_record_that_the_other_site_does_not_take_stops_the_copy(sites: Callable[..., SiteCase]) -> None:

@@ -12,6 +12,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable, Collection, Sequence
+from typing import Any
 
 from finality.core.alerts import PASSING, Alert, Told, decode_alert, encode_alert
 from finality.core.errors import FinalityError
@@ -57,8 +58,12 @@ class KafkaAlerts:
         self._look_after_lost_ones()
         now = {alert.key: alert for alert in opened}
         for key, alert in now.items():
-            self._log.begins("alert", alert.text, key, alert=alert.name, cause=alert.cause, partition=alert.partition)
             known = self._said.get(key)
+            values: dict[str, Any] = {"alert": alert.name, "cause": alert.cause, "partition": alert.partition}
+            if alert.name != "RETENTION":
+                self._log.begins("alert", alert.text, key, **values)
+            elif known is None:  # It is about another reader or site. A logged condition would make this voter unready.
+                self._log.event("alert", alert.text, "warning", state="began", **values)
             if known is None or (known.cause, known.index) != (alert.cause, alert.index):
                 self._tell(alert, True)
                 self._said[key] = alert

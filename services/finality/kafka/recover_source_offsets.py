@@ -28,7 +28,8 @@ def offset_behind(settings: KafkaSettings, names: Names, source: str, partition:
     place = (source, partition)
     starts = start_offsets(settings, names.topic("input"))
     found = -1
-    for number in end_offsets(settings, names.topic("input")):
+    # Partitions that an operator has added to one of the two topics are unused.
+    for number in sorted(starts.keys() & end_offsets(settings, names.topic("state")).keys()):
         flushed, behind = _flushed(settings, names, number, f"m/{source}/{partition}".encode())
         rest = read_to_end(settings, names.topic("input"), number, max(behind, starts[number]))
         if (mark := folded_marks(rest, {} if flushed is None else {place: flushed}).get(place)) is not None:

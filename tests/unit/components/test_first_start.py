@@ -19,7 +19,9 @@ def prepare(monkeypatch, lost=None):
     kafka = {"bootstrap.servers": "127.0.0.1:1"}
     context = SimpleNamespace(namespace="finality", site=lambda name: SimpleNamespace(kafka=kafka))
     genesis = SimpleNamespace(partitions=1, site="primary", generation=1)
-    site = SimpleNamespace(context=context, names=SECOND, genesis=genesis, home=("primary", 2), settings=None)
+    site = SimpleNamespace(
+        context=context, names=SECOND, genesis=genesis, home=("primary", 2), settings=None, kafka=None
+    )
 
     def open_site(*_):
         there.update(plan.name for plan in topics(SECOND, 1, 1) if plan.name != lost)
@@ -29,6 +31,7 @@ def prepare(monkeypatch, lost=None):
     monkeypatch.setattr(first_start, "greet", lambda settings: None)
     monkeypatch.setattr(first_start, "topic_names", lambda *_: sorted(there))
     monkeypatch.setattr(first_start, "end_offsets", lambda *_: {0: 1})
+    monkeypatch.setattr(first_start, "describe", lambda *_: ("id", 1))
     monkeypatch.setattr(first_start, "sites_of", lambda context: {"primary": site})
     monkeypatch.setattr(first_start, "source_names", lambda context: [])
     return first_start.prepare_site(context, "primary", 1, "")

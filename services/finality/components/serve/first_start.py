@@ -14,7 +14,7 @@ from finality.core.names import Names
 from finality.core.plurals import counted
 from finality.kafka.client.connection import KafkaSettings, open_admin
 from finality.kafka.client.connection_check import greet
-from finality.kafka.client.read_to_end import end_offsets
+from finality.kafka.client.read_to_end import describe, end_offsets
 from finality.kafka.setup import create_topics as admin
 from finality.kafka.setup.cluster_topics import create_missing
 from finality.kafka.setup.permissions import missing_rights, refuse_missing, required_rights
@@ -47,6 +47,7 @@ def prepare_site(context: Context, name: str, partitions: int, log_time: str) ->
         _set_up(context, name, missing, partitions, log_time)
         return open_site(context, name)
     _create_sources(site, there)
+    _warn_of_added_partitions(site)
     return site
 
 
@@ -70,7 +71,19 @@ def _lacks_genesis(site: OpenSite) -> bool:
     topic.
     """
     is_first = site.home == (site.genesis.site, site.genesis.generation)
-    return is_first and not all(end_offsets(site.kafka, site.names.topic("input")).values())
+    partitions = range(site.genesis.partitions)
+    return is_first and not all(end_offsets(site.kafka, site.names.topic("input"), partitions).values())
+
+
+def _warn_of_added_partitions(site: OpenSite) -> None:
+    topic = site.names.topic("input")
+    count = describe(site.kafka, topic)[1]
+    if count > site.genesis.partitions:
+        text = (
+            f"topic {topic} has {count} partitions, but this installation uses only the first "
+            f"{site.genesis.partitions}; leave the others empty, and start a second installation if you need more"
+        )
+        SERVICE_LOG.event("partitions_unused", text, "warning", topic=topic)
 
 
 def _set_up(context: Context, name: str, missing: list[str], partitions: int, log_time: str) -> None:

@@ -37,7 +37,8 @@ class Arrivals:
     def mark(self, site: OpenSite) -> None:
         """Record the end offsets of the input topic. Call this before a controller reads the contracts."""
         if not self.is_reading:
-            self._offsets, self._older = end_offsets(site.kafka, site.names.topic("input")), None
+            self._offsets = end_offsets(site.kafka, site.names.topic("input"), range(site.genesis.partitions))
+            self._older = None
 
     def existing(self, newest: Place) -> None:
         """Record the newest command that the controller has found.

@@ -87,6 +87,7 @@ class _Cluster:
         self._followed: FollowedCatalog | None = None
         self._schemas = SchemaWatch(site.context.topics.registries)
         self._failed_at = -_CALM_S
+        self._log = SERVICE_LOG.routed()
 
     def figures(self) -> list[Figure]:
         reader = self._reader
@@ -100,6 +101,7 @@ class _Cluster:
         return found + (reader.figures() if reader else [])
 
     def run(self) -> None:
+        SERVICE_LOG.route(self._log)  # A problem at a former site must not make the whole process unready.
         while not self._stop.asked:
             try:
                 self._read()

@@ -200,12 +200,14 @@ def check(site: KafkaSite, sources: Iterable[str] = (), timeout_s: float = _TIME
 def require_plan(site: KafkaSite, kinds: Iterable[str], partitions: int, timeout_s: float = _TIMEOUT_S) -> None:
     """Raise `IntegrityFault` (SETTINGS_DIFFER) unless the topics of these kinds match the plan.
 
-    `partitions` is the count from the genesis. The check takes a few round trips.
+    `partitions` is the count from the genesis. Further partitions are accepted, because they are unused and Kafka
+    cannot remove them. The check takes a few round trips.
     """
     admin = open_admin(site.settings, "setup")
     names = {site.names.topic(kind) for kind in kinds}
     plans = [plan for plan in _plans(admin, site, partitions, timeout_s) if plan.name in names]
     found = [row for row in _compare(admin, site, plans, timeout_s) if not row.is_harmless]
+    found = [row for row in found if row.setting != "partitions" or int(row.found) < partitions]
     if found:
         text = "; ".join(map(str, found))
         raise IntegrityFault("SETTINGS_DIFFER", f"at {site.settings.servers}: {text}; correct this first")
@@ -310,6 +312,8 @@ def _empty_partitions(site: KafkaSite, topic: str, record: GenesisRecord) -> lis
     starts = start_offsets(site.settings, topic)
     empty = []
     for partition, end in end_offsets(site.settings, topic).items():
+        if partition >= record.genesis.partitions:
+            continue  # An operator has added it, and nothing uses it.
         if end == 0:
             empty.append(partition)
         elif starts[partition] == 0:  # Above 0, retention has deleted the genesis, which the control topic still has.

@@ -7,7 +7,8 @@ Each record carries its source coordinates. Within a *session* of a source parti
 the previous record sent to the same input partition, so that the fold drops duplicates and records after a gap.
 
 Any delivery error ends the process before offsets are committed, and the next session sends everything again. A missing
-acknowledgement is not an error: while the brokers cannot accept records, ingest logs that and waits indefinitely.
+acknowledgement is not an error: while the brokers cannot accept records, ingest logs that and waits indefinitely. It
+also waits while they reject its clock, so that the process stays up to report that.
 
 An invalid record never blocks its partition. `map_batch.py` describes what each record becomes.
 
@@ -340,6 +341,14 @@ class Ingest:
         self._appender.flush(0.5)
         reports = self._appender.poll()
         self._open -= len(reports)
+        if self._watch is not None and any(report.error == "INVALID_TIMESTAMP" for report in reports):
+            self._appender.reset()
+            self._open = 0
+            self._restart_sessions(self._watch)
+            raise Retry(
+                "ingest: the brokers reject its records (INVALID_TIMESTAMP), because this machine's clock is too far "
+                "from theirs; correct the one that is wrong"
+            )
         self._acknowledged += len(reports)
         for report in reports:
             if report.error:

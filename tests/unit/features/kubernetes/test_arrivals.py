@@ -26,7 +26,7 @@ class Input:
         rows = self.records[partition]
         rows.append(Record(partition, len(rows), None, value.encode(), [(KIND, COMMAND if number else TICK)]))
 
-    def ends(self, kafka, topic):
+    def ends(self, kafka, topic, partitions):
         return {partition: len(rows) for partition, rows in self.records.items()}
 
     def rest(self, kafka, topic, partition, offset):
