@@ -34,7 +34,7 @@ def attempts(browser: Browser, base: str) -> list[str]:
     visitor.open(f"{RUNS}/many")
     expect(rows).to_have_count(11)
     expect(rows.first).to_contain_text("Decides the outcome")
-    expect(page.locator("#attempts caption")).to_contain_text("2 earlier attempts are not listed.")
+    expect(page.locator("#attempts caption")).to_contain_text("2 other attempts are not listed.")
 
     visitor.open(f"{RUNS}/single")
     expect(page.locator("#attempts")).to_have_count(0)

@@ -1,22 +1,26 @@
-"""Prints the attempts of a run for `finality jobs show`."""
+"""Prints the attempts and the amendments of a run for `finality jobs show`."""
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
+from itertools import pairwise
+from typing import Any
 
 import typer
 
 from finality.api.declarations.jobs import ListedAttempt
 from finality.cli.output import plain, show_table
 from finality.cli.recorded_jobs import short_error
-from finality.clock import NS_PER_MS, show_moment
+from finality.clock import NS_PER_MS, rfc3339, show_moment
 from finality.core.contracts.quantity import format_duration, parse_duration
+from finality.core.event import ENDED
 from finality.core.plurals import counted
 
-__all__ = ["show_attempts"]
+__all__ = ["show_amendments", "show_attempts"]
 
 _COLUMNS = ("attempt", "started", "duration", "phase", "result", "decides")
+_BOOKKEEPING = frozenset(("amends", "arrived", "class", "index", "kind", "sender", "time"))
 
 
 def show_attempts(attempts: Sequence[ListedAttempt]) -> None:
@@ -26,11 +30,33 @@ def show_attempts(attempts: Sequence[ListedAttempt]) -> None:
     show_table(_COLUMNS, list(map(_row, attempts)))
     for attempt in attempts:
         name = f"attempt {attempt['number']}" if attempt["number"] else "missed slot"
-        for line in _details(attempt):
+        is_overtaken = attempt["phase"] not in ENDED and attempt is not attempts[-1]
+        for line in ["reported no ending, and a later attempt has followed"] * is_overtaken + _details(attempt):
             typer.echo(plain(f"{name}: {line}"))
     numbers = {attempt["number"] for attempt in attempts} - {0}
     if omitted := max(numbers, default=0) - len(numbers):
-        typer.echo(f"{counted(omitted, 'earlier attempt')} {'is' if omitted == 1 else 'are'} not listed")
+        typer.echo(f"{counted(omitted, 'other attempt')} {'is' if omitted == 1 else 'are'} not listed")
+
+
+def show_amendments(history: Sequence[Mapping[str, Any]]) -> None:
+    """Print what each amendment with a known sender has changed."""
+    for before, entry in pairwise([{}, *(entry for entry in history if "outcome" in entry)]):
+        if "sender" in entry:
+            origin = f"an event from {entry['sender']}, which arrived at {rfc3339(int(entry['arrived']))}"
+            typer.echo(plain(f"amended by {origin}: {_changes(before, entry)}"))
+
+
+def _changes(before: Mapping[str, Any], entry: Mapping[str, Any]) -> str:
+    if not before:  # The earlier entries have expired.
+        return f"the outcome is {entry['outcome']}"
+    known = {(one["number"], one["phase"]) for one in before.get("attempt_history", ())}
+    known = known or {(before.get("attempts") or 1, before["phase"])}
+    attempts = [one for one in entry.get("attempt_history", ()) if (one["number"], one["phase"]) not in known]
+    changes = [f"attempt {one['number']} reported {one['phase']}" for one in attempts if one["number"]]
+    if entry["outcome"] != before["outcome"]:
+        changes.append(f"the outcome changed from {before['outcome']} to {entry['outcome']}")
+    fields = sorted(name for name in {*before, *entry} - _BOOKKEEPING if before.get(name) != entry.get(name))
+    return "; ".join(changes) or f"it changed {', '.join(fields) or 'no published field'}"
 
 
 def _row(attempt: ListedAttempt) -> tuple[str, ...]:

@@ -18,7 +18,7 @@ from finality.api.declarations import jobs as operations
 from finality.api.declarations.jobs import JobSelection, ListedJob, checked_key
 from finality.cli.excuses import excuse
 from finality.cli.explain import explain
-from finality.cli.job_attempts import show_attempts
+from finality.cli.job_attempts import show_amendments, show_attempts
 from finality.cli.open_jobs import close as close_jobs
 from finality.cli.open_jobs import limit as limit_jobs
 from finality.cli.output import AsJson, plain, show_json, show_notes, show_table
@@ -26,11 +26,12 @@ from finality.cli.recorded_jobs import short_error, show_filled
 from finality.cli.redact import redact
 from finality.cli.target import Target, with_target
 from finality.client import Refused
-from finality.clock import NS_PER_MS, SystemClock, moment_of, rfc3339, show_moment
+from finality.clock import NS_PER_MS, SystemClock, moment_of, show_moment
 from finality.core.contracts.quantity import format_duration, parse_duration
 from finality.core.error_line import in_original_order
 from finality.core.errors import UsageError
 from finality.core.jobs.describing.entry_fields import NAMING
+from finality.core.jobs.entry_flags import CUT_SHORT
 from finality.core.jobs.outcome import OUTCOMES
 from finality.core.plurals import counted
 from finality.core.results.job_filter import OPEN, find_jobs
@@ -174,6 +175,8 @@ def _standing(job: Mapping[str, Any]) -> str:
     """Return a job's outcome for display, or else "quarantined" or "open"."""
     if miss := job.get("standing_miss"):
         return f"{job['outcome']}, still {miss}"
+    if CUT_SHORT in job["marks"]:
+        return f"{job['outcome']}, a miss"
     return job["outcome"] or ("quarantined" if "QUARANTINED" in job["marks"] else "open")
 
 
@@ -241,11 +244,7 @@ def _print_job(answer: Mapping[str, Any]) -> None:
     if answer["outcome"] == "EXPIRED" and not answer["expected"].keys() & {"deadline", "finishBy"} and not attempts:
         typer.echo("the deadline had passed; fold version 1 does not record by how much")
     show_attempts(attempts)
-    for entry in (entry for entry in answer["history"] if "sender" in entry):
-        arrived = rfc3339(int(entry["arrived"]))
-        typer.echo(
-            plain(f"amended ({entry['outcome']}) by an event from {entry['sender']}, which arrived at {arrived}")
-        )
+    show_amendments(answer["history"])
     for rerun_key in answer.get("reruns", ()):
         if all(attempt.get("rerun") != rerun_key for attempt in attempts):
             typer.echo(f"rerun: {rerun_key}")

@@ -243,7 +243,7 @@ def _evidence(jobs: list[Job]) -> list[dict[str, Any]]:
 
 
 def _rehearsal() -> Fold:
-    """Return a fold (state machine) that never finalises a job, so that every job shows its latest state."""
+    """Return a fold that never finalises a job, so that each shows the attempt that would decide."""
     parameters = Parameters(log_time="events", memory=str(2**62), settle=str(2**62))
     return Fold(Genesis(1, "0", "rehearsal", parameters, 1, "here", (Voters(1, "here", ("r1",)),), FOLD_VERSION))
 

@@ -246,7 +246,7 @@ class Run(msgspec.Struct, gc=False):
     def took(self) -> int | None:
         """The duration of a finished run in ns, if its start and its end are known."""
         start = _time(self.start)
-        end = _time(self.end)
+        end = _time(self.end) if self.phase in ENDED else None
         return end - start if self.outcome and start is not None and end is not None and 0 <= start <= end else None
 
     @property

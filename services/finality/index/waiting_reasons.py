@@ -35,6 +35,8 @@ def waits_for(run: Run) -> str:
     is_cancelled = last is not None and last.phase == "CANCELLED" and not last.decides and run.outcome == "SATISFIED"
     if is_cancelled or (run.standing_success and not run.is_repeating):
         return "a further attempt was cancelled, so the earlier success still counts"
+    if last is not None and last.missed and run.outcome == "SATISFIED":
+        return "a further attempt has missed the contract, and the outcome waits for a prompt retry"
     if is_reopened(run) or run.is_repeating:
         if run.is_overdue or (last is not None and last.decides):
             return "a further attempt is still open beyond its time limit"

@@ -11,7 +11,7 @@ import pytest
 from typer.testing import CliRunner
 
 from finality.cli import jobs
-from finality.cli.job_attempts import show_attempts
+from finality.cli.job_attempts import show_amendments, show_attempts
 from finality.core.errors import UsageError
 from finality.core.event import ORDER_LABEL
 from finality.core.log.genesis import decode_genesis
@@ -53,7 +53,7 @@ def test_show_lists_the_attempts(output):
         "attempt 2: missed metrics.accuracy (0.5)",
     ]
     assert "not listed" not in output("show", RETRIED)
-    assert "2 earlier attempts are not listed" in output("show", MANY)
+    assert "2 other attempts are not listed" in output("show", MANY)
     assert "attempt" not in output("show", SINGLE)
 
 
@@ -69,6 +69,32 @@ def test_the_json_has_the_attempts_only_if_there_are_several(output):
         MANY: 11,
     }
     assert faults_of("jobs-list", listed) == []
+
+
+def test_an_overtaken_attempt_has_a_remark(capsys):
+    show_attempts([{"number": 1, "phase": "RUNNING"}, {"number": 2, "phase": "RUNNING"}])
+    assert lines_of(capsys.readouterr().out)[3:] == ["attempt 1: reported no ending, and a later attempt has followed"]
+
+
+def test_each_amendment_says_what_it_changed(capsys):
+    part = Partition({"settle": "none"}, fold=5)
+    part.event("FAILED", attempt=1, at=1)
+    part.event(attempt=1, at=1, message="disk full")
+    part.event("RUNNING", attempt=2, at=2)
+    part.event("SUCCEEDED", attempt=2, at=3)
+    origin = {"sender": "local", "arrived": str(START)}
+    show_amendments([entry | (origin if entry["kind"] == "amendment" else {}) for entry in part.said])
+    assert [line.partition("Z: ")[2] for line in lines_of(capsys.readouterr().out)] == [
+        "it changed message",
+        "attempt 2 reported RUNNING",
+        "attempt 2 reported SUCCEEDED; the outcome changed from VIOLATED to SATISFIED",
+    ]
+
+
+@pytest.mark.parametrize(("marks", "shown"), [([], "CANCELLED"), (["CUT_SHORT"], "CANCELLED, a miss")])
+def test_the_list_says_if_a_cancelled_run_is_a_miss(marks, shown):
+    job = {"key": JOB, "ended": "", "phase": "CANCELLED", "outcome": "CANCELLED", "delta": {}, "marks": marks}
+    assert jobs._row(job)[3] == shown
 
 
 def test_an_attempt_names_its_rerun(tmp_path, capsys):

@@ -24,7 +24,7 @@ def test_the_alert_of_a_contract_names_its_series_and_invents_no_error():
 def test_an_action_without_a_response_has_no_trailing_separator(capsys):
     order = {"begun": "", "action": "rerun", "state": "awaiting approval", "request": "", "answer": ""}
     job = {"key": "k", "phase": "FAILED", "outcome": "VIOLATED", "contract": ["c"], "proof": {"chain": ""}}
-    empty = {name: {} for name in ("labels", "expected", "actual", "delta", "history")}
+    empty = {name: {} for name in ("labels", "expected", "actual", "delta", "marks", "history")}
     _print_job(dict.fromkeys(NAMING, "") | job | empty | {"orders": [order]})
     assert "rerun: awaiting approval" in capsys.readouterr().out.splitlines()
 

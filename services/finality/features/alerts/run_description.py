@@ -62,6 +62,10 @@ def what_missed(run: Run) -> str:
         return f"a further attempt had not ended by {clock_time(run.ended or 0, with_seconds=True)}, its time limit"
     expected = {item: run.expected.get(item, "") for item in run.delta}
     actual = {item: run.actual.get(item, "unknown") for item in run.delta}
+    is_overtaken = bool(run.attempt_history) and run.standing_failure is not None
+    if is_overtaken and "deadline" not in run.delta and "UNMET" in (run.delta.get("runTime"), run.delta.get("latency")):
+        expected.pop("phase", None)  # The attempt is over, whatever it reported last.
+        actual.pop("phase", None)
     deadline_ns = _deadline_ns(run)
     clause = next(iter(unmet_in_words(expected, actual, deadline_ns)), "")
     if clause == NO_ENDING and deadline_ns and run.outcome == "EXPIRED":  # `finishBy` has no value before the end.

@@ -63,9 +63,8 @@ def unmet_in_words(expected: Mapping[str, str], actual: Mapping[str, str], deadl
     or 0 if that is unknown.
     """
     phase = actual.get("phase", "")
-    has_ended = not phase or phase in ENDED or phase == "CONFLICT"
     values = {item: actual.get(item, "MISSING") for item in expected}
-    clauses = [_clause(item, expected[item], values[item], has_ended, deadline_ns) for item in _causes(values)]
+    clauses = [_clause(item, expected[item], values[item], phase, deadline_ns) for item in _causes(values)]
     return [clause for clause in clauses if clause]
 
 
@@ -83,7 +82,7 @@ def _causes(values: Mapping[str, str]) -> list[str]:
     return [*late, *others] or list(values)
 
 
-def _clause(item: str, expected: str, actual: str, has_ended: bool, deadline_ns: int) -> str:
+def _clause(item: str, expected: str, actual: str, phase: str, deadline_ns: int) -> str:
     group, _, name = item.partition(".")
     if item == "phase":
         return _phase(expected, actual)
@@ -97,7 +96,7 @@ def _clause(item: str, expected: str, actual: str, has_ended: bool, deadline_ns:
         return f"{subject} {_NO_VALUE[actual]}; the contract requires {_bound(item, expected)}"
     with suppress(ValueError):  # A wrong clock can give a negative duration.
         if item in _TIME_LIMITS:
-            return _lateness(item, expected, actual, has_ended, deadline_ns)
+            return _lateness(item, expected, actual, phase, deadline_ns)
         if item == "retries":
             return f"needed {counted(int(actual), 'retry', 'retries')}; the contract allows {_bound(item, expected)}"
     if item == "stage":
@@ -130,7 +129,7 @@ def _neighbour(group: str, series: str, expected: str, actual: str) -> str:
     return f"it depends on {series}, whose success is not known" + ("" if actual in _NO_VALUE else f" ({actual})")
 
 
-def _lateness(item: str, expected: str, actual: str, has_ended: bool, deadline_ns: int) -> str:
+def _lateness(item: str, expected: str, actual: str, phase: str, deadline_ns: int) -> str:
     if item == "finishBy":
         return _ended_late(parse_duration(actual.removesuffix(" late")), deadline_ns, expected)
     if actual == "late":  # The run waits for an action, and only its outcome will say how late it was.
@@ -138,14 +137,15 @@ def _lateness(item: str, expected: str, actual: str, has_ended: bool, deadline_n
     limit = parse_duration(expected.removeprefix("<= "))
     took = parse_duration(actual)
     allowed = exact_duration(limit)
+    has_ended = not phase or phase in ENDED or phase == "CONFLICT"
     if item == "deadline" and has_ended and took > limit:
         return _ended_late(took - limit, deadline_ns, allowed)
     if item == "deadline":
         deadline = clock_time(deadline_ns, with_seconds=True) if deadline_ns else allowed
         return f"had not ended by its {deadline} deadline"
-    if not has_ended:
-        phase = "running" if item == "runTime" else "open"
-        return f"has been {phase} for more than the {allowed} that the contract allows"
+    if not has_ended and (item != "runTime" or phase == "RUNNING"):
+        state = "running" if item == "runTime" else "open"
+        return f"has been {state} for more than the {allowed} that the contract allows"
     verb = "ran" if item == "runTime" else "took"
     if rounded_duration(took) == rounded_duration(limit):
         return f"{verb} {rounded_duration(took - limit)} longer than the {allowed} that the contract allows"

@@ -32,7 +32,7 @@ def times_of(run: Run) -> dict[str, int]:
         "eligible": _metric_time(run, "eligible_at"),
         "bound": _metric_time(run, "bound_at"),
         "started": ns_of(run.start),
-        "ended": ns_of(run.end),
+        "ended": None if run.reported_end_ns is None else ns_of(run.end),
     }
     return {kind: time for kind, time in found.items() if time is not None}
 

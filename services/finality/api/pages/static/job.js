@@ -30,9 +30,12 @@ const known = (part) => (part instanceof Refused ? [] : part)
 const entries = (number) => plural(number, 'entry', 'entries')
 const subject = (state) => ({ tenant, contract: state.contract[0], group: state.group })
 
+/** If the attempt that decides has reported no ending, the run's end is only the time of its miss. */
+const hasDuration = ({ started, ended, attempt_history: attempts = [] }) => started && ended && attempts.every((one) => one.ended || !one.decides)
+
 const about = (state) => facts([
   state.state === 'missed' ? ['Expected at', time(state.slot || state.created)] : ['Started', time(state.started, state.outcome ? 'Unknown' : 'Not reported')],
-  state.started && state.ended ? ['Duration', duration(Date.parse(state.ended) - Date.parse(state.started))] : null,
+  hasDuration(state) ? ['Duration', duration(Date.parse(state.ended) - Date.parse(state.started))] : null,
   state.attempts ? ['Attempts', count(state.attempts)] : null,
   state.group ? ['Series', element('a', { href: seriesPath(tenant, state.group) }, users(state.group))] : null,
   state.parent ? ['Part of', element('a', { href: pathOf(state.parent) }, users(partsOf(state.parent).id))] : null,

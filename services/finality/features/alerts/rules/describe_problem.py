@@ -110,6 +110,7 @@ def _listed_attempt(run: Run) -> str:
     last = run.attempt_history[-1]
     if run.standing_failure is None:
         return ""
+    name = "its rerun" if last.rerun else "a further attempt"
     if last.phase not in ENDED:
-        return "" if run.outcome and not run.is_repeating else "its rerun is still running"
-    return f"its rerun was {last.phase.lower()}" if last.phase in ("CANCELLED", "SKIPPED") else ""
+        return "" if run.outcome and not run.is_repeating else f"{name} is still running"
+    return f"{name} was {last.phase.lower()}" if last.phase in ("CANCELLED", "SKIPPED") else ""

@@ -113,8 +113,9 @@ def test_a_cancellation_that_corrects_the_same_attempt_withdraws_the_miss(watche
     site = watched(db=BY_SERIES)
     started = site.start("db", attempt=1)
     site.wait(MINUTE)
-    site.end(started, "FAILED")
-    assert not site.end(started, "CANCELLED").miss
+    end = str(site.time)
+    site.end(started, "FAILED", end=end)
+    assert not site.end(started, "CANCELLED", end=end).miss
 
 
 def test_a_rerun_that_hangs_delays_the_miss_only_until_its_request_would_have_expired(watched):

@@ -6,8 +6,11 @@ from itertools import permutations
 import pytest
 
 from finality.core.hashing import encode
+from finality.features.alerts.run_description import unmet_of
 from finality.features.alerts.version_4_attempts.corrections import may_hide_result, uncertified_failure
+from finality.features.causes.critical_path_graph import life_of
 from finality.index.redaction import REDACTED, hide_entry
+from finality.index.waiting_reasons import waits_for
 from support.across_runs.dependent_runs import MINUTE, SECOND
 from support.across_runs.run_counts import seen
 from support.command import finality
@@ -85,6 +88,39 @@ def test_a_late_report_withdraws_the_overrun_of_an_open_run(watched):
     assert seen(site) == (["EXPIRED"], "late", ["missed"])
     deliver(site, running | {"phase": "RETRYING", "at": str(int(running["at"]) + 30 * SECOND)})
     assert seen(site) == (["recovered"], "running", ["open"])
+
+
+@pytest.mark.parametrize(("phase", "took"), [("PENDING", 30), ("RUNNING", 40)])
+def test_an_overtaken_overrun_is_described_by_the_time_that_it_ran(watched, phase, took):
+    site = watched(db=BY_SERIES | {"limits": {"runTime": "20s"}})
+    site.wait(2 * MINUTE)
+    first = [report(site, 1, "RUNNING", 50), report(site, 1, phase, 50, 20)]
+    run = deliver(site, *first, report(site, 2, "RUNNING", 10), report(site, 2, "CANCELLED", 10, 5))
+    clause = f"ran {took} s; the contract allows 20 s"
+    assert (run.outcome, unmet_of(run), run.took) == ("EXPIRED", [clause], None)
+    assert site.sent()
+    assert clause in site.bodies[0]["data"]["summary"]
+    assert site.bodies[0]["data"]["jobs"][0]["text"] == "a further attempt was cancelled"
+    assert [one.text for one in life_of(run) if one.kind == "ended"] == ["Attempt 2 ended CANCELLED"]
+
+
+def test_a_run_that_is_queued_again_is_not_said_to_be_running(watched):
+    site = watched(db=BY_SERIES | {"limits": {"runTime": "20s"}})
+    site.wait(2 * MINUTE)
+    run = deliver(site, report(site, 1, "RUNNING", 50), report(site, 1, "PENDING", 50, 20))
+    assert unmet_of(run) == ["ran 30 s; the contract allows 20 s"]
+
+
+@pytest.mark.parametrize("is_retried", [False, True])
+def test_a_failure_after_a_success_pages_only_without_a_prompt_retry(watched, is_retried):
+    site = watched(db=BY_SERIES | {"settle": "30s"})
+    site.wait(MINUTE)
+    deliver(site, report(site, 1, "SUCCEEDED", 10, 0))
+    site.event(report(site, 2, "FAILED", 10, 0))
+    site.wait(10 * SECOND)
+    assert "waits for a prompt retry" in waits_for(site.jobs.job(JOB).run)
+    deliver(site, *[report(site, 3, "RUNNING", 0)] * is_retried)
+    assert seen(site) == (([], "ok", ["met"]) if is_retried else (["VIOLATED"], "failing", ["missed"]))
 
 
 def test_redaction_hides_the_message_of_each_attempt(watched):

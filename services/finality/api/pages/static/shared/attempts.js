@@ -32,7 +32,7 @@ function problems({ unmet: actual, error }, expected) {
 function caption(attempts) {
   const numbers = new Set(attempts.map(({ number }) => number).filter(Boolean))
   const omitted = Math.max(0, ...numbers) - numbers.size
-  return ['Each attempt is judged by itself.', omitted ? ` ${plural(omitted, 'earlier attempt is', 'earlier attempts are')} not listed.` : null]
+  return ['Each attempt is judged by itself.', omitted ? ` ${plural(omitted, 'other attempt is', 'other attempts are')} not listed.` : null]
 }
 
 /** The table of a run's attempts, oldest first. */

@@ -40,7 +40,7 @@ function stepOf({ kind, entry, error }, phaseBefore, isRetried, isNewAttempt) {
       return ending
     case 'amendment':
       if (entry.class === 'evidence' && !isNewAttempt) return { title: 'Later events added details' }
-      if (entry.phase === 'RUNNING') return null // The step for the new attempt says enough.
+      if (entry.phase === 'RUNNING' && !entry.attempt_history) return null // The step for the new attempt says enough.
       return { ...ending, title: [ending.title, element('span', { class: 'tag' }, 'Amends the earlier outcome')] }
     case 'command':
       return { title: ['Action ', element('code', {}, users(entry.action)), entry.requested_by ? [' requested by ', users(entry.requested_by)] : ` requested (${entry.attempt} of ${entry.budget})`] }
@@ -51,7 +51,10 @@ function stepOf({ kind, entry, error }, phaseBefore, isRetried, isNewAttempt) {
       return { title: 'An event arrived too late to change the outcome' }
     case 'delta':
       if (hasFailed) return phaseBefore === 'FAILED' && !isNewAttempt ? null : { state: 'failed', title: failure, at: iso(entry.end), more: message }
-      if (entry.class === 'due') return { state: 'overdue', title: 'Requirements became overdue', more: unmetList(entry) }
+      if (entry.class === 'due') {
+        const more = unmetList(entry) // A success that waits for its outcome is due too, but lacks nothing.
+        return more && { state: 'overdue', title: 'Requirements became overdue', more }
+      }
       return entry.phase === phaseBefore || (entry.phase === 'RUNNING' && entry.start) ? null : { title: `Reported ${entry.phase || 'no phase'}` }
     default:
       return { title: kind }
