@@ -16,6 +16,7 @@ from finality.host.shared_resources import Shared
 from finality.kafka.client.connection import KafkaSettings
 from finality.kafka.client.read_to_end import read_to_end
 from finality.kafka.intake_heartbeat import BEAT_S, IntakeBeat
+from finality.runtime.telemetry.health import publish_work
 from finality.settings import Context
 
 try:
@@ -73,10 +74,17 @@ def build(launch: Launch) -> HttpService:
     heartbeat = IntakeBeat(clusters[shared.site], names.processes)
     service.closing.callback(gate.close)
     service.closing.callback(heartbeat.close)
-    service.closing.callback(repeat(heartbeat.beat, BEAT_S, "intake-beat").set)
+    service.closing.callback(repeat(partial(_beat, heartbeat, outbox), BEAT_S, "intake-beat").set)
+    publish_work(outbox.work)
     launch.announce(service.url)
     service.monitor = Monitor(shared, "api", SystemClock())
     return service
+
+
+def _beat(heartbeat: IntakeBeat, outbox: Outbox) -> None:
+    """Write a heartbeat unless reports are being refused, which can happen although the heartbeat's topic works."""
+    if not outbox.is_refusing:
+        heartbeat.beat()
 
 
 def api_of(

@@ -1,5 +1,7 @@
 """No fault of Finality or Kafka gives a sender a 4xx status, whichever route it uses."""
 
+import asyncio
+from contextlib import suppress
 from types import SimpleNamespace
 
 import pytest
@@ -7,6 +9,7 @@ from confluent_kafka import KafkaError
 from litestar.testing import TestClient
 
 from finality.api.intake import kafka_producer
+from finality.core.errors import DependencyError, Retry
 from finality.core.names import Names
 from finality.kafka.client.errors import _TABLE, translate
 from finality.runtime.service_log import SERVICE_LOG
@@ -64,3 +67,31 @@ def test_an_unreachable_site_that_may_hold_tokens_gives_503(case):
     case.access.gate._keeper.unread_sites = frozenset({"dr"})
     with TestClient(case.app(), base_url="http://127.0.0.1") as client:
         assert_unavailable(client, REQUESTS)
+
+
+def test_the_api_counts_as_down_while_no_topic_accepts_its_reports(monkeypatch):
+    now = [0.0]
+    broken = {"finality.raw.github"}
+    outbox = kafka_producer.Outbox({}, Names(), lambda: "primary")
+
+    async def store(topic, records):
+        if topic in broken:
+            raise Retry("no answer")
+
+    def send(source, at):
+        now[0] = at
+        with suppress(DependencyError):
+            asyncio.run(outbox.send(source, []))
+        return outbox.is_refusing, [row.what for row in outbox.work()]
+
+    monkeypatch.setattr(kafka_producer, "monotonic", lambda: now[0])
+    monkeypatch.setattr(outbox, "_store", store)
+    due = ["storing reports in finality.raw.github"]
+    assert send("github", 1) == (True, due)
+    assert send("canonical", 2) == (False, due)  # One source's topic must not hold the deadlines of all others.
+    assert send("github", 3) == (True, due)
+    now[0] = 20
+    assert not outbox.is_refusing  # Nobody has tried since, so the gap must end.
+    broken.clear()
+    assert send("github", 21) == (False, [])
+    SERVICE_LOG.reset()

@@ -1,6 +1,6 @@
 """Produces records to the active site's source topics, and waits for Kafka to acknowledge them.
 
-Only the server's event loop uses this module. Delivery reports are polled every few milliseconds while a request is
+Only the server's event loop sends. Delivery reports are polled every few milliseconds while a request is
 waiting. After a timeout, it is unknown whether the records were stored. Sending them again is safe, because duplicate
 events change nothing.
 
@@ -12,6 +12,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable, Mapping, Sequence
+from math import inf
 from time import monotonic
 
 from litestar.concurrency import sync_to_thread
@@ -21,6 +22,7 @@ from finality.api.intake.request_to_records import Sent
 from finality.core.errors import DependencyError, FinalityError, Rejected, Retry
 from finality.core.job_key import partition_of
 from finality.core.names import Names
+from finality.core.progress import Work
 from finality.kafka.client.appender import DEFAULT_MAX_BYTES, KafkaAppender, record_bytes
 from finality.kafka.client.connection import KafkaSettings
 from finality.kafka.client.errors import explained
@@ -31,6 +33,8 @@ __all__ = ["LIMIT_S", "Outbox"]
 LIMIT_S = 8.0  # GitHub times out after ten seconds.
 _LOOK_S = 0.005
 _KNOWN_S = 60.0  # How long a partition count is cached. Partitions can be added.
+_REFUSING_S = 15.0  # This is long enough for the missing heartbeats to count as a gap.
+_DUE_S = 120.0  # After this long without another attempt, a topic's refused reports no longer count as due.
 
 
 class _Line:
@@ -70,6 +74,21 @@ class Outbox:
         self._leader = leader
         self._limit_s = limit_s
         self._lines: dict[tuple[str, str], _Line] = {}
+        self._refusals: dict[str, tuple[float, str]] = {}  # by topic: when and why its latest request failed
+        self._stored_at = -inf
+
+    @property
+    def is_refusing(self) -> bool:
+        """Whether a request has just failed, and no topic has accepted one since. Any thread may call this."""
+        refused_at = max((at for at, _ in self._refusals.copy().values()), default=-inf)
+        return refused_at > max(self._stored_at, monotonic() - _REFUSING_S)
+
+    def work(self) -> list[Work]:
+        """Return the topics whose latest request has failed, for the watchdog. Any thread may call this."""
+        refusals = self._refusals.copy().items()
+        return [
+            Work(f"storing reports in {topic}", 0, why) for topic, (at, why) in refusals if monotonic() - at < _DUE_S
+        ]
 
     async def send(self, source: str, records: Sequence[Sent]) -> None:
         """Send the records, and return when Kafka has acknowledged all. `source` follows `raw.` in the topic's name.
@@ -80,8 +99,15 @@ class Outbox:
             size = record_bytes(None, record.value, record.headers)
             if size > DEFAULT_MAX_BYTES:
                 raise Rejected("TOO_LARGE", f"event {number} has {size} bytes, at most {DEFAULT_MAX_BYTES}")
+        topic = self._names.raw(source)
         with own_faults():
-            await self._store(self._names.raw(source), records)
+            try:
+                await self._store(topic, records)
+            except FinalityError as error:
+                self._refusals[topic] = (monotonic(), str(error))
+                raise
+        self._refusals.pop(topic, None)
+        self._stored_at = monotonic()
 
     async def _store(self, topic: str, records: Sequence[Sent]) -> None:
         site = self._leader()

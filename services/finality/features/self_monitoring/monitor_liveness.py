@@ -18,7 +18,7 @@ _SILENT_MS = 75_000
 _EFFECTS = {
     "validator": "no validator is working, so misses notify nobody",
     "executor": "no executor is running, so no action is carried out",
-    "api": "no API is running, so reports over HTTP cannot arrive",
+    "api": "no API is running or able to store reports, so reports over HTTP cannot arrive",
 }
 
 
