@@ -22,6 +22,8 @@ _OTHER_BUGS = (
     "tests/promises/test_judge.py::test_the_judge_finds_a_bug_that_is_planted_in_the_product",
     "tests/stack/redis/test_ledger_model.py::test_a_wrong_script_is_noticed",
 )
+_NEMESIS = "tests/systems/nemesis/test_nemesis.py"
+_NEMESIS_LAYOUTS = ("one_serve", "quorum", "two_sites", "compose")
 _COMPOSE = tuple(f"tests/containers/compose/test_{name}.py" for name in ("restarts", "secured"))
 
 
@@ -42,6 +44,7 @@ def release_parts() -> list[Group]:
         _chaos("chaos-voters", "tests/agreement"),
         _chaos("chaos-demo", "tests/stack/test_demo_hard.py"),
         _chaos("chaos-takeovers", "tests/sites/test_takeover_often.py"),
+        *(_chaos(f"nemesis-{name.replace('_', '-')}", f"{_NEMESIS}::test_{name}") for name in _NEMESIS_LAYOUTS),
         *_seeds(),
         *_planted_bugs(),
     ]

@@ -82,6 +82,10 @@ SUITES = {
             "index/postgres/connection.py",
         ),
     ),
+    "nemesis": Suite(
+        ("tests/systems/nemesis",),
+        ("host", "runtime/stages.py", "kafka/client", "redis", "features/self_monitoring", "api/intake"),
+    ),
     "old-airflow": Suite(("tests/systems/old_airflow",), ("client/airflow.py", "sources/reading/cleared_dag_runs.py")),
     "orchestrators": Suite(
         ("tests/systems/orchestrators",),
@@ -121,7 +125,7 @@ SUITES = {
     ),
 }
 # These start first.
-LONG_SUITES = ("game-day", "regressions", "kubelet", "guest", "browser", "stack", "airflow", "kubernetes")
+LONG_SUITES = ("game-day", "regressions", "nemesis", "kubelet", "guest", "browser", "stack", "airflow", "kubernetes")
 # The agent's tests measure the machine's load, so they run alone. The other two also change the machine's cgroups.
 HOLDS = {"agent": tuple(SUITES), "kubelet": ("cgroups",), "slurm": ("cgroups",)}
 

@@ -49,6 +49,7 @@ class Link(FaultProxy):
         self._random = random.Random(seed)
         self._greetings: dict[Pair, bytes] = {}  # the first request of each connection
         self._dead: set[Pair] = set()
+        self._tasks: dict[Pair, list[asyncio.Task[None]]] = {}
 
     def fail(self, fault: LinkFault | None) -> None:
         """Start a fault, or end it with None. The change is in effect when this returns."""
@@ -112,11 +113,12 @@ class Link(FaultProxy):
                 writer.write(chunk)
                 await writer.drain()
 
-        tasks = [asyncio.ensure_future(receive()), asyncio.ensure_future(deliver())]
+        tasks = [asyncio.create_task(receive()), asyncio.create_task(deliver())]
+        self._tasks.setdefault(pair, []).extend(tasks)
         try:
             await asyncio.gather(*tasks)
         finally:
-            for task in tasks:
+            for task in self._tasks.pop(pair, ()):  # The other direction ends too.
                 task.cancel()
             self._greetings.pop(pair, None)
             self._dead.discard(pair)
@@ -124,13 +126,26 @@ class Link(FaultProxy):
 
 @contextmanager
 def linked_stack(folder: Path, brokers: int = 1, with_dr: bool = False) -> Iterator[tuple[Stack, dict[str, Link]]]:
-    """Start a stack whose clients reach each broker through a link. The links are keyed by the brokers' names."""
+    """Start a stack whose clients reach each broker through a link. The links are keyed by the brokers' names.
+
+    With a second site, each broker also has a link `NAME from afar` to the listener that the other site uses.
+    """
     names = [f"primary-{node}" for node in range(1, brokers + 1)] + ["dr-1"] * with_dr
     with ExitStack() as running:
-        links = {name: running.enter_context(Link()) for name in names}
-        advertised = {name: link.port for name, link in links.items()}
-        stack = Stack.start(folder, "linked", brokers=brokers, with_dr=with_dr, advertised=advertised, tied=True)
+        near = {name: running.enter_context(Link()) for name in names}
+        far = {name: running.enter_context(Link()) for name in names if with_dr}
+        stack = Stack.start(
+            folder,
+            "linked",
+            brokers=brokers,
+            with_dr=with_dr,
+            advertised={name: link.port for name, link in near.items()},
+            far={name: link.port for name, link in far.items()},
+            tied=True,
+        )
         running.enter_context(stack)
-        for broker in stack.every_broker:
-            links[broker.name].target = broker.port
-        yield stack, links
+        for broker in stack.plan.brokers:
+            near[broker.name].target = broker.port
+            if with_dr:
+                far[broker.name].target = broker.far_port
+        yield stack, near | {f"{name} from afar": link for name, link in far.items()}
