@@ -11,7 +11,7 @@ from support.tree import ROOT
 from systems.nemesis.faults import EVERYTHING, Fault, added_partitions
 from systems.nemesis.layouts import RAW, Layout
 from systems.nemesis.outside import Receivers
-from systems.nemesis.workload import write_action
+from systems.nemesis.workload import TENANTS, write_actions
 
 _PROFILES = "--profile api --profile actions"
 _GATEWAY = "172.17.0.1"  # the engine's own address, in its private network namespace
@@ -83,7 +83,7 @@ def containers(folder: Path):
         engine.sh('deploy/local-images/native "$NATIVE" && deploy/image/build', NATIVE=str(engine.folder / "native"))
         running.enter_context(_inside(engine.network))
         receivers = running.enter_context(closing(Receivers(_GATEWAY)))
-        write_action(folder, receivers.url)
+        write_actions(folder, receivers.url)
         settings = folder / "finality.toml"
         settings.write_text((ROOT / "deploy/compose/finality.toml").read_text() + receivers.settings)
         project = Project(
@@ -93,9 +93,8 @@ def containers(folder: Path):
             NEMESIS_ACTIONS=str(folder / "actions"),
         )
         project.compose("up --detach")
-        added = project.ask(
-            "api", "token", "add", "--name", "jobs", "--role", "producer", "--tenant", "default", "--json"
-        )
+        tenants = [f"--tenant={tenant}" for tenant in TENANTS]
+        added = project.ask("api", "token", "add", "--name", "jobs", "--role", "producer", *tenants, "--json")
         assert added.code == 0, added
         project.compose(f"{_PROFILES} up --detach")
 

@@ -12,7 +12,7 @@ from support.servers.faulty_link import Link, LinkFault, Trouble, linked_stack
 from systems.nemesis import faults
 from systems.nemesis.outside import Receivers
 from systems.nemesis.services import Service
-from systems.nemesis.workload import write_action
+from systems.nemesis.workload import write_actions
 
 PARTITIONS = 2
 RAW = "finality.raw.canonical"
@@ -46,7 +46,7 @@ class _Machine:
         self.receivers = running.enter_context(closing(Receivers()))
         self.disk = running.enter_context(faults.small_disk(folder / "disk"))
         self.services = []
-        write_action(folder, self.receivers.url)
+        write_actions(folder, self.receivers.url)
 
     def configure(self, name, *sites):
         (self.folder / f"{name}.toml").write_text("".join(sites) + self.receivers.settings)

@@ -18,7 +18,7 @@ from systems.nemesis.faults import EVERYTHING
 from systems.nemesis.judge import Observed, Period, notified_at, settled_at, system_alert_text, violations
 from systems.nemesis.layouts import PARTITIONS, RAW, one_serve, quorum, two_sites
 from systems.nemesis.outside import OutcomeTopic
-from systems.nemesis.workload import CONTRACT, Workload
+from systems.nemesis.workload import Workload, write_contracts
 
 LAYOUTS = {"one": one_serve, "quorum": quorum, "two-sites": two_sites, "compose": containers}
 _DURATIONS_S = (15, 30, 30, 70, 70, 130, 330)  # Only the last one is long enough to test promise 6.
@@ -153,8 +153,7 @@ def play(layout_name, seed, minutes, folder: Path, wanted=()):
     """
     with ExitStack() as running:
         layout = running.enter_context(LAYOUTS[layout_name](folder))
-        (folder / "contract.yaml").write_text(CONTRACT)
-        apply = ("contracts", "apply", folder / "contract.yaml")
+        apply = ("contracts", "apply", *write_contracts(folder))
         until(lambda: layout.command(*apply).code == 0, lambda: layout.command(*apply).err, patience_s=_START_S)
         topics = {
             site: running.enter_context(closing(OutcomeTopic(bootstrap, "finality.outcomes", PARTITIONS)))

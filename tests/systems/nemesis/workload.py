@@ -19,10 +19,12 @@ from support.forking.product import COMMAND
 from support.servers.faulty_link import OBSERVER
 
 DEADLINE_S = 45
-CONTRACT = f"""
+# More than ten new alerts of one tenant in a minute are sent as a summary, which need not name every run.
+TENANTS = tuple(f"team-{number}" for number in range(12))
+_CONTRACT = f"""
 apiVersion: finality.dev/v1alpha1
 kind: StatefulJob
-metadata: {{name: nemesis}}
+metadata: {{name: nemesis, tenant: TENANT}}
 spec:
   selector: {{job: "run-*"}}
   deadline: {DEADLINE_S}s
@@ -32,10 +34,10 @@ spec:
     - {{on: VIOLATED, action: repair, budget: 1, expires: 2m}}
     - {{on: EXPIRED, action: repair, budget: 1, expires: 2m}}
 """
-ACTION = """
+_ACTION = """
 apiVersion: finality.dev/v1alpha1
 kind: Action
-metadata: {name: repair, tenant: default}
+metadata: {name: repair, tenant: TENANT}
 spec:
   rerun: false
   http: {url: "URL/action/${name}", idempotent: true}
@@ -50,6 +52,7 @@ class Run:
     """`ended` is when the truth was complete, and `acknowledged` when the site had accepted the last report."""
 
     name: str
+    tenant: str
     channel: str
     truth: str
     started: float
@@ -73,7 +76,6 @@ class Workload:
         self._environment = os.environ | {
             "FINALITY_URL": url,
             "FINALITY_TOKEN": token,
-            "FINALITY_TENANT": "default",
             "FINALITY_SPOOL": str(folder / "spool"),
         }
         options = {"bootstrap.servers": bootstrap, "client.id": OBSERVER, "enable.idempotence": True}
@@ -100,14 +102,14 @@ class Workload:
             if not self._stopped.is_set():
                 channel = self._random.choice(_CHANNELS)
                 truth = self._random.choice(_TRUTHS[:-1] if channel == "exec" else _TRUTHS)
-                run = Run(f"run-{number:04}", channel, truth, time.time())
+                run = Run(f"run-{number:04}", TENANTS[number % len(TENANTS)], channel, truth, time.time())
                 self.runs.append(run)
                 target = self._execute if channel == "exec" else self._report
                 threading.Thread(target=target, args=(run, self._random.uniform(1, 8)), daemon=True).start()
 
     def _report(self, run, seconds):
         send = self._post if run.channel == "http" else self._produce
-        event = {"job": f"default/canonical/prod/run/{run.name}", "name": run.name, "start": _iso(run.started)}
+        event = {"job": f"{run.tenant}/canonical/prod/run/{run.name}", "name": run.name, "start": _iso(run.started)}
         reports = [event | {"phase": "RUNNING", "at": _iso(run.started)}]
         if run.truth == "hangs":
             run.ended = run.started + DEADLINE_S
@@ -150,7 +152,7 @@ class Workload:
 
     def _execute(self, run, seconds):
         script = f"sleep {seconds:.1f}; exit {int(run.truth == 'fails')}"
-        self._wrapper("--name", run.name, "--", "sh", "-c", script)
+        self._wrapper("--name", run.name, "--tenant", run.tenant, "--", "sh", "-c", script)
         run.ended = time.time()
 
     def _flush_spool(self):
@@ -171,6 +173,15 @@ def _iso(seconds):
     return datetime.fromtimestamp(seconds, UTC).isoformat()
 
 
-def write_action(folder: Path, url):
+def write_actions(folder: Path, url):
     (folder / "actions").mkdir()
-    (folder / "actions" / "repair.yaml").write_text(ACTION.replace("URL", url))
+    for tenant in TENANTS:
+        (folder / "actions" / f"{tenant}.yaml").write_text(_ACTION.replace("URL", url).replace("TENANT", tenant))
+
+
+def write_contracts(folder: Path):
+    """Write a contract for each tenant, and return the files."""
+    files = [folder / f"{tenant}.yaml" for tenant in TENANTS]
+    for file in files:
+        file.write_text(_CONTRACT.replace("TENANT", file.stem))
+    return files
