@@ -30,7 +30,14 @@ from finality.features.alerts.notification import moment
 from finality.features.alerts.rate_limited_sender import Senders
 from finality.features.alerts.receiver_delivery import ReceiverHealth
 from finality.features.alerts.service import Alerting
-from finality.features.self_monitoring.monitor_liveness import PRESENCES, Presence, missing_parts, sender_of, stopped
+from finality.features.self_monitoring.monitor_liveness import (
+    PRESENCES,
+    Presence,
+    PresenceClock,
+    missing_parts,
+    sender_of,
+    stopped,
+)
 from finality.features.self_monitoring.notifier import SYSTEM_ALERTS, Notifier
 from finality.features.self_monitoring.probe import Place, Probe
 from finality.features.self_monitoring.problem_grouping import Finding, group_findings
@@ -87,6 +94,7 @@ class Monitor:
             shared.site, component, self._now(), 0, has_receivers=bool(shared.context.alerts.receivers)
         )
         self._outbox, self._probe = _Outbox(), Probe()
+        self._presence_clock = PresenceClock()
         self._notifier: Notifier | None = None
         self._is_chosen = False  # Whether the last check chose this monitor as the sender.
         self._published: dict[tuple[str, str], Finding] = {}
@@ -117,9 +125,10 @@ class Monitor:
                 if self._end.is_set():
                     return
                 self._notes.follow()
+                is_sender = self._is_sender()  # This also notes which liveness records have just changed.
                 if found is not None:
                     self._decide(found)
-                elif self._is_chosen and not self._is_sender():
+                elif self._is_chosen and not is_sender:
                     self._resign()
                 if self._notifier is not None:
                     self._notifier.deliver()
@@ -207,7 +216,7 @@ class Monitor:
             self._check_at_s = self._seconds() + _HANDOVER_S
             return
         if has_kafka:
-            presences = PRESENCES.all(self._notes.notes, now * 10**6)
+            presences = self._presences()
             found = [
                 one for row in presences.values() if row.site == site and row.is_alive(now) for one in row.findings
             ]
@@ -224,13 +233,16 @@ class Monitor:
 
         Without Kafka, every monitor would see only itself as alive, so each keeps the choice from its last contact.
         """
-        presences = PRESENCES.all(self._notes.notes, self._clock.wall_ns())
-        return sender_of(presences, self._shared.site, self._presence.at) == self._ident
+        return sender_of(self._presences(), self._shared.site, self._presence.at) == self._ident
+
+    def _presences(self) -> dict[str, Presence]:
+        stored = PRESENCES.all(self._notes.notes, self._clock.wall_ns())
+        return self._presence_clock.dated(stored, self._now(), self._clock.monotonic_ns() // 10**6)
 
     def _announce(self, presence: Presence) -> None:
         """Write this monitor's liveness record, and expire those of dead monitors of the same site and component."""
         self._presence, notes, now = presence, self._notes.notes, self._clock.wall_ns()
-        for ident, row in PRESENCES.all(notes, now).items():
+        for ident, row in self._presences().items():
             if (row.site, row.component) == (presence.site, presence.component) and not row.is_alive(presence.at):
                 PRESENCES.put(notes, ident, row, now, ends=now)
         PRESENCES.put(notes, self._ident, presence, now)

@@ -6,13 +6,14 @@ from collections import abc
 from collections.abc import Iterator, Mapping
 
 import msgspec
+from msgspec.structs import replace
 
 from finality.core.note_collections import Collection, after_days
 from finality.core.notes import Notes
 from finality.features.self_monitoring.problem_grouping import Finding
 from finality.options import AlertOptions
 
-__all__ = ["PRESENCES", "Presence", "has_receivers", "missing_parts", "sender_of", "stopped"]
+__all__ = ["PRESENCES", "Presence", "PresenceClock", "has_receivers", "missing_parts", "sender_of", "stopped"]
 
 _SILENT_MS = 75_000
 _EFFECTS = {
@@ -45,6 +46,25 @@ class Presence(msgspec.Struct, frozen=True):
 PRESENCES = Collection(
     "monitor", Presence, key="ID", about="A running validator or API, and what it finds wrong", expiry=after_days(7)
 )
+
+
+class PresenceClock:
+    """Dates the liveness records by when this process saw them change.
+
+    Comparing two machines' clocks would make a healthy site look silent to a monitor whose clock is wrong.
+    """
+
+    def __init__(self) -> None:
+        self._changes: dict[str, tuple[int, int]] = {}  # by monitor: its record's time, and when that was first seen
+
+    def dated(self, presences: Mapping[str, Presence], now: int, monotonic_ms: int) -> dict[str, Presence]:
+        """Return the records with `at` on this machine's clock. A record that is new to it keeps a time in the past."""
+        changes = {}
+        for ident, row in presences.items():
+            at, seen_ms = self._changes.get(ident) or (row.at, monotonic_ms - max(now - row.at, 0))
+            changes[ident] = (row.at, seen_ms if at == row.at else monotonic_ms)
+        self._changes = changes
+        return {ident: replace(row, at=now - monotonic_ms + changes[ident][1]) for ident, row in presences.items()}
 
 
 def sender_of(presences: Mapping[str, Presence], site: str, now: int) -> str:
