@@ -176,3 +176,9 @@ def test_an_outage_that_interrupts_a_step_leaves_no_alert_behind(process):
     assert len(process.alerts) == 1
     process.run(4, process.moving)
     assert process.alerts == []
+
+
+def test_a_failed_index_explains_the_lost_probe():
+    findings = [Finding("PROBE_LOST", "", ""), Finding("COMPONENT_FAILED", "index", "")]
+    assert list(group_findings(findings)) == ["component/index"]
+    assert list(group_findings(findings[:1])) == ["outcomes"]

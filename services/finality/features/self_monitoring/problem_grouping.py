@@ -74,7 +74,9 @@ class Finding(msgspec.Struct, frozen=True):
 
 
 def _without_explained(findings: list[Finding]) -> list[Finding]:
-    """Leave out the stalled stages that only wait for the end of an outage which has an alert of its own."""
+    """Leave out the stalled stages and the probe that only wait for the end of an outage with an alert of its own."""
+    if any(row.group == "component/index" for row in findings):
+        findings = [row for row in findings if row.name != "PROBE_LOST"]
     names = {row.name for row in findings}
     explained = {"copier"} if "SITE_SILENT" in names else set()
     if any(row.name == "STALLED" and row.text.endswith("(REDIS)") for row in findings):
