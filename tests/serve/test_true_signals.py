@@ -83,7 +83,8 @@ def test_a_site_whose_clock_the_brokers_reject_names_the_clock_and_resumes(serve
     site = skewed(config)
     site.runs("ingest", "reconciler", "api")
     (tmp_path / "ahead").touch()
-    site.send(JOB, "FAILED")
+    events = [{"job": f"{JOB}{'0' * number}", "phase": "FAILED"} for number in range(50)]
+    assert request(f"{site.url}/api/v1/events/canonical", events)[0] == 202
     assert "this machine's clock is too far" in site.logs("waiting", service="ingest")["message"]
     assert "this machine's clock is too far" in site.page("/readyz")[1]
     (tmp_path / "ahead").unlink()

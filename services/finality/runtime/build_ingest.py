@@ -138,7 +138,8 @@ def options_of(site: OpenSite, roles: Roles | None = None) -> IngestOptions:
     def has_version_4() -> bool:
         return (roles is None or roles.log.fold >= 4) and switch.is_done()
 
-    return IngestOptions(rates=rates, marks_delays=FoldSwitch(site).is_done, has_version_4=has_version_4)
+    options = IngestOptions(rates=rates, marks_delays=FoldSwitch(site).is_done, has_version_4=has_version_4)
+    return options._replace(silence_s=options.silence_s + site.kafka.round_trip.allowance_s())
 
 
 def input_appender(site: OpenSite) -> KafkaAppender:

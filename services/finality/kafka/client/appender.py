@@ -48,6 +48,7 @@ DEFAULT_MAX_BYTES = 1_048_588  # Kafka's own default of max.message.bytes
 # A broker processes a connection's requests in order. Without a limit, a slow one gets a request for almost every
 # record and falls ever further behind. With it, the batches grow instead.
 _FAR_IN_FLIGHT = 32
+_WRONG_TIME = KafkaError(KafkaError.INVALID_TIMESTAMP)
 _BATCH_OVERHEAD = 96  # a batch's header is 61 bytes, a record's own fields at most 31
 _HEADER_OVERHEAD = 10  # two lengths of at most five bytes
 
@@ -192,6 +193,8 @@ class KafkaAppender:
         chain = (error, error.__cause__, error.__context__)
         known = next((one for one in chain if isinstance(one, KafkaException)), None)
         self._failure = "_FATAL" if known is None else error_of(known).name()
+        if _WRONG_TIME.str() in str(known):  # A gapless producer's fatal error may overtake the reports with its cause.
+            self._failure = _WRONG_TIME.name()
 
     def _begin_notes(self) -> None:
         """Reset the tracking of tickets.

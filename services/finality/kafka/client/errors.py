@@ -58,7 +58,12 @@ _DROP = Meaning(
     "the write may or may not have succeeded; Finality reads the end of the log to find out",
 )
 _BIG = Meaning(Disposition.REJECT, Rejected, "the record is larger than the topic's max.message.bytes")
-_BAD = Meaning(Disposition.REJECT, Rejected, "the broker rejected this record")
+# librdkafka reports INVALID_RECORD instead of the broker's code if several records of a batch are invalid.
+_BAD = Meaning(
+    Disposition.REJECT,
+    Rejected,
+    "the broker rejected this record; compare this machine's clock with the brokers', and run `finality setup check`",
+)
 _CLOCK = Meaning(
     Disposition.REJECT, Rejected, "this machine's clock is too far from the brokers'; correct the one that is wrong"
 )

@@ -51,6 +51,7 @@ from finality.workers.ingest.rate_windows import RateWindows
 __all__ = ["Ingest", "IngestOptions", "PartitionKey", "Roles", "by_job", "by_root"]
 
 _IDLE_POLLS = 5  # With nothing to commit, a poll may wait this many times longer. A record ends the wait.
+_INVALID = ("INVALID_TIMESTAMP", "INVALID_RECORD")  # The client reports the second for several wrong timestamps.
 _ASK_NS = 2_000_000_000  # the interval between checks of whether packs are allowed
 
 
@@ -341,13 +342,14 @@ class Ingest:
         self._appender.flush(0.5)
         reports = self._appender.poll()
         self._open -= len(reports)
-        if self._watch is not None and any(report.error == "INVALID_TIMESTAMP" for report in reports):
+        invalid = next((report.error for report in reports if report.error in _INVALID), "")
+        if invalid and self._watch is not None:
             self._appender.reset()
             self._open = 0
             self._restart_sessions(self._watch)
             raise Retry(
-                "ingest: the brokers reject its records (INVALID_TIMESTAMP), because this machine's clock is too far "
-                "from theirs; correct the one that is wrong"
+                f"ingest: the brokers reject its records ({invalid}), usually because this machine's clock is too far "
+                "from theirs; correct the one that is wrong, or else run 'finality setup check'"
             )
         self._acknowledged += len(reports)
         for report in reports:
