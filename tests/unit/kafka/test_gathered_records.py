@@ -65,7 +65,7 @@ class Consumer:
 def reader(monkeypatch):
     """No client is made: nothing is connected to."""
     monkeypatch.setattr(module, "open_consumer", lambda *given: (Consumer(), ClientEvents("test")))
-    made = KafkaGroupReader(KafkaSettings({}), "g", "raw.", ())
+    made = KafkaGroupReader(KafkaSettings({"bootstrap.servers": "nowhere"}), "g", "raw.", ())
     made._held["raw.a", 0] = PLACE
     return made
 
