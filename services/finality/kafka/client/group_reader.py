@@ -318,6 +318,8 @@ class KafkaGroupReader:
             self._fault = translate(error.args[0], _WHERE)
         except FinalityError as error:
             self._fault = error
+        if isinstance(self._fault, TopicAbsent):  # A topic was deleted after the group had assigned it.
+            self._fault = Retry(str(self._fault))
 
     def _starts(self, consumer: Consumer, partitions: list[TopicPartition]) -> list[TopicPartition]:
         if not partitions:
