@@ -157,12 +157,13 @@ class Workload:
 
     def _flush_spool(self):
         """Once the spool has been sent, the reports of every wrapper that had exited before count as acknowledged."""
-        began = time.time()
-        waiting = [run for run in self.runs if run.channel == "exec" and not run.acknowledged]
-        waiting = [run for run in waiting if 0 < run.ended < began]
-        if waiting and self._wrapper("--flush") == 0:
+        waiting = [run for run in self.runs if run.channel == "exec" and run.ended and not run.acknowledged]
+        for tenant in {run.tenant for run in waiting}:
+            if self._wrapper("--flush", "--tenant", tenant) != 0:
+                return
             for run in waiting:
-                run.acknowledged = run.acknowledged or time.time()
+                if run.tenant == tenant:
+                    run.acknowledged = run.acknowledged or time.time()
 
     def _wrapper(self, *words):
         command = [*COMMAND, "exec", *words]
