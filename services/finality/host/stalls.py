@@ -95,7 +95,8 @@ class StallWatch:
             return
         longest = _longest_wait(stage)
         if longest.seconds >= _ALERT_S or (stage.rebuilds and longest.seconds >= timeout_s and not stall.trouble):
-            self._report(stage, stall, longest.work)
+            reasons = filter(None, (row.work.waits_for for row in (longest, *stage.waiting.values())))
+            self._report(stage, stall, longest.work._replace(waits_for=next(reasons, "")))
         if self._timeout_s() and stall.answers >= _ANSWERS:
             self._repair(stage, stall, timeout_s)
 

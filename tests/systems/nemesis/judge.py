@@ -12,7 +12,7 @@ _ALERT_DELAY_S = 240  # A system alert can open this long after its fault has en
 # What a system alert blames, by its name and text. The first match decides. "stall" reports only that work has stopped.
 _CAUSES = (
     ("bug", r"unexpected|QUARANTINED|\(SPLIT\)"),
-    ("clock", r"^CLOCK"),
+    ("clock", r"^CLOCK|clock is too far"),
     ("duplicate", r"^DUPLICATE_VOTER"),
     ("site", r"^SITE_SILENT|^RETENTION.*standby"),
     ("disk", r"disk is full|disk full|No space"),

@@ -182,3 +182,8 @@ def test_a_failed_index_explains_the_lost_probe():
     findings = [Finding("PROBE_LOST", "", ""), Finding("COMPONENT_FAILED", "index", "")]
     assert list(group_findings(findings)) == ["component/index"]
     assert list(group_findings(findings[:1])) == ["outcomes"]
+
+
+def test_the_alert_quotes_the_error_of_a_stage_whose_work_is_stalled_too(process):
+    process.run(130, [*STUCK, Work("its work", 0, "the brokers reject its records")])
+    assert process.alerts[0].endswith(": the brokers reject its records")

@@ -112,7 +112,7 @@ class KafkaGroupReader:
         config = {**CONSUMER, **LASTING, **_GROUP, "group.id": group, "session.timeout.ms": session_ms}
         self._consumer, self.events = open_consumer(settings, group, config)
         self._wanted = list(topics) or ["^" + prefix.replace(".", "[.]") + ".+"]
-        self._is_member = False
+        self._is_member = self._must_rejoin = False
         self._committing: Future[object] | None = None
 
     def poll(self, limit: int, timeout_s: float) -> list[RawRecord]:
@@ -122,6 +122,9 @@ class KafkaGroupReader:
         cluster is unreachable.
         """
         self._await_commit()
+        if self._must_rejoin:
+            self._must_rejoin = self._is_member = False
+            self._consumer.unsubscribe()
         if not self._is_member:  # Join only now, because a member that does not poll blocks its group.
             self._is_member = True
             self._subscribe()
@@ -205,13 +208,10 @@ class KafkaGroupReader:
 
     def rejoin(self) -> None:
         """Release all partitions and subscribe again, so that each one resumes at its committed offset."""
-        self._await_commit()
         self._closed += self._held.values()
         self._held.clear()
         self._opened.clear()
-        if self._is_member:
-            self._consumer.unsubscribe()
-            self._subscribe()
+        self._must_rejoin = self._is_member  # The next poll does it, because a commit may still block the client.
 
     def commit(self, offsets: Sequence[tuple[SourcePartition, int]]) -> None:
         """Commit resume offsets. Raises `Retry` if the group has rebalanced or does not respond."""
