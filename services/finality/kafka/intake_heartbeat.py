@@ -17,6 +17,7 @@ from confluent_kafka import Consumer, KafkaException, TopicPartition
 from finality.core.errors import FinalityError, Retry, UsageError
 from finality.core.interfaces import Clock, IntakeGaps
 from finality.kafka.client.appender import KafkaAppender
+from finality.kafka.client.concurrent_calls import call_in_background
 from finality.kafka.client.connection import KafkaSettings, open_consumer
 from finality.kafka.client.read_to_end import end_offsets, offsets_at
 from finality.kafka.client.reader import CONSUMER
@@ -80,7 +81,7 @@ class BeatReader:
     def __init__(self, settings: KafkaSettings, topic: str, key: bytes = _API) -> None:
         self._settings, self._topic, self._key = settings, topic, key
         self._consumer: Consumer | None = None
-        self._next = 0
+        self._next = -1
 
     def read(self, since: int) -> Iterator[int]:
         """Yield the time of each new heartbeat, in ns UTC, up to the topic's current end.
@@ -89,14 +90,17 @@ class BeatReader:
         long before.
         """
         end = end_offsets(self._settings, self._topic, (0,), timeout_s=_CALL_S)[0]
-        if self._consumer is None:
+        if self._next < 0:
             self._next = offsets_at(self._settings, self._topic, (0,), max(0, since // 10**6))[0]
+        if self._consumer is None:
             config = {**CONSUMER, "auto.offset.reset": "earliest", "fetch.wait.max.ms": 2_000}
             self._consumer = open_consumer(self._settings, f"{self._topic}.beats", config)[0]
             self._consumer.assign([TopicPartition(self._topic, 0, self._next)])
         deadline = time.monotonic() + _CALL_S
         while self._next < end:
             if time.monotonic() > deadline:
+                call_in_background(self._consumer.close)  # The brokers have just answered, so it may be stuck.
+                self._consumer = None
                 raise Retry(f"topic {self._topic} could not be read to its end")
             for message in self._consumer.consume(min(end - self._next, 1_000), 0.05):
                 if message.error() is None:

@@ -31,6 +31,7 @@ from __future__ import annotations
 
 import threading
 from collections.abc import Callable, Mapping
+from functools import partial
 from typing import NamedTuple
 
 from confluent_kafka import Consumer, KafkaError, KafkaException, Message, TopicPartition
@@ -38,6 +39,7 @@ from confluent_kafka import Consumer, KafkaError, KafkaException, Message, Topic
 from finality.core.errors import DependencyError, FinalityError, Retry
 from finality.core.interfaces import Clock, Log, log_of
 from finality.core.progress import Work
+from finality.kafka.client.concurrent_calls import call_in_background
 from finality.kafka.client.connection import KafkaSettings, open_consumer
 from finality.kafka.client.errors import translate
 from finality.kafka.client.group_reader import committed_rows
@@ -223,7 +225,9 @@ class _Round:
         self._clock = clock
         self._admin = shared_admin(settings)
         config = {**CONSUMER, **_FETCH, "group.id": group}  # It reads the group's offsets, but never joins.
-        self._consumer, _ = open_consumer(settings, f"{group}.lag", config)
+        self._open_consumer = partial(open_consumer, settings, f"{group}.lag", config)
+        self._consumer, _ = self._open_consumer()
+        self._has_failed = False
         self._settings, self._peek = settings, {**config, "isolation.level": "read_uncommitted"}
         self._peeking: Consumer | None = None  # reads open transactions; created on first use
         self._open: dict[_Place, int] = {}  # offsets where open transactions begin
@@ -235,6 +239,9 @@ class _Round:
         """Return each partition's first unread record, skipping those known to be recent. Raises `DependencyError`."""
         if is_retired(self._admin):
             self._admin = shared_admin(self._settings)
+        if self._has_failed:  # After an outage, a client may never connect again, which would hold log time for ever.
+            self._replace_consumers()
+        self._has_failed = True
         try:
             topics = self._consumer.list_topics(timeout=self._limit_s()).topics
             places = [
@@ -251,6 +258,7 @@ class _Round:
                 found |= self._first_records(self._peeking, hidden)
         except KafkaException as error:
             raise translate(error, self._where) from None
+        self._has_failed = False
         return [row._replace(is_open=hidden.get(row[:2]) == row.offset) for row in self._aged(found)]
 
     def close(self) -> None:
@@ -258,6 +266,14 @@ class _Round:
         self._consumer.close()
         if self._peeking is not None:
             self._peeking.close()
+
+    def _replace_consumers(self) -> None:
+        failed = [self._consumer, self._peeking]
+        self._consumer, _ = self._open_consumer()
+        self._peeking = None
+        for consumer in failed:
+            if consumer is not None:
+                call_in_background(consumer.close)
 
     def _limit_s(self) -> float:
         return _CALL_S + self._settings.round_trip.allowance_s()

@@ -2,8 +2,12 @@
 
 from __future__ import annotations
 
-from confluent_kafka import Consumer, Producer, TopicPartition
+from unittest.mock import Mock
 
+from confluent_kafka import Consumer, KafkaError, KafkaException, Producer, TopicPartition
+
+from finality.kafka import source_lag
+from finality.kafka.client.connection import open_consumer
 from finality.kafka.source_lag import KafkaLagWatch
 from support.servers.kafka_case import KafkaCase, SystemClock, fresh_name
 from support.waiting import until
@@ -99,3 +103,12 @@ def test_brokers_that_do_not_answer_hold_log_time(kafka: KafkaCase, broker_pid: 
     with kafka.standing_still(broker_pid):
         watched.becomes("the position of ingest is unknown")
     watched.becomes("")
+
+
+def test_a_client_that_never_connects_again_does_not_hold_log_time_for_ever(kafka, monkeypatch):
+    stuck = Mock(**{"list_topics.side_effect": KafkaException(KafkaError(KafkaError._TRANSPORT))})
+    first = [(stuck, None)]
+    monkeypatch.setattr(source_lag, "open_consumer", lambda *words: first.pop() if first else open_consumer(*words))
+    watched = _Watched(kafka, 5.0)
+    watched.becomes("")
+    until(lambda: stuck.close.called, "the stuck client to be closed")

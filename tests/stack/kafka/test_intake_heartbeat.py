@@ -1,14 +1,20 @@
-"""Records from a clock that was ahead stay in Kafka, and must not hide an outage after the clock was corrected."""
+"""Neither records from a clock that was ahead nor a stuck client may hide an outage."""
 
 import time
 from contextlib import closing
 from types import SimpleNamespace
+from unittest.mock import Mock
 
+import pytest
+
+from finality.core.errors import Retry
 from finality.core.hashing import encode
 from finality.core.log.ticks import Tick
 from finality.core.names import Names
 from finality.core.records import KIND, TICK
 from finality.features.self_monitoring.monitor import check_log_time
+from finality.kafka import intake_heartbeat
+from finality.kafka.client.connection import open_consumer
 from finality.kafka.intake_heartbeat import BeatReader, IntakeWatch
 from support.servers.kafka_case import fresh_name
 from support.waiting import until
@@ -41,3 +47,16 @@ def test_ticks_from_a_clock_that_was_ahead_do_not_hide_that_log_time_has_stopped
         assert appender.flush(60) == 0
     assert list(check_log_time(site, now_ms)) == []
     assert [row.name for row in check_log_time(site, now_ms + 60_000)] == ["LOG_TIME_HELD"]
+
+
+def test_the_beats_are_read_by_a_new_client_if_the_first_one_is_stuck(kafka, monkeypatch):
+    topic = kafka.topic()
+    with closing(kafka.appender(topic)) as appender:
+        appender.append(0, b"intake", b"{}", ())
+        assert appender.flush(60) == 0
+    first = [(Mock(**{"consume.side_effect": lambda *_: time.sleep(0.05) or []}), None)]
+    monkeypatch.setattr(intake_heartbeat, "open_consumer", lambda *one: first.pop() if first else open_consumer(*one))
+    with closing(BeatReader(kafka.settings, topic)) as reader:
+        with pytest.raises(Retry):
+            list(reader.read(0))
+        assert len(list(reader.read(0))) == 1
