@@ -57,7 +57,8 @@ def deciding_phase(phases: list[str]) -> str:
     """A cancelled retry leaves the earlier ending in force. So does an open retry of a run that is settled."""
     attempts: list[list[str]] = [[]]
     for phase in phases:
-        if phase == "RUNNING" and "RUNNING" in attempts[-1]:
+        follows_ending = phase in ACTIVE and not ACTIVE.issuperset(attempts[-1])
+        if follows_ending or (phase == "RUNNING" and "RUNNING" in attempts[-1]):
             attempts.append([])
         attempts[-1].append(phase)
     held = ""
