@@ -76,7 +76,7 @@ services:
       KAFKA_ADVERTISED_LISTENERS: INSIDE://kafka-dr:9092,HOST://127.0.0.1:29092
     ports: ["127.0.0.1:29092:19092"]
     volumes: ["kafka-dr:/var/lib/kafka/data"]
-    networks: [dr]
+    networks: [dr, link]
   valkey-primary:
     <<: *valkey
     ports: ["127.0.0.1:16379:6379"]
@@ -105,7 +105,7 @@ services:
   r1: &voter
     <<: *service
     command: [run, reconciler, --replica, r1]
-    networks: [primary]
+    networks: [primary, link] # A voter reads the standby's position, to warn before retention overtakes it.
   r2:
     <<: *voter
     command: [run, reconciler, --replica, r2]
