@@ -73,16 +73,18 @@ class Workload:
         self._url = url
         self._token = token
         self._topic = topic
+        self._spool = folder / "spool"
         self._environment = os.environ | {
             "FINALITY_URL": url,
             "FINALITY_TOKEN": token,
-            "FINALITY_SPOOL": str(folder / "spool"),
+            "FINALITY_SPOOL": str(self._spool),
         }
         options = {"bootstrap.servers": bootstrap, "client.id": OBSERVER, "enable.idempotence": True}
         self._producer = Producer(options | {"message.timeout.ms": 0, "log_level": 0})
         self._stopped = threading.Event()
         self._closed = threading.Event()
         threading.Thread(target=self._start_runs, daemon=True).start()
+        threading.Thread(target=self._keep_flushing, daemon=True).start()
 
     def stop(self):
         """Start no further runs."""
@@ -97,8 +99,6 @@ class Workload:
             if self._closed.wait(_EVERY_S):
                 return
             self._producer.poll(0)
-            if number % 10 == 0:  # The manual recommends a timer for this.
-                threading.Thread(target=self._flush_spool, daemon=True).start()
             if not self._stopped.is_set():
                 channel = self._random.choice(_CHANNELS)
                 truth = self._random.choice(_TRUTHS[:-1] if channel == "exec" else _TRUTHS)
@@ -155,11 +155,17 @@ class Workload:
         self._wrapper("--name", run.name, "--tenant", run.tenant, "--", "sh", "-c", script)
         run.ended = time.time()
 
+    def _keep_flushing(self):
+        """The manual recommends a timer for this. Overlapping flushes would overload a busy machine even more."""
+        while not self._closed.wait(10):
+            self._flush_spool()
+
     def _flush_spool(self):
         """Once the spool has been sent, the reports of every wrapper that had exited before count as acknowledged."""
         waiting = [run for run in self.runs if run.channel == "exec" and run.ended and not run.acknowledged]
         for tenant in {run.tenant for run in waiting}:
-            if self._wrapper("--flush", "--tenant", tenant) != 0:
+            has_reports = any(file.is_file() for file in self._spool.rglob("[!.]*"))
+            if has_reports and self._wrapper("--flush", "--tenant", tenant) != 0:
                 return
             for run in waiting:
                 if run.tenant == tenant:
