@@ -26,7 +26,7 @@ def test_a_taken_port_is_one_line_that_names_it(folder: Folder) -> None:
         port = holder.getsockname()[1]
         line = folder.failure("up", "--port", str(port), code=3)
     assert f"port {port} is taken" in line
-    assert "choose another --port" in line
+    assert "choose another first port" in line
 
 
 def test_a_broker_that_does_not_start_is_one_line_with_its_reason_and_log(folder: Folder) -> None:

@@ -13,15 +13,17 @@ import shutil
 import sys
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
+from functools import partial
 from importlib.resources import files
 from pathlib import Path
 
 import msgspec
 
+from finality.lab.stack.credentials import broker_login, password_of
 from finality.lab.stack.install.class_data_archive import ClassArchive
 from finality.lab.stack.ready import await_all, knows, knows_itself
 from finality.lab.stack.server_process import ServerProcess
-from finality.lab.stack.stack_plan import BrokerPlan, StackPlan, new_cluster_id, write_file
+from finality.lab.stack.stack_plan import BrokerPlan, StackPlan, new_cluster_id, replace_durably, write_file
 from finality.lab.stack.tcp_ports import HOST
 
 __all__ = ["LARGE_JVM", "SMALL_JVM", "Broker", "KafkaProgram"]
@@ -70,6 +72,7 @@ class Broker(ServerProcess):
         self._own = own
         self._home = home
         self._program = program
+        self._password = password_of(home)
         self._marker = home / "data" / f"{own.name}.json"
         self._settings = home / "config" / f"{own.name}.properties"
 
@@ -81,7 +84,7 @@ class Broker(ServerProcess):
     def prepare(self) -> ServerProcess | None:
         """Write the settings. Returns the running format tool, or None if the data folder is already formatted."""
         lines = [f"{key}={value}" for key, value in self.settings().items()]
-        write_file(self._settings, ("\n".join(lines) + "\n").encode())
+        write_file(self._settings, ("\n".join(lines) + "\n").encode(), is_secret=bool(self._password))
         if self._formatted():
             return None
         shutil.rmtree(self.data, ignore_errors=True)  # Remove what an interrupted format left behind.
@@ -102,7 +105,7 @@ class Broker(ServerProcess):
             fresh = self._program.checkpoint.with_suffix(f".{os.getpid()}")
             with suppress(OSError):  # The cache may be read-only.
                 fresh.write_bytes((self.data / CHECKPOINT).read_bytes())
-                os.replace(fresh, self._program.checkpoint)
+                replace_durably(fresh, self._program.checkpoint)
 
     def _format_alike(self) -> bool:
         """Format the data folder from the cached file, and return False if there is none.
@@ -139,11 +142,12 @@ class Broker(ServerProcess):
         if self.pid is not None:
             return
         self.begin()
-        await_all({self.name: (self, lambda: knows_itself(self.bootstrap, self.node))}, deadline_s, progress)
+        question = partial(knows_itself, self.bootstrap, self.node, self._password)
+        await_all({self.name: (self, question)}, deadline_s, progress)
 
     def question(self, count: int) -> Callable[[], bool]:
         """Return a check for polling, which is true once the broker responds and knows `count` brokers."""
-        return lambda: knows(self.bootstrap, count)
+        return lambda: knows(self.bootstrap, count, self._password)
 
     def settings(self) -> dict[str, str]:
         """Return all broker properties. The plan's `overrides` take precedence."""
@@ -171,6 +175,7 @@ class Broker(ServerProcess):
             "num.network.threads": "2",
             "num.io.threads": "4",
             "log.cleaner.dedupe.buffer.size": str(16 << 20),
+            **broker_login(self._password, listeners),
             **self._plan.overrides,
         }
 

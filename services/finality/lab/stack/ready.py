@@ -18,6 +18,7 @@ from confluent_kafka import KafkaException
 from confluent_kafka.admin import AdminClient
 
 from finality.core.errors import DependencyError
+from finality.lab.stack.credentials import client_login
 from finality.lab.stack.server_process import ServerProcess
 
 __all__ = ["await_all", "explain", "knows", "knows_itself", "pings"]
@@ -71,23 +72,23 @@ def explain(process: ServerProcess, what: str) -> str:
             f"free, {words!r}); free some, or run in another folder; log: {process.log}"
         )
     if "Address already in use" in words or "Could not create server TCP listening socket" in words:
-        return f"{process.name} {what}, its port is taken: {words!r}; choose another --port; log: {process.log}"
+        return f"{process.name} {what}, its port is taken: {words!r}; choose another port; log: {process.log}"
     return f"{process.name} {what}: {words!r}; see {process.log}"
 
 
-def knows(bootstrap: str, count: int) -> bool:
+def knows(bootstrap: str, count: int, password: str = "") -> bool:
     """Return whether the broker responds and knows at least `count` brokers."""
-    return len(_brokers(bootstrap)) >= count
+    return len(_brokers(bootstrap, password)) >= count
 
 
-def knows_itself(bootstrap: str, node: int) -> bool:
+def knows_itself(bootstrap: str, node: int, password: str = "") -> bool:
     """Return whether the broker responds and is registered with its controller."""
-    return node in _brokers(bootstrap)
+    return node in _brokers(bootstrap, password)
 
 
-def pings(url: str) -> bool:
+def pings(url: str, password: str = "") -> bool:
     """Return whether a Redis-compatible server responds to PING at this URL."""
-    client = redis.Redis.from_url(url, socket_connect_timeout=ASK_S, socket_timeout=ASK_S)
+    client = redis.Redis.from_url(url, password=password or None, socket_connect_timeout=ASK_S, socket_timeout=ASK_S)
     try:
         return bool(client.ping())
     except redis.RedisError:
@@ -96,7 +97,7 @@ def pings(url: str) -> bool:
         client.close()
 
 
-def _brokers(bootstrap: str) -> set[int]:
+def _brokers(bootstrap: str, password: str) -> set[int]:
     host, _, port = bootstrap.rpartition(":")
     try:
         socket.create_connection((host, int(port)), ASK_S).close()
@@ -104,7 +105,7 @@ def _brokers(bootstrap: str) -> set[int]:
         return set()
     # librdkafka would otherwise log every refused connection.
     silent = logging.Logger("finality.stack.probe", logging.CRITICAL + 1)
-    client = AdminClient({"bootstrap.servers": bootstrap, "log_level": 0}, logger=silent)
+    client = AdminClient({"bootstrap.servers": bootstrap, "log_level": 0, **client_login(password)}, logger=silent)
     try:
         return set(client.list_topics(timeout=BROKER_S).brokers)
     except KafkaException:

@@ -14,8 +14,10 @@ from pathlib import Path
 import redis
 
 from finality.core.errors import DependencyError
+from finality.lab.stack.credentials import password_of
 from finality.lab.stack.ready import await_all, pings
 from finality.lab.stack.server_process import ServerProcess
+from finality.lab.stack.stack_plan import write_file
 from finality.lab.stack.tcp_ports import HOST
 
 __all__ = ["RedisServer", "empty", "find_redis"]
@@ -57,7 +59,9 @@ class RedisServer(ServerProcess):
         self.port = port
         self.url = f"redis://{HOST}:{port}/0"
         self._data = home / "data" / "redis"
+        self._settings = home / "config" / "redis.conf"
         self._program = program
+        self._password = password_of(home)
 
     def begin(self) -> None:
         """Start the process without waiting."""
@@ -72,6 +76,9 @@ class RedisServer(ServerProcess):
             "stop-writes-on-bgsave-error": "no",
         }
         arguments = [part for key, value in options.items() for part in (f"--{key}", value)]
+        if self._password:  # Every user of the machine can read a command line.
+            write_file(self._settings, f"requirepass {self._password}\n".encode(), is_secret=True)
+            arguments.insert(0, str(self._settings))
         self.launch([self._program, *arguments], os.environ, self._data)
 
     def start(self, deadline_s: float = 60.0, progress: Callable[[str], None] = lambda line: None) -> None:
@@ -79,4 +86,4 @@ class RedisServer(ServerProcess):
         if self.pid is not None:
             return
         self.begin()
-        await_all({self.name: (self, lambda: pings(self.url))}, deadline_s, progress)
+        await_all({self.name: (self, lambda: pings(self.url, self._password))}, deadline_s, progress)

@@ -4,7 +4,7 @@
 process, until `stop_all` is called. A start that fails or is interrupted stops what it has started. If a killed process
 left a stack half started, that is cleaned up first. A stack that ran before restarts with its data and ports.
 
-It does not support security, more than one machine, or brokers that are not also controllers.
+It does not support TLS, more than one machine, or brokers that are not also controllers.
 """
 
 from __future__ import annotations
@@ -17,6 +17,7 @@ from types import TracebackType
 from finality.core.errors import UsageError
 from finality.lab.stack.broker import SMALL_JVM, Broker, KafkaProgram
 from finality.lab.stack.cleanup_guard import Guard
+from finality.lab.stack.credentials import password_of
 from finality.lab.stack.install.jars import JarCache, cache_folders, local_repository
 from finality.lab.stack.install.java import find_java
 from finality.lab.stack.install.lock import load_lock
@@ -169,6 +170,11 @@ class Stack:
     def redis_url(self) -> str:
         """The vote store of the primary site."""
         return self.redis_urls[SITES[0]]
+
+    @property
+    def is_private(self) -> bool:
+        """Whether the servers require a password."""
+        return bool(password_of(self.home))
 
     @property
     def context_path(self) -> Path:

@@ -5,6 +5,7 @@
 .finality/stack/NAME.lock           held while a command works on the stack
 .finality/stack/NAME/stack.json     the plan: names, ports, options
 .finality/stack/NAME/context.toml   the configuration of the sites, which every command reads
+.finality/stack/NAME/password       only in a private stack: the password of its Kafka and Redis
 .finality/stack/NAME/{config,data,logs,run,scratch}/
 ```
 
@@ -24,6 +25,7 @@ from pathlib import Path
 from urllib.parse import urlsplit
 
 from finality.core.errors import DependencyError, Failed, UsageError
+from finality.lab.stack.credentials import client_login, password_of
 from finality.lab.stack.server_process import recorded
 from finality.lab.stack.stack_plan import StackPlan, write_file
 from finality.lab.stack.tcp_ports import HOST
@@ -98,18 +100,21 @@ def redis_urls(plan: StackPlan) -> dict[str, str]:
     return {site: parts._replace(path=f"/{int(number) + index}").geturl() for index, site in enumerate(plan.clusters)}
 
 
-def context_text(plan: StackPlan) -> str:
+def context_text(plan: StackPlan, password: str) -> str:
     """Return the text of a stack's configuration file."""
     urls = redis_urls(plan)
     lines = ['namespace = "finality"']
     for site in plan.clusters:
         servers = ",".join(f"{HOST}:{broker.advertised}" for broker in plan.of_site(site))
         voters = [f"r{number}" for number in range(1, plan.voters + 1)]
+        kafka = {"bootstrap.servers": servers, **client_login(password)}
+        options = ", ".join(f"{json.dumps(name)} = {json.dumps(value)}" for name, value in kafka.items())
+        login = f", password = {json.dumps(password)}" if password else ""
         lines += [
             "",
             f"[sites.{site}]",
-            f'kafka = {{"bootstrap.servers" = {json.dumps(servers)}}}',
-            f"redis = {{url = {json.dumps(urls[site])}}}",
+            f"kafka = {{{options}}}",
+            f"redis = {{url = {json.dumps(urls[site])}{login}}}",
             f"voters = {json.dumps(voters)}",
         ]
     return "\n".join(lines) + "\n"
@@ -117,8 +122,8 @@ def context_text(plan: StackPlan) -> str:
 
 def set_current(home: Path, text: str) -> None:
     """Write the configuration to the stack's folder and to `current.toml`."""
-    write_file(home / "context.toml", text.encode())
-    write_file(home.parent / "current.toml", text.encode())
+    for path in (home / "context.toml", home.parent / "current.toml"):
+        write_file(path, text.encode(), is_secret=bool(password_of(home)))
 
 
 def unset_current(home: Path) -> None:

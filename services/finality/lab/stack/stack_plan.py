@@ -15,7 +15,17 @@ import msgspec
 
 from finality.core.errors import UsageError
 
-__all__ = ["SITES", "BrokerPlan", "RedisPlan", "StackPlan", "new_cluster_id", "read_plan", "write_file", "write_plan"]
+__all__ = [
+    "SITES",
+    "BrokerPlan",
+    "RedisPlan",
+    "StackPlan",
+    "new_cluster_id",
+    "read_plan",
+    "replace_durably",
+    "write_file",
+    "write_plan",
+]
 
 SITES = ("primary", "dr")
 
@@ -106,9 +116,26 @@ def write_plan(home: Path, plan: StackPlan) -> None:
     write_file(home / "stack.json", msgspec.json.format(msgspec.json.encode(plan), indent=1) + b"\n")
 
 
-def write_file(path: Path, content: bytes) -> None:
-    """Replace a file atomically, by a rename."""
+def write_file(path: Path, content: bytes, is_secret: bool = False) -> None:
+    """Replace a file atomically and durably. Only its owner can read a secret file."""
     path.parent.mkdir(parents=True, exist_ok=True)
     fresh = path.with_name(path.name + ".fresh")
-    fresh.write_bytes(content)
+    fresh.unlink(missing_ok=True)
+    with open(os.open(fresh, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600 if is_secret else 0o666), "wb") as file:
+        file.write(content)
+    replace_durably(fresh, path)
+
+
+def replace_durably(fresh: Path, path: Path) -> None:
+    """Rename a finished file, so that a power cut leaves either all of it or the file that it replaces."""
+    _sync(fresh)
     os.replace(fresh, path)
+    _sync(path.parent)
+
+
+def _sync(path: Path) -> None:
+    descriptor = os.open(path, os.O_RDONLY)
+    try:
+        os.fsync(descriptor)
+    finally:
+        os.close(descriptor)

@@ -18,6 +18,7 @@ import msgspec
 from finality.core.errors import DependencyError, UsageError
 from finality.core.plurals import counted
 from finality.lab.stack.broker import Broker
+from finality.lab.stack.credentials import password_of
 from finality.lab.stack.install.jars import JarCache
 from finality.lab.stack.install.lock import KAFKA
 from finality.lab.stack.ready import await_all, explain, pings
@@ -109,7 +110,7 @@ class Startup:
             if not self._kept:
                 write_plan(self._home, msgspec.structs.replace(self._plan, phase="starting"))
             self._start(brokers, redis, url)
-            set_current(self._home, context_text(self._plan))
+            set_current(self._home, context_text(self._plan, password_of(self._home)))
             write_plan(self._home, msgspec.structs.replace(self._plan, phase="ready"))
         except OSError as error:
             self._back()
@@ -147,7 +148,7 @@ class Startup:
         if idle:
             self._progress(f"starting {counted(len(idle), 'broker')}: {', '.join(broker.name for broker in idle)}")
         questions: dict[str, tuple[ServerProcess | None, Callable[[], bool]]] = {
-            "redis": (redis, lambda: pings(url)),
+            "redis": (redis, lambda: pings(url, password_of(self._home))),
         }
         for broker in brokers:
             questions[broker.name] = (broker, broker.question(self._wish.sites[broker.site]))

@@ -8,6 +8,7 @@ from typing import Any
 import msgspec
 
 from finality.core.errors import UsageError
+from finality.lab.stack.credentials import password_of
 from finality.lab.stack.ready import knows_itself, pings
 from finality.lab.stack.server_process import ServerProcess
 from finality.lab.stack.stack_folder import redis_urls
@@ -41,17 +42,18 @@ def survey(home: Path) -> list[ServerState]:
     plan = read_plan(home)
     if plan is None:
         raise UsageError(f"no stack in {home}: start it with 'finality stack up --name {home.name}'")
+    password = password_of(home)
     rows = []
     for broker in plan.brokers:
         process = ServerProcess(broker.name, home)
-        answers = process.pid is not None and knows_itself(f"{HOST}:{broker.port}", broker.node)
+        answers = process.pid is not None and knows_itself(f"{HOST}:{broker.port}", broker.node, password)
         rows.append(_row(process, broker.port, answers))
     url = next(iter(redis_urls(plan).values()))
     if plan.redis.url:
         rows.append(ServerState("redis", "ready" if pings(url) else "silent", None, 0, 0, f"given: {plan.redis.url}"))
     else:
         process = ServerProcess("redis", home)
-        rows.append(_row(process, plan.redis.port, process.pid is not None and pings(url)))
+        rows.append(_row(process, plan.redis.port, process.pid is not None and pings(url, password)))
     return rows
 
 

@@ -41,7 +41,7 @@ def take_ports(first: int, count: int) -> list[int]:
             if not 0 < port < 65_536 or not _bound(port, held):
                 raise DependencyError(
                     f"port {port} is taken: this stack needs {first} to {first + count - 1} on {HOST}; choose another "
-                    "--port, or omit it to use free ports"
+                    "first port, or omit the option to use free ports"
                 )
     return list(range(first, first + count))
 

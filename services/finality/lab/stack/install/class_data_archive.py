@@ -16,6 +16,8 @@ from contextlib import suppress
 from hashlib import sha256
 from pathlib import Path
 
+from finality.lab.stack.stack_plan import replace_durably
+
 __all__ = ["ClassArchive"]
 
 MAKE_S = 300.0
@@ -92,7 +94,7 @@ class ClassArchive:
         except subprocess.TimeoutExpired:
             made = False
         if made:
-            os.replace(fresh, self._file)
+            replace_durably(fresh, self._file)
         else:
             self._file.touch()  # An empty file records that this Java cannot build an archive.
         classes.unlink(missing_ok=True)

@@ -9,7 +9,6 @@ fails to start. Downloads use `jgo`, so its mirror settings and the usual proxy 
 from __future__ import annotations
 
 import fcntl
-import os
 import shutil
 import sys
 import tempfile
@@ -23,6 +22,7 @@ from typing import Any
 from finality.core.errors import DependencyError
 from finality.core.plurals import counted
 from finality.lab.stack.install.lock import Jar, JarLock
+from finality.lab.stack.stack_plan import replace_durably
 
 __all__ = ["JarCache", "cache_folders", "local_repository"]
 
@@ -192,7 +192,7 @@ def _enter(source: Path, target: Path) -> None:
     fresh = target.with_suffix(".fresh")
     try:
         shutil.copyfile(source, fresh)
-        os.replace(fresh, target)
+        replace_durably(fresh, target)
     finally:
         fresh.unlink(missing_ok=True)
 
