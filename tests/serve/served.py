@@ -92,6 +92,10 @@ class Served:
         assert status in (200, 404, 503), text
         return json.loads(text) if status == 200 else None
 
+    def status(self, path: str) -> int:
+        """The HTTP status of a request to the API."""
+        return request(f"{self.url}/api/v1/{path}", token=self.token)[0]
+
     def send(self, job: str, phase: str, **fields) -> None:
         event = {"job": job, "phase": phase, **fields}
         assert request(f"{self.url}/api/v1/events/canonical", event, self.token) == (202, '{"records":1}')

@@ -11,7 +11,7 @@ from finality.api.declarations import alerts as operations
 from finality.cli.destinations import try_destination
 from finality.cli.output import AsJson, note, plain, show_json, show_table
 from finality.cli.target import Target, routed, with_target
-from finality.client import Finality
+from finality.client import Finality, Refused, Unavailable
 from finality.clock import NS_PER_MS, SystemClock, moment_of
 from finality.core.contracts.parse_durations import parse_written_duration
 from finality.core.contracts.quantity import format_duration
@@ -301,14 +301,16 @@ def unsilence(target: Target, ident: Annotated[str, typer.Argument(metavar="ID",
 def _use_running_server(target: Target, receiver: str) -> None:
     """Send the test through the local server, if one runs, so that it uses the settings that the server has loaded.
 
-    Otherwise the test could pass with a receiver that the server does not have.
+    Otherwise the test could pass with a receiver that the server does not have. If the server requires a token and the
+    user has given none, this process sends the test with the same file.
     """
     server = None if target.api else local_server_of((target.ctx.obj or {}).get("config"))
     if server is not None and server.url:
         await_reload(server.config)
-        target.api = server.url
-        used = f"the settings in {server.config}" if server.config else "no configuration file"
-        note(plain(f"testing through the server at {server.url}, which uses {used}"))
+        if target.has_token or _is_open(server.url):
+            target.api = server.url
+            used = f"the settings in {server.config}" if server.config else "no configuration file"
+            note(plain(f"testing through the server at {server.url}, which uses {used}"))
         if server.problem:
             note(plain(f"warning: {server.problem}"))
         elif not server.config:
@@ -318,6 +320,15 @@ def _use_running_server(target: Target, receiver: str) -> None:
             )
         elif not receiver and target.backend.settings.alerts.receivers:
             require_testable(target.backend.settings.alerts)  # The API omits receivers that have only destinations.
+
+
+def _is_open(url: str) -> bool:
+    """Whether the API answers a caller who has no token."""
+    try:
+        Finality(url).receivers()
+    except (Refused, Unavailable):
+        return False
+    return True
 
 
 @routed("alerts:send_test_alerts")

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import Annotated
+from typing import Annotated, Any
 
 import typer
 
@@ -14,13 +14,15 @@ from finality.cli.run import Service, run
 from finality.clock import rfc3339
 from finality.core.errors import Failed
 from finality.core.interfaces import log_of
+from finality.core.notes import Notes
 from finality.core.plurals import counted
 from finality.features.archive.check import describe_stream, require_streams
 from finality.features.archive.restore import restore_site
-from finality.features.archive.store import open_store
+from finality.features.archive.store import Store, open_store
 from finality.features.archive.writer import ArchiveWriter
+from finality.settings import Context
 
-__all__ = ["app"]
+__all__ = ["app", "restore_from", "update_archive"]
 
 app = typer.Typer(
     no_args_is_help=True,
@@ -47,11 +49,7 @@ def write(
     if not once:
         run(ctx, Service("archive"), next(iter(context.sites)))
         return
-    store = open_store(archive_options(ctx, ""))
-    with Bar(f"archiving to {store.location}") as bar:
-        writer = ArchiveWriter(context, store, log_of(note), lambda: bar.show(0, f"{writer.written:,} bytes"))
-        sites = writer.write()
-    note(f"archived {', '.join(sites)} to {store.location}: {writer.written:,} new bytes")
+    writer = update_archive(context, open_store(archive_options(ctx, "")))
     if writer.gaps:
         raise Failed(f"the archive has {counted(writer.gaps, 'new gap')}; write to it more often, or raise retention")
 
@@ -94,17 +92,12 @@ def restore(
     Example: finality archive restore --location s3://audit/finality
     """
     from finality.api.access.tokens import TOKENS
-    from finality.components.stored_state import notes_to_restore
 
     context, store = context_of(ctx), open_store(archive_options(ctx, location))
     versions = report_versions(store)
     if not accept_deleted:
         versions.require_intact(store.location)
-    with Bar(f"restoring from {store.location}") as bar:
-        notes = notes_to_restore(store)
-        done = restore_site(
-            context, store, lambda count, total: bar.show(count, f"{count} of {total} partitions", total), notes
-        )
+    done, notes = restore_from(context, store)
     if json:
         show_json(done)
         return
@@ -115,6 +108,27 @@ def restore(
     note("its API requires a token, and its actions are paused until you run 'finality actions resume'")
     if not TOKENS.changes(notes):
         note("the archive has no tokens; create one with 'finality api token add'")
+
+
+def update_archive(context: Context, store: Store) -> ArchiveWriter:
+    """Bring an archive up to date while showing progress, and return the writer with its counts."""
+    with Bar(f"archiving to {store.location}") as bar:
+        writer = ArchiveWriter(context, store, log_of(note), lambda: bar.show(0, f"{writer.written:,} bytes"))
+        sites = writer.write()
+    note(f"archived {', '.join(sites)} to {store.location}: {writer.written:,} new bytes")
+    return writer
+
+
+def restore_from(context: Context, store: Store) -> tuple[dict[str, Any], Notes]:
+    """Restore a site while showing progress, and return its summary and its notes."""
+    from finality.components.stored_state import notes_to_restore
+
+    with Bar(f"restoring from {store.location}") as bar:
+        notes = notes_to_restore(store)
+        done = restore_site(
+            context, store, lambda count, total: bar.show(count, f"{count} of {total} partitions", total), notes
+        )
+    return done, notes
 
 
 def _time(milliseconds: int | None) -> str:

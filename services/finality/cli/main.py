@@ -63,6 +63,8 @@ PANELS: Mapping[str, Mapping[str, tuple[str, str]]] = {
         "audit": ("audit", "audit"),
     },
     "Recover": {
+        "backup": ("backup", "backup"),
+        "restore": ("backup", "restore"),
         "site": ("site", "app"),
         "drills": ("drills", "app"),
         "verify": ("verify", "verify"),

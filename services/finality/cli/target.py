@@ -82,6 +82,11 @@ class Target:
         """Whether the user gave --site, --api or --token-file."""
         return bool(self.site or self.api or self.token_file)
 
+    @property
+    def has_token(self) -> bool:
+        """Whether the user gave an API token."""
+        return bool(self._token().strip())
+
     @cached_property
     def client(self) -> Finality | None:
         """The client of the API, or None if the command uses Kafka.

@@ -62,12 +62,17 @@ __all__ = [
 CONFIG_VARIABLE = "FINALITY_CONFIG"
 CURRENT = Path(".finality/stack/current.toml")
 _LOCAL = Path(".finality/stack/local/context.toml")  # exists while `finality serve --local` runs
+_OWN_SITES = (
+    "has its own [sites], but --local starts the site 'primary'; remove them, or keep a second site beside an empty "
+    "[sites.primary]"
+)
 
 
 def load_context(config: str | None, environment: Mapping[str, str] | None = None) -> Context:
     """The configuration of this command. Raises `UsageError` (exit 2), or `DependencyError` when there is none yet.
 
-    A file without sites takes those of the `finality serve --local` that runs in the current folder.
+    A file without sites, or with an empty `[sites.primary]`, takes that site from the `finality serve --local` that
+    runs in the current folder.
     """
     chosen = config or (os.environ if environment is None else environment).get(CONFIG_VARIABLE)
     if not chosen and not CURRENT.exists():
@@ -76,10 +81,14 @@ def load_context(config: str | None, environment: Mapping[str, str] | None = Non
             "with --config. Commands that have the option --api also work with FINALITY_URL and FINALITY_TOKEN"
         )
     path, document, text = (Path(chosen), *_read(Path(chosen))) if chosen else _read_default()
-    if "sites" not in document and _LOCAL.exists():
-        document["sites"] = _read(_LOCAL)[0]["sites"]
-    if _LOCAL.exists() and document.get("sites") == _read(_LOCAL)[0]["sites"]:
-        document = _with_all_topics(document)
+    if _LOCAL.exists():
+        local = _read(_LOCAL)[0]
+        document = _with_local_site(document, local) if _is_about(document, local) else document
+    elif "sites" in document and _leaves_primary_out(document):
+        raise DependencyError(
+            f"{path}: the empty [sites.primary] stands for the local site, but 'finality serve --local' is not running "
+            "in this folder; start it, or delete the table if you have removed that site"
+        )
     return _parse(document, str(path), text)
 
 
@@ -88,9 +97,9 @@ def local_context(config: str | None, stack: str) -> Context:
     user's file if one is given. Raises `UsageError`."""
     chosen = config or os.environ.get(CONFIG_VARIABLE)
     document, text = _read(Path(chosen)) if chosen else ({}, "")
-    if "sites" in document:
-        raise UsageError(f"{chosen} has its own [sites], but --local starts a site; remove them or omit --local")
-    return _parse(_with_all_topics({**document, "sites": tomllib.loads(stack)["sites"]}), str(chosen or CURRENT), text)
+    if not _leaves_primary_out(document):
+        raise UsageError(f"{chosen} {_OWN_SITES}, or omit --local")
+    return _parse(_with_local_site(document, tomllib.loads(stack)), str(chosen or CURRENT), text)
 
 
 def folder_context(stack: str, *, ignore_file: bool = False) -> tuple[Context, bool]:
@@ -101,8 +110,7 @@ def folder_context(stack: str, *, ignore_file: bool = False) -> tuple[Context, b
     """
     found = None if ignore_file else _read_folder_file()
     document, text = found or ({}, "")
-    document = _with_all_topics({**document, "sites": tomllib.loads(stack)["sites"]})
-    return _parse(document, str(FOLDER_FILE), text), found is not None
+    return _parse(_with_local_site(document, tomllib.loads(stack)), str(FOLDER_FILE), text), found is not None
 
 
 def local_server_of(config: str | None) -> LocalServer | None:
@@ -111,9 +119,7 @@ def local_server_of(config: str | None) -> LocalServer | None:
     path = Path(config or os.environ.get(CONFIG_VARIABLE) or CURRENT)
     if server is None or not _LOCAL.exists() or not path.is_file():
         return None
-    document = _read(path)[0]
-    own = _read(_LOCAL)[0]["sites"]
-    return server if document.get("sites", own) == own else None
+    return server if _is_about(_read(path)[0], _read(_LOCAL)[0]) else None
 
 
 def _read_default() -> tuple[Path, dict[str, Any], str]:
@@ -131,15 +137,30 @@ def _read_folder_file() -> tuple[dict[str, Any], str] | None:
     if raw is None:
         return None
     document, text = _decode(FOLDER_FILE, raw)
-    if "sites" in document:
-        raise IgnoredFile("it has its own [sites], but --local starts a site; remove them to use its other settings")
+    if not _leaves_primary_out(document):
+        raise IgnoredFile(f"it {_OWN_SITES}")
     return document, text
 
 
-def _with_all_topics(document: dict[str, Any]) -> dict[str, Any]:
-    """Add the default that lets every Source of a local site read every topic, unless there is an allow-list."""
-    topics = document.get("topics", {})
-    return {**document, "topics": {"allow": {"*": ["*", "*:*"]}, **topics}} if isinstance(topics, dict) else document
+def _leaves_primary_out(document: dict[str, Any]) -> bool:
+    """Whether a file leaves the site `primary` to `finality serve --local`."""
+    sites = document.get("sites", {"primary": {}})
+    return isinstance(sites, dict) and sites.get("primary") == {}
+
+
+def _is_about(document: dict[str, Any], local: dict[str, Any]) -> bool:
+    """Whether a file configures the local site, whose own file is `local`."""
+    return _leaves_primary_out(document) or document["sites"] == local["sites"]
+
+
+def _with_local_site(document: dict[str, Any], local: dict[str, Any]) -> dict[str, Any]:
+    """Add the local site and its defaults: messages link to its dashboard, and every Source may read every topic."""
+    others = {name: table for name, table in document.get("sites", {}).items() if name != "primary"}
+    merged = {**document, "sites": {**local["sites"], **others}}
+    for name, defaults in (("topics", {"allow": {"*": ["*", "*:*"]}}), ("alerts", local.get("alerts", {}))):
+        if isinstance(table := document.get(name, {}), dict):
+            merged[name] = {**defaults, **table}
+    return merged
 
 
 def _read(path: Path) -> tuple[dict[str, Any], str]:

@@ -13,16 +13,17 @@ from litestar import Litestar
 from finality.api.http.error_responses import HANDLERS
 from finality.api.http.serve import Server
 from finality.api.routes.receivers import receiver_routes
-from finality.cli.serve import LocalSettings
-from finality.core.errors import UsageError
+from finality.core.errors import DependencyError, UsageError
 from finality.runtime.telemetry.http_endpoints import Address
 from finality.settings import CURRENT, load_context, local_server
 from finality.settings.local_server import recording, running_server
+from finality.settings.local_settings import LocalSettings
 from support.api.alert_case import KINDS, PATHS
 from support.api.gate_case import GateCase
 from support.command import finality
 
 STACK = '[sites.primary]\nkafka = {"bootstrap.servers" = "127.0.0.1:1"}\n'
+SECOND = '[sites.main]\nkafka = {"bootstrap.servers" = "127.0.0.1:2"}\n'
 FILE = Path("finality.toml")
 DEFAULT = "1h"
 
@@ -34,13 +35,13 @@ class LocalSite:
         self.running = ExitStack()
         self.lines = []
 
-    def start(self, config=None):
+    def start(self, config=None, stack=STACK):
         self.settings = LocalSettings(config, lambda *line: self.lines.append(line))
         self.settings.load()
         (CURRENT.parent / "local").mkdir(parents=True, exist_ok=True)
         for path in (CURRENT, CURRENT.parent / "local/context.toml"):
-            path.write_text(STACK)
-        self.settings.attach(STACK, self.running.enter_context(recording()))
+            path.write_text(stack)
+        self.settings.attach(stack, self.running.enter_context(recording()))
         return self.settings.load()
 
 
@@ -79,6 +80,7 @@ def test_the_file_is_used_from_when_it_appears_until_it_is_removed(site):
         (lambda: write(mode=0o664), "chmod 600"),
         (lambda: write(mode=0o646), "chmod 600"),
         (lambda: write(f'[alerts]\nquiet = "5m"\n{STACK}'), "[sites]"),
+        (lambda: write(f'[alerts]\nquiet = "5m"\n{SECOND}'), "empty [sites.primary]"),
         (lambda: os.mkfifo(FILE), "not a regular file"),
         (FILE.mkdir, "not a regular file"),
     ],
@@ -88,6 +90,34 @@ def test_an_unsuitable_file_is_ignored_with_one_warning(site, make, reason):
     assert site.start().alerts.quiet == load_context(None).alerts.quiet == DEFAULT
     ((line, is_warning),) = site.lines
     assert (reason in line, is_warning, running_server().problem) == (True, True, line)
+
+
+@pytest.mark.parametrize("config", [None, "finality.toml"])
+def test_an_empty_table_stands_for_the_local_site_beside_a_second_one(site, config):
+    write(f"{SECOND}[sites.primary]\n")
+    with pytest.raises(DependencyError, match="is not running in this folder"):
+        load_context("finality.toml")
+    served = site.start(config)
+    assert [(name, row.kafka["bootstrap.servers"][-1]) for name, row in served.sites.items()] == [
+        ("primary", "1"),
+        ("main", "2"),
+    ]
+    assert load_context(None).sites == load_context("finality.toml").sites == served.sites
+
+
+def test_messages_link_to_the_local_dashboard_unless_the_file_has_a_link(site):
+    link = "https://jobs.example.com:8443"
+    assert site.start(stack=f'{STACK}[alerts]\nlink = "{link}"\n').alerts.link == load_context(None).alerts.link == link
+    write()
+    assert site.settings.load().alerts.link == load_context(None).alerts.link == link
+    write('[alerts]\nlink = "https://proxy.example.com"\n')
+    assert site.settings.load().alerts.link == load_context(None).alerts.link == "https://proxy.example.com"
+
+
+@pytest.mark.parametrize("words", [["serve", "--private"], ["serve", "--local-port", "9000"], ["backup", "copy"]])
+def test_what_needs_a_local_site_says_so(site, tmp_path, words):
+    refused = finality(*words, folder=tmp_path)
+    assert (refused.code, "--local" in refused.err, list(tmp_path.iterdir())) == (2, True, [])
 
 
 def test_the_file_of_another_user_is_ignored(site, monkeypatch):
@@ -166,3 +196,17 @@ def test_a_receiver_passes_its_test_only_once_the_server_has_it(site, tmp_path):
         for words in ([], ["chat"]):
             bot = finality("alerts", "test", *words, folder=tmp_path)
             assert (bot.code, "finality alerts test '#jobs' --tenant acme" in bot.err) == (2, True), bot
+
+
+def test_a_receiver_can_be_tested_without_a_token_for_a_server_that_requires_one(site, tmp_path):
+    slack = KINDS["slack"](lambda: time.time_ns() // 10**6)
+    write(f'[alerts.receivers.chat]\nkind = "slack"\nurl = "{slack.url}{PATHS.get("slack", "")}"\n')
+    context = site.start()
+    gate = GateCase(is_local=False)
+    app = Litestar(
+        [receiver_routes(gate.gate, lambda: context.alerts)], exception_handlers=HANDLERS, logging_config=None
+    )
+    with closing(slack), closing(gate.gate), closing(Server(app, Address("127.0.0.1", 0))) as server:
+        site.settings.record_url(f"http://{server.address}")
+        done = finality("alerts", "test", "chat", folder=tmp_path)
+        assert (done.code, [word for word, _ in slack.told]) == (0, ["opened", "resolved"]), done

@@ -7,14 +7,18 @@ replacement would hide that.
 
 from __future__ import annotations
 
+import time
 from collections.abc import Iterable
 
+from finality.api.access.auth_required_marker import is_locked, lock
+from finality.api.access.tokens import TOKENS
 from finality.core.errors import UsageError
 from finality.core.names import Names
 from finality.core.plurals import counted
 from finality.kafka.client.connection import KafkaSettings, open_admin
 from finality.kafka.client.connection_check import greet
 from finality.kafka.client.read_to_end import describe, end_offsets
+from finality.kafka.notes_topic import SharedNotes
 from finality.kafka.setup import create_topics as admin
 from finality.kafka.setup.cluster_topics import create_missing
 from finality.kafka.setup.permissions import missing_rights, refuse_missing, required_rights
@@ -26,7 +30,7 @@ from finality.settings import Context
 from finality.site.open_site import OpenSite, open_site
 from finality.site.setup import apply_setup, sites_of, source_names
 
-__all__ = ["prepare_site", "require_permissions"]
+__all__ = ["end_anonymous_access", "prepare_site", "require_permissions"]
 
 _TIMEOUT_S = 30.0
 
@@ -49,6 +53,20 @@ def prepare_site(context: Context, name: str, partitions: int, log_time: str) ->
     _create_sources(site, there)
     _warn_of_added_partitions(site)
     return site
+
+
+def end_anonymous_access(site: OpenSite) -> None:
+    """Make the API require a token from now on, and say how to create the first one."""
+    shared = SharedNotes({site.name: site.kafka}, Names.of(site.context.namespace))
+    if not is_locked(shared.notes):
+        lock(shared.notes, time.time_ns())
+        shared.write()
+    if not TOKENS.changes(shared.notes):
+        text = (
+            "the API refuses every caller, including jobs, until it has a token; create one for the jobs with the role "
+            "producer, and yours with: finality api token add --name NAME --role admin --tenant '*'"
+        )
+        SERVICE_LOG.event("no_token", text, "warning")
 
 
 def require_permissions(site: OpenSite, sections: Iterable[str]) -> None:

@@ -3,27 +3,50 @@
 from __future__ import annotations
 
 import fcntl
+import json
 import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from pathlib import Path
 from typing import IO
 
+from finality.components.serve.disk_space import check_disk
 from finality.core.errors import DependencyError, UsageError
 from finality.lab.stack import Stack, stop_stack
 from finality.lab.stack.cleanup_guard import Guard
+from finality.lab.stack.credentials import create_password, password_of
 from finality.lab.stack.restarts import restarting
+from finality.lab.stack.stack_folder import set_current
+from finality.runtime.failure_alerts import FAILURES
 from finality.runtime.service_log import SERVICE_LOG
+from finality.runtime.task_thread import repeat
 
-__all__ = ["NAME", "local_stack"]
+__all__ = ["NAME", "local_stack", "publish_site"]
 
 NAME = "local"
 _CLEANUP_S = 60.0
+_DISK_CHECK_S = 5.0
+_JVM = ("-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Xms64m", "-Xmx512m", "-XX:ActiveProcessorCount=2")
+_BROKER = {
+    # With one copy, only the disk keeps a record through a power cut. This covers all topics, because a certified log
+    # that fell behind the saved state would stop the site.
+    "log.flush.interval.messages": "1",
+    "num.network.threads": "1",
+    "background.threads": "2",
+    "group.coordinator.threads": "1",
+    "num.recovery.threads.per.data.dir": "2",
+}
 
 
 @contextmanager
-def local_stack(directory: Path, progress: Callable[[str], None]) -> Iterator[Stack]:
-    """Keep the stack in `directory` running until the end. If this process is killed, a guard process stops it."""
+def local_stack(
+    directory: Path, progress: Callable[[str], None], *, is_private: bool = False, port: int | None = None
+) -> Iterator[Stack]:
+    """Keep the stack in `directory` running until the end. If this process is killed, a guard process stops it.
+
+    With `is_private`, the servers require a password from now on, and only the owner can enter the parent of
+    `directory`, which also holds the job index. `port` is the first of the servers' four ports.
+    """
     home = directory.absolute() / NAME
     with _open(home, "serve") as own, _open(home, "guard") as guarded:
         if not _try_lock(own):
@@ -31,15 +54,41 @@ def local_stack(directory: Path, progress: Callable[[str], None]) -> Iterator[St
                 "'finality serve --local' is already running in this folder; stop it or use another folder"
             )
         _await_cleanup(guarded, progress)
+        if is_private or password_of(home):
+            _make_private(home)
         guard = Guard(home, keep_data=True, holds=guarded.fileno())
+        watching_disk = repeat(lambda: check_disk(home.parents[1], FAILURES), _DISK_CHECK_S, "disk")
         try:
-            stack = Stack.start(directory, NAME, with_dr=False, progress=progress)
+            stack = Stack.start(
+                directory, NAME, with_dr=False, port=port, jvm=_JVM, overrides=_BROKER, progress=progress
+            )
             with restarting(stack, SERVICE_LOG):
                 yield stack
         finally:
+            watching_disk.set()
             progress("stopping the local Kafka and Redis")
             stop_stack(home, delete=False)
             guard.release()
+
+
+def publish_site(stack: Stack, dashboard_url: str) -> str:
+    """Add the dashboard's URL, if it is known, to the configuration that commands find here, and return its text."""
+    text = stack.context_path.read_text("utf-8")
+    if dashboard_url:
+        text += f"\n[alerts]\nlink = {json.dumps(dashboard_url)}\n"
+        set_current(stack.home, text)
+    return text
+
+
+def _make_private(home: Path) -> None:
+    folder = home.parents[1]
+    try:
+        folder.chmod(0o700)
+        create_password(home)
+    except OSError as error:
+        raise DependencyError(
+            f"{folder} cannot be made private: {error.strerror}; check its owner and its disk"
+        ) from None
 
 
 def _open(home: Path, purpose: str) -> IO[bytes]:

@@ -29,7 +29,7 @@ from finality.kafka.setup.refill_topics import Refill
 from finality.settings import Context
 from finality.site.setup import source_names
 
-__all__ = ["restore_site"]
+__all__ = ["last_active", "restore_site"]
 
 
 class _Plan(NamedTuple):
@@ -45,7 +45,7 @@ def restore_site(
     context: Context, store: Store, progress: Callable[[int, int], None], notes: Notes | None = None
 ) -> dict[str, Any]:
     """Restore the site, and return a summary. `progress` gets the finished and the total number of partitions."""
-    stream, control = _last_active(store)
+    stream, control = last_active(store)
     if stream.site not in context.sites:
         raise UsageError(
             f"the archive's last active site is {stream.site!r}; add [sites.{stream.site}] with the new cluster to "
@@ -68,7 +68,7 @@ def restore_site(
     return {"site": stream.site, "generation": stream.generation, "stream": stream.name, "partitions": rows}
 
 
-def _last_active(store: Store) -> tuple[Stream, ControlLog]:
+def last_active(store: Store) -> tuple[Stream, ControlLog]:
     """Return the archived stream of the last active site, with its control log.
 
     That is the newest stream whose own control topic shows it as active in the highest epoch.

@@ -18,7 +18,7 @@ from typing import NamedTuple
 
 from msgspec.structs import replace
 
-from finality.core.alerts import FAILURE_NAMES, MONITOR_NAMES, Failure
+from finality.core.alerts import DISK_FULL, FAILURE_NAMES, MONITOR_NAMES, Failure
 from finality.core.errors import DependencyError, FinalityError, Retry, UsageError
 from finality.core.interfaces import Clock
 from finality.core.log.ticks import COLLECTOR, EVERY_SOURCE, VALIDATOR
@@ -177,7 +177,9 @@ class Monitor:
             if is_active and self._notifier is not None:  # This comes last, so that a collector's own alert is quoted.
                 found += check_collectors(self._shared.context, self._notes.notes, self._now())
         except FinalityError as error:
-            reason = LOGIN_WATCH.refusal or error  # A client that cannot log in only sees its requests time out.
+            # A client only sees its requests time out if it cannot log in, or if the local broker's disk is full.
+            full_disk = next((row.text for row in found if row.name == DISK_FULL), "")
+            reason = full_disk or LOGIN_WATCH.refusal or error
             return [
                 Finding("KAFKA_UNREACHABLE", "", f"Kafka cannot be used, so this site has stopped working: {reason}")
             ]
