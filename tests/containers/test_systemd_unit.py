@@ -15,17 +15,18 @@ from support.tree import ROOT
 
 UNIT = ROOT / "deploy" / "systemd" / "finality@.service"
 SERVE = UNIT.with_name("finality.service")
+LOCAL = UNIT.with_name("finality-local.service")
 OURS = "/opt/finality/bin/"  # where the page about installation puts the program
 
 
-@pytest.fixture(params=[UNIT, SERVE], ids=lambda path: path.name)
+@pytest.fixture(params=[UNIT, SERVE, LOCAL], ids=lambda path: path.name)
 def unit(request, tmp_path: Path) -> Path:
     """A unit, or an instance of the template, with the program of this checkout."""
     text = request.param.read_text()
     assert OURS in text
     (tmp_path / request.param.name).write_text(text.replace(OURS, f"{Path(sys.executable).parent}/"))
-    if request.param == SERVE:
-        return tmp_path / SERVE.name
+    if request.param != UNIT:
+        return tmp_path / request.param.name
     instance = tmp_path / "finality@ingest.service"
     instance.symlink_to(UNIT.name)
     return instance

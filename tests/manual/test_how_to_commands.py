@@ -23,6 +23,7 @@ from support.web.alert_receivers import SECRET, WebhookServer
 NOT_HOW_TO = {"internals/TESTING.md", "internals/CONTRIBUTING.md", "reference/EVIDENCE.md", "README.md"}
 RUN_WHOLE = {
     "DEMO.md": "unit/cli/test_readme.py",
+    "operate/ONE-MACHINE.md": "systems/guest/test_one_machine_page.py",
     "QUICKSTART.md": "manual/test_quickstart.py",
     "recover/TAKEOVER.md": "serve/test_serve_two_sites.py",
 }

@@ -15,10 +15,10 @@ from support.engine.installing import PATH, install_packages
 from support.machine_lock import machine_lock
 from support.tree import ROOT
 
-__all__ = ["build_disk"]
+__all__ = ["build_disk", "debian_root"]
 
 _RELEASE, _PYTHON = "bookworm", "3.11"
-_PACKAGES = "systemd-sysv,dbus,udev,kmod,linux-image-cloud-amd64,python3,libbpf1,dmsetup,procps"
+_PACKAGES = "systemd-sysv,dbus,udev,kmod,linux-image-cloud-amd64,python3,python3-venv,libbpf1,dmsetup,procps,curl,sudo"
 _LOCK = ROOT / "deploy" / "locks" / "runtime.txt"
 _LAUNCHER = """\
 #!/usr/bin/python3
@@ -38,7 +38,7 @@ def build_disk(folder: Path, checks: Path) -> None:
     if not shutil.which("mke2fs", path=PATH):
         install_packages(["e2fsprogs"])
     with machine_lock("guest"):
-        root = _debian()
+        root = debian_root()
         _add_dependencies(root)
         _add_finality(root)
         shutil.rmtree(root / "opt/checks", ignore_errors=True)
@@ -48,7 +48,8 @@ def build_disk(folder: Path, checks: Path) -> None:
         _run("mke2fs", "-q", "-t", "ext4", "-d", root, folder / "root.img", "2G")
 
 
-def _debian() -> Path:
+def debian_root() -> Path:
+    """Return the folder of a minimal Debian, which is made on first use. The caller holds the lock `guest`."""
     root = Path(sys.prefix) / f"guest-{sha256(f'{_RELEASE} {_PACKAGES}'.encode()).hexdigest()[:12]}"
     if not root.exists():
         install_packages(["debootstrap", "debian-archive-keyring"])  # This also fetches the lists that name the mirror.

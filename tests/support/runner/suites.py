@@ -59,7 +59,14 @@ SUITES = {
     "game-day": Suite(("tests/systems/game_day",), ("features/alerts", "features/actions", "components/serve")),
     "guest": Suite(
         ("tests/systems/guest",),
-        ("features/agent", "features/scripts", "../../deploy/systemd/finality-agent.service"),
+        (
+            "features/agent",
+            "features/scripts",
+            "components/serve",
+            "../../deploy/systemd",
+            "../../deploy/systemd/user",
+            "../../docs/operate/ONE-MACHINE.md",
+        ),
     ),
     "keycloak": Suite(("tests/systems/keycloak",), ("api/access", "api/http/path_prefix.py", "api/pages")),
     "kubelet": Suite(
@@ -87,6 +94,9 @@ SUITES = {
         ("host", "runtime/stages.py", "kafka/client", "redis", "features/self_monitoring", "api/intake"),
     ),
     "old-airflow": Suite(("tests/systems/old_airflow",), ("client/airflow.py", "sources/reading/cleared_dag_runs.py")),
+    "one-machine": Suite(
+        ("tests/systems/one_machine",), ("components/serve", "lab/stack", "features/archive", "cli/backup.py")
+    ),
     "orchestrators": Suite(
         ("tests/systems/orchestrators",),
         ("data/presets", "sources/openlineage.py", "sources/reading/lineage_facets.py", *_RELAYS),
