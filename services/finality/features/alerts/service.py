@@ -29,6 +29,7 @@ from finality.features.alerts.destination_delivery import DestinationLines
 from finality.features.alerts.http_post import receiver_route
 from finality.features.alerts.notification import AlertNotification
 from finality.features.alerts.outbox.alert_content import describe_news, describe_present
+from finality.features.alerts.outbox.future_times import TOLERANCE_MS
 from finality.features.alerts.outbox.miss_records import CLOSINGS, MISSES, RETENTION_MS, miss_of
 from finality.features.alerts.outbox.next_message import Backlog, condition_backlog
 from finality.features.alerts.outbox.receipts import Receiver
@@ -242,6 +243,8 @@ class Alerting:
         if not tells:
             self._stand_by(now)
             return
+        if now < self._last_step - TOLERANCE_MS:  # The clock was set back, and loading the outbox corrects its times.
+            self._revision = -1
         outbox = self.outbox
         for line in self._all_lines():
             outbox.delivered(line.take(outbox.alerts, now))

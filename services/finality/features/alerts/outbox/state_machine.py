@@ -17,6 +17,7 @@ from finality.features.alerts.alert_state import StoredAlert, alert_id, ident_of
 from finality.features.alerts.outbox import grouping
 from finality.features.alerts.outbox.alert_content import describe_alert
 from finality.features.alerts.outbox.burst_summaries import Bursts, drop_ended_members
+from finality.features.alerts.outbox.future_times import correct_future_times
 from finality.features.alerts.outbox.merge_budget_alerts import merge_budget, stands_for_others
 from finality.features.alerts.outbox.miss_records import MAX_LINKS, MAX_MISSES, Closing, Miss, Receipt
 from finality.features.alerts.outbox.miss_table import MissTable
@@ -74,6 +75,7 @@ class Outbox:
             self.misses.add(replace(miss, receipts=dict(miss.receipts)))
             self._sequence = miss.sequence
         self.misses.changed.clear()
+        self.changed |= correct_future_times(self.alerts, self.misses, now)
         self._repair(now)
 
     def add(self, miss: Miss, now: int, is_repeat: bool = False, is_reopened: bool = False) -> None:

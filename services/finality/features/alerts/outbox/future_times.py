@@ -1,0 +1,43 @@
+"""Corrects the times that a clock which was ahead has stored.
+
+Every wait counts from such a time, so a message would otherwise be late by as much as the clock was wrong.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+from msgspec.structs import replace
+
+from finality.features.alerts.alert_state import StoredAlert
+from finality.features.alerts.outbox.miss_table import MissTable
+
+__all__ = ["TOLERANCE_MS", "correct_future_times"]
+
+TOLERANCE_MS = 5_000  # The clocks of two validators may differ this much without being wrong.
+
+
+def correct_future_times(alerts: Mapping[str, StoredAlert], misses: MissTable, now: int) -> set[str]:
+    """Move the times that lie in the future to `now`, and return the keys of the alerts that have changed."""
+
+    def corrected(at: int) -> int:
+        return now if at > now + TOLERANCE_MS else at
+
+    for miss in [miss for miss in misses.all.values() if max(miss.joined, miss.ended) > now + TOLERANCE_MS]:
+        with misses.editing(miss):
+            miss.joined = corrected(miss.joined)
+            miss.ended = corrected(miss.ended)
+    changed = set()
+    for ident, alert in alerts.items():
+        before = alert.copy()
+        alert.broke = corrected(alert.broke)
+        alert.emptied = corrected(alert.emptied)
+        if not alert.told:  # Once people know an alert, this time identifies it in acknowledgements and closings.
+            alert.opened = corrected(alert.opened)
+        for name, told in before.told.items():
+            covers = told.covers if alert.has_misses else corrected(told.covers)  # For a condition, it is a time.
+            updates = tuple(map(corrected, told.updates))
+            alert.told[name] = replace(told, at=corrected(told.at), updates=updates, covers=covers)
+        if alert != before:
+            changed.add(ident)
+    return changed
