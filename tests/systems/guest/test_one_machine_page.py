@@ -41,6 +41,7 @@ def shared(tmp_path_factory):
     (folder / "pins.txt").write_text("\n".join(pins))
     download = [sys.executable, "-m", "pip", "download", "--quiet", "--no-build-isolation", "--python-version=3.11"]
     download += ["--only-binary=:all:", "-c", "pins.txt", "-d", "wheels", f"{clone}[api,stack]", "setuptools"]
+    download += ["async-timeout"]  # Debian's Python is so old that redis needs it.
     subprocess.run(download, cwd=folder, check=True, timeout=900)
     return folder
 
