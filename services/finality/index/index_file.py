@@ -19,7 +19,7 @@ from typing import IO
 from finality.clock import show_moment
 from finality.core.alerts import ITEM_SET_ASIDE
 from finality.core.errors import DependencyError, UsageError
-from finality.index.database import IndexDamaged
+from finality.index.database import IndexDamaged, IndexUnusable
 from finality.index.file_errors import code_of, write_error
 from finality.runtime.failure_alerts import FAILURES
 
@@ -27,6 +27,7 @@ __all__ = ["IndexFile", "inode_of", "report_damage"]
 
 _KEPT_RECENT = 2  # The first damaged file is kept as well, because it has the oldest history.
 _ALERT_S = 600.0
+_DELETED = "deleted"
 
 
 def inode_of(path: Path) -> int:
@@ -65,7 +66,9 @@ class IndexFile:
             raise write_error(self.path, error) from None
 
     def check(self) -> None:
-        """Raise `IndexDamaged` for damage to the open file that SQLite's cache can hide from the writer."""
+        """Raise `IndexUnusable` if the open file is deleted, or has damage that SQLite's cache can hide."""
+        if not self.path.exists():
+            raise self._deleted()
         with suppress(OSError):
             if not self.path.stat().st_size:
                 raise IndexDamaged("the file has been emptied")
@@ -87,7 +90,7 @@ class IndexFile:
             for number in numbers[1 : len(numbers) + 1 - _KEPT_RECENT]:
                 for ending in ("", "-wal", "-shm"):
                     _beside(self._kept(number), ending).unlink(missing_ok=True)
-            self._rebuilding.touch()
+            self._rebuilding.write_text("")
         return f"{text}; it has been moved to {kept.name}, and a new one is being built from the certified log"
 
     @property
@@ -97,13 +100,17 @@ class IndexFile:
 
     def report_loss(self, complete_since_ms: int) -> None:
         """Say which history only the damaged file had. The new one has every run from that time on, or all if 0."""
-        kept = self._kept(max(self._kept_numbers(), default=1))
+        is_deleted = self._rebuilding.read_text() == _DELETED
+        kept = self._kept(max(self._kept_numbers(), default=1)).absolute()
         if complete_since_ms:
             since = show_moment(complete_since_ms * 10**6)
-            loss = f"the log from before {since} has expired, so only {kept} may have the history of earlier runs"
+            holder = "a backup of it" if is_deleted else kept
+            loss = f"the log from before {since} has expired, so only {holder} may have the history of earlier runs"
         else:
-            loss = f"no history is lost, so you can delete {kept}"
-        text = f"the job index was damaged, and is rebuilt from the certified log; {loss}"
+            loss = "no history is lost" if is_deleted else f"no history is lost, so you can delete {kept}*"
+        text = (
+            f"the job index was {'deleted' if is_deleted else 'damaged'}, and is rebuilt from the certified log; {loss}"
+        )
         FAILURES.report(ITEM_SET_ASIDE, "the damaged job index", text, _ALERT_S)
         self._rebuilding.unlink(missing_ok=True)
 
@@ -111,6 +118,17 @@ class IndexFile:
         """Release the lock."""
         if self._claim is not None:
             self._claim.close()
+
+    def _deleted(self) -> IndexUnusable:
+        """Prepare for a new file. The lock, or the whole folder, may have been deleted too."""
+        self.close()
+        self._claim = None
+        with suppress(OSError):
+            self.path.parent.mkdir(parents=True, exist_ok=True)
+            for ending in ("-wal", "-shm"):
+                _beside(self.path, ending).unlink(missing_ok=True)
+            self._rebuilding.write_text(_DELETED)
+        return IndexUnusable(f"the job index {self.path} was deleted; a new one is being built from the certified log")
 
     def _lock(self) -> IO[bytes]:
         path = self.path

@@ -82,7 +82,7 @@ def test_a_file_that_is_damaged_at_the_start_is_kept_and_rebuilt(file, tmp_path,
         recover(index)
         assert days_in(index) == list(range(DAYS))
         assert list(alerts()) == ["ITEM_SET_ASIDE"]
-        assert alerts()["ITEM_SET_ASIDE"].endswith(f"no history is lost, so you can delete {file}.damaged-1")
+        assert alerts()["ITEM_SET_ASIDE"].endswith(f"no history is lost, so you can delete {file}.damaged-1*")
     assert (tmp_path / "index.damaged-1").read_bytes() == content
 
 
@@ -99,6 +99,23 @@ def test_damage_that_a_query_finds_is_repaired_although_nothing_is_written(file,
         assert {client.get(f"/api/v1/{query}").status_code for query in QUERIES} == {200}
         assert days_in(index) == list(range(DAYS))
     assert kept(tmp_path) == ["index.damaged-1"]
+
+
+@pytest.mark.parametrize("pattern", ["index", "index*"])
+def test_a_file_that_is_deleted_while_it_is_open_is_rebuilt(file, tmp_path, pattern):
+    with index_in(tmp_path) as index, api_of(index) as client:
+        catch_up(index)
+        for one in tmp_path.glob(pattern):
+            one.unlink()
+        with pytest.raises(DependencyError, match="was deleted"):
+            index.step()
+        recover(index)
+        index.jobs.disconnect()
+        assert {client.get(f"/api/v1/{query}").status_code for query in QUERIES} == {200}
+        assert days_in(index) == list(range(DAYS))
+        assert list(alerts()) == ["ITEM_SET_ASIDE"]
+        assert alerts()["ITEM_SET_ASIDE"].endswith("deleted, and is rebuilt from the certified log; no history is lost")
+    assert kept(tmp_path) == []
 
 
 def zero_table(file, name):
