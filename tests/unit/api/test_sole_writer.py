@@ -24,7 +24,7 @@ class Topic:
         self.now = 1_800_000_000_000 * MS
         clock = SimpleNamespace(monotonic_ns=self.tick, time_ns=self.tick)
         monkeypatch.setattr(ping_pairing, "time", clock)
-        monkeypatch.setattr(ping_pairing, "asyncio", SimpleNamespace(Lock=asyncio.Lock, sleep=self.sleep))
+        monkeypatch.setattr(ping_pairing, "asyncio", SimpleNamespace(**vars(asyncio) | {"sleep": self.sleep}))
 
     def tick(self):
         self.now += MS

@@ -11,7 +11,7 @@ from finality.runtime.service_log import SERVICE_LOG
 
 __all__ = ["own_faults"]
 
-_CALM_S = 10.0
+_CALM_S = 60.0  # This must be longer than a request takes to fail, or the log would call a lasting fault resolved.
 
 
 @contextmanager

@@ -10,7 +10,7 @@ from __future__ import annotations
 import asyncio
 import time
 from collections import OrderedDict
-from collections.abc import Callable, Iterable
+from collections.abc import Awaitable, Callable, Iterable
 from contextlib import suppress
 from typing import Any
 from weakref import WeakValueDictionary
@@ -19,7 +19,7 @@ import msgspec
 from litestar.concurrency import sync_to_thread
 
 from finality.api.intake.own_faults import own_faults
-from finality.core.errors import IntegrityFault
+from finality.core.errors import DependencyError, IntegrityFault
 from finality.core.note_collections import Collection, CollectionFull, Expiry, Limit, Write, after_days
 from finality.core.notes import Notes, note_key
 from finality.core.records import Record
@@ -31,6 +31,7 @@ _OWN_NS = 30 * 10**9
 _FOREIGN_NS = 2 * _OWN_NS  # Another process's record must count as recent for longer than that process assumes.
 _NEVER = -(2**62)
 _MAX_UNREAD = 10_000
+_TIMEOUT_S = 8.0  # A job waits for its ping, so it gets 503 long before the Kafka client gives up.
 
 
 class Started(msgspec.Struct, frozen=True):
@@ -85,7 +86,7 @@ class OpenRuns:
         self._say: Write = own_faults()(say)
         self._notes = Notes()
         self._offset = 0
-        self._reading = asyncio.Lock()
+        self._reading: asyncio.Task[None] | None = None
         self._opening: WeakValueDictionary[tuple[str, str], asyncio.Lock] = WeakValueDictionary()
         self._read_at = 0  # when the last complete read began
         self._opened: OrderedDict[str, int] = OrderedDict()  # when this process stored each recent run, by its ID
@@ -123,25 +124,36 @@ class OpenRuns:
         if use != _EXIT_CODES.get(self._notes, ident, now):
             with suppress(CollectionFull):
                 if use is None:
-                    await sync_to_thread(_EXIT_CODES.delete, self._notes, ident, now, via=self._say)
+                    await _in_time(sync_to_thread(_EXIT_CODES.delete, self._notes, ident, now, via=self._say))
                 else:
-                    await sync_to_thread(_EXIT_CODES.put, self._notes, ident, use, now, via=self._say)
+                    await _in_time(sync_to_thread(_EXIT_CODES.put, self._notes, ident, use, now, via=self._say))
                 self._read_at = 0
 
     async def _catch_up(self, max_age_ns: int = 0) -> None:
+        """Wait for a read that began at most `max_age_ns` ago. Waiting requests share each read, and its failure."""
         asked_at = time.monotonic_ns() - max_age_ns
-        async with self._reading:
-            if self._read_at <= asked_at:  # Requests that have waited together share one read.
-                began = time.monotonic_ns()
-                with own_faults():
-                    self._offset, records = await sync_to_thread(self._fetch, self._offset)
-                for record in records:
-                    self._notes.read("", record.key, record.value)
-                    if (record.key or b"").startswith(_RUN_PREFIXES):
-                        self._writer.read(record, time.monotonic_ns())
-                self._unread = {key: own for key, own in self._unread.items() if own[1] >= began}
-                self._notes.drop_ended(time.time_ns())
-                self._read_at = began
+        for _ in range(2):  # The read that is under way may have begun too early, but the next one has not.
+            if self._read_at > asked_at:
+                return
+            is_new = self._reading is None or self._reading.done()
+            if self._reading is None or is_new:
+                self._reading = asyncio.create_task(self._read_new())
+                self._reading.add_done_callback(_ignore_error)
+            await _in_time(asyncio.shield(self._reading))
+            if is_new:
+                return
+
+    async def _read_new(self) -> None:
+        began = time.monotonic_ns()
+        with own_faults():
+            self._offset, records = await sync_to_thread(self._fetch, self._offset)
+        for record in records:
+            self._notes.read("", record.key, record.value)
+            if (record.key or b"").startswith(_RUN_PREFIXES):
+                self._writer.read(record, time.monotonic_ns())
+        self._unread = {key: own for key, own in self._unread.items() if own[1] >= began}
+        self._notes.drop_ended(time.time_ns())
+        self._read_at = began
 
     async def open(self, tenant: str, name: str, run: Started, retry_ns: int) -> Started:
         """Record a start and return its run, which is the open one if that began at most `retry_ns` earlier.
@@ -168,7 +180,7 @@ class OpenRuns:
         key = note_key(runs.kind, ident)
         began = time.monotonic_ns()
         self._writer.begin_write(key, run.id, began)
-        await sync_to_thread(runs.put, self._notes, ident, run, time.time_ns(), via=self._say)
+        await _in_time(sync_to_thread(runs.put, self._notes, ident, run, time.time_ns(), via=self._say))
         self._unread[key] = (run, time.monotonic_ns())
         if not self._writer.is_announced(time.monotonic_ns()):
             await self._catch_up()
@@ -188,6 +200,21 @@ class OpenRuns:
                 raise
             return self._fetch(0)
         return offset, records
+
+
+async def _in_time(request: Awaitable[object]) -> None:
+    """Wait for a read or write of the notes topic. Raises `DependencyError` if it takes too long."""
+    try:
+        await asyncio.wait_for(request, _TIMEOUT_S)
+    except TimeoutError:
+        with own_faults():
+            raise DependencyError(f"Kafka has given no answer for {_TIMEOUT_S:g} s") from None
+
+
+def _ignore_error(task: asyncio.Task[None]) -> None:
+    """Keep asyncio from logging the error of a read for which no request waits any more. It has been logged already."""
+    if not task.cancelled():
+        task.exception()
 
 
 class _SoleWriter:
