@@ -15,7 +15,8 @@ AFTER = "acme/canonical/prod/nightly/2"
 
 def test_a_filling_disk_is_named(disk, hook, tmp_path):
     settings = disk.folder / "finality.toml"
-    settings.write_text(f'[alerts.receivers.hook]\nkind = "webhook"\nurl = "{hook.url}/hook"\nkey = "{SECRET}"\n')
+    receiver = f'[alerts.receivers.hook]\nkind = "webhook"\nurl = "{hook.url}/hook"\nkey = "{SECRET}"\n'
+    settings.write_text(f'{receiver}causes = ["SYSTEM"]\n')
     settings.chmod(0o600)
 
     def await_alert(text):

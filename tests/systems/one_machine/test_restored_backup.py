@@ -66,11 +66,11 @@ def test_a_backup_is_restored_after_an_outage(hook, tmp_path):
     time.sleep(max(0, (backed_up_at // 60 + 1) * 60 + 25 - time.time()))  # A slot and its grace period pass.
     restored = finality("restore", backup, "--old-site-stopped", folder=new)
     assert restored.code == 0, restored
+    restored_at = time.time()
     hook.bodies.clear()
 
     token = site.token
     with local_site(new, tmp_path) as site:
-        started_at = time.time()
         assert site.status("jobs") == 401
         site.token = token
         site.shows(job("export", 1), "VIOLATED")
@@ -84,6 +84,7 @@ def test_a_backup_is_restored_after_an_outage(hook, tmp_path):
             return [row for data in messages("opened", "minutely") for row in data["jobs"]]
 
         first = until(missed_slots, lambda: f"a slot after the restore in {hook.bodies}", patience_s=240)[0]
-        print(hook.bodies)
-        assert datetime.fromisoformat(first["since"]).timestamp() > started_at - 20
+        slot = datetime.fromisoformat(first["job"].rpartition("@")[2]).timestamp()
+        assert slot > restored_at
+        assert "NOT_JUDGED" in {data["cause"] for data in messages("opened", "minutely")}
         assert finality("verify", folder=new).code == 0

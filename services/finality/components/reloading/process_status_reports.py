@@ -64,8 +64,9 @@ class Reports:
                 due = time.monotonic() + (_AFTER_ERROR_S if is_refused else EVERY_S)
                 if error and not self._has_warned:
                     self._has_warned = True
-                    text = f"'finality site status' cannot show this process ({error}); if the topic 'processes' or "
-                    SERVICE_LOG.event("not_reported", f"{text}its permission is missing, run 'finality setup apply'")
+                    advice = "; if the topic 'processes' or its permission is missing, run 'finality setup apply'"
+                    text = f"'finality site status' cannot show this process ({error}){advice if is_refused else ''}"
+                    SERVICE_LOG.event("not_reported", text)
             self._stop.wait(_LOOK_S)
 
     def close(self) -> None:
