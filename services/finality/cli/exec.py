@@ -27,7 +27,7 @@ def exec_command(
     The report goes to the API at FINALITY_URL, with the token in FINALITY_TOKEN. Separate the URLs of several sites
     with commas.
 
-    The command runs even if Finality is unreachable, and the next call then sends the report.
+    The command runs even if Finality is unreachable, and the next call with the same settings then sends the report.
 
     Example: finality exec --name backup -- ./backup.sh
     """

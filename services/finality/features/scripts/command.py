@@ -82,7 +82,10 @@ def execute(arguments: Arguments) -> int:
 
 
 def flush(tenant: str) -> None:
-    """Send the spooled reports. Raises `UsageError` without a URL, and `DependencyError` if reports are left."""
+    """Send the spooled reports, and warn about those that need other settings.
+
+    Raises `UsageError` without a URL, and `DependencyError` if sending fails.
+    """
     from finality.features.scripts.delivery import Delivery
 
     url, token, usual = (os.environ.get(f"FINALITY_{name}", "").strip() for name in ("URL", "TOKEN", "TENANT"))
@@ -90,7 +93,7 @@ def flush(tenant: str) -> None:
         raise UsageError("FINALITY_URL is not set; set it to the URL of Finality's API")
     delivery = Delivery(url, token, tenant or usual)
     is_empty = delivery.flush()
-    for line in dict.fromkeys(delivery.warnings):
+    for line in dict.fromkeys([*delivery.warnings, *delivery.left_behind()]):
         _warn(line)
     if not is_empty:
         raise DependencyError(f"the spooled reports were not sent ({delivery.trouble}); try again later")

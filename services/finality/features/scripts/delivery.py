@@ -14,7 +14,7 @@ from urllib.parse import urlencode
 
 from finality.features.scripts.api_endpoint import MAX_URLS, ApiEndpoint, urls_in
 from finality.features.scripts.background import Background
-from finality.features.scripts.spool import MAX_AGE_S, MAX_REPORTS, Spool, default_folder
+from finality.features.scripts.spool import MAX_AGE_S, MAX_REPORTS, Spool, default_folder, has_key
 
 __all__ = ["Delivery"]
 
@@ -22,6 +22,7 @@ _BATCH = 100
 _TIMEOUT_S = 10.0
 _HEAD_START_S = 0.5
 _INVALID = (400, 413)  # Sending the report again cannot help.
+_DENIED = (401, 403)
 
 
 class Delivery:
@@ -32,21 +33,27 @@ class Delivery:
     A spooled report must reach only its own installation and tenant. It is therefore sent only by a process that has
     the same token and tenant, or whose list of URLs shares a URL with the writer's and that has the same tenant or,
     without a tenant, the same token.
+
+    A report that was written without a token is also sent by any process that has a token and shares a URL with the
+    writer. That request specifies the report's own tenant, or else `default`, so that the token cannot change it.
     """
 
     def __init__(self, url: str, token: str, tenant: str) -> None:
-        query = f"?{urlencode({'tenant': tenant})}" if tenant else ""
-        self._urls = [f"{one}/api/v1/script-runs{query}" for one in urls_in(url)]
+        self._url = url
         self._token = token
-        owners = [(token, tenant)] * bool(token) + [(one, "" if tenant else token) for one in self._urls[:MAX_URLS]]
-        self.spool = Spool(default_folder(), *(hashlib.sha256(ascii(one).encode()).hexdigest()[:16] for one in owners))
+        self._tenant = tenant
+        self.spool = Spool(default_folder(), *_keys(url, token, tenant))
         self._unstored: dict[Path, bytes] = {}
+        self._status = 0  # of the last failed request
+        self._denied: dict[str, str] = {}  # by tenant: why its reports without a token were not accepted
         self.trouble = ""
         self.spool_trouble = ""
         self.warnings: list[str] = []
 
     def add(self, report: dict[str, Any]) -> None:
         """Store a report in the spool, or in memory if the spool is unusable."""
+        if self._tenant and not self._token:  # The API ignores this field. It is for the process that has a token.
+            report = {**report, "tenant": self._tenant}
         body = json.dumps(report).encode()
         try:
             self.spool.add(body)
@@ -58,22 +65,78 @@ class Delivery:
             self._unstored[self.spool.folder / f"unstored-{report['phase']}"] = body
 
     def flush(self) -> bool:
-        """Send all waiting reports, oldest first, and return whether none is left."""
+        """Send all waiting reports, oldest first, and return whether none is left that this process may send."""
+        for tenant, reports in self._written_without_token().items():
+            batches = (dict(reports[start : start + _BATCH]) for start in range(0, len(reports), _BATCH))
+            if not all(self._send(batch, tenant) for batch in batches):
+                if self._status != 403:
+                    return False
+                self._denied[tenant] = self.trouble
+                self.trouble = ""
         for _ in range(MAX_REPORTS // _BATCH + 2):
             waiting = self.spool.oldest(_BATCH) | self._unstored
             if not waiting:
                 break
-            if not self._send(waiting):
+            if not self._send(waiting, self._tenant):
                 return False
         return True
 
-    def _send(self, reports: dict[Path, bytes]) -> bool:
-        status, detail = self._post(list(reports.values()))
+    def outlook(self) -> str:
+        """Say what will happen to a report that was added and could not be sent."""
+        if self.spool_trouble:
+            return f"it is lost, because the spool {self.spool.folder} is unusable: {self.spool_trouble}"
+        if self._status not in _DENIED:
+            return "it will be sent by the next call with the same settings that reaches Finality"
+        if not self._token:
+            return f"it will be sent by the next call that has a token for the tenant {self._tenant or 'default'}"
+        if self._tenant:
+            return f"it will be sent by the next call that specifies the tenant {self._tenant} and has a token for it"
+        return "it stays in the spool, but a call with another token will not send it"
+
+    def left_behind(self) -> list[str]:
+        """Describe the spooled reports that this process may not send. Call it after `flush`."""
+        try:
+            others = len(self.spool.others())
+        except OSError as error:
+            return [
+                f"the reports in {self.spool.folder} were not sent, because that spool is unusable: {error.strerror}"
+            ]
+        lines = []
+        for tenant, reports in self._written_without_token().items():
+            others -= len(reports)
+            if tenant in self._denied:
+                lines.append(
+                    f"{self._staying(len(reports))} ({self._denied[tenant]}); "
+                    f"run 'finality exec --flush' with a token for the tenant {tenant}"
+                )
+        if others > 0:
+            lines.append(
+                f"{self._staying(others)} for another token, tenant or URL; "
+                "run 'finality exec --flush' with the same FINALITY_TOKEN, --tenant and FINALITY_URL as each job"
+            )
+        return lines
+
+    def _staying(self, count: int) -> str:
+        return f"{count} {'report stays' if count == 1 else 'reports stay'} in the spool {self.spool.folder}"
+
+    def _written_without_token(self) -> dict[str, list[tuple[Path, bytes]]]:
+        """Return the reports that other processes wrote for this installation without a token, by tenant."""
+        found: dict[str, list[tuple[Path, bytes]]] = {}
+        with suppress(OSError):
+            for path, body in self.spool.others().items() if self._token else ():
+                tenant = _tenant_in(body)
+                if has_key(path, _keys(self._url, "", tenant)):
+                    found.setdefault(tenant or "default", []).append((path, body))
+        return found
+
+    def _send(self, reports: dict[Path, bytes], tenant: str) -> bool:
+        status, detail = self._post(_report_urls(self._url, tenant), list(reports.values()))
         if status in _INVALID and len(reports) > 1:
-            return all(self._send({path: body}) for path, body in reports.items())
+            return all(self._send({path: body}, tenant) for path, body in reports.items())
         if status in _INVALID:
             self.warnings.append(f"Finality rejected a report: {detail}")
         elif status != 202:
+            self._status = status
             self.trouble = detail
             return False
         for path in reports:
@@ -81,17 +144,17 @@ class Delivery:
                 self.spool.remove(path)
         return True
 
-    def _post(self, reports: Sequence[bytes]) -> tuple[int, str]:
+    def _post(self, urls: list[str], reports: Sequence[bytes]) -> tuple[int, str]:
         """Post the reports to each site in turn until one handles them.
 
         A failed site may never respond, so the next request starts after half a second without waiting for it.
         """
-        if len(self._urls) == 1:
-            return self._post_to(self._urls[0], reports)
-        if len(self._urls) > MAX_URLS:
+        if len(urls) == 1:
+            return self._post_to(urls[0], reports)
+        if len(urls) > MAX_URLS:
             return 0, f"FINALITY_URL can list at most {MAX_URLS} URLs"
         results: SimpleQueue[tuple[int, str]] = SimpleQueue()
-        unasked, failures = list(self._urls), list[tuple[int, str]]()
+        unasked, failures = list(urls), list[tuple[int, str]]()
 
         def ask(url: str) -> None:
             result = 0, "the request failed unexpectedly"
@@ -100,7 +163,7 @@ class Delivery:
             finally:
                 results.put(result)
 
-        while len(failures) < len(self._urls):
+        while len(failures) < len(urls):
             if unasked:
                 Background(partial(ask, unasked.pop(0)))
             with suppress(Empty):
@@ -108,7 +171,8 @@ class Delivery:
                 if result[0] in (202, *_INVALID):
                     return result
                 failures.append(result)
-        return 0, "; ".join(dict.fromkeys(detail for _, detail in failures))
+        denial = next((status for status, _ in failures if status in _DENIED), 0)
+        return denial, "; ".join(dict.fromkeys(detail for _, detail in failures))
 
     def _post_to(self, url: str, reports: Sequence[bytes]) -> tuple[int, str]:
         """Post the reports to one URL.
@@ -126,3 +190,24 @@ class Delivery:
             return status, f"unexpected HTTP {status}; check FINALITY_URL"
         # A 400 without a problem document comes from something else, such as a TLS port that got plain HTTP.
         return (status if detail else 0), f"HTTP {status}: {detail or 'check FINALITY_URL'}"
+
+
+def _report_urls(url: str, tenant: str) -> list[str]:
+    query = f"?{urlencode({'tenant': tenant})}" if tenant else ""
+    return [f"{one}/api/v1/script-runs{query}" for one in urls_in(url)]
+
+
+def _keys(url: str, token: str, tenant: str) -> list[str]:
+    """Return the spool keys of a process. They must not change, because they are in the names of stored files."""
+    owners = [(token, tenant)] if token else []
+    owners += [(one, "" if tenant else token) for one in _report_urls(url, tenant)[:MAX_URLS]]
+    return [hashlib.sha256(ascii(one).encode()).hexdigest()[:16] for one in owners]
+
+
+def _tenant_in(report: bytes) -> str:
+    """Return the tenant that `add` has stored in a report, or ""."""
+    with suppress(ValueError, LookupError, TypeError, RecursionError):
+        tenant = json.loads(report)["tenant"]
+        if isinstance(tenant, str) and tenant.isprintable():
+            return tenant
+    return ""

@@ -128,11 +128,8 @@ class Run:
         for line in dict.fromkeys(line for one in self._deliveries for line in one.warnings):
             self._warn(line)
         if results != [True]:
-            fate = "it will be sent by the next call"
-            if delivery.spool_trouble:
-                fate = f"it is lost, because the spool {delivery.spool.folder} is unusable: {delivery.spool_trouble}"
             trouble = delivery.trouble or f"no response within {WAIT_S:g} s"
-            self._warn(f"the report of {self.name} was not sent ({trouble}); {fate}")
+            self._warn(f"the report of {self.name} was not sent ({trouble}); {delivery.outlook()}")
 
     def _stored(self, fields: dict[str, Any]) -> Delivery:
         import socket

@@ -4,20 +4,26 @@ from __future__ import annotations
 
 import os
 import time
+from collections.abc import Iterable
 from contextlib import suppress
 from pathlib import Path
 
-__all__ = ["MAX_AGE_S", "MAX_REPORTS", "Spool", "default_folder"]
+__all__ = ["MAX_AGE_S", "MAX_REPORTS", "Spool", "default_folder", "has_key"]
 
 MAX_REPORTS = 1_000
 MAX_AGE_S = 7 * 86_400
-_PATTERN = "[0-9]" * 20 + ".*.report*"  # The folder may hold other files, which are never touched.
+_PATTERN = "[0-9]" * 20 + ".*.report"  # The folder may hold other files, which are never touched.
 
 
 def default_folder() -> Path:
     """FINALITY_SPOOL, or a folder in the user's state directory."""
     state = os.environ.get("XDG_STATE_HOME") or os.path.expanduser("~/.local/state")
     return Path(os.environ.get("FINALITY_SPOOL") or Path(state, "finality", "spool"))
+
+
+def has_key(report: Path, keys: Iterable[str]) -> bool:
+    """Whether the process that wrote a report had one of these keys."""
+    return not set(report.name.split(".")).isdisjoint(keys)
 
 
 class Spool:
@@ -42,7 +48,7 @@ class Spool:
 
     def trim(self) -> int:
         """Delete the oldest reports of all destinations beyond the limits, and return their number."""
-        paths = sorted(self.folder.glob(_PATTERN))
+        paths = sorted(self.folder.glob(f"{_PATTERN}*"))  # This includes partial files.
         oldest = time.time_ns() - MAX_AGE_S * 10**9
         excess = len(paths) - MAX_REPORTS
         dropped = [path for place, path in enumerate(paths) if place < excess or int(path.name[:20]) < oldest]
@@ -52,22 +58,38 @@ class Spool:
 
     def oldest(self, most: int) -> dict[Path, bytes]:
         """Return the oldest reports, or nothing if the folder is unusable."""
-        found = {}
         with suppress(OSError):
-            self._check()
-            paths = [path for path in self.folder.glob("*.report") if {*path.name.split(".")} & {*self._keys}]
-            for path in sorted(paths)[:most]:
-                with suppress(OSError):  # Another process has just sent it.
-                    found[path] = path.read_bytes()
-        return found
+            return _read([path for path in self._paths() if has_key(path, self._keys)][:most])
+        return {}
+
+    def others(self) -> dict[Path, bytes]:
+        """Return the reports that have none of this spool's keys, oldest first.
+
+        Raises `OSError` if the folder has reports and is unusable.
+        """
+        return _read([path for path in self._paths() if not has_key(path, self._keys)])
 
     def remove(self, path: Path) -> None:
         """Delete a report."""
         with suppress(OSError):
             path.unlink()
 
+    def _paths(self) -> list[Path]:
+        paths = sorted(self.folder.glob(_PATTERN))
+        if paths:
+            self._check()
+        return paths
+
     def _check(self) -> None:
         """Reject a folder that other users can write to. They could have reports sent with this user's token."""
         status = self.folder.stat()
         if hasattr(os, "geteuid") and (status.st_uid != os.geteuid() or status.st_mode & 0o022):
             raise PermissionError(0, "other users can write to it")
+
+
+def _read(paths: Iterable[Path]) -> dict[Path, bytes]:
+    found = {}
+    for path in paths:
+        with suppress(OSError):  # Another process has just sent it.
+            found[path] = path.read_bytes()
+    return found

@@ -1,0 +1,146 @@
+"""Which spooled reports a call sends after its token has changed, and what it says about the others."""
+
+import hashlib
+import json
+import time
+
+import pytest
+
+from finality.client import job
+from finality.features.scripts.standalone import main
+from support.api.intake_case import IntakeCase
+
+
+@pytest.fixture(scope="module")
+def served():
+    case = IntakeCase()
+    case.url = case.serve()
+    yield case
+    case.close()
+
+
+@pytest.fixture
+def case(served, tmp_path, monkeypatch):
+    served.events.clear()
+    served.is_down = False
+    served.spool = tmp_path / "spool"
+    monkeypatch.delenv("FINALITY_TENANT", raising=False)
+    monkeypatch.delenv("FINALITY_TOKEN", raising=False)
+    monkeypatch.setenv("FINALITY_URL", served.url)
+    monkeypatch.setenv("FINALITY_SPOOL", str(served.spool))
+    monkeypatch.setattr("finality.features.scripts.reported_run.WAIT_S", 60)
+    return served
+
+
+@pytest.fixture
+def flush(monkeypatch, capfd):
+    """Runs `exec --flush`, and returns its exit code and its lines."""
+
+    def run(token, *options):
+        monkeypatch.setenv("FINALITY_TOKEN", token)
+        capfd.readouterr()
+        code = main(["exec", "--flush", *options])
+        return code, [line for line in capfd.readouterr().err.splitlines() if line.startswith("finality: ")]
+
+    return run
+
+
+def report(name, **settings):
+    with job(name, **settings):
+        pass
+
+
+def producer(case, *tenants):
+    return case.access.add("producer", tenants or None).text
+
+
+def arrived(case):
+    return {(event.job.partition("/")[0], event.name) for event in case.events if event.end}
+
+
+@pytest.mark.parametrize("tenant", ["", "acme", "other"])
+def test_the_first_call_with_a_token_sends_each_report_under_its_own_tenant(case, tenant):
+    report("plain")
+    report("billing", tenant="acme")
+    assert not case.events
+    report("next", token=producer(case), tenant=tenant)
+    assert arrived(case) == {("default", "plain"), ("acme", "billing"), (tenant or "default", "next")}
+    assert not list(case.spool.iterdir())
+
+
+def test_a_token_with_several_tenants_sends_a_report_without_a_tenant_under_default(case, flush):
+    report("plain")
+    assert flush(producer(case, "acme", "default")) == (0, [])
+    assert arrived(case) == {("default", "plain")}
+
+
+@pytest.mark.parametrize("more_sites", ["", ",{}/lost-site"])
+def test_a_token_of_another_tenant_neither_takes_a_report_nor_is_blocked_by_it(case, flush, monkeypatch, more_sites):
+    report("plain")
+    monkeypatch.setenv("FINALITY_URL", case.url + more_sites.format(case.url))
+    report("next", token=producer(case, "acme"))
+    assert arrived(case) == {("acme", "next")}
+    code, (line,) = flush(producer(case, "acme"))
+    assert code == 0
+    assert f"2 reports stay in the spool {case.spool} (" in line
+    assert line.endswith("with a token for the tenant default")
+    assert flush(producer(case, "default")) == (0, [])
+    assert arrived(case) == {("acme", "next"), ("default", "plain")}
+
+
+def test_flush_warns_about_the_reports_of_another_url_or_token_and_keeps_them(case, flush):
+    report("elsewhere", url=f"{case.url}/another-installation")
+    report("revoked", token="finality_revoked")
+    code, (line,) = flush(producer(case))
+    assert (code, case.events, len(list(case.spool.iterdir()))) == (0, [], 4)
+    assert f"4 reports stay in the spool {case.spool} for another token, tenant or URL" in line
+
+
+def test_flush_fails_and_keeps_the_reports_without_a_token_while_kafka_is_down(case, flush):
+    report("plain")
+    case.is_down = True
+    code, (line,) = flush(producer(case))
+    assert (code, "HTTP 503" in line, len(list(case.spool.iterdir()))) == (3, True, 2)
+
+
+def test_flush_warns_about_a_spool_that_others_can_write_to(case, flush):
+    assert flush(producer(case)) == (0, []), "A spool that does not exist needs no warning."
+    report("plain", token="wrong")
+    case.spool.chmod(0o777)
+    code, (line,) = flush(producer(case))
+    assert (code, case.events) == (0, [])
+    assert line.endswith("is unusable: other users can write to it")
+
+
+def test_the_files_of_release_1_1_are_sent_even_behind_a_damaged_one(case, flush):
+    case.spool.mkdir(0o700)
+
+    def store(query, body):
+        key = hashlib.sha256(ascii((f"{case.url}/api/v1/script-runs{query}", "")).encode()).hexdigest()[:16]
+        (case.spool / f"{time.time_ns():020}.00000000.{key}.report").write_text(body)
+
+    ending = {"id": "1", "phase": "SUCCEEDED", "end": time.time_ns()}
+    store("", "damaged")
+    for number in range(120):
+        store("", json.dumps({**ending, "name": f"plain-{number}"}))
+    store("?tenant=acme", json.dumps({**ending, "name": "billing"}))
+    code, (rejected, left) = flush(producer(case))
+    assert (code, "rejected a report" in rejected, "1 report stays" in left) == (0, True, True)
+    assert arrived(case) == {("default", f"plain-{number}") for number in range(120)}
+    assert flush(producer(case), "--tenant", "acme") == (0, [])
+    assert ("acme", "billing") in arrived(case)
+
+
+@pytest.mark.parametrize(
+    ("settings", "promise", "is_sent"),
+    [
+        ({}, "will be sent by the next call that has a token for the tenant default", True),
+        ({"token": "wrong", "tenant": "acme"}, "by the next call that specifies the tenant acme and has", True),
+        ({"token": "wrong"}, "a call with another token will not send it", False),
+    ],
+)
+def test_the_warning_about_a_rejected_report_says_what_will_happen(case, caplog, settings, promise, is_sent):
+    report("backup", **settings)
+    assert promise in caplog.text
+    report("next", token=producer(case), tenant=settings.get("tenant", ""))
+    assert ("backup" in {event.name for event in case.events}) == is_sent
