@@ -104,6 +104,11 @@ def test_the_pages_show_what_is_broken_now(name: str, tmp_path: Path) -> None:
         assert visited(name, address, tmp_path) == []
 
 
+def test_the_first_token_lists_the_series_that_need_one_and_the_overview_shows_rejections(tmp_path: Path) -> None:
+    with served_virtual_site(tmp_path, has_tokens=False) as address:
+        assert visited("first_token", address, tmp_path) == []
+
+
 def test_a_team_chooses_and_tests_its_destinations(tmp_path: Path) -> None:
     with served_virtual_site(tmp_path, has_slack=True) as address:
         assert visited("destinations", address, tmp_path) == []

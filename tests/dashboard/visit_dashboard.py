@@ -18,6 +18,7 @@ from visit_audit import audit
 from visit_causes import causes
 from visit_contracts import many_contracts
 from visit_editor import editor
+from visit_first_token import first_token
 from visit_incident import incident
 from visit_monitor import monitor
 from visit_placement import placement
@@ -306,6 +307,7 @@ VISITS: dict[str, Callable[[Browser, str], list[str]]] = {
         *(usual, empty, doubtful, strange, bad, keyboard, live, trouble, filters, zones),
         *(attempts, reruns, crowd, on_call, whole, causes, placement, promises, rollout, editor, incident),
         *(audit, many_contracts, settings, team_day, team_series, recovery, missed_values, destinations, monitor),
+        first_token,
     )
 }
 

@@ -143,6 +143,28 @@ def test_a_public_address_waits_for_a_token_while_the_rest_runs(serve, stack1, t
     site.shows(JOB, "SATISFIED")
 
 
+def test_the_first_token_lists_the_series_and_a_rejected_report_arrives_later(serve, stack1, tmp_path):
+    config = write_config(tmp_path, stack1)
+    site = serve(config)
+    site.runs(*SITE)
+    settings = {"FINALITY_URL": site.url, "FINALITY_SPOOL": str(tmp_path / "spool")}
+    assert request(f"{site.url}/api/v1/ping/backup")[0] == 200
+    until(lambda: site.get("tokens")["anonymous_series"], "the series that reports without a token")
+    until(lambda: "SATISFIED" in str(site.get("jobs?tenant=default")), "the outcome")
+    made = command(config, "api", "token", "add", "--name", "me", "--role", "admin", "--tenant", "*", "--json")
+    assert made.document["anonymous_series"] == [{"tenant": "default", "name": "backup"}]
+    until(lambda: request(f"{site.url}/api/v1/jobs")[0] == 401, "the end of anonymous access")
+    site.token = made.document["token"]
+    assert site.get("summary")["report_rejected"] == ""
+
+    done = finality("exec", "--name", "backup", "--", "false", folder=tmp_path, **settings)
+    assert "the next call that has a token for the tenant default" in done.err
+    until(lambda: site.get("summary")["report_rejected"], "the hint")
+    flushed = finality("exec", "--flush", folder=tmp_path, FINALITY_TOKEN=site.token, **settings)
+    assert (flushed.code, flushed.err) == (0, "")
+    until(lambda: "VIOLATED" in str(site.get("jobs?tenant=default")), "the outcome of the spooled report")
+
+
 def test_a_fatal_error_of_one_component_ends_the_process_with_its_code(serve, stack1, tmp_path):
     config = write_config(tmp_path, stack1)
     with socket.create_server(("127.0.0.1", 0)) as taken:

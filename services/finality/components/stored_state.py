@@ -54,6 +54,7 @@ NOTES = (
     Behaviour("policy placer-delivered decision fleet settings-in-use", _COPIED, _RESTORED),
     Behaviour("collector", "Replicated, and set back by an hour", ""),  # A position may be ahead of the archived log.
     Behaviour("session monitor node placer bundle-consumer request-check request-checker", _COPIED, ""),
+    Behaviour("anonymous-series rejected-report", _COPIED, ""),
 )
 OTHER = (
     Behaviour("Read positions in source topics", "Derived from the log", "Derived from the log"),

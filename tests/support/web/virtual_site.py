@@ -39,10 +39,11 @@ allow.beta = ["#data-oncall", "#deleted"]
 
 
 @contextmanager
-def served_virtual_site(folder, has_slack=False):
+def served_virtual_site(folder, has_slack=False, has_tokens=True):
     """The site's URL. It needs a process of its own, because the substitution cannot be undone."""
     env = {name: value for name, value in os.environ.items() if not name.startswith("FINALITY_")}
     command = [sys.executable, "-m", __name__, str(folder), *(["--slack"] if has_slack else [])]
+    command += [] if has_tokens else ["--no-tokens"]
     with subprocess.Popen(command, cwd=ROOT / "tests", env=env, stdout=subprocess.PIPE, text=True) as process:
         try:
             address = process.stdout.readline().strip()
@@ -53,7 +54,7 @@ def served_virtual_site(folder, has_slack=False):
 
 
 class _Site(VirtualInstallation):
-    def __init__(self, folder, has_slack):
+    def __init__(self, folder, has_slack, has_tokens):
         company = SimpleNamespace(seed=1, begin=int(time.time()) - 3600, faults=[], quiet="")
         setup = Setup()
         if has_slack:
@@ -65,6 +66,7 @@ class _Site(VirtualInstallation):
         self.tokens = {
             tenant: self.command(*words, f"--name={tenant}-admin", f"--tenant={tenant}")[1].strip()
             for tenant in ("acme", "beta")
+            if has_tokens
         }
         self.wait(30)
 
@@ -109,10 +111,10 @@ class _Handler(BaseHTTPRequestHandler):
     do_POST = do_PUT = do_DELETE = do_GET  # noqa: N815
 
 
-def _serve(folder, has_slack):
+def _serve(folder, has_slack, has_tokens):
     """A browser opens connections before it needs them, so one is read only when it has a request."""
     load_product()
-    site, listener = _Site(folder, has_slack), socket.create_server(("127.0.0.1", 0))
+    site, listener = _Site(folder, has_slack, has_tokens), socket.create_server(("127.0.0.1", 0))
     print(f"http://127.0.0.1:{listener.getsockname()[1]}", flush=True)
     waiting = [listener]
     while True:
@@ -126,4 +128,4 @@ def _serve(folder, has_slack):
 
 
 if __name__ == "__main__":
-    _serve(Path(sys.argv[1]), "--slack" in sys.argv)
+    _serve(Path(sys.argv[1]), "--slack" in sys.argv, "--no-tokens" not in sys.argv)

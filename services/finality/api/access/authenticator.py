@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import base64
 import binascii
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from typing import Any, NamedTuple, Protocol
 
 from finality.api.access.code_flow import People
@@ -129,6 +129,14 @@ class Gate:
             return Visitor(found[1].name, "reader", None if tenants is None else frozenset(tenants))
         visitor = self._by_text(text.strip())
         return visitor if visitor is not None and visitor.may("operator") else None
+
+    def accepted_anonymously(self, series: Iterable[tuple[str, str]]) -> None:
+        """See `TokenRefresher.accepted_anonymously`."""
+        self._keeper.accepted_anonymously(series)
+
+    def rejected_report(self) -> None:
+        """See `TokenRefresher.rejected_report`."""
+        self._keeper.rejected_report()
 
     def now(self) -> int:
         """Return the current time in ns UTC, against which token expiry is checked."""

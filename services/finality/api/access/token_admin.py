@@ -5,10 +5,11 @@ from __future__ import annotations
 import time
 from collections.abc import Collection, Sequence
 
-from finality.api.access.auth_required_marker import lock
+from finality.api.access.anonymous_series import anonymous_series
+from finality.api.access.auth_required_marker import is_locked, lock
 from finality.api.access.tokens import SESSIONS, TOKENS, Grade, Made, Token, make
 from finality.api.access.valid_tokens import Register
-from finality.api.documents.settings import ALL, CreatedToken, TokenList, TokenRequest, TokenRow
+from finality.api.documents.settings import ALL, AnonymousSeries, CreatedToken, TokenList, TokenRequest, TokenRow
 from finality.clock import rfc3339
 from finality.core.contracts.parse_durations import parse_written_duration
 from finality.core.errors import UsageError
@@ -57,7 +58,7 @@ class TokenAdmin:
             times = map(_time, (int(token.created), int(token.ends), self._register.uses.get(ident, 0)))
             tenants = [ALL] if token.tenants is None else list(token.tenants)
             rows.append(TokenRow(token.name, ident, token.role, tenants, *times))
-        return TokenList(rows, _time(self._ends))
+        return TokenList(rows, _time(self._ends), self._anonymous_series())
 
     def create(self, request: TokenRequest) -> CreatedToken:
         """Create a token from a request whose lifetime is a duration such as `90d`. Raises `UsageError`."""
@@ -67,8 +68,16 @@ class TokenAdmin:
             raise UsageError(f"--expires {request.expires!r} {error}") from None
         if request.expires and not lasts:
             raise UsageError("--expires must be greater than 0")
+        series = self._anonymous_series()
+        if request.with_job_token and series is None:
+            raise UsageError("anonymous access has already ended; create the jobs' token separately, as a producer")
         made = self.add(request.name, request.role, request.tenants, lasts)
-        return CreatedToken(made.id, request.name, made.text, _time(self._expiry(lasts)))
+        created = CreatedToken(made.id, request.name, made.text, _time(self._expiry(lasts)), series)
+        if request.with_job_token:
+            # A token for all tenants leaves each report in the tenant that it had without a token.
+            name = "other-jobs" if request.name == "jobs" else "jobs"
+            created.job_token = self.add(name, "producer", [ALL]).text
+        return created
 
     def add(self, name: str, role: Grade, tenants: Sequence[str], lasts_ns: int = 0) -> Made:
         """Create a token. Without a lifetime, it expires with the administrator's access. Raises `UsageError`."""
@@ -103,6 +112,9 @@ class TokenAdmin:
         for ident, session in self._register.sessions.items():
             if session.token in found:
                 SESSIONS.delete(self._notes, ident, self._now, via=self._via)
+
+    def _anonymous_series(self) -> list[AnonymousSeries] | None:
+        return None if is_locked(self._notes) else anonymous_series(self._notes, self._now)
 
     def _manages(self, tenants: Collection[str] | None) -> bool:
         return self._tenants is None or self._tenants.issuperset(tenants or (ALL,))

@@ -8,15 +8,17 @@ thread under a lock.
 from __future__ import annotations
 
 import threading
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from typing import Any
 
+from finality.api.access.anonymous_series import MAX_ANONYMOUS_SERIES, record_anonymous_series
 from finality.api.access.auth_required_marker import is_locked, lock
 from finality.api.access.tokens import USES, Use
 from finality.api.access.valid_tokens import Register
 from finality.api.backend.notes import NoteStore
 from finality.core.interfaces import Clock
 from finality.core.notes import Followed, note_key
+from finality.features.alerts.rejected_reports import record_rejection
 from finality.runtime.service_log import SERVICE_LOG
 
 __all__ = ["Followed", "TokenRefresher", "repeat"]
@@ -54,6 +56,8 @@ class TokenRefresher:
         self._clock = clock
         self._lock = threading.Lock()
         self._used: set[str] = set()
+        self._anonymous: set[tuple[str, str]] = set()
+        self._has_rejected = False
         self.register = Register({}, {}, {})
         self.notes = NoteStore(self.say)
         self.is_locked = False
@@ -63,12 +67,17 @@ class TokenRefresher:
         self._is_closed = False
 
     def step(self) -> None:
-        """Store the last-use times of tokens, and read new records from the notes topic."""
+        """Store what the requests since the last step have recorded, and read new records from the notes topic."""
         with self._lock:
             if self._is_closed:
                 return
             while self._used:
                 self._tell_use(self._used.pop())
+            while self._anonymous:
+                record_anonymous_series(self._followed.notes, *self._anonymous.pop(), self._clock.wall_ns())
+            if self._has_rejected:
+                self._has_rejected = False
+                record_rejection(self._followed.notes, self._clock.wall_ns())
             self._followed.follow()
             self._take()
             trouble = self._followed.trouble
@@ -97,6 +106,16 @@ class TokenRefresher:
         """Record that a token was used. This is written at most once an hour."""
         if self._clock.wall_ns() - self.register.uses.get(ident, 0) >= _HOUR_NS:
             self._used.add(ident)
+
+    def accepted_anonymously(self, series: Iterable[tuple[str, str]]) -> None:
+        """Record that these series, each a tenant and a name, have reported without a token. This never blocks."""
+        for one in series:
+            if len(self._anonymous) < MAX_ANONYMOUS_SERIES:
+                self._anonymous.add(one)
+
+    def rejected_report(self) -> None:
+        """Record that a report was rejected because of its credentials. This never blocks."""
+        self._has_rejected = True
 
     def say(self, kind: str, ident: str, says: dict[str, Any] | None, ends: int = 0) -> None:
         """Write a record to the notes topic, and wait until Kafka has stored it. Raises `DependencyError`.

@@ -8,6 +8,7 @@ import msgspec
 
 __all__ = [
     "ALL",
+    "AnonymousSeries",
     "CreatedToken",
     "LastDelivery",
     "ReceiverAnswer",
@@ -25,28 +26,42 @@ ALL = "*"  # In the tenants of a token, this means all tenants.
 _Name = Annotated[str, msgspec.Meta(min_length=1, max_length=512)]
 
 
-class TokenRequest(msgspec.Struct, forbid_unknown_fields=True):
+class AnonymousSeries(msgspec.Struct):
+    """A series that has reported over HTTP without a token in the last 100 days."""
+
+    tenant: str
+    name: str
+
+
+class TokenRequest(msgspec.Struct, forbid_unknown_fields=True, omit_defaults=True):
     """A request to create an API token. The tenant `*` means all tenants.
 
-    `expires` is a duration such as 90d. The default is the longest duration that is allowed.
+    `expires` is a duration such as 90d. The default is the longest duration that is allowed. With the first token,
+    `with_job_token` also creates a token for the jobs that have reported without one.
     """
 
     name: str
     role: Literal["reader", "operator", "admin", "producer"]
     tenants: Annotated[list[_Name], msgspec.Meta(max_length=100)]
     expires: Annotated[str, msgspec.Meta(max_length=64)] = ""
+    with_job_token: bool = False
 
 
 class CreatedToken(msgspec.Struct):
     """A newly created API token.
 
     `token` is the secret text, which is returned only once. `ends` is the expiry time, or "" if it never expires.
+    `anonymous_series` is null unless this token has ended anonymous access, and then lists the series that need a token
+    now. `job_token` is the secret text of the token that `with_job_token` has requested. That token has the role
+    producer for all tenants, and never expires.
     """
 
     id: str
     name: str
     token: str
     ends: str
+    anonymous_series: list[AnonymousSeries] | None = None
+    job_token: str = ""
 
 
 class TokenRow(msgspec.Struct):
@@ -65,10 +80,12 @@ class TokenList(msgspec.Struct):
     """A list of API tokens.
 
     `latest_expiry` is the latest expiry time that the caller may give a new token, or "" if there is no limit.
+    `anonymous_series` lists the series that the first token would cut off, and is null once anonymous access has ended.
     """
 
     tokens: list[TokenRow]
     latest_expiry: str = ""
+    anonymous_series: list[AnonymousSeries] | None = None
 
 
 class LastDelivery(msgspec.Struct):

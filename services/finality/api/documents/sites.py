@@ -86,6 +86,8 @@ class Summary(msgspec.Struct, kw_only=True):
     - `sites`: empty while their status is unavailable. `alerts` is then unknown too.
     - `behind`: the age in seconds of the newest certified entry in this response, or null if there is none.
     - `has_receivers`: whether a receiver is configured.
+    - `report_rejected`: when the site last rejected a report because of its credentials, to the minute, or "" if it
+      has not done so in the last 24 hours.
     """
 
     outcomes: dict[str, int]
@@ -98,6 +100,7 @@ class Summary(msgspec.Struct, kw_only=True):
     all_owing: int = 0
     unproven: int = 0
     has_receivers: bool = True
+    report_rejected: str = ""
 
 
 class BrokenContract(msgspec.Struct, kw_only=True):

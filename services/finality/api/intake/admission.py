@@ -83,6 +83,7 @@ class Admission:
             return sender
         if self._gate.is_undecided or self._gate.visitor(_credentials(request, key), {}) is not None:
             raise self.unknown(_credentials(request, key))
+        self._gate.rejected_report()
         if key:
             raise NotAuthorizedException(
                 "the ping key is not valid; use a token with the role producer as the key", headers=_BEARER
@@ -98,11 +99,22 @@ class Admission:
         """
         if self._gate.is_undecided:
             return OutOfContact(self._gate.advice)
+        self._gate.rejected_report()
         if self._gate.visitor(headers, {}) is not None:
             return PermissionDeniedException("this request requires a token with the role producer or operator")
         return NotAuthorizedException(
             "authentication is required; send a token or a configured webhook secret", headers=_BEARER
         )
+
+    @contextmanager
+    def checking_tenants(self) -> Iterator[None]:
+        """Like `refusals`, and also record the rejection of a report for a tenant that its token does not cover."""
+        with refusals():
+            try:
+                yield
+            except Foreign:
+                self._gate.rejected_report()
+                raise
 
     async def send(self, source: str, records: list[Sent], sender: Visitor | None) -> None:
         """Sign the records with their sender's name, and wait until Kafka has stored them.
@@ -112,7 +124,7 @@ class Admission:
 
         def signed(rows: list[Sent], write: Write) -> list[Sent]:
             sign = signer(self._gate.notes.records, write, source, _name_of(sender, source))
-            return [Sent(row.key, row.value, sign(row.value, row.headers), row.tenants) for row in rows]
+            return [row._replace(headers=sign(row.value, row.headers)) for row in rows]
 
         async def store(rows: list[Sent]) -> None:
             ready: list[Sent] = []
@@ -130,6 +142,8 @@ class Admission:
                 await _send_limited(store, self._buckets, records)
         except Rejected as error:
             raise HTTPException(error.detail, status_code=413) from None
+        if sender is not None and not sender.is_verified:
+            self._gate.accepted_anonymously(series for record in records for series in record.series)
 
 
 def _credentials(request: Request[Any, Any, Any], key: str) -> Mapping[str, str]:

@@ -8,14 +8,14 @@ from typing import NamedTuple
 from finality.api.caller_identity import Visitor
 from finality.api.intake.bodies import cloudevent_headers, entries_of, lines_of
 from finality.core.errors import DependencyError, Rejected, UsageError
-from finality.core.event import Event
+from finality.core.event import MAX_SERIES, Event
 from finality.core.job_key import parse_job_key
 from finality.core.records import Headers
 from finality.sources.base import Source
 from finality.sources.for_tenant import TenantSources, tenant_header
 from finality.sources.reading.top_level_fields import members
 
-__all__ = ["BATCH", "JSON", "LINES", "Foreign", "Sent", "records_in", "values_in"]
+__all__ = ["BATCH", "JSON", "LINES", "Foreign", "Sent", "records_in", "series_of", "values_in"]
 
 BATCH = "application/cloudevents-batch+json"
 JSON = ("application/json", "application/cloudevents+json", BATCH)
@@ -32,12 +32,20 @@ class Sent(NamedTuple):
     """One source record.
 
     `key` selects its partition, so that a job's records stay in order. `tenants` has the tenant of each of its events.
+    `series` has the tenant and the name of the series that they report on.
     """
 
     key: bytes
     value: bytes
     headers: Headers
     tenants: tuple[str, ...] = ()
+    series: tuple[tuple[str, str], ...] = ()
+
+
+def series_of(*events: Event) -> tuple[tuple[str, str], ...]:
+    """Return the tenant and the series of each event that has a series or a name."""
+    names = ((one.job.partition("/")[0], one.series or one.name) for one in events)
+    return tuple((tenant, name[:MAX_SERIES]) for tenant, name in names if name)
 
 
 def records_in(
@@ -73,7 +81,7 @@ def records_in(
         if sender is not None and not all(_is_of(sender, one) for one in events):
             raise Foreign(f"event {number}: {sender.name} does not have permission to send events for this tenant")
         tenants = tuple([one.job.partition("/")[0] for one in events])
-        found.append(Sent(events[0].job.encode() if events else value[:64], value, sent, tenants))
+        found.append(Sent(events[0].job.encode() if events else value[:64], value, sent, tenants, series_of(*events)))
     if not number and media != BATCH:  # CloudEvents allows an empty batch.
         raise UsageError("the request body contains no events")
     return found

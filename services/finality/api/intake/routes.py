@@ -21,12 +21,12 @@ from finality.api.caller_identity import Visitor
 from finality.api.documents import Problem
 from finality.api.http.error_responses import PROBLEM, may_answer
 from finality.api.http.security_schemes import SENDERS
-from finality.api.intake.admission import Admission, refusals
+from finality.api.intake.admission import Admission
 from finality.api.intake.bodies import BODY, MAX_EVENTS, cloudevent_headers, gunzip
 from finality.api.intake.kafka_producer import Outbox
 from finality.api.intake.own_faults import own_faults
 from finality.api.intake.rate_buckets import RateBuckets
-from finality.api.intake.request_to_records import BATCH, JSON, LINES, Foreign, Sent, records_in, values_in
+from finality.api.intake.request_to_records import BATCH, JSON, LINES, Foreign, Sent, records_in, series_of, values_in
 from finality.clock import SystemClock
 from finality.core.errors import Rejected, UsageError
 from finality.core.event import encode_event
@@ -126,7 +126,7 @@ class _Intake:
         found = self._sources.get(source)
         if sender is None and not (found and is_signed(found.name, self._secrets.get(source, ()), headers, body)):
             raise self._admission.unknown(headers)
-        with refusals():
+        with self._admission.checking_tenants():
             body = await sync_to_thread(gunzip, body) if is_compressed else body
             if found is not None and type(found) in SOURCES and len(body) <= _SMALL:
                 records = records_in(found, media, headers, body, sender, self._tenants)
@@ -272,7 +272,9 @@ class _DeclaredIntake:
                 raise UsageError(f"event {number}: {error}") from None
             if any(not event.job.startswith(f"{tenant}/") for event in events):
                 raise Foreign(f"event {number}: source {source.name} accepts only jobs of the tenant {tenant}")
-            found += [Sent(event.job.encode(), encode_event(event), (), (tenant,)) for event in events]
+            found += [
+                Sent(event.job.encode(), encode_event(event), (), (tenant,), series_of(event)) for event in events
+            ]
             if len(found) > MAX_EVENTS:
                 raise UsageError(f"the request holds more than {MAX_EVENTS} events; split it")
         if not number and media != BATCH:

@@ -29,6 +29,7 @@ from finality.api.http.security_schemes import SENDERS
 from finality.api.intake.admission import Admission, refusals
 from finality.api.intake.bodies import BODY
 from finality.api.intake.ping_pairing import OpenRuns, Started
+from finality.api.intake.request_to_records import Foreign
 from finality.api.intake.routes import Accepted, body_of
 from finality.api.intake.script_runs import RUN_ID, ScriptReport, record_of
 from finality.api.intake.spark_failure_events import application_records, has_failed_application, query_ending
@@ -70,7 +71,8 @@ def script_routes(admission: Admission, runs: OpenRuns, rules: RuleSettings | No
     async def report(request: _Request, tenant: FromQuery[str] = "") -> Accepted:
         """Used by `finality exec` and `finality.client.job`. A token with one tenant needs no `tenant`."""
         sender = admission.sender(request)
-        tenant = _tenant_of(sender, tenant)
+        with admission.checking_tenants():
+            tenant = _tenant_of(sender, tenant)
         body = await request.body()
         with refusals():
             reports = await sync_to_thread(_reports_in, body, scrub)
@@ -147,7 +149,8 @@ async def _ping(
     if _is_from_a_page(request.headers):
         raise PermissionDeniedException("a web page cannot send pings; use a program such as curl")
     sender = admission.ping_sender(request, request.path_params.get("key", ""))
-    tenant = _tenant_of(sender, tenant)
+    with admission.checking_tenants():
+        tenant = _tenant_of(sender, tenant)
     if rid and not re.fullmatch(RUN_ID, rid):
         raise ClientException("rid must have at most 64 letters, digits, '_' and '-'; use a UUID")
     if not re.fullmatch("([0-9a-f]{32})?", order):
@@ -225,7 +228,7 @@ def _tenant_of(sender: Visitor, named: str) -> str:
     if fault := tenant_fault(named):
         raise ClientException(fault)
     if named and not sender.sees(named):
-        raise PermissionDeniedException(f"{sender.name} does not have permission to send events for this tenant")
+        raise Foreign(f"{sender.name} does not have permission to send events for this tenant")
     if named or sender.tenants is None:
         return named or "default"
     if len(sender.tenants) != 1:

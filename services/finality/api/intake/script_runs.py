@@ -7,7 +7,7 @@ from typing import Annotated, Literal
 
 import msgspec
 
-from finality.api.intake.request_to_records import Sent
+from finality.api.intake.request_to_records import Sent, series_of
 from finality.core.errors import Rejected, UsageError
 from finality.core.event import DELAYED, ORDER_LABEL, UNREADABLE, Event, check_event, encode_event
 from finality.core.job_key import job_key
@@ -82,4 +82,4 @@ def record_of(tenant: str, report: ScriptReport, is_ping: bool = False) -> Sent:
         check_event(event)
     except Rejected as error:
         raise UsageError(f"the run of {report.name} is invalid: {error}") from None
-    return Sent(event.job.encode(), encode_event(event), (), (tenant,))
+    return Sent(event.job.encode(), encode_event(event), (), (tenant,), series_of(event))

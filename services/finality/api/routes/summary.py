@@ -18,7 +18,9 @@ from finality.api.http.auth_guard import visitor_of
 from finality.api.http.error_responses import may_answer
 from finality.api.http.job_responses import job_with_excuse
 from finality.api.http.site_responses import alerts_of, sites_for
+from finality.clock import rfc3339
 from finality.core.errors import DependencyError
+from finality.features.alerts.rejected_reports import last_rejection
 from finality.index.job_query import JobQuery
 
 __all__ = ["summary_routes"]
@@ -48,6 +50,7 @@ def summary_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
             sites = []
         newest = max([at for _, at in backend.runs.index.marks().values()], default=0)
         counts = backend.runs.index.counts(own)
+        rejected_at = last_rejection(backend.notes.records, now)
         return Summary(
             outcomes=dict(backend.runs.index.counts(own._replace(since=now - _DAY_NS))),
             open=counts[""],
@@ -56,6 +59,7 @@ def summary_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
             owing=[job_with_excuse(row, backend.notes.series) for row in owing],
             all_owing=backend.runs.index.counts(own._replace(owing=True)).total(),
             has_receivers=backend.has_receivers(),
+            report_rejected=rfc3339(rejected_at) if now - rejected_at < _DAY_NS else "",
             alerts=alerts_of(sites, visitor),
             sites=sites_for(sites, visitor, backend.site),
             behind=max(0, now // 1_000_000 - newest) // 1000 if newest > 0 else None,

@@ -179,14 +179,19 @@ function welcome({ session }) {
       element('li', {}, 'Select the job here, and then “Monitor this”, to be told when it fails, is late or never starts.')))
 }
 
+const rejectionNotice = ({ report_rejected: at }) => (at
+  ? notice('Reports have been rejected', ['they had no valid token, so jobs that ran may be shown as missed. The latest was rejected ', relative(at),
+    '. Give each job a token with the role producer for its tenant.'])
+  : null)
+
 function draw(data) {
   const { list, others, trouble } = data
   const hasSeries = total(list) || list.retired || isNarrowed
-  const notices = [badLabel ? notice('The label filter was ignored', ['write ', users(badLabel), ' with its value, such as team=data.']) : null,
+  const notices = [rejectionNotice(data.summary), badLabel ? notice('The label filter was ignored', ['write ', users(badLabel), ' with its value, such as team=data.']) : null,
     list.catching_up ? notice('This list may be incomplete', list.catching_up) : null, trouble ? notice('Job alerts are unavailable', trouble.detail) : null]
   if (!hasSeries && !others.length && !list.catching_up && !trouble) {
     const [system, words] = health(data)
-    return [system === 'failed' ? notice(words, element('a', { href: '/sites' }, 'see the sites')) : null, awaitedPart(data), welcome(data), sharedPart(data)]
+    return [system === 'failed' ? notice(words, element('a', { href: '/sites' }, 'see the sites')) : null, rejectionNotice(data.summary), awaitedPart(data), welcome(data), sharedPart(data)]
   }
   return [head(data), notices, receiverNotice(data.summary), incidentPart(data), approvalPart(data), riskPart(data.risks), hasSeries ? [toolbar(data), seriesPart(data)] : null, awaitedPart(data), alertPart(data), sharedPart(data), otherPart(data)]
 }

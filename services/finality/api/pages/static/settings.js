@@ -6,7 +6,7 @@ import { element, notice, section, table, users } from './shared/elements.js'
 import { labelTexts } from './shared/profile.js'
 import { run } from './shared/run.js'
 import { badge } from './shared/states.js'
-import { minute, plural, relative } from './shared/words.js'
+import { count, minute, plural, relative } from './shared/words.js'
 
 const ROLES = { reader: 'views jobs', producer: 'only sends events', operator: 'also makes changes', admin: 'also manages tokens' }
 const LIFETIMES = [1, 7, 30, 90, 365] // days
@@ -24,7 +24,7 @@ function tokenPart({ session, tokens }) {
     token.role, tenantList(token.tenants), relative(token.created), token.ends ? relative(token.ends) : 'Never', token.used ? relative(token.used) : 'Never',
     button('revoke', 'Revoke…', { id: token.id, name: token.name, isOwn: isOwn(token) })], '']
   return [
-    element('p', {}, button('create', 'New token…', { tenants: session.tenants, latest: tokens.latest_expiry, isFirst: session.name === 'local' && !tokens.tokens.length })),
+    element('p', {}, button('create', 'New token…', { tenants: session.tenants, latest: tokens.latest_expiry, anonymous: tokens.anonymous_series })),
     tokens.tokens.length ? table(`${plural(tokens.tokens.length, 'token')}. The last use is accurate to an hour.`, ['Name', 'Role', 'Tenants', 'Created', 'Expires', 'Last used', 'Action'], tokens.tokens.map(row))
       : empty('No token exists yet.'),
   ]
@@ -51,18 +51,28 @@ function receiverPart({ session, receivers }) {
   ]
 }
 
-/** The text exists only in this dialog, which leaves the page when it closes. */
-function showToken({ name, token, ends }) {
-  const [text, status] = [element('code', { id: 'new-token' }, token), element('span', { role: 'status' })]
-  const [copy, done] = [element('button', { type: 'button' }, 'Copy'), element('button', { type: 'button', class: 'quiet' }, 'Done')]
-  const shown = element('dialog', { 'aria-labelledby': 'token-title' }, element('h2', { id: 'token-title' }, 'Token ', users(name), ' was created'),
-    element('p', {}, 'Save it now, because it will not be shown again. ', ends ? `It expires at ${minute(ends)}.` : 'It does not expire.'),
-    element('pre', {}, text), element('div', { class: 'buttons' }, copy, done, status))
+function copyable(id, token, label) {
+  const text = element('code', { id }, token)
+  const status = element('span', { role: 'status' })
+  const copy = element('button', { type: 'button' }, label)
   copy.addEventListener('click', async () => {
     getSelection().selectAllChildren(text)
     const isCopied = await navigator.clipboard?.writeText(token).then(() => true, () => false)
     status.replaceChildren(isCopied ? 'Copied.' : 'The token is selected. Copy it with your keyboard.')
   })
+  return [element('pre', {}, text), element('div', { class: 'buttons' }, copy, status)]
+}
+
+/** The texts exist only in this dialog, which leaves the page when it closes. */
+function showToken({ name, token, ends, job_token: jobToken }) {
+  const done = element('button', { type: 'button', class: 'quiet' }, 'Done')
+  const shown = element('dialog', { 'aria-labelledby': 'token-title' }, element('h2', { id: 'token-title' }, 'Token ', users(name), ' was created'),
+    element('p', {}, 'Save it now, because it will not be shown again. ', ends ? `It expires at ${minute(ends)}.` : 'It does not expire.'),
+    copyable('new-token', token, 'Copy'),
+    jobToken ? [element('h3', {}, 'The token for your jobs'),
+      element('p', {}, 'Save this one too. Set it as ', element('code', {}, 'FINALITY_TOKEN'), ', or add ', element('code', {}, '-u :TOKEN'), ' to each curl command. It does not expire.'),
+      copyable('job-token', jobToken, 'Copy the jobs’ token')] : null)
+  shown.lastChild.firstChild.after(done)
   done.addEventListener('click', () => shown.close())
   shown.addEventListener('close', () => {
     shown.remove()
@@ -72,12 +82,24 @@ function showToken({ name, token, ends }) {
   shown.showModal()
 }
 
+/** What the first token will cut off, and the offer of a token for those series. */
+const firstTokenPart = (series) => [
+  notice('The first token ends anonymous access permanently', 'create one for yourself, and sign in with it. Reports without a token are rejected from then on.'),
+  series.length ? [
+    element('p', { id: 'anonymous-title' }, `${count(series.length)} series ${series.length === 1 ? 'reports' : 'report'} without a token:`),
+    element('ul', { id: 'anonymous-series', tabindex: '0', 'aria-labelledby': 'anonymous-title' }, series.map(({ tenant, name }) =>
+      element('li', {}, users(name), tenant === 'default' ? null : [' ', element('span', { class: 'tag' }, users(tenant))]))),
+    element('label', { class: 'flag' }, element('input', { type: 'checkbox', name: 'jobs', checked: true }), 'Also create a producer token for these jobs, for all tenants'),
+  ] : null,
+]
+
 function create(pressed) {
-  const { tenants, latest, isFirst } = dataOf(pressed)
+  const { tenants, latest, anonymous } = dataOf(pressed)
+  const isFirst = Boolean(anonymous)
   const lifetimes = LIFETIMES.filter((days) => !latest || Date.now() + days * 86_400_000 < Date.parse(latest))
   const chosen = (values) => (tenants ? tenants.filter((_, at) => values[`tenant-${at}`]) : values.tenants.split(',').map((name) => name.trim()).filter(Boolean))
   dialog('New token', [
-    isFirst ? notice('The first token ends anonymous access permanently', 'create one for yourself, and sign in with it.') : null,
+    isFirst ? firstTokenPart(anonymous) : null,
     field('name', 'Name', 'input', { required: true, maxlength: 100, autocomplete: 'off' }),
     field('role', 'Role', 'select', {}, Object.entries(ROLES).map(([value, text]) => element('option', { value, selected: isFirst && value === 'admin' }, `${value}: ${text}`))),
     tenants ? element('fieldset', {}, element('legend', {}, 'Tenants'), tenants.map((name, at) =>
@@ -85,7 +107,7 @@ function create(pressed) {
       : field('tenants', 'Tenants, separated by commas, or * for all', 'input', { required: true, value: isFirst ? '*' : null, autocomplete: 'off' }),
     field('expires', 'Expires', 'select', {}, lifetimes.map((days) => element('option', { value: `${days}d`, selected: days === 90 }, `In ${plural(days, 'day')}`)),
       element('option', { value: '', selected: !lifetimes.includes(90) }, latest ? `${minute(latest)} (your limit)` : 'Never')),
-  ], 'Create token', (values) => ask('/tokens', { method: 'POST', body: { name: values.name, role: values.role, tenants: chosen(values), expires: values.expires } }), showToken)
+  ], 'Create token', (values) => ask('/tokens', { method: 'POST', body: { name: values.name, role: values.role, tenants: chosen(values), expires: values.expires, with_job_token: values.jobs && true } }), showToken)
 }
 
 function revoke(pressed) {

@@ -76,7 +76,7 @@ def describe_upstream(upstream: Upstream, since: int) -> BrokenJob:
     return job if run.miss else replace(job, owed={}, got={}, lacks=0, state="", miss="")
 
 
-def remarks_on(run: Run, streak: int, downstream: list[str], successor: str, clock_hint: str = "") -> str:
+def remarks_on(run: Run, streak: int, downstream: list[str], successor: str, hint: str = "") -> str:
     """Return the remarks that a notification adds about a run, such as a failure streak or affected downstream
     contracts.
     """
@@ -86,7 +86,7 @@ def remarks_on(run: Run, streak: int, downstream: list[str], successor: str, clo
         _latest_attempt(run),
         f"the job may have been renamed, because the new series {successor} runs in its slots" if successor else "",
         f"{lost} may have been lost while Finality could not receive reports" * (GAP_IN_REPORTS in run.marks),
-        clock_hint,
+        hint,
         f"at least {streak} runs in a row missed the contract" if streak > 1 else "",
         "" if run.standing_failure else what_to_send(run.miss, run.delta, run.actual),
         run.message.partition(". ")[2] if run.reason == "NEVER_BEGAN" else "",

@@ -20,6 +20,7 @@ from finality.features.alerts.outbox.grouping import absent_link
 from finality.features.alerts.outbox.miss_records import RETENTION_MS, Miss, miss_of
 from finality.features.alerts.outbox.state_machine import Outbox
 from finality.features.alerts.problem import ENDINGS, Problem
+from finality.features.alerts.rejected_reports import rejection_hint
 from finality.features.alerts.rules.close_or_reroute_misses import ManagedMisses
 from finality.features.alerts.rules.describe_problem import describe_upstream, is_repeat, problem_of, remarks_on
 from finality.features.alerts.rules.log_cursor import LogCursor
@@ -259,7 +260,9 @@ class Problems:
         needed = 1 if run.member.has_lost_label else self._rules(run).failure_threshold
         streak = self._facts.streak(run, facts, needed, self._will_miss) if needed > 1 else 1
         downstream = self._downstream(tenant, run.group)
-        hint = clock_hint(run, lambda: self._jobs)
+        expect = None if contract is None else contract.expect
+        hint = rejection_hint(run, expect, self._registry.notes, self._clock.wall_ns())
+        hint = hint or clock_hint(run, lambda: self._jobs)
         text = remarks_on(run, streak, downstream, self._facts.successor(tenant, run), hint)
         miss = miss_of(self._alerting.routed(self.problem(run.miss, row, text)))
         miss.missed = facts.at // 10**6
