@@ -7,12 +7,12 @@ from contextlib import suppress
 from http.client import HTTPException
 from pathlib import Path
 
-import pytest
-
 from serve.local_site import local_site, sign_in
 from serve.served import request
 from support.command import finality
 from support.waiting import until
+
+CUTS = 10
 
 
 def processes_in(folder):
@@ -61,18 +61,17 @@ def await_runs(site, wanted):
     until(lambda: not missing(), lambda: f"{len(missing())} of {len(wanted)} runs: {site.process}")
 
 
-@pytest.mark.parametrize("cuts", [2, pytest.param(10, marks=pytest.mark.chaos)])
-def test_no_acknowledged_report_is_lost(disk, tmp_path, cuts):
+def test_no_acknowledged_report_is_lost(disk, tmp_path):
     acknowledged = {}
     token = ""
-    for cut in range(cuts + 1):
+    for cut in range(CUTS + 1):
         with local_site(disk.folder, tmp_path, "--private") as site:
             if not token:
                 sign_in(site, disk.folder)
                 token = site.token
             site.token = token
             await_runs(site, acknowledged)
-            if cut == cuts:
+            if cut == CUTS:
                 assert finality("verify", folder=disk.folder).code == 0
             else:  # The cuts come at different stages of certifying and saving.
                 acknowledged |= report_until_cut(site, disk, f"cut-{cut}", 5 + 37 * cut % 90)
