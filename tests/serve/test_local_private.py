@@ -49,8 +49,11 @@ def test_a_folder_of_the_last_release_becomes_private_and_stays_so(tmp_path):
         site.shows(BEFORE, "VIOLATED")
         assert all(answers_without_login(port, message) for port, message in kafka_requests.items())
         assert redis.Redis(port=first + 1).ping()
+        assert request(f"{site.url}/api/v1/ping/nightly", {})[0] == 200
+        until(lambda: site.get("tokens")["anonymous_series"], "the series to be recorded")
 
     with local_site(folder, tmp_path, "--private") as site:
+        assert "nightly (tenant default)" in site.logs("anonymous_series")["message"]
         assert "finality api token add" in site.logs("no_token")["message"]
         assert request(f"{site.url}/api/v1/ping/nightly", {})[0] == site.status("jobs") == 401
 

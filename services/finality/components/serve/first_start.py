@@ -10,6 +10,7 @@ from __future__ import annotations
 import time
 from collections.abc import Iterable
 
+from finality.api.access.anonymous_series import anonymous_series
 from finality.api.access.auth_required_marker import is_locked, lock
 from finality.api.access.tokens import TOKENS
 from finality.core.errors import UsageError
@@ -56,11 +57,15 @@ def prepare_site(context: Context, name: str, partitions: int, log_time: str) ->
 
 
 def end_anonymous_access(site: OpenSite) -> None:
-    """Make the API require a token from now on, and say how to create the first one."""
+    """Make the API require a token from now on, and say who needs one."""
     shared = SharedNotes({site.name: site.kafka}, Names.of(site.context.namespace))
     if not is_locked(shared.notes):
         lock(shared.notes, time.time_ns())
         shared.write()
+        if series := anonymous_series(shared.notes, time.time_ns()):
+            names = ", ".join(f"{one.name} (tenant {one.tenant})" for one in series)
+            text = f"anonymous access has ended, so give these series a token with the role producer: {names}"
+            SERVICE_LOG.event("anonymous_series", text, "warning")
     if not TOKENS.changes(shared.notes):
         text = (
             "the API refuses every caller, including jobs, until it has a token; create one for the jobs with the role "
