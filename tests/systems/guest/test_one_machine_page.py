@@ -165,13 +165,13 @@ def test_the_page_leads_from_the_installation_to_a_kafka_cluster(shared, stack1,
             reader.follow("Serve HTTPS")
             team.check(reader, "restoring", link)
 
-            loop = f"while [ ! -e /tmp/enough ]; do {EXEC} --name steady -- true; echo >> /tmp/runs; sleep 3; done"
+            loop = f"while [ ! -e /srv/enough ]; do {EXEC} --name steady -- true; echo >> /srv/runs; sleep 3; done"
             reader.type(f"({loop}) > /dev/null 2>&1 & steady=$!")
             reader.add_settings(sites)
             reader.follow("Move to a Kafka cluster")
-            reader.type("touch /tmp/enough; wait $steady")
+            reader.type("touch /srv/enough; wait $steady")
             reader.type(f"until {sign_in}; do sleep 2; done; {EXEC} --flush")
-            team.runs["steady"] = int(reader.type("wc -l < /tmp/runs"))
+            team.runs["steady"] = int(reader.type("wc -l < /srv/runs"))
             team.check(reader, "moving")
             reader.type("finality site status && finality verify && ! pgrep java")
 
@@ -180,7 +180,7 @@ def test_both_units_start_again_after_a_reboot_without_a_network(shared, tmp_pat
     """The machine has a network of its own with only loopback, so nothing can be downloaded."""
     commands = {
         "system": "finality",
-        "user": "runuser --user team -- env --chdir /home/team/finality /home/team/finality/venv/bin/finality",
+        "user": "runuser --user team -- env --chdir ~team/finality ~team/finality/venv/bin/finality",
     }
     ports = {"system": 8080, "user": 8090}
     tokens = {}
@@ -196,12 +196,14 @@ def test_both_units_start_again_after_a_reboot_without_a_network(shared, tmp_pat
             reader = Reader(shell)
             reader.follow("Install")
             reader.follow("Start")
-            reader.type("useradd --create-home team && loginctl enable-linger team && cp -r /srv/clone /home/team/")
+            reader.type("useradd --create-home team && cp -r /srv/clone ~team/")
             reader.type("mkdir ~team/finality && echo 'OPTIONS=--listen 127.0.0.1:8090' > ~team/finality/local.env")
             reader.type("chown -R team ~team && systemctl start user@$(id -u team)")
             (block,) = [block for block in blocks(PAGE) if block.heading == "Run it without root"]
-            for line in block.lines:
-                login = "runuser --user team -- env --chdir /home/team/clone XDG_RUNTIME_DIR=/run/user/$(id -u team)"
+            *own_lines, linger = block.lines
+            reader.type(f"{linger} team")  # This machine has no polkit to ask for a password.
+            for line in own_lines:
+                login = "runuser --user team -- env --chdir ~team/clone XDG_RUNTIME_DIR=/run/user/$(id -u team)"
                 reader.type(f"{login} bash -e <<'END'\n{line}\nEND")
             for unit, command in commands.items():
                 added = reader.type(f"{command} api token add --name test --role admin --tenant '*'")

@@ -20,11 +20,11 @@ WITHOUT_API = {
     "It starts or stops processes on this machine.": "demo, serve, run, simulate, stack up, stack status, stack logs, "
     "stack down, fleets stop",
     "It prepares or repairs the servers that the API needs.": "setup apply, setup check, setup resume, jobs rebuild, "
-    "site voters, site fold, site add, site rebuild, site remove, site accept-loss, archive restore",
+    "site voters, site fold, site add, site rebuild, site remove, site accept-loss, archive restore, restore",
     "It belongs to a failover, which must work while the API is down.": "site switchover, site failover, "
     "site takeover, site watch, site failback, site fork, site lag, drills run",
     "It checks or copies the log itself, without trusting a service.": "verify, rollouts check-build, archive write, "
-    "archive status",
+    "archive status, backup",
     "It needs the secrets and programs of the executor, which the API must not use.": "actions try",
     "It needs credentials for a cluster or a schema registry.": "kubernetes release, interfaces impact",
     "It imports files of any size and tenant into Kafka. Teams send events to /api/v1/events.": "replay",

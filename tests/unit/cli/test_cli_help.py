@@ -86,7 +86,7 @@ def test_help_groups_the_commands_by_task() -> None:
         ("Monitor", "jobs series alerts actions causes report"),
         ("Capacity", "agent fleets decisions"),
         ("Operate", "setup config run api audit"),
-        ("Recover", "site drills verify archive"),
+        ("Recover", "backup restore site drills verify archive"),
         ("Develop", "stack simulate"),
     ]
 
