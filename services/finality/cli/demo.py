@@ -24,7 +24,6 @@ from finality.cli.stack import DIRECTORY, ended_by_signals
 from finality.cli.verify import verify_site
 from finality.clock import SystemClock
 from finality.core.errors import DependencyError, Failed
-from finality.core.log.packs import events_in
 from finality.core.log.read_entries import LogView
 from finality.core.plurals import counted
 from finality.core.records import Record
@@ -34,6 +33,7 @@ from finality.kafka.client.read_to_end import read_to_end
 from finality.kafka.client.reader import KafkaReader
 from finality.lab.demo import SERVICES, SHOWN_JOB, Demo, DemoPorts, Marks, Report, packaged
 from finality.lab.example_jobs import FAILED, JOBS, MISSED
+from finality.lab.input_events import InputEvents
 from finality.lab.stack import Stack, stop_stack
 from finality.lab.stack.server_process import ServerProcess
 from finality.runtime.stderr_messages import note
@@ -66,7 +66,7 @@ class _Wires:
         self._input = KafkaReader(
             site.kafka, site.names.topic("input"), dict.fromkeys(self._partitions, 0), clock, dense=True
         )
-        self._taken = 0
+        self._events = InputEvents()
 
     def ports(self, before_verify: Callable[[], None]) -> DemoPorts:
         """Return the callbacks that the demo uses.
@@ -90,6 +90,7 @@ class _Wires:
             lambda partition: list(read_to_end(self._site.kafka, self._site.names.topic("log"), partition)),
             lambda partition: LogView(self._site.genesis_value, partition, self._site.home),
             len(self._partitions),
+            self._events.until,
         )
 
     def start(self, name: str) -> ServerProcess:
@@ -115,8 +116,8 @@ class _Wires:
 
     def _input_events(self) -> int:
         with suppress(DependencyError):
-            self._taken += sum(map(events_in, self._input.poll(5_000, 0)))
-        return self._taken
+            self._events.read(self._input.poll(5_000, 0))
+        return self._events.total
 
     def _refold(self, partition: int, log: list[Record]) -> dict[str, Any]:
         inputs = read_to_end(self._site.kafka, self._site.names.topic("input"), partition)

@@ -107,7 +107,7 @@ class Tally:
 
 
 class Marks(NamedTuple):
-    """The progress of each stage in records: sent to Kafka, ingested into the input topic, and certified."""
+    """The progress of each stage in events: sent to Kafka, ingested into the input topic, and certified."""
 
     sent: int
     taken: int
@@ -127,6 +127,7 @@ class DemoPorts(NamedTuple):
     - `refold` verifies the given log of one partition.
     - `input_times` returns the append times (ms) of a partition's input records, by position.
     - `read_log` returns a partition's whole certified log.
+    - `events_until` returns the number of events in the input topic up to a position in each partition.
     """
 
     start_service: Callable[[str], ServerProcess]
@@ -140,6 +141,7 @@ class DemoPorts(NamedTuple):
     read_log: Callable[[int], list[Record]]
     new_view: Callable[[int], LogView]
     partitions: int
+    events_until: Callable[[Mapping[int, int]], int] = lambda positions: sum(positions.values())
 
 
 class Tamper(NamedTuple):
@@ -272,7 +274,7 @@ class Demo:
 
     def _marks(self) -> Marks:
         taken = self._ports.input_events()
-        published = sum(self._tally.published.values())
+        published = self._ports.events_until(self._tally.published)
         return Marks(self._sent.total(), taken, published, self._tally.outcomes)
 
     def _is_still(self, settled_s: float) -> bool:
@@ -280,7 +282,7 @@ class Demo:
         much longer.
         """
         since, marks = self._moved
-        through = marks.published >= marks.taken > marks.sent
+        through = marks.published >= marks.taken >= marks.sent
         return time.monotonic() - since > (settled_s if through else _STUCK_S)
 
     def _differences(self, truth: Mapping[str, Truth]) -> list[Finding]:
