@@ -19,6 +19,8 @@ __all__ = ["Guard"]
 
 RETRY_S = 0.1
 TRIES = 600
+# A site's guard waits for months, and a shell does that with 25 MB less than Python.
+_AFTER_OWNER = ("/bin/sh", "-c", 'read -r word; [ "$word" = released ] || exec "$@"', "sh")
 
 
 class Guard:
@@ -29,8 +31,9 @@ class Guard:
     """
 
     def __init__(self, home: Path, keep_data: bool = False, holds: int | None = None) -> None:
+        command = [sys.executable, "-m", "finality.lab.stack.cleanup_guard", str(home)]
         self._process = subprocess.Popen(
-            [sys.executable, "-m", "finality.lab.stack.cleanup_guard", str(home), *(["--keep"] if keep_data else [])],
+            [*_AFTER_OWNER, *command, "--keep"] if keep_data else command,
             pass_fds=() if holds is None else (holds,),
             stdin=subprocess.PIPE,
             stdout=subprocess.DEVNULL,
