@@ -259,11 +259,17 @@ class _Site:
         """Yield each partition in order, with its saved state and the result of `start`.
 
         Large states are restored two at a time, because the accelerator does most of that without the interpreter lock.
+        The records of a restored state are freed at once, and only their number is yielded.
         """
 
         def load(partition: int) -> tuple[int, Contents, tuple[CommitRecord, Start] | str]:
             contents = FastContents()
-            return partition, contents, self.start(partition, contents)
+            answer = self.start(partition, contents)
+            if isinstance(answer, str):
+                return partition, contents, answer
+            emptied = Contents()
+            emptied.records = contents.records
+            return partition, emptied, answer
 
         if max(self._stable.values(), default=0) < _LARGE_STATE_RECORDS:
             yield from map(load, self._partitions)

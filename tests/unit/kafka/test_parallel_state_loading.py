@@ -45,3 +45,8 @@ def test_a_failure_on_a_thread_reaches_the_caller(topic):
     topic.failing = 1
     with pytest.raises(DependencyError, match="the broker is away"):
         list(topic.site.start_all())
+
+
+def test_the_records_of_a_restored_state_are_not_kept(topic):
+    found = [(contents.records, list(contents.rows())) for _, contents, _ in topic.site.start_all()]
+    assert found == [(2, []), (2, []), (2, []), (0, [])]
