@@ -9,15 +9,25 @@ from concurrent.futures import ThreadPoolExecutor, wait
 
 import pytest
 from confluent_kafka import Producer
-from confluent_kafka.admin import AdminClient, NewTopic
+from confluent_kafka.admin import AdminClient, NewPartitions, NewTopic
 
 from finality.core.errors import DependencyError, Retry
 from finality.kafka.client.connection import KafkaSettings
 from finality.kafka.client.delete_records import delete_before
-from finality.kafka.client.read_to_end import end_offsets, offsets_at, start_offsets
+from finality.kafka.client.read_to_end import describe, end_offsets, offsets_at, start_offsets
 from finality.kafka.client.watch import TopicWatch, ask_offsets, describe_topic, offsets_at_once
 from support.servers.kafka_case import PATIENCE_S, KafkaCase, fresh_name
 from support.waiting import until
+
+
+def test_an_added_partition_is_found_although_the_leaders_are_cached(kafka):
+    topic = kafka.topic(2)
+    kafka.fill(topic, [b"a"])
+    assert end_offsets(kafka.settings, topic) == {0: 1, 1: 0}
+    for count, wanted in ((3, [0, 2]), (4, [3])):
+        kafka.admin.create_partitions([NewPartitions(topic, count)])[topic].result(PATIENCE_S)
+        until(lambda count=count: describe(kafka.settings, topic)[1] == count, "the new partition")
+        assert end_offsets(kafka.settings, topic, wanted)[count - 1] == 0
 
 
 def test_an_open_transaction_holds_back_only_the_committed_end(kafka):

@@ -85,6 +85,7 @@ _OFFSETS: dict[str, Any] = {
     "enable.auto.commit": False,
     "socket.timeout.ms": 10_000,
 }
+_FIXED_LEADERS: dict[str, Any] = {"metadata.max.age.ms": 60_000}  # See `Leaders.are_fixed`.
 _release = ctypes.PYFUNCTYPE(None, ctypes.py_object)(("Py_DecRef", ctypes.pythonapi))
 
 
@@ -218,13 +219,17 @@ def open_admin(settings: KafkaSettings, client: str, *, keep_metadata: bool = Fa
     """
     admin, _ = _open(Admin, settings, client, {"enable.sparse.connections": False} if keep_metadata else _ADMIN)
     admin.round_trip = settings.round_trip
-    admin.offsets = OffsetLookup(partial(_open_offset_consumer, settings), admin.round_trip.allowance_s)
+    admin.offsets = OffsetLookup(
+        partial(_open_offset_consumer, settings, _OFFSETS),
+        admin.round_trip.allowance_s,
+        partial(_open_offset_consumer, settings, _OFFSETS | _FIXED_LEADERS),
+    )
     return admin
 
 
-def _open_offset_consumer(settings: KafkaSettings, topic: str, isolation: str) -> Consumer:
+def _open_offset_consumer(settings: KafkaSettings, own: Mapping[str, Any], topic: str, isolation: str) -> Consumer:
     """Open a consumer for offset lookups. It never joins its group, and needs no permission on that group."""
-    return open_consumer(settings, f"{topic}.offsets", {**_OFFSETS, "isolation.level": isolation})[0]
+    return open_consumer(settings, f"{topic}.offsets", {**own, "isolation.level": isolation})[0]
 
 
 def _config(settings: KafkaSettings, client: str, own: Mapping[str, Any]) -> tuple[ClientEvents, dict[str, Any]]:

@@ -5,6 +5,9 @@ fails as a whole if one leader does not respond, and a consumer serves one call 
 thread of its own. These threads share one consumer, and open more only while a call is slow. Queued requests for one
 leader are sent as one if they have the same parameters and topics. Over a slow link, the others would wait for several
 round trips, so they are sent concurrently there.
+
+A consumer normally asks for the leaders again before almost every lookup. Where they cannot change, it keeps them until
+a lookup fails.
 """
 
 from __future__ import annotations
@@ -23,6 +26,7 @@ __all__ = ["EARLIEST", "LATEST", "Leaders", "OffsetLookup"]
 
 LATEST, EARLIEST = -1, -2  # Kafka's protocol reserves these timestamps.
 _TIMEOUTS = (KafkaError._TIMED_OUT, KafkaError._TIMED_OUT_QUEUE)
+_UNREACHABLE = (KafkaError._TRANSPORT, KafkaError._ALL_BROKERS_DOWN)
 _BUSY_S = 0.25  # A thread waits this long for a consumer before it opens another one.
 _SLOW_THREADS = 6  # for each leader behind a slow link
 _SPARE_S = 30.0  # Additional consumers are closed when no call has been slow for this long.
@@ -39,6 +43,12 @@ class Leaders(dict[_Place, int | None]):
     """
 
     has_timed_out = False  # whether the last request for a description got no answer
+    _has_replicas = False
+
+    @property
+    def are_fixed(self) -> bool:
+        """Whether every partition that was described has only one replica, so that no other broker can take over."""
+        return bool(self) and not self._has_replicas
 
     def learn(self, described: Future[Any]) -> None:
         """Update the cached partition leaders from a completed `describe_topics` future."""
@@ -46,13 +56,16 @@ class Leaders(dict[_Place, int | None]):
         self.has_timed_out = isinstance(error, KafkaException) and error.args[0].code() in _TIMEOUTS
         if error is None:
             topic = described.result()
+            if any(len(row.replicas) > 1 for row in topic.partitions):
+                self._has_replicas = True
             self.update({(topic.name, row.id): row.leader.id if row.leader else None for row in topic.partitions})
 
 
 class _Consumers:
     """The consumers of one isolation level. There is at most one for each thread."""
 
-    def __init__(self, open_consumer: _Open, isolation: str) -> None:
+    def __init__(self, open_consumer: _Open, isolation: str, keeps_leaders: bool) -> None:
+        self.keeps_leaders = keeps_leaders
         self._open, self._isolation = open_consumer, isolation
         self._returned = threading.Condition()
         self._idle: list[Consumer] = []
@@ -161,14 +174,19 @@ class _LeaderQueue:
     def _request(self, rows: list[TopicPartition], timeout_s: float) -> list[TopicPartition]:
         if timeout_s <= 0:
             raise KafkaException(KafkaError(KafkaError._TIMED_OUT))
+        keeps_leaders = self._consumers.keeps_leaders
         with self._consumers.borrowed(rows[0].topic, timeout_s) as consumer:
             try:
-                return consumer.offsets_for_times(rows, timeout=timeout_s)
+                found = consumer.offsets_for_times(rows, timeout=timeout_s)
             except KafkaException as error:
                 problem = error.args[0]
+            else:
+                if keeps_leaders:  # A partition may have been added.
+                    _refresh(consumer, {row.topic for row in found if row.error is not None})
+                return found
             # This must stay outside the handler. If a call of confluent-kafka fails while an exception is being
             # handled, that exception is never freed, and neither is any frame that it is later raised through.
-            if problem.code() == KafkaError._TIMED_OUT:
+            if problem.code() == KafkaError._TIMED_OUT or (keeps_leaders and problem.code() not in _UNREACHABLE):
                 _refresh(consumer, {row.topic for row in rows})
         raise KafkaException(problem)
 
@@ -195,13 +213,19 @@ def _retriable(error: Exception) -> Exception:
 class OffsetLookup:
     """The offset requests for one cluster. Any thread may use it, and it opens nothing before the first request.
 
-    `allowance_s` is that of the cluster's `RoundTrip`.
+    `allowance_s` is that of the cluster's `RoundTrip`. `open_for_fixed` opens a consumer that caches the leaders, and
+    replaces `open_consumer` while `leaders.are_fixed`.
     """
 
-    def __init__(self, open_consumer: _Open, allowance_s: Callable[[], float] = float) -> None:
+    def __init__(
+        self, open_consumer: _Open, allowance_s: Callable[[], float] = float, open_for_fixed: _Open | None = None
+    ) -> None:
         self._allowance_s = allowance_s
+        self._open = open_consumer
+        self._open_for_fixed = open_for_fixed or open_consumer
         self.leaders = Leaders()
-        self._consumers = {level: _Consumers(open_consumer, level) for level in ("read_committed", "read_uncommitted")}
+        self._lock = threading.Lock()
+        self._consumers: dict[str, _Consumers] = {}
         self._queues: dict[tuple[str, int | None, int], _LeaderQueue] = {}
 
     def request(self, places: Iterable[_Place], timestamp: int, isolation: str, timeout_s: float) -> _Answers:
@@ -212,8 +236,17 @@ class OffsetLookup:
             by_leader.setdefault(self.leaders.get(place), {})[place] = future
         threads = _SLOW_THREADS if self._allowance_s() else 1
         for leader, group in by_leader.items():
+            self._queue(isolation, leader, threads).submit(group, timestamp, timeout_s)
+        return answers
+
+    def _queue(self, isolation: str, leader: int | None, threads: int) -> _LeaderQueue:
+        with self._lock:
+            are_fixed = self.leaders.are_fixed
+            if isolation not in self._consumers or self._consumers[isolation].keeps_leaders != are_fixed:
+                open_consumer = self._open_for_fixed if are_fixed else self._open
+                self._consumers[isolation] = _Consumers(open_consumer, isolation, are_fixed)
+                self._queues = {key: queue for key, queue in self._queues.items() if key[0] != isolation}
             key = (isolation, leader, threads)
             if key not in self._queues:
-                self._queues.setdefault(key, _LeaderQueue(self._consumers[isolation], threads))
-            self._queues[key].submit(group, timestamp, timeout_s)
-        return answers
+                self._queues[key] = _LeaderQueue(self._consumers[isolation], threads)
+            return self._queues[key]
