@@ -14,7 +14,7 @@ from finality.features.drills.past_reports import REPORTS, past_drills
 from finality.features.self_monitoring.monitor import Monitor
 from finality.host.shared_resources import Shared
 from finality.kafka.client.connection import KafkaSettings
-from finality.kafka.client.read_to_end import read_to_end
+from finality.kafka.client.repeated_reads import RepeatedReads
 from finality.kafka.intake_heartbeat import BEAT_S, IntakeBeat
 from finality.runtime.telemetry.health import publish_work
 from finality.settings import Context
@@ -55,7 +55,8 @@ def build(launch: Launch) -> HttpService:
         backend = FollowingBackend(shared, gate.notes, gate.has_read, partial(past_drills, launch.drills or REPORTS))
         on_failure.callback(backend.close)
         on_failure.callback(backend.stop_work)
-        runs = OpenRuns(partial(read_to_end, clusters[shared.site], names.notes, 0), gate.say)
+        notes = RepeatedReads(clusters[shared.site], names.notes)
+        runs = OpenRuns(notes.read, gate.say)
         buckets = RateBuckets(context.tenants)
         by_root = {name for name, row in context.sources.items() if row.partition_by == "root"}
         routes = [
@@ -73,6 +74,7 @@ def build(launch: Launch) -> HttpService:
     service.more_figures = buckets.figures
     heartbeat = IntakeBeat(clusters[shared.site], names.processes)
     service.closing.callback(gate.close)
+    service.closing.callback(notes.close)
     service.closing.callback(heartbeat.close)
     service.closing.callback(repeat(partial(_beat, heartbeat, outbox), BEAT_S, "intake-beat").set)
     publish_work(outbox.work)

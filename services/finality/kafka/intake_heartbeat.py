@@ -12,15 +12,16 @@ from collections import deque
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
 
-from confluent_kafka import Consumer, KafkaException, TopicPartition
+from confluent_kafka import KafkaException
 
 from finality.core.errors import FinalityError, Retry, UsageError
 from finality.core.interfaces import Clock, IntakeGaps
 from finality.kafka.client.appender import KafkaAppender
-from finality.kafka.client.concurrent_calls import call_in_background
-from finality.kafka.client.connection import KafkaSettings, open_consumer
+from finality.kafka.client.connection import KafkaSettings
 from finality.kafka.client.read_to_end import end_offsets, offsets_at
 from finality.kafka.client.reader import CONSUMER
+from finality.kafka.client.recent_end import RECENT_NS, recent_end
+from finality.kafka.client.sharing_consumer import SharingConsumer
 
 __all__ = ["BEAT_S", "EVIDENCE_BEAT", "BeatReader", "IntakeBeat", "IntakeWatch"]
 
@@ -80,38 +81,47 @@ class BeatReader:
 
     def __init__(self, settings: KafkaSettings, topic: str, key: bytes = _API) -> None:
         self._settings, self._topic, self._key = settings, topic, key
-        self._consumer: Consumer | None = None
-        self._next = -1
+        self._consumer: SharingConsumer | None = None
+        self._next = {0: 0}
+        self._has_topic = False  # whether the last request for its end succeeded
 
     def read(self, since: int) -> Iterator[int]:
-        """Yield the time of each new heartbeat, in ns UTC, up to the topic's current end.
+        """Yield the time of each new heartbeat, in ns UTC, up to at least `RECENT_NS` before the call.
 
         The first call starts at the first record that is dated `since` or later, which a wrong clock may have written
         long before.
         """
-        end = end_offsets(self._settings, self._topic, (0,), timeout_s=_CALL_S)[0]
-        if self._next < 0:
-            self._next = offsets_at(self._settings, self._topic, (0,), max(0, since // 10**6))[0]
+        end = self._end()
         if self._consumer is None:
+            self._next = offsets_at(self._settings, self._topic, (0,), max(0, since // 10**6))
             config = {**CONSUMER, "auto.offset.reset": "earliest", "fetch.wait.max.ms": 2_000}
-            self._consumer = open_consumer(self._settings, f"{self._topic}.beats", config)[0]
-            self._consumer.assign([TopicPartition(self._topic, 0, self._next)])
+            self._consumer = SharingConsumer(self._settings, self._topic, "beats", config, self._next)
         deadline = time.monotonic() + _CALL_S
-        while self._next < end:
+        while self._next[0] < end:
             if time.monotonic() > deadline:
-                call_in_background(self._consumer.close)  # The brokers have just answered, so it may be stuck.
-                self._consumer = None
+                self._consumer.replace()  # The brokers have just answered, so it may be stuck.
                 raise Retry(f"topic {self._topic} could not be read to its end")
-            for message in self._consumer.consume(min(end - self._next, 1_000), 0.05):
+            for message in self._consumer.poll(min(end - self._next[0], 1_000), 0.05):
                 if message.error() is None:
-                    self._next = (message.offset() or 0) + 1
+                    self._next[0] = (message.offset() or 0) + 1
                     if message.key() == self._key:
                         yield message.timestamp()[1] * 10**6
+        self._consumer.share()
 
     def close(self) -> None:
         """Release the connection."""
         if self._consumer is not None:
             self._consumer.close()
+
+    def _end(self) -> int:
+        had_topic = self._has_topic
+        self._has_topic = False
+        if had_topic:
+            end = recent_end(self._settings, self._topic, _CALL_S)
+        else:
+            end = end_offsets(self._settings, self._topic, (0,), timeout_s=_CALL_S)[0]
+        self._has_topic = True
+        return end
 
 
 class IntakeWatch:
@@ -130,12 +140,14 @@ class IntakeWatch:
         self._has_failed = self._lacks_topic = False
         self._closed = threading.Event()
         self._release: Callable[[], None] = lambda: None
+        self._unread_ns = 0  # A read may lack the beats of this long before it.
 
     @classmethod
     def reading(cls, reader: BeatReader, clock: Clock) -> IntakeWatch:
         """Create a watch whose thread uses `reader`, and closes it at its end."""
         watch = cls(reader.read, clock)
         watch._release = reader.close
+        watch._unread_ns = RECENT_NS
         return watch
 
     def gaps(self, log_time: int, down_since: int) -> IntakeGaps | None:
@@ -173,7 +185,7 @@ class IntakeWatch:
         self._release()
 
     def _look(self) -> None:
-        began = self._clock.wall_ns()
+        began = self._clock.wall_ns() - self._unread_ns
         while self._past and self._past[-1][1] > began + _SILENCE:  # The clock had jumped ahead, and is now corrected.
             self._past.pop()
         try:

@@ -12,7 +12,7 @@ from contextlib import closing
 from time import monotonic
 from typing import Protocol
 
-from confluent_kafka import KafkaException, TopicPartition
+from confluent_kafka import KafkaException
 
 from finality.clock import SystemClock
 from finality.core.errors import DependencyError, FinalityError, UsageError
@@ -20,11 +20,12 @@ from finality.core.interfaces import Appender, Clock
 from finality.core.names import Names
 from finality.core.notes import Notes
 from finality.kafka.client.appender import KafkaAppender
-from finality.kafka.client.connection import KafkaSettings, open_consumer
+from finality.kafka.client.connection import KafkaSettings
 from finality.kafka.client.connection_check import greet
 from finality.kafka.client.errors import TopicAbsent, explained
 from finality.kafka.client.read_to_end import end_offsets, read_to_end
 from finality.kafka.client.reader import CONSUMER
+from finality.kafka.client.sharing_consumer import SharingConsumer
 
 __all__ = ["FollowedNotes", "NotesAbsent", "NotesLink", "SharedNotes", "read_notes", "write_notes"]
 
@@ -126,9 +127,11 @@ class NotesLink(Protocol):
 class _KafkaLink:
     def __init__(self, sites: Mapping[str, KafkaSettings], names: Names, home: str, offset: int) -> None:
         own = {**CONSUMER, "auto.offset.reset": "earliest", "queued.min.messages": 1_000, "fetch.wait.max.ms": 2_000}
-        self._consumers = {site: open_consumer(row, f"{names.notes}.follower", own)[0] for site, row in sites.items()}
-        for site, consumer in self._consumers.items():
-            consumer.assign([TopicPartition(names.notes, 0, offset if site == home else 0)])
+        self._positions = {site: {0: offset if site == home else 0} for site in sites}
+        self._consumers = {
+            site: SharingConsumer(row, names.notes, "follower", own, self._positions[site])
+            for site, row in sites.items()
+        }
         self._home = home
         self.position = offset
         self.appender: Appender = KafkaAppender(sites[home], names.notes)
@@ -136,14 +139,16 @@ class _KafkaLink:
     def poll(self) -> Iterable[tuple[str, bytes | None, bytes | None]]:
         for site, consumer in self._consumers.items():
             try:
-                messages = consumer.consume(_BATCH, 0)
+                messages = consumer.poll(_BATCH, 0)
             except KafkaException:
                 continue  # The site is unreachable, and librdkafka keeps trying.
             for message in messages:
                 if message.error() is None:
                     yield site, message.key(), message.value()
-                    if site == self._home:
-                        self.position = (message.offset() or 0) + 1
+                    self._positions[site][0] = (message.offset() or 0) + 1
+                    self.position = self._positions[self._home][0]
+            if len(messages) < _BATCH:
+                consumer.share()
 
     def close(self) -> None:
         self.appender.close()

@@ -162,6 +162,23 @@ class Consumer(Client):
         return [_Message(record) for record in records]
 
 
+class NoSubscription(Client):
+    """See `Subscription`. The virtual processes live in one real process, and must not share a consumer."""
+
+    is_active = False
+
+    def __init__(self, cluster, *_):
+        pass
+
+    def join(self, *_):
+        return False
+
+    donate = join
+
+    def leave(self, is_stuck=False):
+        pass
+
+
 class _Message:
     def __init__(self, record):
         self._record = record

@@ -118,6 +118,7 @@ def _kafka(installation):
     reads = ("describe", "end_offsets", "start_offsets", "offsets_at", "read_to_end")
     clients = {f"read_to_end:{name}": getattr(kafka.Cluster, name) for name in reads} | {
         "read_to_end:RecordPicker": kafka.Picker,
+        "recent_end:recent_end": lambda cluster, topic, _: cluster.end_offsets(topic, (0,))[0],
         "connection_check:greet": kafka.Cluster.greet,
         "reader:KafkaReader": kafka.Reader,
         "appender:KafkaAppender": kafka.Appender,
@@ -125,6 +126,7 @@ def _kafka(installation):
         "external_topic_reader:ExistingTopicReader": kafka.GroupReader.of_existing_topics,
         "external_topic_reader:visible_topics": kafka.Cluster.visible_topics,
         "connection:open_consumer": lambda cluster, *_: (kafka.Consumer(cluster), None),
+        "shared_fetch:Subscription": kafka.NoSubscription,
         "connection:open_admin": _refuse,
         "connection:open_producer": _refuse,
     }

@@ -13,7 +13,7 @@ from finality.core.log.ticks import Tick
 from finality.core.names import Names
 from finality.core.records import KIND, TICK
 from finality.features.self_monitoring.monitor import check_log_time
-from finality.kafka import intake_heartbeat
+from finality.kafka.client import sharing_consumer
 from finality.kafka.client.connection import open_consumer
 from finality.kafka.intake_heartbeat import BeatReader, IntakeWatch
 from support.servers.kafka_case import fresh_name
@@ -55,7 +55,7 @@ def test_the_beats_are_read_by_a_new_client_if_the_first_one_is_stuck(kafka, mon
         appender.append(0, b"intake", b"{}", ())
         assert appender.flush(60) == 0
     first = [(Mock(**{"consume.side_effect": lambda *_: time.sleep(0.05) or []}), None)]
-    monkeypatch.setattr(intake_heartbeat, "open_consumer", lambda *one: first.pop() if first else open_consumer(*one))
+    monkeypatch.setattr(sharing_consumer, "open_consumer", lambda *one: first.pop() if first else open_consumer(*one))
     with closing(BeatReader(kafka.settings, topic)) as reader:
         with pytest.raises(Retry):
             list(reader.read(0))

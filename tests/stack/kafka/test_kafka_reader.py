@@ -156,8 +156,8 @@ def test_an_exception_that_passes_through_consume_loses_nothing(kafka: KafkaCase
     for partition in range(2):
         kafka.fill(topic, [b"%d" % n for n in range(2_000)], partition)
     reader = open_reader(kafka, topic, {0: 0, 1: 0})
-    consumer = Interrupted(reader._consumer, every=3)
-    reader._consumer = consumer  # type: ignore[assignment]
+    consumer = Interrupted(reader._consumer._own, every=3)
+    reader._consumer._own = consumer  # type: ignore[assignment]
     offsets: dict[int, list[int]] = {0: [], 1: []}
 
     def read() -> bool:
@@ -283,7 +283,7 @@ def test_a_client_that_silently_stops_fetching_a_partition_is_replaced(kafka, mo
     kafka.fill(topic, [b"before"], 1)
     reader = open_reader(kafka, topic, {0: 0, 1: 0})
     assert len(drain(reader, 1)) == 1
-    reader._consumer.pause([TopicPartition(topic, 1)])
+    reader._consumer._own.pause([TopicPartition(topic, 1)])
     kafka.fill(topic, [b"other"], 0)
     kafka.fill(topic, [b"after"], 1)
     assert [(record.partition, record.value) for record in drain(reader, 2)] == [(0, b"other"), (1, b"after")]
@@ -299,7 +299,7 @@ def test_a_commit_marker_at_the_end_is_no_stall(kafka, monkeypatch):
     producer.commit_transaction(PATIENCE_S)
     reader = KafkaReader(kafka.settings, topic, {0: 0}, kafka.clock, "read_committed")
     assert len(drain(reader, 1)) == 1
-    client = reader._consumer
+    client = reader._consumer._own
     later = kafka.clock.monotonic_ns() + 4 * 10**9
     until(lambda: not reader.poll(100, 0.1) and reader.end(0) and reader.end(0).fetched_at > later, "later answers")
-    assert (reader.position(0), reader.end(0).offset, reader._consumer) == (1, 2, client)
+    assert (reader.position(0), reader.end(0).offset, reader._consumer._own) == (1, 2, client)

@@ -6,7 +6,7 @@ from types import SimpleNamespace
 import pytest
 from confluent_kafka import KafkaError, KafkaException
 
-from finality.kafka.client import shared_requests, watch
+from finality.kafka.client import recent_end, shared_requests, watch
 from finality.kafka.client.connection import KafkaSettings
 from finality.kafka.client.watch import TopicWatch
 
@@ -115,3 +115,27 @@ def test_a_hurry_during_a_request_sends_no_second_one(cluster, monkeypatch):
     one.tick({0: 10})
     assert one.ends[0].offset == 20
     assert len(answers) == 1
+
+
+@pytest.fixture
+def polled(cluster, monkeypatch):
+    """Asks for the end of a topic as a polling thread does. A request of its own is answered with 99."""
+    monkeypatch.setattr(recent_end, "shared_admin", watch.shared_admin)
+    monkeypatch.setattr(recent_end, "monotonic_ns", cluster.monotonic_ns)
+    monkeypatch.setattr(recent_end, "end_offsets", lambda *_, **__: {0: 99})
+    return lambda topic: recent_end.recent_end(NOWHERE, topic, 1)
+
+
+def test_a_polling_thread_uses_a_recent_request_but_no_older_one(cluster, polled):
+    assert polled("a") == 10
+    cluster.ends["a"] = 11
+    assert (polled("a"), cluster.requests.count("ends")) == (10, 1)
+    cluster.now += recent_end.RECENT_NS
+    assert (polled("a"), cluster.requests.count("ends")) == (11, 2)
+
+
+def test_a_polling_thread_asks_alone_after_an_error_and_takes_its_topic_out(cluster, polled):
+    cluster.forbidden = {"a"}
+    assert polled("a") == 99
+    cluster.now += recent_end.RECENT_NS
+    assert polled("b") == 10

@@ -74,7 +74,7 @@ THREADS = {
     "tests/support/web/slack_api.py": "the stand-in responds while the test steps the sender",
     "features/drills/notification_check.py": "the receiver responds while the drill waits for a server",
     "components/failover_readiness.py": "its work waits for other sites, and alerts must not",
-    "kafka/client/reader.py": "closing a client that has stopped fetching may never return",
+    "kafka/client/shared_fetch.py": "locks: the readers of several components poll one consumer",
     "kafka/client/topic_ids.py": "the admin client answers with futures",
     "kafka/retention/reader_warnings.py": "its questions block, and the reconciler's loop must not",
     "kafka/client/transaction.py": "commits of the transaction sink block, with the GIL released",
@@ -184,6 +184,7 @@ THREADS = {
     "tests/bench/bench_whole.py": "eight clients post events at once",
     "tests/bench/traffic.py": "eight clients send at once",
     "tests/bench/bench_traffic.py": "two builds get their traffic at once",
+    "tests/bench/bench_local.py": "two sites get their pings at once",
     "tests/bench/bench_causes.py": "each analysis has its own process, to measure its peak memory",
     "tests/unit/tidy/test_tidy_borders.py": "names them",
 }

@@ -27,9 +27,9 @@ class FollowedCatalog:
         self._changes = 0
         self.catalog = Catalog((), self._sites)
 
-    def refresh(self) -> Catalog:
-        """A catalog with every version that was stored before this call. Raises as `NotesTail.catch_up`."""
-        self._tail.catch_up()
+    def refresh(self, *, may_lag: bool = False) -> Catalog:
+        """A catalog with every version that was stored before this call. For `may_lag` and errors, see `NotesTail`."""
+        self._tail.catch_up(may_lag=may_lag)
         if self._changes != self._tail.notes.changes or self.catalog.pending:  # A pending version may have expired.
             self._changes = self._tail.notes.changes
             self.catalog = catalog_of(self._tail.notes, self._sites, time.time_ns(), self._allows)

@@ -124,7 +124,7 @@ class _Cluster:
 
     def _has_work(self, followed: FollowedCatalog) -> bool:
         site = self._site
-        if not any(row.reads_from(self.name) for row in followed.refresh().current()):
+        if not any(row.reads_from(self.name) for row in followed.refresh(may_lag=True).current()):
             return False
         return read_control(site.kafka, site.names).active == site.home
 

@@ -10,25 +10,25 @@ record.
 
 An integrity fault is permanent: every later `poll` raises it again. A client that has stopped fetching is replaced.
 
-`watch.py` detects truncated, deleted and recreated topics.
+`watch.py` detects truncated, deleted and recreated topics. `shared_fetch.py` lets readers share a client.
 """
 
 from __future__ import annotations
 
-import threading
 from collections.abc import Callable, Mapping
 from contextlib import suppress
-from functools import partial
 from typing import Literal
 
-from confluent_kafka import Consumer, KafkaError, KafkaException, Message, TopicPartition
+from confluent_kafka import KafkaError, KafkaException, Message
 
 from finality.core.errors import Disposition, FinalityError, IntegrityFault
 from finality.core.interfaces import Clock, End
 from finality.core.progress import Work
 from finality.core.records import Record
-from finality.kafka.client.connection import KafkaSettings, open_consumer
+from finality.kafka.client.connection import ClientEvents, KafkaSettings
 from finality.kafka.client.errors import translate
+from finality.kafka.client.shared_fetch import close_quietly
+from finality.kafka.client.sharing_consumer import SharingConsumer
 from finality.kafka.client.watch import GONE, TopicWatch
 
 __all__ = ["CONSUMER", "LASTING", "Isolation", "KafkaReader", "Start", "close_quietly", "record_of"]
@@ -70,18 +70,12 @@ def record_of(message: Message, partition: int, offset: int) -> Record:
     )
 
 
-def close_quietly(consumer: Consumer) -> None:
-    """Close a consumer, and ignore its errors."""
-    with suppress(KafkaException, RuntimeError):
-        consumer.close()
-
-
 class KafkaReader:
     """The Kafka implementation of `RecordReader`. `starts` has the first offset to return for each partition.
 
-    `ignored` counts dropped records below the position, which occur only if the client repeats itself. `events` has the
-    client's errors. `gather_s` is how long a record that ends a wait is held back, so that the records just after it
-    join its batch. A backlog is never delayed.
+    `ignored` counts dropped records below the position, which occur only if the client repeats itself. `gather_s` is
+    how long a record that ends a wait is held back, so that the records just after it join its batch. A backlog is
+    never delayed.
     """
 
     def __init__(
@@ -100,7 +94,6 @@ class KafkaReader:
         Raises `UsageError` if the topic does not exist, and `DependencyError` if no broker responds.
         """
         self._where = f"topic {topic} at {settings.servers}"
-        self._topic = topic
         self._dense = dense
         self.ignored = 0
         self.gather_s = 0.0
@@ -111,11 +104,9 @@ class KafkaReader:
         self._error: KafkaError | None = None  # reported by the client, not yet acted upon
         self._error_at = -1
         self._fault: FinalityError | None = None
-        self._stale = True  # The client's position differs from this reader's, so reassign before reading.
         self._closed = False
         config = {**CONSUMER, **LASTING, "isolation.level": isolation}
-        self._open_consumer = partial(open_consumer, settings, f"{topic}.reader", config)
-        self._consumer, self.events = self._open_consumer()
+        self._consumer = SharingConsumer(settings, topic, "reader", config, self._positions, self._epochs)
         self._stall = _StallCheck()
         self._full_polls = 0
         self._was_polled = False  # since the last call of `work`
@@ -124,6 +115,11 @@ class KafkaReader:
     def topic_id(self) -> str:
         """Kafka's id of the topic, 22 characters."""
         return self._watch.topic_id
+
+    @property
+    def events(self) -> ClientEvents:
+        """The errors of the reader's latest client."""
+        return self._consumer.events
 
     @property
     def trouble(self) -> str:
@@ -143,11 +139,17 @@ class KafkaReader:
             raise self._fault
         if self._error is not None:
             self._act_on_error()
-        records = self._accept(self._consume(limit, timeout_s))
+        try:
+            messages = self._consumer.poll(limit, timeout_s, self.gather_s)
+        except KafkaException as error:
+            raise translate(error, self._where) from None
+        records = self._accept(messages)
         if len(records) >= limit:
             self._full_polls += 1
         elif self._stall.is_stalled(self._positions, self._watch.ends, self._skipped):
-            self._replace_consumer()
+            self._consumer.replace()
+        elif self._error is None and self._fault is None:
+            self._consumer.share()
         return records
 
     def work(self) -> list[Work]:
@@ -184,69 +186,25 @@ class KafkaReader:
         self._positions[partition] = offset
         self._epochs[partition] = -1
         self._error = None
-        self._stale = True
+        self._consumer.rewind()
 
     def close(self) -> None:
         """Close the connection. Never raises."""
         if self._closed:
             return
         self._closed = True
-        try:
-            self._consumer.close()
-        except (KafkaException, RuntimeError) as error:
-            self.events.last = str(error)
+        self._consumer.close()
 
     def _skipped(self, partition: int) -> int:
         with suppress(KafkaException):
-            return int(self._consumer.position([TopicPartition(self._topic, partition)])[0].offset)
+            return self._consumer.passed(partition)
         return -1
-
-    def _replace_consumer(self) -> None:
-        """Replace a stalled consumer.
-
-        The old one is closed on another thread, because closing it may block for ever.
-        """
-        stuck = self._consumer
-        with suppress(FinalityError):  # The next stall tries again.
-            self._consumer, self.events = self._open_consumer()
-            self._stale = True
-            threading.Thread(target=close_quietly, args=(stuck,), name="close-consumer", daemon=True).start()
 
     def _resolve(self, starts: Mapping[int, Start], timeout_s: float) -> dict[int, int]:
         if all(isinstance(start, int) for start in starts.values()):
             return {partition: int(start) for partition, start in starts.items()}
         first = self._watch.offsets("start", timeout_s)
         return {p: first[p] if start == "beginning" else int(start) for p, start in starts.items()}
-
-    def _consume(self, limit: int, timeout_s: float) -> list[Message]:
-        """Return the buffered messages, or else wait for the first one.
-
-        `consume` with a timeout waits until the whole batch is full, which would delay every record by that timeout.
-        """
-        try:
-            if self._stale:
-                self._assign()
-            messages = self._consumer.consume(limit, 0)
-            if not messages and timeout_s > 0:
-                messages = self._consumer.consume(1, timeout_s)
-                if messages and limit > 1:
-                    messages += self._consumer.consume(limit - 1, min(self.gather_s, timeout_s))
-        except KafkaException as error:
-            self._stale = True
-            raise translate(error, self._where) from None
-        except BaseException:
-            self._stale = True  # The batch is lost, but this reader's positions are still correct.
-            raise
-        return messages
-
-    def _assign(self) -> None:
-        self._consumer.assign(
-            [
-                TopicPartition(self._topic, partition, offset, leader_epoch=self._epochs[partition])
-                for partition, offset in self._positions.items()
-            ]
-        )
-        self._stale = False
 
     def _accept(self, messages: list[Message]) -> list[Record]:
         records: list[Record] = []
@@ -284,7 +242,7 @@ class KafkaReader:
     def _act_on_error(self) -> None:
         error, self._error = self._error, None
         assert error is not None
-        self._stale = True  # librdkafka has stopped fetching the partition
+        self._consumer.rewind()  # librdkafka has stopped fetching the partition
         if error.code() in _OUT_OF_RANGE:
             partition = self._error_at if self._error_at in self._positions else min(self._positions)
             self._fault = self._watch.diagnose(partition, self._positions[partition], _DIAGNOSE_S)

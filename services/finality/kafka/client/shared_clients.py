@@ -6,6 +6,7 @@ import threading
 
 from finality.kafka.client.idle_consumers import discard_idle_consumers
 from finality.kafka.client.shared_admin import retire_shared_admins
+from finality.kafka.client.shared_fetch import end_subscriptions
 
 __all__ = ["renew_shared_clients"]
 
@@ -19,6 +20,7 @@ def renew_shared_clients() -> None:
     """
     retired = retire_shared_admins()
     discard_idle_consumers()
+    end_subscriptions()
     release = threading.Timer(_RELEASE_S, retired.clear)
     release.daemon = True
     release.start()

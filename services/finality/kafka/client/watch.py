@@ -42,6 +42,7 @@ __all__ = [
     "describe_patiently",
     "list_offsets",
     "offsets_at_once",
+    "request_ends",
     "topic_ids",
 ]
 
@@ -176,6 +177,13 @@ def offsets_at_once(
     wait(futures.values(), _extended(admin, timeout_s) + 1)
     answered = {place: one.result().offset for place, one in futures.items() if one.done() and not one.exception()}
     return {place: offset for place, offset in answered.items() if offset >= 0}
+
+
+def request_ends(
+    admin: AdminClient, isolation: str, places: Sequence[tuple[str, int]]
+) -> Mapping[tuple[str, int], Future[Any]]:
+    """Send the periodic request for end offsets that the readers of a process share."""
+    return _list_places(admin, places, "end", isolation, _ENDS_REQUEST_S)
 
 
 def _list_places(
@@ -316,7 +324,7 @@ class TopicWatch:
             self._before_ends = None
 
     def _ask_ends(self, places: Sequence[tuple[str, int]]) -> Mapping[tuple[str, int], Future[Any]]:
-        return _list_places(self._admin, places, "end", self._isolation, _ENDS_REQUEST_S)
+        return request_ends(self._admin, self._isolation, places)
 
     def _join_id_round(self, now: int) -> None:
         if self._asked_id is not None:

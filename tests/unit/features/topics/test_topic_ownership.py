@@ -43,7 +43,7 @@ def test_the_permitted_tenant_gets_every_record(monkeypatch, count):
     notes = Notes()
     for row in HISTORY[:count]:
         VERSIONS.put(notes, f"{row.tenant}/{row.name}/{row.order}", row, 1)
-    monkeypatch.setattr(catalog_follower, "NotesTail", lambda *_: SimpleNamespace(notes=notes, catch_up=lambda: None))
+    monkeypatch.setattr(catalog_follower, "NotesTail", lambda *_: SimpleNamespace(notes=notes, catch_up=dict))
     assert tenants_read(Topic(), catalog_follower.FollowedCatalog(CONTEXT, ())) == ["acme"] * 4
 
 
