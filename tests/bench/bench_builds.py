@@ -16,7 +16,7 @@ from support.cases.running import Running
 from support.released_source import unpack_source
 from support.tree import ROOT
 
-__all__ = ["FAST", "PYTHON", "RELEASE", "Build", "builds_in", "this_build"]
+__all__ = ["FAST", "PYTHON", "RELEASE", "Build", "builds_in", "python_build", "this_build"]
 
 RELEASE = "53d7e4ed"
 PYTHON = "Python alone"
@@ -55,12 +55,17 @@ def builds_in(folder: Path, needs_accelerator: bool = True) -> list[Build]:
             install = [sys.executable, "-m", "pip", "install", "--quiet", "--no-deps", "--target", _COMPILED]
             subprocess.run([*install, release / "services/finality-fast"], timeout=1_200, check=True)
         shutil.copytree(_COMPILED, release / "services", dirs_exist_ok=True)
-    return [_build(RELEASE, release), _build(PYTHON, ROOT, FINALITY_FAST="off"), this_build()]
+    return [_build(RELEASE, release), python_build(PYTHON, ROOT), this_build()]
 
 
 def this_build() -> Build:
     """This checkout, with the accelerator if it is installed."""
     return _build(FAST, ROOT)
+
+
+def python_build(name: str, source: Path) -> Build:
+    """The source in a folder, without the accelerator."""
+    return _build(name, source, FINALITY_FAST="off")
 
 
 def _build(name: str, source: Path, **more: str) -> Build:

@@ -35,6 +35,7 @@ from support.waiting import until
 __all__ = ["OVERVIEW", "filled_sites", "large", "release_memory", "sizes"]
 
 _ROUNDS = 3
+_IDLE_S = 60  # The validator checks the contracts and the open jobs every 30 seconds.
 _RELEASE_MEMORY_S = 30  # A service returns freed memory to the system every 15 seconds.
 _NO_WATCHDOG = '[watchdog]\ntimeout = "1h"\n'  # The release takes a long write to its index for a stuck step.
 OVERVIEW = (
@@ -100,6 +101,13 @@ class _Site:
 
         until(is_idle, "an idle server", patience_s=400)
 
+    def measure_rest(self) -> None:
+        """Measure the idle cost over whole periods of the background work, once the rest of the import is over."""
+        self.measure_idle()
+        time.sleep(_IDLE_S)
+        self.idle = 0.0
+        self.idle = self.cpu_s(lambda: time.sleep(_IDLE_S)) / _IDLE_S
+
     def cpu_s(self, work: Callable[[], object], times: int = 1) -> float:
         def total() -> float:
             return cpu_s_of(self.served.process.pid) + sum(resource.getrusage(resource.RUSAGE_CHILDREN)[:2])
@@ -153,7 +161,7 @@ def filled_sites(opened: ExitStack, shapes: list[tuple[int, int]]) -> tuple[Path
 
 
 def _footprint(home: Path, site: _Site) -> list[Row]:
-    site.measure_idle()
+    site.measure_rest()
     live_s = site.cpu_s(site.run_today)
     index, log = site.bytes_of(home)
     return [
