@@ -86,7 +86,8 @@ class LocalSite:
         documents = [*daily_contracts(_CONTRACTS, 0, (time.gmtime().tm_hour + 12) % 24, 120), _LATE]
         (self._folder / "contracts.yaml").write_text("\n---\n".join(map(json.dumps, documents)))
         command = [sys.executable, "-m", "finality", "contracts", "apply", "contracts.yaml"]
-        subprocess.run(command, cwd=self._folder, env=self._build.variables, stdout=subprocess.DEVNULL, check=True)
+        done = subprocess.run(command, cwd=self._folder, env=self._build.variables, capture_output=True, check=False)
+        assert done.returncode == 0, done.stderr[-500:]
 
     def failure_s(self, number: int) -> float:
         """Return the seconds from a failure to its notification."""
