@@ -26,8 +26,6 @@ from finality.settings.local_toml_file import FOLDER_FILE
 
 __all__ = ["backup", "restore"]
 
-_DRAFT = DIRECTORY.with_name("restoring")  # The site moves into place only when it is complete.
-
 
 def backup(
     ctx: typer.Context, folder: Annotated[Path, typer.Argument(help="Folder of the backup, on another disk.")]
@@ -74,7 +72,7 @@ def restore(
 
     Example: finality restore /mnt/backup/finality
     """
-    from finality.components.serve.local_stack import NAME, local_stack
+    from finality.components.serve.local_stack import DRAFT, NAME, local_stack
     from finality.features.archive.restore import last_active
     from finality.lab.stack import stop_stack
     from finality.lab.stack.stack_plan import SITES, replace_durably
@@ -83,6 +81,7 @@ def restore(
         raise UsageError(
             "this folder already holds a site; restore into an empty folder, or stop that site and move .finality away"
         )
+    draft = DIRECTORY.with_name(DRAFT)
     store = FolderStore(folder)
     stream = last_active(store)[0]
     if stream.site != SITES[0]:
@@ -94,13 +93,13 @@ def restore(
     config = Path((ctx.obj or {}).get("config") or os.environ.get(CONFIG_VARIABLE) or FOLDER_FILE)
     _restore_settings(config, archived_settings(store))
     with ended_by_signals("stopped; run the command again"), ExitStack() as running:
-        stop_stack(_DRAFT / NAME, delete=True)
-        stack = running.enter_context(local_stack(_DRAFT, note, is_private=True))
+        stop_stack(draft / NAME, delete=True)
+        stack = running.enter_context(local_stack(draft, note, is_private=True))
         context = local_context(str(config), stack.context_path.read_text("utf-8"))
         restore_from(context, store)
     DIRECTORY.mkdir(exist_ok=True)
-    replace_durably(_DRAFT / NAME, DIRECTORY / NAME)
-    shutil.rmtree(_DRAFT)
+    replace_durably(draft / NAME, DIRECTORY / NAME)
+    shutil.rmtree(draft)
     _name_other_files(context, "copy these files from the old machine")
     note("restored; start the site with 'finality serve --local --private', or with its systemd unit")
     note("its API requires a token, and its actions are paused until you run 'finality actions resume'")
@@ -124,6 +123,7 @@ def _restore_settings(path: Path, content: bytes) -> None:
         with open(os.open(path, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600), "wb") as file:
             os.fchmod(file.fileno(), 0o600)
             file.write(content)
+        note(plain(f"wrote the settings to {path}"))
     except OSError as error:
         raise UsageError(f"{path} cannot be written: {error.strerror}; create it as a file of this user") from None
 

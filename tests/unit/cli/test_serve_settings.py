@@ -120,6 +120,13 @@ def test_what_needs_a_local_site_says_so(site, tmp_path, words):
     assert (refused.code, "--local" in refused.err, list(tmp_path.iterdir())) == (2, True, [])
 
 
+def test_an_unfinished_restore_is_not_replaced_by_an_empty_site(site, tmp_path):
+    (tmp_path / ".finality/restoring").mkdir(parents=True)
+    refused = finality("serve", "--local", folder=tmp_path)
+    assert (refused.code, "restore into this folder is unfinished" in refused.err) == (2, True), refused
+    assert not (tmp_path / ".finality/stack").exists()
+
+
 def test_the_file_of_another_user_is_ignored(site, monkeypatch):
     write()
     monkeypatch.setattr(os, "geteuid", lambda: FILE.stat().st_uid + 1)

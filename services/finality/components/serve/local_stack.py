@@ -21,9 +21,12 @@ from finality.runtime.failure_alerts import FAILURES
 from finality.runtime.service_log import SERVICE_LOG
 from finality.runtime.task_thread import repeat
 
-__all__ = ["NAME", "local_stack", "publish_site"]
+__all__ = ["DRAFT", "NAME", "local_stack", "publish_site"]
 
 NAME = "local"
+DRAFT = (
+    "restoring"  # A restore builds its stack in this folder beside the stacks' own, and moves it when it is complete.
+)
 _CLEANUP_S = 60.0
 _DISK_CHECK_S = 5.0
 _JVM = ("-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Xms64m", "-Xmx512m", "-XX:ActiveProcessorCount=2")
@@ -48,6 +51,9 @@ def local_stack(
     `directory`, which also holds the job index. `port` is the first of the servers' four ports.
     """
     home = directory.absolute() / NAME
+    draft = directory.with_name(DRAFT)
+    if directory != draft and draft.exists() and not home.exists():
+        raise UsageError(f"a restore into this folder is unfinished; run it again, or delete {draft} for an empty site")
     with _open(home, "serve") as own, _open(home, "guard") as guarded:
         if not _try_lock(own):
             raise UsageError(
