@@ -1,4 +1,4 @@
-"""Reads the clock ticks that a partition's leader writes to the input log every second or two."""
+"""Reads the clock ticks that a partition's leader writes to the input log every second."""
 
 from __future__ import annotations
 

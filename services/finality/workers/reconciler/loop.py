@@ -148,7 +148,6 @@ class Reconciler:
             self._control,
             ports.reference_clock,
             TickContents(ports.tenant_lag, ports.intake, ports.validator, ports.is_stalled, ports.collectors),
-            isinstance(ports.others, NoOtherSites),
         )
         self._voting = Voting(me, ports, self._options, self._writer)
         self._places: dict[int, PartitionContext] = {}

@@ -25,7 +25,6 @@ class PartitionContext:
     - `feeds` tracks the input and log readers. `view` is the last response from Redis.
     - `asked` is the accepted index at which the next block was first proposed, and the time of that proposal.
     - `has_news` is true if records have arrived since the last step.
-    - `quiet_position` is the input position at which the next tick may be skipped, because only the last one has come.
     - `voted` is the last entry that had been computed at the last vote exchange.
     """
 
@@ -44,7 +43,6 @@ class PartitionContext:
     asked: tuple[int, int] = (-1, 0)
     has_news: bool = True
     voted: int = 0
-    quiet_position: int = -1
 
     @property
     def is_awake(self) -> bool:

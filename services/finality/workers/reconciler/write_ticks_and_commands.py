@@ -10,7 +10,6 @@ from finality.core.hashing import encode
 from finality.core.interfaces import Appender, LagWatch, StepHook
 from finality.core.log.check_block_entries import SHARING_FOLD
 from finality.core.log.control_topic import ControlLog, Numbered
-from finality.core.log.ticks import Tick
 from finality.core.quorum.votes import quorum_clock
 from finality.core.records import COMMAND, KIND, TICK
 from finality.workers.reconciler.leader import Role
@@ -38,11 +37,7 @@ class _Interfaces(Protocol):
 
 
 class InputWriter:
-    """Writes ticks and commands. `control` has the commands in order, and `reference` checks a sole voter's clock.
-
-    With `is_only_site`, a sole voter skips every second tick of a partition that gets no other input. A timer then
-    fires at most a second later. It starts as early as ever, because the tick after an event is never skipped.
-    """
+    """Writes ticks and commands. `control` has the commands in order, and `reference` checks a sole voter's clock."""
 
     def __init__(
         self,
@@ -50,9 +45,7 @@ class InputWriter:
         control: ControlLog,
         reference: ReferenceClock | None = None,
         contents: TickContents | None = None,
-        is_only_site: bool = False,
     ) -> None:
-        self._is_only_site = is_only_site
         self._contents = contents or TickContents()
         self._reference = reference
         self._ports = ports
@@ -128,16 +121,5 @@ class InputWriter:
         if tick is None or is_held:
             return
         place.tick_at = now
-        if self._is_only_site and len(voters.voters) == 1 and _only_moves_time(tick, place):
-            place.quiet_position = -1
-            return
-        place.quiet_position = replica.input.position + 1
         self._ports.probe.at("tick.append", replica.partition)
         self._ports.input_appender.append(replica.partition, None, encode(tick), ((KIND, TICK),))
-
-
-def _only_moves_time(tick: Tick, place: PartitionContext) -> bool:
-    """Whether a tick would directly follow another, and neither says that anything is behind or missing."""
-    replica = place.seat.replica
-    has_news = tick.behind or tick.gaps or replica.fold.state.behind
-    return replica.input.position == place.quiet_position and not has_news
