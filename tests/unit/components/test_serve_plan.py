@@ -108,7 +108,7 @@ def test_the_kafka_user_of_serve_has_exactly_the_permissions_of_its_components()
         (["--only", "api", "--grpc-listen", "9"], "", "--grpc-listen needs the validator"),
         (["--scaler-listen", "nowhere"], "", "--scaler-listen 'nowhere'"),
         (["--tls-cert", "a.pem"], "", "--tls-key"),
-        (["--local"], "", "remove them or omit --local"),
+        (["--local"], "", "or omit --local"),
         ([], '[actions]\ncommands = ["/bin/true"]\n', "actions.folder"),
     ],
 )
