@@ -16,6 +16,7 @@ from support.servers.environments import clean_variables
 from support.waiting import until
 
 _STARTS = count()
+_START_S = 300
 
 
 def home_of(folder):
@@ -34,6 +35,8 @@ def local_site(folder, logs, *words, source=None):
     words = [*command, "serve", "--local", *OPTIONS, *words]
     site = Served(Running("serve", words, log, folder, variables, fresh=source is not None))
     try:
+        # On a busy machine, the first start of a source that is not compiled yet can take minutes.
+        until(lambda: site.events("listening") or site.process.code is not None, "the API", patience_s=_START_S)
         site.logs("listening", service="api")
         yield site
     finally:
