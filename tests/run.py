@@ -51,6 +51,7 @@ FOLDING = ("tests/property", "tests/unit/core/quorum", "tests/unit/core/log")
 def fast() -> list[Group]:
     """Lint, the quick tests that need no server, and one real job. The tests wait for the accelerator."""
     workers = min(CORES + 1, 8)
+    quick = pytest("not chaos and not slow", hung_s=300)  # A hung test must be named before the group's limit ends it.
     print("Running lint and the quick tests, which takes a few minutes. Each group prints when it ends.", flush=True)
     return [
         Group("setup", ["make", "--silent", "setup"], 15),
@@ -58,7 +59,7 @@ def fast() -> list[Group]:
         Group("format", [str(BIN / "ruff"), "format", "--check", "services", "tests"], 3),
         Group("imports", [str(BIN / "lint-imports")], 5),
         Group("mypy", [str(BIN / "mypy")], 10),
-        Group("units", pytest("not chaos and not slow"), 25, after=("setup",), tests=UNITS, workers=workers),
+        Group("units", quick, 25, after=("setup",), tests=UNITS, workers=workers),
         Group("one-job", pytest("not chaos"), 15, after=("setup", "mypy"), tests=[ONE_JOB]),
     ]
 

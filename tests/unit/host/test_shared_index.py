@@ -28,7 +28,9 @@ class Follower:
         self.steps = self.opened = 0
 
     def follow(self, site, path, tell, other):
-        self.tell, self.opened = tell, self.opened + 1
+        path.write_bytes(b"index")  # The job index checks at every step that its file still exists.
+        self.tell = tell
+        self.opened += 1
         return self
 
     def step(self):
@@ -78,13 +80,13 @@ def test_a_caller_that_arrives_during_a_step_receives_its_error(follower, index)
 
     def slow():
         inside.set()
-        release.wait()
+        release.wait(60)
         raise Retry("no broker")
 
     follower.next_step = slow
     with ThreadPoolExecutor(2) as pool:
         first = pool.submit(index.step)
-        inside.wait()
+        assert inside.wait(60), first
         second = pool.submit(index.step)
         until(lambda: index._running._condition._waiters, "the second caller to wait")
         release.set()
