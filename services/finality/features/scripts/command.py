@@ -96,7 +96,7 @@ def flush(tenant: str) -> None:
     for line in dict.fromkeys([*delivery.warnings, *delivery.left_behind()]):
         _warn(line)
     if not is_empty:
-        raise DependencyError(f"the spooled reports were not sent ({delivery.trouble}); try again later")
+        raise DependencyError(f"the spooled reports were not sent ({delivery.trouble}); {delivery.remedy()}")
 
 
 def _variables() -> dict[str, str]:
