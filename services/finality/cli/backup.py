@@ -51,11 +51,12 @@ def backup(
         raise DependencyError(f"{error.filename}: {error.strerror}; check the path and its permissions") from None
     os.umask(0o077)  # The backup holds the events of all tenants, and the receivers' keys.
     writer = update_archive(context, store)
-    archive_settings(store, settings)
+    if server.problem:
+        note(plain(f"warning: {server.problem}; the backup leaves out this version of the file"))
+    else:
+        archive_settings(store, settings)
     if writer.gaps:
         note("some reports expired since the last backup, so 'finality verify' cannot recompute their outcomes")
-    if server.problem:
-        note(plain(f"warning: {server.problem}"))
     _name_other_files(context, "the backup does not include these files, so keep a copy")
 
 
@@ -123,6 +124,8 @@ def _restore_settings(path: Path, content: bytes) -> None:
         with open(os.open(path, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600), "wb") as file:
             os.fchmod(file.fileno(), 0o600)
             file.write(content)
+            file.flush()
+            os.fsync(file.fileno())
         note(plain(f"wrote the settings to {path}"))
     except OSError as error:
         raise UsageError(f"{path} cannot be written: {error.strerror}; create it as a file of this user") from None

@@ -54,7 +54,9 @@ def test_a_backup_is_restored_after_an_outage(hook, tmp_path):
         assert finality("backup", backup, folder=old).code == 0
         site.send(job("minutely", 1), "SUCCEEDED", series="minutely")
         site.shows(job("minutely", 1), "SATISFIED")
-        assert finality("backup", backup, folder=old).code == 0
+        (old / "finality.toml").chmod(0o666)  # The site keeps its receiver, and so must the backup.
+        (old / "finality.toml").write_text("")
+        until(lambda: "leaves out this version" in finality("backup", backup, folder=old).err, "the backup's warning")
         backed_up_at = time.time()
         in_use = finality("restore", backup, "--old-site-stopped", folder=old)
         assert (in_use.code, "already holds a site" in in_use.err) == (2, True), in_use
