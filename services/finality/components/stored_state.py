@@ -42,7 +42,7 @@ TOPICS = (
 NOTES = (
     Behaviour("access", _COPIED, "Always set"),
     Behaviour("pause", _COPIED, "Always set, until an operator resumes actions"),
-    Behaviour("token token-use receiver-test audit audit-sent sender-key", _COPIED, _RESTORED),
+    Behaviour("token token-use receiver-test audit audit-sent sender-key rejected-report", _COPIED, _RESTORED),
     Behaviour("order approval actions redaction", _COPIED, _RESTORED),
     Behaviour("alert alert-closing alert-heartbeat alert-message alert-miss alert-unwanted", _COPIED, _RESTORED),
     Behaviour("acknowledgement silence system-alert", _COPIED, _RESTORED),
@@ -54,7 +54,7 @@ NOTES = (
     Behaviour("policy placer-delivered decision fleet settings-in-use", _COPIED, _RESTORED),
     Behaviour("collector", "Replicated, and set back by an hour", ""),  # A position may be ahead of the archived log.
     Behaviour("session monitor node placer bundle-consumer request-check request-checker", _COPIED, ""),
-    Behaviour("anonymous-series rejected-report", _COPIED, ""),
+    Behaviour("anonymous-series", _COPIED, ""),  # A restored site has no anonymous access.
 )
 OTHER = (
     Behaviour("Read positions in source topics", "Derived from the log", "Derived from the log"),
