@@ -91,6 +91,7 @@ def _job_changes(ids):
         Case("POST /excuses", "operator", DENIED, excuse),
         Case("POST /excuses/withdraw", "operator", DENIED, excuse),
         Case("POST /series/settings", "operator", DENIED, {**series, "owner": "finance"}),
+        Case("POST /series/audience", "reader", DENIED, {"tenant": "acme", "series": "payroll", "notify": []}),
         Case("POST /monitors/propose", "reader", DENIED, monitor),
         Case("POST /monitors/apply", "operator", DENIED, {**monitor, "wait": 0}),
         Case("POST /destinations/set", "operator", DENIED, {"tenant": "acme", "series": "payroll", "notify": []}),

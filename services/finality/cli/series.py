@@ -11,6 +11,7 @@ import typer
 from finality.api.declarations import series as operations
 from finality.api.documents import Series, SeriesPage
 from finality.api.documents.series import AwaitedSeries, SeriesStatus
+from finality.cli.audience import check_audience
 from finality.cli.destinations import Notify, show_destinations
 from finality.cli.output import AsJson, note, plain, show_json, show_table
 from finality.cli.series_monitor import monitor
@@ -29,6 +30,7 @@ app = typer.Typer(no_args_is_help=True, help="List, monitor, describe, pause, re
 
 _STATUSES = get_args(SeriesStatus)
 _MOST = 1_000_000  # series
+_NO_ONE = "notifies no one"
 _COLUMNS = ("series", "tenant", "status", "last run (UTC)", "success", "typical", "next run (UTC)", "message")
 _Name = Annotated[str, typer.Argument(help="Exact name of the series.")]
 _Tenant = Annotated[str, typer.Option(help="Tenant of the series. Default: the only one that has it.")]
@@ -72,6 +74,8 @@ def list_series(
     show_table(_COLUMNS, [*map(_row, found[:most]), *map(_awaited_row, page.awaited)])
     if len(found) > most:
         note(f"showing the first {most}; --limit 0 shows all")
+    if any(row.notifies_no_one for rows in (found[:most], page.awaited) for row in rows):
+        note(f"a series that {_NO_ONE} needs a receiver, or a destination from 'finality series set NAME --notify'")
     if not found and not page.awaited:
         note("no series matches; 'finality jobs list' also shows jobs that have no name or series")
 
@@ -121,6 +125,7 @@ def set_series(
             "there is nothing to set; use --owner, --description, --runbook, --severity, --label or --notify"
         )
     labels = parse_labels(label or ())
+    check_audience(target, tenant, series=name, owner=owner, labels=labels, notify=notify or None)
     changed = target.run(
         operations.set_series, tenant, name, labels=labels, notify=notify or None, reason=reason, **fields
     )
@@ -225,6 +230,7 @@ def _show(series: SeriesSettings, as_json: bool) -> None:
     rows |= {name: getattr(series, name) for name in PROFILE_FIELDS}
     rows["labels"] = ", ".join(map("=".join, sorted(series.labels.items())))
     rows["notify"] = ", ".join(series.notify)
+    rows["warning"] = f"this series {_NO_ONE} when it fails" if series.notifies_no_one else ""
     rows |= {"shared with": ", ".join(series.shared_with), "required by": ", ".join(series.downstream)}
     if as_json:
         show_json(series)
@@ -244,7 +250,9 @@ def _row(series: Series) -> tuple[str, ...]:
     unit = 10**9 if typical and typical >= 1 else 10**6
     state = "retired" if series.retired else "paused" if series.paused else ""
     remark = "excused" if run.excuse else run.state * bool(series.note)
-    detail = ", ".join(filter(None, (state, series.member * (series.status != "ok"), remark)))
+    detail = ", ".join(
+        filter(None, (state, series.member * (series.status != "ok"), remark, _NO_ONE * series.notifies_no_one))
+    )
     return (
         series.name,
         series.tenant,
@@ -258,7 +266,8 @@ def _row(series: Series) -> tuple[str, ...]:
 
 
 def _awaited_row(series: AwaitedSeries) -> tuple[str, ...]:
-    return (series.name, series.tenant, "no run yet", "-", "-", "-", _minute(series.next_expected), "")
+    status = f"no run yet ({_NO_ONE})" if series.notifies_no_one else "no run yet"
+    return (series.name, series.tenant, status, "-", "-", "-", _minute(series.next_expected), "")
 
 
 def _minute(moment: str) -> str:

@@ -1,9 +1,10 @@
 """The declarations of the operations on series and excuses."""
 
 from finality.api.declarations.operation import operation
-from finality.features.series.documents import Excused, SeriesSettings
+from finality.features.series.documents import AudienceWarning, Excused, SeriesSettings
 
 __all__ = [
+    "check_audience",
     "excuse_job",
     "pause_series",
     "resume_series",
@@ -35,6 +36,19 @@ def set_series(
     reason: str = "",
 ) -> SeriesSettings:
     """Sets fields, labels and destinations of a series. An omitted one stays as it is, and an empty one is cleared."""
+
+
+@operation("/series/audience", "reader")
+def check_audience(
+    tenant: str,
+    series: str = "",
+    contract: str = "",
+    *,
+    owner: str | None = None,
+    labels: dict[str, str] | None = None,
+    notify: list[str] | None = None,
+) -> AudienceWarning:
+    """Warns if a series, or one of a contract, would notify no one with these settings. It changes nothing."""
 
 
 @operation("/series/pause", "operator")

@@ -64,7 +64,13 @@ def _awaited_series(name: str, contract: Contract, overview: Overview) -> Awaite
     registry = overview.registry
     is_paused = registry.current_break(contract.tenant, name, overview.jobs) is not None
     expected = None if is_paused else _next_run(contract, (), registry.now())[0]
-    return AwaitedSeries(tenant=contract.tenant, name=name, contract=contract.name, next_expected=time_of(expected))
+    return AwaitedSeries(
+        tenant=contract.tenant,
+        name=name,
+        contract=contract.name,
+        next_expected=time_of(expected),
+        notifies_no_one=overview.notifies_no_one(overview.routing(contract.tenant, name, None)),
+    )
 
 
 def series_of(row: SeriesRuns, overview: Overview) -> Series:

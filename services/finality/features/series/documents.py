@@ -10,6 +10,7 @@ from finality.clock import rfc3339
 from finality.features.series.records import Break, Excuse
 
 __all__ = [
+    "AudienceWarning",
     "Destination",
     "DestinationTest",
     "Destinations",
@@ -39,6 +40,7 @@ class SeriesSettings(msgspec.Struct, kw_only=True):
     - `downstream`: the tenant's contracts that require the series in `after`.
     - `successor`: a new series that runs at the scheduled times that this one is missing, as happens when a job is
       renamed.
+    - `notifies_no_one`: a failed or missing run would reach no receiver or destination.
     """
 
     tenant: str
@@ -55,6 +57,17 @@ class SeriesSettings(msgspec.Struct, kw_only=True):
     downstream: list[str] = []
     notify: list[str] = []
     successor: str = ""
+    notifies_no_one: bool = False
+
+
+class AudienceWarning(msgspec.Struct):
+    """The warning that a change would leave series whose misses reach no receiver or destination, or "".
+
+    `is_caused_by_change` says that one of those series notifies someone now.
+    """
+
+    warning: str = ""
+    is_caused_by_change: bool = False
 
 
 class SharedSeries(msgspec.Struct, kw_only=True):

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Collection as Items
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from secrets import token_hex
 from typing import Any, TypeVar
 
@@ -17,11 +17,10 @@ from finality.core.job_key import parse_job_key
 from finality.core.note_collections import Collection, Write
 from finality.features.series.destinations import (
     DESTINATIONS,
-    MAX_DESTINATIONS,
     Choice,
     Subject,
     chosen,
-    parse_destination,
+    parse_destinations,
     require_allowed,
     require_room,
 )
@@ -87,15 +86,13 @@ class Editor:
             shown = [one.fields | {f"labels.{key}": value for key, value in one.labels.items()} for one in (old, new)]
             self._store_series(SETTINGS, tenant, name, new if shown[1] else None, *shown)
 
-    def notify(self, subject: Subject, texts: Items[str], receivers: Mapping[str, ReceiverOptions]) -> None:
+    def notify(self, subject: Subject, texts: Sequence[str], receivers: Mapping[str, ReceiverOptions]) -> None:
         """Replace a series' or contract's alert destinations.
 
         An existing one may stay even if it is no longer allowed.
         """
-        if len(texts) > MAX_DESTINATIONS:
-            raise UsageError(f"there are {len(texts):,} destinations; use at most {MAX_DESTINATIONS}")
         old = chosen(self._registry.notes, subject, self._registry.now())
-        new = tuple(sorted({parse_destination(text) for text in texts if text}))
+        new = parse_destinations(texts)
         require_allowed(receivers, subject.tenant, [one for one in new if one not in old])
         if new != old:
             require_room(self._registry.notes, subject, new, self._registry.now())

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from functools import cached_property, partial
 from typing import Any, NamedTuple
 
@@ -11,9 +11,10 @@ from finality.core.contracts.contract import Contract
 from finality.core.contracts.contract_set import ContractSet
 from finality.features.series.destinations import Subject, chosen
 from finality.features.series.documents import SeriesSettings, SharedSeries, break_document
-from finality.features.series.records import BREAKS, EXCUSES, SETTINGS, SHARES
+from finality.features.series.profile import Routing
+from finality.features.series.records import BREAKS, EXCUSES, SETTINGS, SHARES, Settings
 from finality.features.series.rename_detection import successor_of
-from finality.features.series.settings_lookup import Registry
+from finality.features.series.settings_lookup import Registry, profile_of
 from finality.index.find_series import SeriesQuery
 from finality.index.member_table import MOST_MEMBERS
 from finality.index.read_index import IndexReader, MemberStatus, SeriesRuns
@@ -37,10 +38,22 @@ class Selection(NamedTuple):
 
 
 class Overview:
-    """Answers the queries about series for one request. `contracts` are keyed by tenant and name."""
+    """Answers the queries about series for one request. `contracts` are keyed by tenant and name.
 
-    def __init__(self, jobs: IndexReader, registry: Registry, contracts: ContractSet) -> None:
-        self.jobs, self.registry, self.contracts = jobs, registry, contracts
+    `notifies_no_one` returns whether it is known that a series' misses would reach no receiver or destination.
+    """
+
+    def __init__(
+        self,
+        jobs: IndexReader,
+        registry: Registry,
+        contracts: ContractSet,
+        notifies_no_one: Callable[[Routing], bool] = lambda routing: False,
+    ) -> None:
+        self.jobs = jobs
+        self.registry = registry
+        self.contracts = contracts
+        self.notifies_no_one = notifies_no_one
 
     def page(
         self, query: SeriesQuery, selection: Selection, limit: int, offset: int
@@ -98,17 +111,40 @@ class Overview:
         place = self.contracts.named.get((tenant, name))
         return self.contracts[place] if place is not None else None
 
+    def routing(
+        self,
+        tenant: str,
+        name: str,
+        row: SeriesRuns | None,
+        *,
+        contract: Contract | None = None,
+        settings: Settings | None = None,
+        destinations: Mapping[Subject, tuple[str, ...]] | None = None,
+    ) -> Routing:
+        """Return what decides who gets a series' alerts. `row` is the result of `find`.
+
+        The keyword arguments replace the stored values, which shows the effect of a change before it is made.
+        """
+        contract = contract or self.contract_of(tenant, name, row.worst.row.run.contract[0] if row else "")
+        settings = settings or self.registry.settings(tenant, name)
+        subjects = [Subject(tenant, "series", name)]
+        subjects += [Subject(tenant, "contract", contract.name)] if contract else []
+        changed = destinations or {}
+        found = [changed.get(one, chosen(self.registry.notes, one, self.registry.now())) for one in subjects]
+        profile, labels = profile_of(settings, contract, self._labels(row) if row else {})
+        return Routing(tenant, contract, profile, labels, sum(found, ()))
+
     def managed_fields(self, tenant: str, name: str, row: SeriesRuns | None) -> dict[str, Any]:
         """The fields that `Series` and `SeriesSettings` have in common."""
-        contract = self.contract_of(tenant, name, row.worst.row.run.contract[0] if row else "")
-        profile, labels = self.registry.describe(tenant, name, contract, self._labels(row) if row else {})
+        routing = self.routing(tenant, name, row)
         settings, period = self.registry.settings(tenant, name), self.registry.current_break(tenant, name, self.jobs)
         return {
-            **profile.fields,
+            **routing.profile.fields,
             **({period.kind: break_document(period)} if period else {}),
-            "labels": labels,
+            "labels": routing.labels,
             "overridden": sorted([*settings.fields, *(f"labels.{label}" for label in settings.labels)]),
             "shared_with": list(self.registry.shared_with(tenant, name)),
+            "notifies_no_one": not (period and period.kind == "retired") and self.notifies_no_one(routing),
         }
 
     def settings(self, tenant: str, name: str) -> SeriesSettings:
@@ -119,6 +155,13 @@ class Overview:
         successor = successor_of(self.jobs, tenant, name)
         fields["notify"] = list(chosen(self.registry.notes, Subject(tenant, "series", name), self.registry.now()))
         return SeriesSettings(tenant=tenant, name=name, downstream=sorted(later), successor=successor, **fields)
+
+    def series_under(self, contract: Contract) -> list[str]:
+        """Return the names of the series to which a contract applies, without the retired ones."""
+        heads = self.jobs.ask(series_heads, SeriesQuery(None, contract.tenant))
+        names = {head.name for head in heads if self.contract_of(*head[:3]) is contract}
+        names = names or set(filter(None, [named_series(contract)]))
+        return sorted(name for name in names if (contract.tenant, name) not in self._retired)
 
     def tenants_of(self, name: str) -> set[str]:
         """Return the tenants in which a series of this name has runs, a contract or stored settings."""

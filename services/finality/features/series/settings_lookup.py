@@ -16,7 +16,7 @@ from finality.index.series_members import Member, is_placeholder_key
 from finality.index.series_queries import first_runs_after
 from finality.index.timeline.records import MissFacts
 
-__all__ = ["Registry", "had_begun"]
+__all__ = ["Registry", "had_begun", "profile_of"]
 
 _SKEW_MS = 3_600_000  # The clock of a job may be this far ahead. A key is remembered for much longer.
 
@@ -44,14 +44,7 @@ class Registry:
         self, tenant: str, name: str, contract: Contract | None, labels: Mapping[str, str]
     ) -> tuple[Profile, dict[str, str]]:
         """The profile and the labels of a series, given its contract and the labels of a run."""
-        settings = self.settings(tenant, name)
-        fields, merged = (contract.profile if contract else {}) | settings.fields, {**labels, **settings.labels}
-        owner, description = (_one_line(fields.get(field, "")) for field in ("owner", "description"))
-        if not (fields or merged):
-            return NO_PROFILE, merged
-        return Profile(
-            owner, description, fields.get("runbook", ""), fields.get("severity", ""), tags_of(merged)
-        ), merged
+        return profile_of(self.settings(tenant, name), contract, labels)
 
     def breaks(self, tenant: str, name: str) -> tuple[Break, ...]:
         """The latest pauses and retirements of a series, oldest first."""
@@ -125,6 +118,18 @@ class Registry:
             if period.kind == "retired" and began <= period.since and period.outlasts(missed):
                 return period.text
         return ""
+
+
+def profile_of(
+    settings: Settings, contract: Contract | None, labels: Mapping[str, str]
+) -> tuple[Profile, dict[str, str]]:
+    """Return the profile and the labels of a series that has these settings. `labels` are those of a run."""
+    fields = (contract.profile if contract else {}) | settings.fields
+    merged = {**labels, **settings.labels}
+    owner, description = (_one_line(fields.get(field, "")) for field in ("owner", "description"))
+    if not (fields or merged):
+        return NO_PROFILE, merged
+    return Profile(owner, description, fields.get("runbook", ""), fields.get("severity", ""), tags_of(merged)), merged
 
 
 def had_begun(run: Run, excused_ms: int) -> bool:

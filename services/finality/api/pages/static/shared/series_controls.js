@@ -2,6 +2,7 @@
 
 import { button, dataOf, dialog, field, isOperator } from './alerts.js'
 import { ask, Refused, seriesPath } from './api.js'
+import { checkAudience, warnFirst } from './audience.js'
 import { element, facts, notice, users } from './elements.js'
 import { labelTexts, parseLabels, profileFacts, splitList } from './profile.js'
 import { isProblem } from './states.js'
@@ -34,6 +35,7 @@ export const successorNotice = (tenant, successor) => (successor
 export function settingsCard(series, session) {
   const pairs = [...profileFacts(series), series.shared_with.length && ['Shared with', users(series.shared_with.join(', '))]].filter(Boolean)
   return element('div', { class: 'card', id: 'about' },
+    series.notifies_no_one ? notice('This series notifies no one', ['its failures would reach no receiver or destination. ', element('a', { href: '#destinations' }, 'Choose a destination'), '.']) : null,
     series.description ? element('p', { class: 'description' }, users(series.description)) : null,
     pairs.length ? facts(pairs) : element('p', { class: 'description note' }, 'This series has no owner or runbook.'),
     isOperator(session) ? element('div', { class: 'buttons' }, button('describe', 'Edit details…', null),
@@ -53,12 +55,17 @@ function describe(series, done) {
     field('label', 'Additional labels, such as team=data, tier=1', 'input', { value: labelTexts(Object.fromEntries(own)).join(', '), autocomplete: 'off', spellcheck: 'false' }),
   ]
   const before = Object.fromEntries(fields.map(({ lastChild: control }) => [control.name, control.value]))
+  const changes = (values) => ({
+    labels: values.label === before.label ? {} : labelChanges(values.label),
+    ...Object.fromEntries(FIELDS.filter((name) => values[name] !== before[name]).map((name) => [name, values[name].trim()])),
+  })
+  const check = (values) => {
+    const { owner, labels } = changes(values)
+    return checkAudience({ tenant: series.tenant, series: series.name, owner, labels })
+  }
   dialog(['Details of ', users(series.name)], [
     element('p', {}, 'What you change here overrides the contract. Clear a field to use the contract’s value again.'), fields, reasonField(false),
-  ], 'Save', (values) => post('/series/settings', {
-    tenant: series.tenant, name: series.name, reason: values.reason, labels: values.label === before.label ? {} : labelChanges(values.label),
-    ...Object.fromEntries(FIELDS.filter((name) => values[name] !== before[name]).map((name) => [name, values[name].trim()])),
-  }), done)
+  ], 'Save', warnFirst(check, (values) => post('/series/settings', { tenant: series.tenant, name: series.name, reason: values.reason, ...changes(values) })), done)
 }
 
 /** A place for the warning that others wait for a series. It is filled when the API has answered. */
