@@ -102,6 +102,8 @@ def _job_changes(ids):
         Case("POST /series/share", "admin", DENIED, {**series, "tenants": ["gamma"]}),
         Case("GET /series/shared", "reader", PUBLIC),
         Case("POST /series/unshare", "admin", DENIED, {**series, "tenants": ["gamma"]}),
+        Case("POST /series/rename", "operator", DENIED, {**series, "new_name": "salaries", "dry_run": True}),
+        Case("POST /series/delete", "operator", DENIED, {**series, "dry_run": True}),
         Case("POST /series/retire", "operator", DENIED, series),
     ]
 

@@ -79,6 +79,9 @@ class Series(msgspec.Struct, kw_only=True):
     retired: SeriesBreak | None = None
     shared_with: list[str] = []
     notifies_no_one: bool = False
+    repeating_pause: SeriesBreak | None = None
+    retired_members: list[SeriesBreak] = []
+    renamed_from: list[str] = []
 
 
 class SeriesMember(msgspec.Struct, kw_only=True):

@@ -25,6 +25,7 @@ from finality.features.series.records import EXCUSES
 from finality.index.find_series import SeriesQuery
 
 __all__ = [
+    "EDITING",
     "audience_warning",
     "check_audience",
     "current_overview",
@@ -48,7 +49,7 @@ __all__ = [
 _CONTRACTS_WAIT_S = 0.5  # A list of series does not wait longer for the schedules in the contracts.
 _MAX_NAME = 512
 _NAMED_IN_WARNING = 3
-_editing = Lock()  # A change reads a note and writes it back.
+EDITING = Lock()  # A change reads a note and writes it back.
 
 
 def recent_overview(backend: Backend) -> Overview:
@@ -158,21 +159,41 @@ def check_audience(
 
 @implements(declared.pause_series)
 def pause_series(
-    caller: Caller, backend: Backend, tenant: str, name: str, duration: str, reason: str = ""
+    caller: Caller,
+    backend: Backend,
+    tenant: str,
+    name: str,
+    duration: str,
+    reason: str = "",
+    *,
+    every: str = "",
+    zone: str = "",
 ) -> SeriesSettings:
-    """Expect no runs of a series for a duration such as 3d, and close its alerts about missed runs."""
-    return _edit(caller, backend, tenant, name, reason, lambda editor, own: editor.pause(own, name, duration))
+    """Expect no runs of a series for a duration such as 3d, once or repeatedly, and close its alerts about those."""
+    return _edit(
+        caller, backend, tenant, name, reason, lambda editor, own: editor.pause(own, name, duration, every, zone)
+    )
 
 
 @implements(declared.resume_series)
-def resume_series(caller: Caller, backend: Backend, tenant: str, name: str, reason: str = "") -> SeriesSettings:
-    """End the pause or the retirement of a series."""
+def resume_series(
+    caller: Caller, backend: Backend, tenant: str, name: str, reason: str = "", *, repeating: bool = False
+) -> SeriesSettings:
+    """End the pause or the retirement of a series, or its repeating pause."""
+    if repeating:
+        return _edit(
+            caller, backend, tenant, name, reason, lambda editor, own: editor.set_repeating_pause(own, name, None)
+        )
     return _edit(caller, backend, tenant, name, reason, lambda editor, own: editor.resume(own, name))
 
 
 @implements(declared.retire_series)
-def retire_series(caller: Caller, backend: Backend, tenant: str, name: str, reason: str) -> SeriesSettings:
-    """Close the alerts of a series, and remove it from the overview until it runs again."""
+def retire_series(
+    caller: Caller, backend: Backend, tenant: str, name: str, reason: str, *, labels: dict[str, str] | None = None
+) -> SeriesSettings:
+    """Close the alerts of a series or of its member with these labels, and expect no runs until it runs again."""
+    if labels:
+        return _edit(caller, backend, tenant, name, reason, lambda editor, own: editor.retire_member(own, name, labels))
     return _edit(caller, backend, tenant, name, reason, lambda editor, own: editor.retire(own, name))
 
 
@@ -244,7 +265,7 @@ def _edit(
 ) -> SeriesSettings:
     overview = current_overview(backend)
     tenant = series_tenant(caller, overview, tenant, name)
-    with _editing:
+    with EDITING:
         change(editor_for(backend, reason), tenant)
     return overview.settings(tenant, name)
 
