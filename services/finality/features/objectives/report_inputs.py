@@ -59,11 +59,10 @@ class NotedFacts:
                 since=rfc3339(one.since * 10**6),
                 until=rfc3339(one.until * 10**6) if one.until else "",
                 by=one.by,
-                reason=one.reason,
+                reason=f"only {one.member}: {one.reason}" if one.labels else one.reason,
             )
             for name in series
-            for one in self._registry.breaks(tenant, name)
-            if one.since * 10**6 < span[1] and one.outlasts(span[0] // 10**6)
+            for one in self._registry.breaks_between(tenant, name, span[0] // 10**6, -(-span[1] // 10**6))
         ]
 
     def unjudged(self, place: Place, terms: Terms, jobs: PeriodJobs) -> dict[int, int]:
