@@ -92,6 +92,7 @@ def _job_changes(ids):
         Case("POST /excuses/withdraw", "operator", DENIED, excuse),
         Case("POST /series/settings", "operator", DENIED, {**series, "owner": "finance"}),
         Case("POST /series/audience", "reader", DENIED, {"tenant": "acme", "series": "payroll", "notify": []}),
+        Case("POST /monitors/terms", "reader", DENIED, {"tenant": "acme", "contract": "payroll", "series": "payroll"}),
         Case("POST /monitors/propose", "reader", DENIED, monitor),
         Case("POST /monitors/apply", "operator", DENIED, {**monitor, "wait": 0}),
         Case("POST /destinations/set", "operator", DENIED, {"tenant": "acme", "series": "payroll", "notify": []}),
