@@ -109,10 +109,24 @@ async function preview(place, path, body, isOutdated = () => false) {
   if (!isOutdated()) place.replaceChildren(element('div', {}, parts))
 }
 
-async function rename(series, done) {
+/** A place for the choice between the whole series and one of its members. It is filled when the API has answered. */
+function memberChoice(series) {
+  const place = element('div')
+  const labels = [undefined]
+  detailOf(series).then((detail) => {
+    const members = new Map(detail.members.map((member) => [memberTitle(member), member.labels]).filter(([title]) => title).sort())
+    if (members.size < 2) return
+    labels.push(...members.values())
+    const options = ['The whole series', ...[...members.keys()].map((title) => `Only ${title}`)].map((text, value) => element('option', { value }, text))
+    place.append(field('labels', 'What to retire', 'select', {}, options), element('p', { class: 'note' }, 'If you retire only one member, the others are still monitored.'))
+  })
+  return { place, labelsOf: (values) => labels[values.labels ?? 0] }
+}
+
+function rename(series, done) {
   const { tenant, name } = series
   const place = element('div', { role: 'status' })
-  const nameField = field('new_name', 'New name', 'input', { required: true, value: (await detailOf(series)).successor, maxlength: 256, autocomplete: 'off', spellcheck: 'false' })
+  const nameField = field('new_name', 'New name', 'input', { required: true, maxlength: 256, autocomplete: 'off', spellcheck: 'false' })
   const typed = () => nameField.lastChild.value.trim()
   const body = () => ({ tenant, name, new_name: typed() })
   const refresh = () => {
@@ -125,7 +139,10 @@ async function rename(series, done) {
     clearTimeout(timer)
     timer = setTimeout(refresh, TYPING_PAUSE)
   })
-  refresh()
+  detailOf(series).then(({ successor }) => {
+    nameField.lastChild.value ||= successor
+    refresh()
+  })
   const check = async () => (await post('/series/rename', { ...body(), dry_run: true })).audience ?? {}
   dialog(['Rename ', users(name), '?'], [element('p', {}, 'Use this when the job reports under a new name. Finality does not change the job itself.'), nameField, place, reasonField(false)],
     'Rename', warnFirst(check, ({ reason }) => post('/series/rename', { ...body(), reason })), twice(done))
@@ -155,13 +172,10 @@ export function seriesActions(current, done) {
     rename: () => rename(current(), done),
     remove: () => remove(current()),
     resume: () => change('resume', 'Resume', 'The series is listed on the overview, and its runs are expected again from now on.', reasonField()),
-    retire: async () => {
-      const members = new Map((await detailOf(current())).members.map((member) => [memberTitle(member), member.labels]).filter(([title]) => title).sort())
-      const labels = [undefined, ...members.values()]
-      const choice = members.size < 2 ? null : field('labels', 'What to retire', 'select', {},
-        ['The whole series', ...[...members.keys()].map((title) => `Only ${title}`)].map((text, value) => element('option', { value }, text)))
-      change('retire', 'Retire', ['Its alerts close, and it leaves the overview. Its history stays, and a new run brings it back.', choice ? ' If you retire only one member, the others are still monitored.' : null],
-        [downstreamWarning(current()), choice, reasonField()], (values) => ({ labels: labels[values.labels ?? 0] }))
+    retire: () => {
+      const { place, labelsOf } = memberChoice(current())
+      change('retire', 'Retire', 'Its alerts close, and it leaves the overview. Its history stays, and a new run brings it back.',
+        [downstreamWarning(current()), place, reasonField()], (values) => ({ labels: labelsOf(values) }))
     },
     share: () => change('share', 'Share', 'These tenants will see the status of this series and nothing else. Their contracts can then wait for it.',
       [field('tenants', 'Tenants, separated by commas', 'input', { required: true, autocomplete: 'off' }), reasonField(false)], ({ tenants }) => ({ tenants: splitList(tenants) })),
