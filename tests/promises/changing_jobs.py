@@ -146,6 +146,20 @@ def rename_out_of_a_pattern(teams):
     assert teams.command("series", "show", "second")["retired"] is None
 
 
+def contract_in_a_rollout(teams):
+    teams.apply("acme", "load")
+    document = teams.command("contracts", "show", "load", "--tenant", "acme")["document"]
+    document["spec"]["deadline"] = "1h"
+    file = teams.site.folder / "next.json"
+    file.write_text(json.dumps(document))
+    code, text = teams.site.command("rollouts", "start", str(file))
+    assert code == 0, text
+    assert "rollout in progress" in rejected(teams, "delete", "load")
+    result = teams.command("series", "rename", "load", "loader")
+    assert result["contracts"] == []
+    assert "The contract load still names load, because it has a rollout in progress." in result["remarks"]
+
+
 def no_one_to_notify(teams):
     # The receiver `analytics` takes only its own contracts, so this route leaves only the team's channel.
     teams.apply("acme", "load", expect={"cron": "0 3 1 7 *"}, alerts={"routes": [{"receivers": ["analytics"]}]})
@@ -300,7 +314,16 @@ def replaced_host(teams):
 
 
 STORIES = {
-    one.__name__: one for one in (rename, rename_out_of_a_pattern, no_one_to_notify, delete, maintenance, replaced_host)
+    one.__name__: one
+    for one in (
+        rename,
+        rename_out_of_a_pattern,
+        contract_in_a_rollout,
+        no_one_to_notify,
+        delete,
+        maintenance,
+        replaced_host,
+    )
 }
 
 if __name__ == "__main__":

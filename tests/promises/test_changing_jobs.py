@@ -10,7 +10,16 @@ from support.tree import ROOT
 
 
 @pytest.mark.parametrize(
-    "story", ["rename", "rename_out_of_a_pattern", "no_one_to_notify", "delete", "maintenance", "replaced_host"]
+    "story",
+    [
+        "rename",
+        "rename_out_of_a_pattern",
+        "contract_in_a_rollout",
+        "no_one_to_notify",
+        "delete",
+        "maintenance",
+        "replaced_host",
+    ],
 )
 def test_a_monitor_follows_its_job(story):
     words = [sys.executable, "-m", "promises.changing_jobs", story]

@@ -190,7 +190,7 @@ class _Rename(_Plan):
         """Return the contract that will judge the runs under the new name."""
         if found := next((one for one in self.changed if selects_only(one, self.new_name)), existing):
             return found
-        pattern = old and (old.series or old.names)
+        pattern = (old.series or old.names) if old else None
         if old is None or pattern is None or not pattern.matches(self.name) or pattern.matches(self.new_name):
             return old
         if not selects_only(old, self.name):
