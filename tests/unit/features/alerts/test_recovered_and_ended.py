@@ -125,9 +125,11 @@ def test_an_open_alert_is_not_listed_as_ended_and_its_returns_count_as_one(watch
     assert ended(site.case) == []
     site.run("backup")
     site.sent()
-    for _ in range(2):
-        ident = fail_and_recover(site)
-    assert [(row["id"], row["jobs"]) for row in ended(site.case)] == [(ident, 3)]
+    ident = fail_and_recover(site)
+    assert ended(site.case) == []
+    site.wait(HOUR)
+    site.sent()
+    assert [(row["id"], row["jobs"]) for row in ended(site.case)] == [(ident, 2)]
 
 
 def test_only_the_newest_ended_alerts_are_listed(watched, monkeypatch):
