@@ -8,6 +8,7 @@ from math import inf
 
 from promises.exemptions import exempt
 from promises.judge.case import MINUTE, SKEW_S
+from promises.judge.hosts import may_be_separate
 from promises.receivers import MISSES, Notification
 from promises.terms import seconds
 from promises.truth import Miss, is_delivered
@@ -123,7 +124,8 @@ class Alerts:
         for other in case.runs_at[miss.run.place]:
             if self._is_sure_success(other) and other.member == miss.run.member and other.can_recover(miss.run):
                 attempt = other.started_by("scheduler")[-1]
-                if self._recovers(other, attempt, miss):
+                is_separate = may_be_separate(case.runs_at[miss.run.place], miss.run, other)
+                if self._recovers(other, attempt, miss) and not is_separate:
                     times.append(self._settled(other, attempt, miss))
         if self._leaves_after_quiet(miss):
             sent = max([case.due(miss, MINUTE), *(case.after(at, MINUTE) for at in self._held_until(miss))])
