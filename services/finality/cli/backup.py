@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import Annotated
 
 import typer
+from msgspec.structs import replace
 
 from finality.cli.archive import restore_from, update_archive
 from finality.cli.context import context_of
@@ -20,8 +21,9 @@ from finality.core.errors import DependencyError, UsageError
 from finality.features.archive.check import describe_stream
 from finality.features.archive.settings_copy import archive_settings, archived_settings
 from finality.features.archive.store import FolderStore
-from finality.settings import CONFIG_VARIABLE, Context, local_context, local_server_of
+from finality.settings import CONFIG_VARIABLE, LOCAL_SITE, Context, load_context, local_context, local_server_of
 from finality.settings.flattened import files_of
+from finality.settings.local_server import LocalServer, running_server
 from finality.settings.local_toml_file import FOLDER_FILE
 
 __all__ = ["backup", "restore"]
@@ -36,13 +38,7 @@ def backup(
 
     Example: finality backup /mnt/backup/finality
     """
-    server = local_server_of((ctx.obj or {}).get("config"))
-    if server is None:
-        raise UsageError(
-            "'finality serve --local' is not running in this folder as this user; run the command where it is, or use "
-            "'finality archive write' for a site with its own Kafka"
-        )
-    context = context_of(ctx)
+    server, context = _running_site(ctx)
     store = FolderStore(folder)
     try:
         folder.mkdir(mode=0o700, parents=True, exist_ok=True)
@@ -104,6 +100,21 @@ def restore(
     _name_other_files(context, "copy these files from the old machine")
     note("restored; start the site with 'finality serve --local --private', or with its systemd unit")
     note("its API requires a token, and its actions are paused until you run 'finality actions resume'")
+
+
+def _running_site(ctx: typer.Context) -> tuple[LocalServer, Context]:
+    """Return the local server and its settings. A mistake in the configuration file must not stop the backups."""
+    try:
+        if (server := local_server_of((ctx.obj or {}).get("config"))) is not None:
+            return server, context_of(ctx)
+    except UsageError as error:
+        if (server := running_server()) is None:
+            raise
+        return replace(server, problem=str(error)), load_context(str(LOCAL_SITE))
+    raise UsageError(
+        "'finality serve --local' is not running in this folder as this user; run the command where it is, or use "
+        "'finality archive write' for a site with its own Kafka"
+    )
 
 
 def _confirm_that_old_site_is_stopped() -> None:
