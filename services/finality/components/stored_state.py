@@ -8,9 +8,12 @@ from __future__ import annotations
 import time
 from typing import NamedTuple
 
+from msgspec.structs import replace
+
 from finality.api.access.auth_required_marker import lock
 from finality.core.notes import Notes
 from finality.features.actions.request_store import ALL_ACTIONS, PAUSES, Pause
+from finality.features.alerts.alert_state import ALERTS
 from finality.features.archive.notes_topic_copy import archived_notes
 from finality.features.archive.store import Store
 from finality.site.audit.actor import actor
@@ -29,6 +32,7 @@ class Behaviour(NamedTuple):
     restore: str
 
 
+_ENDED_NS = 7 * 86_400 * 10**9  # A restored alert that has ended is kept this long.
 _COPIED, _RESTORED, _OWN = "Replicated", "Restored", "Each site has its own"
 TOPICS = (
     Behaviour("input log", "Replicated by the copier", _RESTORED),
@@ -65,12 +69,14 @@ OTHER = (
 
 
 def notes_to_restore(store: Store) -> Notes:
-    """Return the archived records of the notes topic, changed so that authentication is required and actions are
-    paused.
+    """Return the archived records of the notes topic, changed so that authentication is required, actions are
+    paused, and further messages about the stored alerts get new IDs.
     """
     notes = archived_notes(store, frozenset(kind for row in NOTES if not row.restore for kind in row.kinds.split()))
     now = time.time_ns()
     lock(notes, now)
     if PAUSES.get(notes, ALL_ACTIONS, now) is None:
         PAUSES.put(notes, ALL_ACTIONS, Pause(actor(), "the site was restored from an archive", now // 10**6), now)
+    for key, alert in list(ALERTS.all(notes, now).items()):
+        ALERTS.put(notes, key, replace(alert, restored=now // 10**6), now, ends=0 if alert.is_open else now + _ENDED_NS)
     return notes
