@@ -26,6 +26,7 @@ from visit_placement import placement
 from visit_promises import promises, rollout
 from visit_real_api import crowd, on_call, whole
 from visit_recovery import destinations, missed_values, recovery
+from visit_retry import retry_by_hand
 from visit_team import settings, team_day, team_series
 
 FOCUS = """() => {
@@ -310,6 +311,7 @@ VISITS: dict[str, Callable[[Browser, str], list[str]]] = {
         *(attempts, reruns, crowd, on_call, whole, causes, placement, promises, rollout, editor, incident),
         *(audit, many_contracts, settings, team_day, team_series, recovery, missed_values, destinations, monitor),
         first_token,
+        retry_by_hand,
     )
 }
 

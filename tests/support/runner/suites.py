@@ -47,7 +47,7 @@ SUITES = {
         ("tests/systems/alertmanager",), ("features/alerts/receivers", "features/alerts/try_receivers.py", "outbound")
     ),
     "browser": Suite(
-        ("tests/dashboard/test_dashboard.py", "tests/dashboard/test_drill_page.py"),
+        tuple(f"tests/dashboard/test_{name}.py" for name in ("dashboard", "changing_jobs_in_browser", "drill_page")),
         ("api/pages", "api/routes", "index", "features/drills/page"),
     ),
     "celery": Suite(("tests/systems/celery",), ("data/presets", "client/celery_relay.py", "client/relaying.py")),
