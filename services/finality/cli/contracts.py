@@ -14,6 +14,7 @@ import msgspec
 import typer
 
 from finality.api.declarations import contracts as operations
+from finality.calendar.in_words import next_runs_in_words
 from finality.cli.contract_dry_run import dry_run
 from finality.cli.contract_suggest import suggest
 from finality.cli.destinations import set_contract
@@ -29,7 +30,6 @@ from finality.features.contracts.files import FileContract, contract_files, read
 from finality.features.contracts.sentences import sentences_of
 from finality.features.contracts.written_form import written_form
 from finality.features.placement.policy_validation import impossibility_of
-from finality.features.schedules.calendar.in_words import next_runs_in_words
 from finality.formats.document_files import Readable
 from finality.runtime.stderr_messages import note
 

@@ -114,7 +114,7 @@ SUITES = {
         ("tests/systems/rollouts",),
         ("features/rollouts", "api/rollouts", "site/audit", "features/alerts/audit_notifications.py"),
     ),
-    "schedules": Suite(("tests/systems/schedules",), ("features/schedules/calendar",)),
+    "schedules": Suite(("tests/systems/schedules",), ("calendar",)),
     "settings": Suite(("tests/systems/settings",), ("components/reloading", "host", "plugins")),
     "simulation": Suite(("tests/simulation",), (".", "lab/simulation/failures")),  # It is deterministic too.
     "slurm": Suite(("tests/systems/slurm",), ("features/collectors", "sources/slurm", "features/actions/targets")),

@@ -13,11 +13,11 @@ from finality.api.documents import Limit, Series, SeriesPage, SeriesRun
 from finality.api.documents.series import AwaitedSeries, SeriesMember
 from finality.api.http.job_responses import job_with_excuse, seconds_of
 from finality.api.http.timestamps import time_of
+from finality.calendar.compiled import is_rolling, schedule_of
+from finality.calendar.days_off import NEVER
 from finality.core.contracts.contract import Contract
 from finality.core.contracts.document import Expect
 from finality.core.contracts.quantity import format_duration, parse_bound, parse_duration
-from finality.features.schedules.calendar.compiled import is_rolling, schedule_of
-from finality.features.schedules.calendar.days_off import NEVER
 from finality.features.schedules.validation_and_slots import fault_of, slots, slots_outside
 from finality.features.series.overview import Overview, Selection
 from finality.features.series.records import Break

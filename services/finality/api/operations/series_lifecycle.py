@@ -6,6 +6,7 @@ repeated, so an operation that an outage has interrupted is completed by calling
 
 from __future__ import annotations
 
+from abc import ABC, abstractmethod
 from collections.abc import Callable
 from functools import partial
 from hashlib import sha256
@@ -58,7 +59,7 @@ def delete_series(
     return deletion.result if dry_run else deletion.apply()
 
 
-class _Plan:
+class _Plan(ABC):
     """The steps of an operation on one series, with the result that describes them."""
 
     def __init__(self, caller: Caller, backend: Backend, tenant: str, name: str, reason: str) -> None:
@@ -83,9 +84,9 @@ class _Plan:
         self.result.changes.append(sentence)
         self._steps += steps
 
+    @abstractmethod
     def change_contracts(self) -> list[tuple[int, int]]:
         """Store the commands that change the contracts, and return their places."""
-        raise NotImplementedError
 
     def apply(self) -> SeriesChanges:
         """Make the changes. The contracts come first, because only they can still be rejected."""

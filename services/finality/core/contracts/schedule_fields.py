@@ -1,6 +1,6 @@
 """The types of the fields of `expect` that fold versions 3 and 4 added.
 
-The fold checks only their shape. `features/schedules/calendar/` interprets them, because that needs time zones and
+The fold checks only their shape. `calendar/` interprets them, because that needs time zones and
 holidays.
 """
 

@@ -9,13 +9,13 @@ from datetime import UTC
 from itertools import islice
 from shlex import join
 
+from finality.calendar.compiled import is_rolling, schedule_of
 from finality.core.contracts.contract import Contract
 from finality.core.contracts.contract_set import ContractSet
 from finality.core.contracts.document import Expect
 from finality.core.contracts.quantity import format_duration
 from finality.core.errors import UsageError
 from finality.features.alerts.silences import Silence
-from finality.features.schedules.calendar.compiled import is_rolling, schedule_of
 from finality.features.schedules.validation_and_slots import fault_of, next_slots
 from finality.features.series.overview import named_series
 from finality.features.series.recurring_times import every_of

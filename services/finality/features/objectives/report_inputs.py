@@ -8,11 +8,11 @@ from collections.abc import Mapping, Sequence
 from itertools import takewhile
 from typing import NamedTuple
 
+from finality.calendar.compiled import schedule_of
 from finality.clock import rfc3339
 from finality.core.notes import Notes
 from finality.features.objectives.documents import ExcusedRun, ReportedPause, ReportScope
 from finality.features.objectives.objective_history import Terms
-from finality.features.schedules.calendar.compiled import schedule_of
 from finality.features.schedules.expected_runs import TIMETABLES, timetable_id
 from finality.features.schedules.timetable import Timetable
 from finality.features.schedules.unjudged_slots import unjudged_slots

@@ -8,13 +8,13 @@ from dataclasses import dataclass, field
 from functools import partial
 from typing import Any
 
+from finality.calendar.days_off import NEVER
 from finality.core.contracts.contract import Contract
 from finality.core.contracts.selector_index import SelectorIndex
 from finality.core.errors import Retry, UsageError
 from finality.core.interfaces import Clock
 from finality.core.log.ticks import Completeness, Gap
 from finality.core.notes import Followed
-from finality.features.schedules.calendar.days_off import NEVER
 from finality.features.schedules.contract_versions import ContractVersions, Place
 from finality.features.schedules.expected_runs import Decided, GapSlot, timetable_id
 from finality.features.schedules.known_runs import (

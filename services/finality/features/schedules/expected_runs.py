@@ -13,13 +13,13 @@ from typing import Any, NamedTuple
 
 import msgspec
 
+from finality.calendar.compiled import is_rolling, schedule_of
+from finality.calendar.days_off import NEVER
 from finality.core.contracts.contract import Contract
 from finality.core.contracts.document import Expect
 from finality.core.names import Names
 from finality.core.note_collections import Collection, Expiry
 from finality.core.notes import Notes
-from finality.features.schedules.calendar.compiled import is_rolling, schedule_of
-from finality.features.schedules.calendar.days_off import NEVER
 from finality.features.schedules.per_series import OwnerNote
 from finality.features.schedules.validation_and_slots import fault_of, next_slots, slots_outside
 from finality.features.series.overview import named_series

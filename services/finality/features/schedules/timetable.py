@@ -11,10 +11,10 @@ from collections.abc import Iterable
 from itertools import islice
 from typing import Any, NamedTuple
 
+from finality.calendar.compiled import schedule_of
+from finality.calendar.days_off import NEVER
 from finality.core.contracts.contract import Contract
 from finality.core.contracts.schedule_fields import FINISH_METRIC
-from finality.features.schedules.calendar.compiled import schedule_of
-from finality.features.schedules.calendar.days_off import NEVER
 from finality.features.schedules.run_facts import Owner, Run
 from finality.features.schedules.slot_assignment import Claim, Rank, assign, claim_of, closing_time, slots_for
 

@@ -1,6 +1,6 @@
 """The times at which a contract expects runs to begin, and the errors that its schedule can have.
 
-`features/schedules/calendar/` does the computing. The fold never uses it, because replicas with different time zone
+`calendar/` does the computing. The fold never uses it, because replicas with different time zone
 tables would disagree.
 """
 
@@ -11,11 +11,11 @@ from collections.abc import Iterator
 from datetime import UTC, datetime
 from itertools import islice
 
+from finality.calendar.compiled import is_rolling, schedule_of
+from finality.calendar.debian_cron import day_warning
+from finality.calendar.pattern import ScheduleError
 from finality.core.contracts.contract import Contract, Fault
 from finality.core.contracts.document import Expect
-from finality.features.schedules.calendar.compiled import is_rolling, schedule_of
-from finality.features.schedules.calendar.debian_cron import day_warning
-from finality.features.schedules.calendar.pattern import ScheduleError
 from finality.features.series.records import Break
 from finality.features.series.repeating_pauses import window_at
 

@@ -7,11 +7,11 @@ from typing import Any
 
 import pytest
 
+from finality.calendar.compiled import Schedule
 from finality.core.contracts.contract import Contract
 from finality.core.records import EVENT, KIND, SEED, TICK, Record
 from finality.features.collectors.collector_lag import CollectorLag
 from finality.features.schedules import checker, contract_schedule
-from finality.features.schedules.calendar.compiled import Schedule
 from finality.features.schedules.expected_runs import decided_in, outlook
 from finality.features.schedules.timetable import Run, Timetable
 from finality.options import CollectorOptions

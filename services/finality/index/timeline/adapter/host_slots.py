@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from itertools import pairwise
 
+from finality.calendar.compiled import Schedule, is_rolling, schedule_of
+from finality.calendar.pattern import ScheduleError
 from finality.core.contracts.contract import Contract
-from finality.features.schedules.calendar.compiled import Schedule, is_rolling, schedule_of
-from finality.features.schedules.calendar.pattern import ScheduleError
 from finality.index.runs import Run
 from finality.index.search_text import tag_of
 from finality.index.series_members import DAY, is_placeholder_key
