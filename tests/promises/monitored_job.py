@@ -9,6 +9,7 @@ from unittest.mock import patch
 
 import yaml
 
+from promises.receivers import system_receiver
 from promises.team_channel import SlackTeams
 from promises.virtual.substitution import load_product
 
@@ -208,6 +209,19 @@ def a_job_gains_a_host(teams):
     assert [("missed" in text, "web2" in text) for _, text in said_about(teams, "sync")] == [(True, True)]
 
 
+def removing_the_last_destination_warns_first(teams):
+    body = {"tenant": "acme", "name": "sync", "update": True, "notify": []}
+    assert teams.ask("acme", "monitors/propose", body)["warnings"] == []
+    teams.site.setup.receivers = [system_receiver()]
+    teams.site.reload([])
+    warnings = teams.ask("acme", "monitors/propose", body)["warnings"]
+    assert warnings == ["Alerts would notify no one, because no destination is chosen."]
+    teams.command("contracts", "set", "sync", "--notify", "#all")
+    teams.site.wait(10)
+    found = teams.ask("acme", "monitors/propose", body)
+    assert (found["warnings"], found["audience"]) == ([], "Alerts go to #all.")
+
+
 if __name__ == "__main__":
     load_product()
     with tempfile.TemporaryDirectory() as folder:
@@ -221,4 +235,5 @@ if __name__ == "__main__":
         an_update_keeps_what_was_written_by_hand(teams)
         one_of_three_hosts_fails_and_then_stops(teams)
         a_job_gains_a_host(teams)
+        removing_the_last_destination_warns_first(teams)
     print(json.dumps(applied))

@@ -112,7 +112,7 @@ def draft_series(
     set_bounds(draft.spec, bounds)
     set_split(draft.spec, given.split_by or (split.label if split else ""))
     if split and draft.spec.get("splitBy") == [split.label]:
-        for remark in filter(None, (split.finding, "expect" in draft.spec and split.warning)):
+        for remark in filter(None, (split.finding, split.warning if "expect" in draft.spec else "")):
             draft.remark(remark)
     draft.rests_on_spark = bool(runs) and reports_only_complete(max(runs, key=lambda run: run.began))
     draft.spec["alerts"] = {"groupBy": "series"}
