@@ -24,6 +24,7 @@ from finality.core.errors import Forbidden, UsageError
 from finality.core.event import MAX_SERIES
 from finality.features.alerts.request_validation import exactly
 from finality.features.alerts.silences import SILENCES, Silence
+from finality.features.contracts.managed_elsewhere import record_monitor
 from finality.features.kubernetes.owners import owners_in
 from finality.features.series.contract_references import depends_on, selects_only, with_new_name
 from finality.features.series.destinations import MAX_DESTINATIONS, Subject, chosen
@@ -155,6 +156,9 @@ class _Rename(_Plan):
     def change_contracts(self) -> list[tuple[int, int]]:
         """See `_Plan`."""
         stored = store_contracts(self.caller, self.backend, self.changed, lambda fault: None) if self.changed else []
+        old = {contract.name: contract for contract in self.own}
+        for new in self.changed:
+            record_monitor(self.registry.notes, old[new.name], new, self.registry.now(), self.backend.notes.write)
         return [row.place for row in stored]
 
     def _plan_contracts(self) -> None:
