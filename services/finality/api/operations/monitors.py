@@ -38,6 +38,7 @@ from finality.features.contracts.series_draft import literal_pattern, offered_sp
 from finality.features.contracts.stored_runs import Effort, Period, is_placeholder, period_of
 from finality.features.contracts.suggest import Proposal, propose_contract, propose_edit, sentences_for, stored_runs_of
 from finality.features.contracts.written_form import written_form
+from finality.features.kubernetes.owners import Owner, owners_in
 from finality.features.schedules.validation_and_slots import next_slots
 from finality.features.series import destinations
 from finality.features.series.destinations import DESTINATIONS, MAX_DESTINATIONS, Subject, allowed, is_destination
@@ -370,7 +371,8 @@ def _add_changes(backend: Backend, monitor: Monitor, subject: Subject, old: Cont
         monitor.changes.append(f"destinations: {', '.join(before) or NONE} → {', '.join(monitor.notify) or NONE}")
     if old.version == new.version:
         return
-    if warning := management_warning(notes, old, backend.now_ns()):
+    owner = owners_in(notes).get(f"contract/{old.tenant}/{old.name}", Owner("", "", ()))
+    if warning := management_warning(notes, old, backend.now_ns(), owner.resource, owner.instance):
         monitor.warnings.append(warning)
     if (old.tenant, old.name) in backend.contracts.rollouts().running:
         monitor.warnings.append("A new version of this contract is being rolled out. This change ends that rollout.")

@@ -11,7 +11,6 @@ import msgspec
 from finality.core.contracts.contract import Contract
 from finality.core.note_collections import Collection, Write, after_days
 from finality.core.notes import Notes
-from finality.features.kubernetes.owners import owners_in
 
 __all__ = ["management_warning", "record_monitor"]
 
@@ -36,12 +35,15 @@ def record_monitor(notes: Notes, old: Contract | None, new: Contract, now: int, 
         _WRITTEN.put(notes, f"{new.tenant}/{new.name}", _Written(new.tenant, new.version), now, via=via)
 
 
-def management_warning(notes: Notes, contract: Contract, now: int) -> str:
-    """Return the warning for an edit of this applied contract, or "" if only monitors have written it."""
-    if owner := owners_in(notes).get(f"contract/{contract.tenant}/{contract.name}"):
+def management_warning(notes: Notes, contract: Contract, now: int, resource: str = "", cluster: str = "") -> str:
+    """Return the warning for an edit of this applied contract, or "" if only monitors have written it.
+
+    `resource` and `cluster` name its owner in Kubernetes, if it has one.
+    """
+    if resource:
         return (
-            f"Kubernetes manages this contract as {owner.resource} in the cluster {owner.instance}, and may undo this "
-            "change. Change that resource instead."
+            f"Kubernetes manages this contract as {resource} in the cluster {cluster}, and may undo this change. "
+            "Change that resource instead."
         )
     if _is_recorded(notes, contract, now):
         return ""

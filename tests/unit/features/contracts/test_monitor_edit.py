@@ -13,7 +13,6 @@ from finality.features.contracts.managed_elsewhere import management_warning, re
 from finality.features.contracts.monitor_edit import edited
 from finality.features.contracts.series_draft import draft_series, offered_split
 from finality.features.contracts.written_form import written_form
-from finality.features.kubernetes.owners import _OWNERS, Owner
 from finality.index.runs import Run
 
 DAILY = {"cron": "0 3 * * *"}
@@ -105,5 +104,5 @@ def test_the_warning_names_what_may_undo_an_edit():
     assert management_warning(notes, first, now) == ""
     record_monitor(notes, by_hand, third, now, None)
     assert all("repository" in management_warning(notes, one, now) for one in (by_hand, third))
-    _OWNERS.put(notes, "contract/default/dump", Owner("prod", "StatefulJob/batch/dump", ()), now)
-    assert "StatefulJob/batch/dump in the cluster prod" in management_warning(notes, first, now)
+    warning = management_warning(notes, first, now, "StatefulJob/batch/dump", "prod")
+    assert "StatefulJob/batch/dump in the cluster prod" in warning
