@@ -98,7 +98,9 @@ class IndexWriter:
         self._contract_of: ContractOf = (
             split_of.contract if isinstance(split_of, _ContractLookup) else lambda version: None
         )
-        self._fold_5_since = split_of.fold_5_since if isinstance(split_of, _ContractLookup) else lambda: inf
+        self._fold_5_since: Callable[[], float] = (
+            split_of.fold_5_since if isinstance(split_of, _ContractLookup) else lambda: inf
+        )
         self._dictionary = SiteDictionary(connection)
         self._pruned = 0
         self.rows = 0
