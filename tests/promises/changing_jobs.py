@@ -107,7 +107,7 @@ def rename(teams):
     moved, left = (teams.command("series", "show", name) for name in (new, old))
     fields = ("owner", "notify", "shared_with", "downstream", "renamed_from")
     assert [moved[field] for field in fields] == ["payments", ["#data"], ["beta"], ["report"], [old]]
-    assert [field for field in fields if left[field]] == []
+    assert [field for field in fields if left[field]] == ["notify"]
     assert (left["retired"]["renamed_to"], moved["repeating_pause"]["every"]) == (new, "Sun 03:01")
     assert [row["series"] for row in teams.ask("acme", "silences")] == [new]
     assert f"renamed to {new}" in audited(teams)
@@ -132,6 +132,11 @@ def rename_out_of_a_pattern(teams):
     result = teams.command("series", "rename", "billing-export", "export [eu]")
     assert "The contract billing selects billing-*, which does not match export [eu]" in result["remarks"][0]
     assert_failure_is_heard(teams, "export [eu]", "#all")
+
+    teams.apply("acme", "grow")
+    teams.command("contracts", "set", "grow", "--notify", "#data")
+    teams.command("series", "rename", "grow", "grown")
+    assert_failure_is_heard(teams, "grow")  # A host still reports under the old name.
 
     teams.apply("acme", "first")
     teams.apply("acme", "second")

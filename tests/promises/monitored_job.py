@@ -190,6 +190,12 @@ def one_of_three_hosts_fails_and_then_stops(teams):
     assert [job["labels"]["host"] for job in jobs if job["state"] == "missed"] == ["db2", "db2"]
     slot(teams, "pg-dump", **healthy)
     assert [colour for colour, _ in said_about(teams, "pg-dump")] == ["green"]
+    teams.command("series", "retire", "pg-dump", "--label", "host=db3", "--reason", "replaced")
+    for _ in range(3):
+        slot(teams, "pg-dump", db1="SUCCEEDED", db2="SUCCEEDED")
+    preview = teams.ask("acme", "monitors/propose", {"tenant": "acme", "name": "pg-dump", "update": True})
+    assert preview["history"].endswith(", and 2 missing runs."), preview["history"]
+    assert {miss["what"].partition(":")[0] for miss in preview["misses"]} == {"host=db2"}, preview["misses"]
     teams.command("contracts", "remove", "pg-dump", "--tenant", "acme")
 
 

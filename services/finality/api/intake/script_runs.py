@@ -60,7 +60,7 @@ def record_of(tenant: str, report: ScriptReport, is_ping: bool = False, attempt:
     revision = 1 if report.phase == "RUNNING" else 2 if is_ping else 2 + report.end // 10**6
     labels = {
         **check_labels(report.labels),
-        "host": report.host,
+        "host": "" if report.is_retry else report.host,  # A retry elsewhere must not move the run to another member.
         ORDER_LABEL: report.order,
         DELAYED: "true" * is_delayed,
     }

@@ -43,6 +43,7 @@ from finality.features.schedules.validation_and_slots import next_slots
 from finality.features.series import destinations
 from finality.features.series.destinations import DESTINATIONS, MAX_DESTINATIONS, Subject, allowed, is_destination
 from finality.features.series.profile import Routing
+from finality.features.series.settings_lookup import Registry
 from finality.index.read_index import IndexReader
 from finality.index.runs import Run
 
@@ -222,7 +223,7 @@ def _plan(
     others = [one for one in applied if one is not existing]
     period = period_of(_HISTORY, backend.runs.has_ticks())
     call = partial(_propose, overview.jobs, tenant, name, given, edited, others, period, backend.analysis_limits)
-    proposal = backend.analyse(caller.tenants, call)
+    proposal = _without_breaks(backend.analyse(caller.tenants, call), overview.registry, name)
     if not is_update and existing is not None and existing.version != proposal.contract.version:
         advice = "add --update to change it" if _own_contracts(applied, name) == [existing] else "edit that contract"
         raise UsageError(f"the series {name[:80]!r} already has the contract {existing.name}; {advice}")
@@ -286,6 +287,19 @@ def _propose(
     return propose_contract(tenant, name, given, runs, applied, period, effort)
 
 
+def _without_breaks(proposal: Proposal, registry: Registry, name: str) -> Proposal:
+    """Leave out the missing runs of the times in which the series or their member was paused or retired."""
+
+    def is_covered(run: Run) -> bool:
+        slot = run.began // 10**6
+        periods = registry.breaks_between(proposal.contract.tenant, name, slot, slot + 1)
+        return any(period.applies_to(run.labels) for period in periods)
+
+    misses = [run for run in proposal.misses if not (is_placeholder(run) and is_covered(run))]
+    missed_runs = proposal.suggestion.missed_runs - (len(proposal.misses) - len(misses))
+    return proposal._replace(misses=misses, suggestion=replace(proposal.suggestion, missed_runs=missed_runs))
+
+
 def _destinations(backend: Backend, subject: Subject, notify: list[str] | None, is_update: bool) -> list[str]:
     """Return the series' destinations. In an update, `notify` replaces them, and otherwise it adds to them.
 
@@ -341,7 +355,7 @@ def _describe_monitor(
         notices=proposal.sentences.notices,
         blind_spots=[line.replace(" as expect.cron", "") for line in blind_spots],  # A form has a field.
         history=_history(proposal.suggestion),
-        misses=list(map(_past_miss, proposal.misses[:_LISTED_MISSES])),
+        misses=[_past_miss(run, contract) for run in proposal.misses[:_LISTED_MISSES]],
         remarks=list(proposal.remarks),
         notify=notify,
         audience=f"Alerts go to {listed(audience)}." if audience else _why_nobody(backend, contract.tenant),
@@ -386,9 +400,10 @@ def _history(found: Suggestion) -> str:
     return f"In the last 30 days, it would have reported {found.flagged:,} of {runs}{missed}."
 
 
-def _past_miss(run: Run) -> PastMiss:
+def _past_miss(run: Run, contract: Contract) -> PastMiss:
     detail = "" if run.reason == "NEVER_BEGAN" else error_line(run.message) or what_missed(run)
-    return PastMiss(time=rfc3339(run.began), what=": ".join(filter(None, (what_happened(run), detail))))
+    member = ", ".join(f"{label}={run.labels[label]}" for label in contract.split_by if label in run.labels)
+    return PastMiss(time=rfc3339(run.began), what=": ".join(filter(None, (member, what_happened(run), detail))))
 
 
 def _audience(backend: Backend, routing: Routing) -> list[str]:

@@ -152,6 +152,9 @@ class _Rename(_Plan):
             self.result.audience = AudienceWarning(audience_warning([new_name]), is_caused)
         if new_row is None:
             self.result.remarks.append(f"{new_name} has not run yet. Make sure that the job reports under this name.")
+        if before.contract is not None and before.contract.split_by:
+            labels = " and ".join(before.contract.split_by)
+            self.result.remarks.append(f"Each {labels} is expected only after its first run as {new_name}.")
 
     def change_contracts(self) -> list[tuple[int, int]]:
         """See `_Plan`."""
@@ -206,7 +209,10 @@ class _Rename(_Plan):
         return None
 
     def _plan_destinations(self, before: Routing, contract: Contract | None) -> tuple[str, ...]:
-        """Move the destinations, with those of a contract that stays behind. Return all that the new name will have."""
+        """Give the new name the destinations of the old one, and return all that it will have.
+
+        The old name keeps them, also those of its contract, because a host may go on reporting under it.
+        """
         old = Subject(self.tenant, "series", self.name)
         new = old._replace(name=self.new_name)
         inherited = self.destinations(Subject(self.tenant, "contract", contract.name)) if contract else ()
@@ -216,9 +222,12 @@ class _Rename(_Plan):
             raise UsageError(
                 f"the new series would have {len(own)} destinations; remove all but {MAX_DESTINATIONS} first"
             )
+        store = self.editor.store_destinations
         if moved:
-            store = self.editor.store_destinations
-            self.add(f"{self.new_name} notifies {', '.join(moved)}.", partial(store, new, own), partial(store, old, ()))
+            self.add(f"{self.new_name} notifies {', '.join(moved)}.", partial(store, new, own))
+        if kept := tuple(sorted(set(before.destinations)))[:MAX_DESTINATIONS]:
+            sentence = f"A run that still fails under the name {self.name} notifies {', '.join(kept)}."
+            self.add(sentence, partial(store, old, kept))
         return own + inherited
 
     def _plan_settings(self) -> Settings:

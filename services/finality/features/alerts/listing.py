@@ -213,7 +213,7 @@ class Recoveries:
         if not own or any(not miss.why or (miss.why == "recovered" and not miss.series) for miss in own):
             return None
         last = max(own, key=lambda miss: miss.ended)
-        if last.why not in ("recovered", "repaired"):
+        if last.why not in ("recovered", "repaired") or grouping.ending_of(own) == "closed":
             return None
         is_held = grouping.is_held(alert, own, self._failing.get(notes, now_ns))
         return Recovery(last.ended, 0 if is_held else max(last.ended, grouping.ends_at(alert, own, quiet_ms)))
