@@ -176,6 +176,16 @@ class Operations(ABC):
         """Apply what `propose_monitor` returns for the same values. It also takes that proposal's `version`."""
         return self.call("/monitors/apply", {"name": name, "tenant": tenant, **values}, Document)
 
+    def contract_terms(self, contract: str, *, tenant: str = "", series: str = "") -> Document:
+        """Return a sentence for each term of an applied contract."""
+        fields = {"contract": contract, "tenant": tenant, "series": series}
+        return self.call("/monitors/terms", fields, Document, read_only=True)
+
+    def check_audience(self, *, series: str = "", contract: str = "", tenant: str = "", **values: Any) -> Document:
+        """Return a warning if a series would notify no one. `values` are a new `owner`, `labels` and `notify`."""
+        fields = {"series": series, "contract": contract, "tenant": tenant, **values}
+        return self.call("/series/audience", fields, Document, read_only=True)
+
     def pause_series(
         self, name: str, duration: str, *, tenant: str = "", reason: str = "", every: str = "", zone: str = ""
     ) -> Document:
