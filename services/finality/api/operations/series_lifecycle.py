@@ -153,8 +153,8 @@ class _Rename(_Plan):
         if new_row is None:
             self.result.remarks.append(f"{new_name} has not run yet. Make sure that the job reports under this name.")
         if before.contract is not None and before.contract.split_by:
-            labels = " and ".join(before.contract.split_by)
-            self.result.remarks.append(f"Each {labels} is expected only after its first run as {new_name}.")
+            member = " and ".join(before.contract.split_by)
+            self.result.remarks.append(f"Each {member} is expected only after its first run as {new_name}.")
 
     def change_contracts(self) -> list[tuple[int, int]]:
         """See `_Plan`."""
