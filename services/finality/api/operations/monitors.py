@@ -28,11 +28,11 @@ from finality.core.job_key import parse_job_key
 from finality.core.plurals import counted
 from finality.features.alerts.audience import audience_of
 from finality.features.alerts.run_description import what_happened, what_missed
+from finality.features.contracts.apply import differences
 from finality.features.contracts.documents import Suggestion
 from finality.features.contracts.given import NONE, Given
 from finality.features.contracts.host_split import Split
 from finality.features.contracts.managed_elsewhere import management_warning, record_monitor
-from finality.features.contracts.monitor_edit import changes_in_words
 from finality.features.contracts.sentences import listed, schedule_in_words
 from finality.features.contracts.series_draft import literal_pattern, offered_split
 from finality.features.contracts.stored_runs import Effort, Period, is_placeholder, period_of
@@ -380,7 +380,7 @@ def _offer(split: Split | None) -> OfferedSplit | None:
 def _add_changes(backend: Backend, monitor: Monitor, subject: Subject, old: Contract, new: Contract) -> None:
     """List what an update changes, and warn about what may undo it or be ended by it."""
     notes = backend.notes.records
-    monitor.changes = changes_in_words(old, new)
+    monitor.changes = _changes_in_words(old, new)
     if (before := list(destinations.chosen(notes, subject, backend.now_ns()))) != monitor.notify:
         monitor.changes.append(f"destinations: {', '.join(before) or NONE} → {', '.join(monitor.notify) or NONE}")
     if old.version == new.version:
@@ -390,6 +390,15 @@ def _add_changes(backend: Backend, monitor: Monitor, subject: Subject, old: Cont
         monitor.warnings.append(warning)
     if (old.tenant, old.name) in backend.contracts.rollouts().running:
         monitor.warnings.append("A new version of this contract is being rolled out. This change ends that rollout.")
+
+
+def _changes_in_words(old: Contract, new: Contract) -> list[str]:
+    """Return one line for each field that differs, such as `deadline: 1h → 2h`."""
+    return [
+        f"{path.removeprefix('spec.')}: {before or NONE} → {after or NONE}".replace("\n", "; ")
+        for path, before, after in differences(old, new)
+        if "{}" not in (before, after)  # An empty mapping only makes way for its first field, or follows its last.
+    ]
 
 
 def _history(found: Suggestion) -> str:

@@ -10,14 +10,13 @@ from finality.core.contracts.read_yaml import load_contract
 from finality.core.contracts.write_yaml import write_yaml
 from finality.core.errors import UsageError
 from finality.features.contracts.admission import faults_alone
-from finality.features.contracts.apply import differences
 from finality.features.contracts.given import NONE, Given, require_schedule, set_bounds, set_split
 from finality.features.contracts.schedule_terms import USUAL_GRACE, fit_grace, grace_of, scheduled_expect
 from finality.features.contracts.series_draft import reports_starts
 from finality.features.contracts.written_form import written_form
 from finality.index.runs import Run
 
-__all__ = ["changes_in_words", "edited"]
+__all__ = ["edited"]
 
 _OTHER_FORMS = ("onCalendar", "every", "successEvery")
 
@@ -44,15 +43,6 @@ def edited(contract: Contract, given: Given, runs: Sequence[Run]) -> Contract:
         advice = f"; {errors[0].suggestion}" if errors[0].suggestion else ""
         raise UsageError(f"the contract would not be valid: {errors[0].path} {errors[0].reason}{advice}")
     return changed
-
-
-def changes_in_words(old: Contract, new: Contract) -> list[str]:
-    """Return one line for each field that differs, such as `deadline: 1h → 2h`."""
-    return [
-        f"{path.removeprefix('spec.')}: {before or NONE} → {after or NONE}".replace("\n", "; ")
-        for path, before, after in differences(old, new)
-        if "{}" not in (before, after)  # An empty mapping only makes way for its first field, or follows its last.
-    ]
 
 
 def _set_schedule(spec: dict[str, Any], given: Given, has_starts: bool) -> None:
