@@ -5,7 +5,8 @@ from __future__ import annotations
 import re
 from typing import NamedTuple
 
-from finality.calendar.pattern import (
+from finality.core.contracts.normalize_schedule import MACROS
+from finality.features.schedules.calendar.pattern import (
     LAST,
     LAST_YEAR,
     Day,
@@ -15,7 +16,6 @@ from finality.calendar.pattern import (
     Skipped,
     Weekday,
 )
-from finality.core.contracts.normalize_schedule import MACROS
 
 __all__ = ["parse_cron", "times_of_day"]
 
