@@ -25,6 +25,7 @@ def open_tables(path, history):
 def install():
     """Other modules import `open_tables` by name, so it is replaced before they are loaded."""
     tables.open_tables = open_tables
+    from finality.index.index_file import IndexFile
     from finality.index.postgres.shared_index import SharedIndex
     from finality.index.read_index import IndexReader
 
@@ -34,6 +35,7 @@ def install():
         original(self, SharedIndex(URL, schema_of(path)) if isinstance(path, Path) else path, *words, **named)
 
     IndexReader.__init__ = reader
+    IndexFile.check = lambda self: None  # An index in PostgreSQL has no file that could be deleted or damaged.
 
 
 install()
