@@ -235,5 +235,25 @@ def test_without_restart_on_change_other_settings_leave_the_pods_as_they_are() -
     assert pods(True, "") != pods(True, RECEIVER)
 
 
+def test_the_network_policy_lets_each_receiver_and_sentinel_be_reached() -> None:
+    receivers = {
+        "slack": ('key = "xoxb-1"\nrecipients = ["#all"]', {443}),
+        "pagerduty": ('key = "k"', {443}),
+        "apprise": ('url = "tgram://123456:7654321/12345"', {443}),
+        "teams": ('url = "https://example.com/a"', {443}),
+        "email": ('url = "smtp://a%40b@mail.example.com"', {587}),
+        "webhook": ('url = "http://hooks:8081/a"', {8081}),
+        "alertmanager": ('url = "http://alertmanager:9094"', {9094}),
+    }
+    values = {
+        kind: ADDRESSES | {"extraConfig": f'[alerts.receivers.one]\nkind = "{kind}"\n{settings}\n'}
+        for kind, (settings, _) in receivers.items()
+    }
+    values["sentinel"] = ADDRESSES | {"redis": {"url": "sentinel://:word@one,two:26380,three/main/0"}}
+    usual = {9092, 9093, 6379, 19092, 29092, 16379}
+    added = {name: egress(rows, "try") - usual for name, rows in documents(**values).items()}
+    assert added == {kind: ports for kind, (_, ports) in receivers.items()} | {"sentinel": {26379, 26380}}
+
+
 def test_addresses_never_silently_replace_a_configuration() -> None:
     assert "move further settings to extraConfig" in rejection(own=ADDRESSES | {"config": RECEIVER})

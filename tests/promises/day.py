@@ -16,6 +16,7 @@ from promises.model import Attempt
 from promises.observer import Observer, Seen
 from promises.plan import GOOD, fail_with_error
 from promises.receivers import Notification, read_messages
+from promises.summaries import SeenSummary
 
 _RETRY_S = 5
 _PATIENCE_S = 900
@@ -183,7 +184,10 @@ class Day:
         if "webhook-id" in headers:
             sent = json.loads(body)
             kind = sent["type"].rpartition(".")[2]
-            self.seen.notifications.append(Notification(now, name, headers["webhook-id"], kind, sent["data"]))
+            if kind == "summary":
+                self.seen.summaries.append(SeenSummary(now, headers["webhook-id"], sent["data"]))
+            else:
+                self.seen.notifications.append(Notification(now, name, headers["webhook-id"], kind, sent["data"]))
         else:
             (receiver,) = [one for one in self.company.receivers if one.name == name and one.until == inf]
             self.seen.messages.extend(read_messages(receiver, body, now))

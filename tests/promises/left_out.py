@@ -5,6 +5,7 @@ A name also stands for everything below it.
 
 FIELDS = {
     "metadata.namespace": "It only gives the tenant before a contract is stored.",
+    "spec.pingId": "It only gives a ping its name before the event is stored.",
     "spec.agent": "The node agent acts on processes, which the company does not have. The suite `agent` covers it.",
     "spec.cascade": "It needs a source that keeps each family of jobs in one partition, and the company has none.",
     "spec.follow": "With `latest`, an edit changes the terms of an open run, so no run could be built for one term.",
@@ -22,6 +23,7 @@ _SECOND_FORM = "It stores the same event as the form that the company sends."
 _ACCESS = "It decides who may call the API, and changes no outcome or alert."
 _SOURCES = "The company's one Source never changes, so that each of its records is a delivered report."
 _DESTINATIONS = "Only a webhook's payload names runs, so the judge cannot read it. `team_channel.py` plays it instead."
+_TEAM_SUMMARY = "The summary of a story goes to a receiver of the site. `team_summaries.py` plays that of a team."
 OPERATIONS = {
     "POST /api/v1/contracts/check": _READS,
     "POST /api/v1/contracts/dry-run": _READS,
@@ -39,6 +41,8 @@ OPERATIONS = {
     "POST /api/v1/series/delete": "The judge needs every run in the lists. `changing_jobs.py` plays it.",
     "POST /api/v1/destinations/set": _DESTINATIONS,
     "POST /api/v1/destinations/test": _DESTINATIONS,
+    "POST /api/v1/summaries/set": _TEAM_SUMMARY,
+    "POST /api/v1/summaries/remove": _TEAM_SUMMARY,
     "POST /api/v1/lineage/batch": _SECOND_FORM,
     "POST /api/v1/ping/{name}": _SECOND_FORM,
     "PUT /api/v1/ping/{name}": _SECOND_FORM,

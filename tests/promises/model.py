@@ -252,6 +252,7 @@ class Company:
     retention: float = inf  # of the job index
     errors: int = 0  # how many error messages its jobs have written
     switched_at: float = -inf  # when the site's switch from fold version 4 was certainly in effect
+    summary: tuple | None = None  # the `SummaryPlan` of a story
 
     def is_before_switch(self, run):
         """Whether the site may have first seen a run under fold version 4."""

@@ -74,6 +74,8 @@ class Seen:
     receipts: dict[str, list[dict]] = field(default_factory=dict)  # of each job that was last shown as a miss
     outcomes: dict[str, dict] = field(default_factory=dict)  # each job's last record on the output topic
     quiet_minutes: list = field(default_factory=list)  # Only a story has them.
+    summaries: list = field(default_factory=list)
+    report_counts: dict[tuple, list[dict]] = field(default_factory=dict)  # each reading, by a summary's period
     until: float = 0.0
 
 

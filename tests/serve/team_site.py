@@ -43,7 +43,7 @@ class TeamSite:
         self.topics = {team: kafka.create(f"{team}.{fresh_name()}", 1, {}) for team in TEAMS}
         text = f'[actions]\ncommands = ["{sys.executable}"]\n[topics.allow]\nacme = ["acme.*"]\nbeta = ["beta.*"]\n'
         text += '[alerts.receivers.mail]\nkind = "email"\nurl = "smtp://127.0.0.1:9"\nsender = "finality@example.com"\n'
-        text += 'allow.acme = ["acme.example"]\n'
+        text += 'allow.acme = ["acme.example"]\nallow.beta = ["beta.example"]\n'
         (folder / "actions").mkdir()
         for team in TEAMS:
             text += f'[alerts.receivers.{team}]\nkind = "webhook"\nurl = "{receiver.url}"\nkey = "{SECRET}"\n'

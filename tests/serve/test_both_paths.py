@@ -13,7 +13,7 @@ from support.waiting import until
 
 AUDITED = {  # the kinds of changes that the commands of SEQUENCE make
     *("contract", "source", "rollout", "quarantine", "job-closing", "setting", "rerun", "approval", "pause"),
-    *("silence", "acknowledgement", "alert-closing", "redaction", "excuse", "series", "token"),
+    *("silence", "acknowledgement", "alert-closing", "redaction", "excuse", "series", "summary", "token"),
 }
 
 

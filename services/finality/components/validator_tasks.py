@@ -9,6 +9,7 @@ from functools import partial
 
 from finality.core.contracts.contract import Contract
 from finality.core.contracts.parse_durations import parse_written_duration
+from finality.core.heartbeat_probe import SYSTEM_TENANT
 from finality.core.interfaces import Clock
 from finality.core.metrics import Figure
 from finality.core.notes import Followed
@@ -40,6 +41,7 @@ from finality.features.schedules.slot_pauses_and_labels import SeriesSlots
 from finality.features.self_monitoring.monitor_liveness import PRESENCES
 from finality.features.series.retirement_and_excuse_expiry import end_retirements, expire_excuses
 from finality.features.series.settings_lookup import Registry
+from finality.features.summaries.sender import SiteState, SummarySender
 from finality.host.shared_resources import Shared
 from finality.index.contract_version_cache import SplitLabels
 from finality.index.read_index import Row
@@ -145,6 +147,8 @@ class ActiveTasks:
             options, notes.notes, clock, lambda: trail.changes(notes.notes, clock.wall_ns()), alerting.senders
         )
         self._approvals = Approvals(options, jobs, alerting, notes.notes, clock, self._problems.problem)
+        self._summaries = SummarySender(options, notes.notes, clock, self._current_state, pool, alerting.senders)
+        self._count_tenants()
         self._table = TaskTable("validator", self._tasks(drift, every_s), clock)
 
     def _tasks(self, drift: Drift, every_s: float) -> list[Task]:
@@ -173,6 +177,9 @@ class ActiveTasks:
             Task("forecast", partial(self._with_contracts, self._check_risks), every_s),
             Task("last-selected", partial(self._with_contracts, self._record_selected), every_s),
             Task("known-names", self._publish_names, every_s),
+            Task("tenants", self._count_tenants, _RETURN_S),
+            Task("summaries", self._summaries.plan, _SOON_S),
+            Task("summary-delivery", self._summaries.deliver),
             Task("excuses", partial(expire_excuses, jobs, registry, days), _HOUR_S),
         ]
 
@@ -195,13 +202,14 @@ class ActiveTasks:
     def figures(self) -> list[Figure]:
         """The metrics of all tasks."""
         parts = (self.evidence, self._rollouts, self._changes, self._collectors, self._budgets, self._open_jobs)
-        return [figure for part in (*parts, self._table) for figure in part.figures()]
+        return [figure for part in (*parts, self._summaries, self._table) for figure in part.figures()]
 
     def close(self) -> None:
         """Release the connections and threads."""
         with ExitStack() as closing:
             for part in (self._table, self.schedules, self._changes, self.evidence, self._attempts, self._own_events):
                 closing.callback(part.close)
+            closing.callback(self._summaries.close)
 
     def _notice_attempts(self, row: Row) -> None:
         self._attempts.notice(row)
@@ -264,6 +272,17 @@ class ActiveTasks:
 
     def _publish_names(self) -> None:
         publish_names(self._index.jobs, self._context.alerts.receivers, self._notes.notes, self._clock.wall_ns())
+
+    def _count_tenants(self) -> None:
+        tenants = self._index.jobs.tenants() - {SYSTEM_TENANT}
+        tenants |= {contract.tenant for contract in self._contracts or ()}
+        self._alerting.only_tenant = tenants.pop() if len(tenants) == 1 else ""
+
+    def _current_state(self) -> SiteState | None:
+        is_current = self.schedules.is_current and 0 <= self._index.behind() <= CAUGHT_UP
+        if not is_current or self._contracts is None or self._history is None:
+            return None
+        return SiteState(self._index.jobs, self._contracts, self._history, self._alerting.only_tenant)
 
     def _now(self) -> int:
         """Return the wall-clock time in ns, or the log time at a site where events drive log time."""

@@ -33,6 +33,7 @@ _PROTECTED = re.compile(r"https://[^/]|http://(?:127\.0\.0\.1|localhost|\[::1\])
 _NAME = re.compile(r"[A-Za-z0-9_-]{1,60}")
 _KEYS = {"pagerduty": "the integration's routing key", "webhook": "the signing secret, whsec_…"}
 _PRIVATE = (".svc", ".local", ".internal", ".lan", ".home.arpa")  # Kubernetes: NAME.SPACE.svc, and .svc.cluster.local
+_APPRISE = re.compile(r"[A-Za-z0-9]{2,32}://\S{0,4000}")
 _SMTP = re.compile(r"smtps?://([\w.%+-]+@)?(?:[\w.-]+|\[[0-9a-f:]+\])(?::([0-9]{1,5}))?/?", re.ASCII)
 _EMAIL = re.compile(r"[\w.%+'-]{1,64}@[\w.-]{1,255}", re.ASCII)
 _MOST_RECIPIENTS = 50
@@ -238,7 +239,7 @@ def _check_outbound(context: Context) -> None:
     urls = {
         f"alerts.receivers.{name}": row.url or (SLACK_URL if row.kind == "slack" else PAGERDUTY_URL)
         for name, row in alerts.receivers.items()
-        if row.kind not in ("email", "plugin")
+        if row.kind not in ("email", "apprise", "plugin")
     }
     if alerts.heartbeat_url:
         heartbeat = _parts(alerts.heartbeat_url)
@@ -291,6 +292,10 @@ def _wrong_receiver(name: str, row: ReceiverOptions) -> str:
     if (row.kind in ("pagerduty", "webhook")) != bool(row.key or row.key_file):
         return (
             f"key or key_file is missing: {_KEYS[row.kind]}" if row.kind in _KEYS else f"{row.kind} does not use a key"
+        )
+    if row.kind == "apprise":
+        return (
+            "" if _APPRISE.fullmatch(row.url) else "url must be one Apprise URL, such as ntfys://ntfy.example.com/jobs"
         )
     parts = _parts(row.url) if row.url else None
     if row.url and parts is None:

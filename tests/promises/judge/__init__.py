@@ -16,6 +16,8 @@ from promises.judge import (
     restraint,
     results,
     site,
+    summaries,
+    times,
 )
 from promises.judge.alerts import Alerts
 from promises.judge.case import Case, Violation
@@ -30,5 +32,6 @@ class Judge(Case):
 
     def violations(self):
         modules = (results, delivery, messages, other_receivers, receipts, restraint, site, agreement, output_topic)
+        modules += (times, summaries)
         found = [violation for module in modules for check in module.CHECKS for violation in check(self)]
         return sorted(found, key=lambda violation: (violation.promise, violation.at))

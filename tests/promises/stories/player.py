@@ -20,6 +20,7 @@ from promises.stories.design import TEAM_LABEL, WITHIN_S, ZONE
 from promises.stories.fates import EDGE_S, USUAL, USUAL_S, Fate, build_further_attempt
 from promises.stories.jobs import DOUBT_S, Contract
 from promises.stories.quiet_minutes import QuietMinutes
+from promises.summaries import SummaryPlan, read_reports
 
 STEPS = {
     step.__name__: step
@@ -28,6 +29,7 @@ STEPS = {
 }
 _DAY = 86_400
 _TAIL_S = 220  # The last run can miss a minute after its step, and its receivers then have two minutes to hear of it.
+_SUMMARY_S = 360  # The first summary is due this long after the start.
 _ROLES = {"": ("", ""), "followedBy": ("leader", "follower")}
 
 
@@ -41,6 +43,8 @@ def prepare(story):
         receivers.append(Receiver("team"))
     company = Company(story.seed, story.begin, inf, 0, False, story.quiet, receivers=receivers)
     setup = Setup(receivers, ("rerun", "ticket", "approved"), skips_idle_time=True)
+    company.summary = SummaryPlan(tenant, story.begin + _SUMMARY_S)
+    setup.summary = company.summary
     if any(step.name in ("jump", "reuse_key") for step in story.steps):
         setup.digest_every = 5
     if any(step.name == "switch_fold" for step in story.steps):
@@ -184,7 +188,7 @@ class Player(Day):
         yield from self._import_history()
         yield self.now + DOUBT_S
         yield from self.wait_for(lambda: self.seen.heartbeats, 60)
-        for activity in (self.observer.watch(), self._quiet_minutes.watch(), self._run_scheduler()):
+        for activity in (self.observer.watch(), self._quiet_minutes.watch(), self._run_scheduler(), read_reports(self)):
             self.finality.spawn(activity)
         if self.story.link == "after-shared" and len(self.contracts) > 1:
             yield from series_steps.share(self, self.contracts[0])

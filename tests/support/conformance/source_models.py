@@ -68,7 +68,7 @@ def _borg(now: Moment) -> Reading:
 
 
 def _dbt(now: Moment) -> Box:
-    name, code = ("NodeStart", "Q024") if now.word == "started" else ("NodeFinished", "Q025")
+    name, code = ("LogStartLine", "Q011") if now.word == "started" else ("NodeFinished", "Q025")
     node = {"unique_id": f"model.shop.{now.job}", "node_name": now.job, "node_status": now.word}
     info = {"name": name, "code": code, "invocation_id": now.uuid, "ts": now.time, "level": "debug", "msg": ""}
     result = {} if now.word == "started" else {"run_result": {"status": now.word}}

@@ -65,6 +65,7 @@ def _chaos_with_servers() -> list[Group]:
     services = ("tests/clusters", "tests/dashboard", "tests/stack/features", "tests/containers/test_keda_client.py")
     models = (f"tests/simulation/test_{name}.py" for name in ("exhaustive", "scaled_day"))
     return [
+        _chaos("lowest-dependencies", "tests/release/test_lowest_dependencies.py"),
         _chaos("chaos-drills", "tests/drills"),
         _chaos("chaos-compose", *_COMPOSE, f"{UPGRADE}[2a43e19]", holds=("profiles",)),
         _chaos("chaos-faults", "tests/faults"),

@@ -55,6 +55,17 @@ SUITES = {
         ("tests/systems/contracts",),
         ("features/across_runs", "features/contracts", "features/schedules", "features/folders"),
     ),
+    "cron": Suite(
+        ("tests/systems/cron",),
+        (
+            "features/contracts/crontabs",
+            "features/contracts/healthchecks.py",
+            "features/scripts",
+            "api/intake/ping_names.py",
+            "api/intake/script_routes.py",
+            "../../docs/sources/SCRIPTS.md",
+        ),
+    ),
     "dbt": Suite(("tests/systems/dbt",), ("features/actions/targets", "sources/dbt")),
     "game-day": Suite(("tests/systems/game_day",), ("features/alerts", "features/actions", "components/serve")),
     "guest": Suite(
@@ -92,6 +103,15 @@ SUITES = {
     "nemesis": Suite(
         ("tests/systems/nemesis",),
         ("host", "runtime/stages.py", "kafka/client", "redis", "features/self_monitoring", "api/intake"),
+    ),
+    "notifications": Suite(
+        ("tests/systems/notifications",),
+        (
+            *(f"features/alerts/{name}.py" for name in ("apprise_post", "http_post", "smtp_post")),
+            "features/alerts/receivers",
+            "features/series_metrics",
+            "../../deploy/monitoring",
+        ),
     ),
     "old-airflow": Suite(("tests/systems/old_airflow",), ("client/airflow.py", "sources/reading/cleared_dag_runs.py")),
     "one-machine": Suite(

@@ -14,6 +14,7 @@ class Inbox:
     async def handle_DATA(self, server, session, envelope):  # noqa: N802
         if self.replies:
             return self.replies.pop(0)
+        self.greeting = session.host_name
         self.messages.append(message_from_bytes(envelope.content, policy=policy.default))
         self.recipients.append(tuple(envelope.rcpt_tos))
         return "250 OK"

@@ -189,7 +189,7 @@ def test_the_csv_export_keeps_text_as_text(client: Client) -> None:
     lines = client.get("/api/v1/jobs.csv?label=team=pay&order=time").text.splitlines()
     first = next(csv.DictReader(lines))
     assert (first["message"], first["labels"], first["attempts"]) == (f"'{MESSAGE}", "team pay; env prod", "")
-    assert (len(lines), list(first)) == (5, list(Job.__struct_fields__))
+    assert (len(lines), list(first)) == (5, [name for name in Job.__struct_fields__ if name != "unmet_wording"])
 
 
 def test_another_tenants_series_leave_no_trace(client: Client) -> None:

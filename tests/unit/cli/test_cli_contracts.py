@@ -99,7 +99,10 @@ def test_outcomes_of_jobs_that_a_contract_does_not_select_are_not_its_own(tmp_pa
     document = done.document
     assert sum(row["jobs"] for row in document.pop("names")) == 40
     assert "deadlines count from the times in the events" in document.pop("notes")[0]
-    assert document.pop("warnings") == ["nightly-models is for tenant acme, but these jobs belong to default"]
+    assert document.pop("warnings") == [
+        "nightly-models is for tenant acme, but these jobs belong to default",
+        "unknown: times without a zone: name it with --zone, or in the setting zone (40)",
+    ]
     assert document == {"by_outcome": {}, "jobs": 40, "selected": 0, "rejected": 0, "results": []}
     people = finality("contracts", "dry-run", models, log, folder=tmp_path)
     assert "nightly-models is for tenant acme, but these jobs belong to default" in people.err

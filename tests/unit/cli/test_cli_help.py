@@ -83,7 +83,7 @@ def test_help_groups_the_commands_by_task() -> None:
         ("Get started", "demo serve exec"),
         ("Sources", "sources replay dead-letters interfaces kubernetes"),
         ("Contracts", "contracts diff apply rollouts"),
-        ("Monitor", "jobs series alerts actions causes report"),
+        ("Monitor", "jobs series alerts actions causes report summaries"),
         ("Capacity", "agent fleets decisions"),
         ("Operate", "setup config run api audit"),
         ("Recover", "backup restore site drills verify archive"),

@@ -160,7 +160,7 @@ def test_an_outage_with_its_own_alert_explains_the_stages_that_wait_for_it():
 
     assert groups() == {"copier", "projector"}
     assert groups(Finding("SITE_SILENT", "primary", "")) == {"projector", "site/primary"}
-    assert groups(Finding("STALLED", "r1", "no answer from Redis (REDIS)")) == {"copier", "outcomes"}
+    assert groups(Finding("STALLED", "r1", "no answer from Redis", "REDIS")) == {"copier", "outcomes"}
     assert groups(Finding("STALLED", "r1", "start r2 (VOTERS)")) == {"copier", "projector", "outcomes"}
     assert groups(Finding("KAFKA_UNREACHABLE", "", "")) == {"outcomes"}
 

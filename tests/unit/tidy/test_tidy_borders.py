@@ -72,6 +72,8 @@ THREADS = {
     "settings/local_server.py": "a lock only: the reloader and the API both write the record",
     "kafka/lease.py": "a lock: any thread may ask who holds the lease",
     "features/alerts/try_destination.py": "a lock only: two requests must not both pass the rate limit",
+    "features/summaries/sender.py": "a summary takes seconds to compute, and alerts must not wait for it",
+    "features/summaries/throttle.py": "it only raises the error of a cancelled future",
     "tests/support/web/slack_api.py": "the stand-in responds while the test steps the sender",
     "features/drills/notification_check.py": "the receiver responds while the drill waits for a server",
     "components/failover_readiness.py": "its work waits for other sites, and alerts must not",
@@ -195,6 +197,7 @@ THREADS = {
 }
 TESTS_MAY_THREAD = (
     "tests/bench/bench_release.py",
+    "tests/bench/bench_delays.py",  # Failures are reported while a load runs.
     "tests/bench/bench_index.py",  # Two builds work at once, so that a busy machine slows both alike.
     "tests/containers/",
     "tests/promises/",

@@ -133,6 +133,7 @@ class Contract:
         "newer_fields",
         "objective",
         "owes_times_only",
+        "ping_id",
         "predicates",
         "probe",
         "profile",
@@ -163,6 +164,7 @@ class Contract:
         self.target_phase, self.lists_phases = self.target_phases[0], not isinstance(spec.target_state.phase, str)
         self.split_by = spec.split_by or ()
         self.is_never_split = spec.split_by == ()
+        self.ping_id = spec.ping_id
         self.run_time = _duration(spec.limits.run_time)
         self.latency = _duration(spec.limits.latency)
         self.retries = spec.limits.retries
@@ -290,6 +292,7 @@ def version_faults(contract: Contract, version: int) -> list[Fault]:
     upstream = contract.terms.upstream if contract.terms else ()
     fields = (
         (("spec", "splitBy"), contract.is_never_split or None, 5),
+        (("spec", "pingId"), contract.ping_id, 5),
         *[(("spec", name), text, 4) for name, text in contract.profile.items()],
         *[(("spec", "after", number, "tenant"), term.tenant, 4) for number, term in enumerate(upstream)],
         (("spec", "selector", "instance"), contract.instance, 4),

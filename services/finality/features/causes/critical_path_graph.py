@@ -35,7 +35,7 @@ _MOST_ATTEMPTS = 20  # the latest ones
 _TEXTS = {"scheduled": "Scheduled", "created": "Created", "eligible": "Eligible to start", "bound": "Bound to a node"}
 _NAMES = {  # by the moment that ends the stretch
     "scheduled": "waiting for the scheduled time",
-    "created": "waiting to be created",
+    "created": "waiting for its scheduler",
     "eligible": "waiting to become eligible",
     "bound": "waiting for a node",
     "started": "waiting to start",

@@ -78,8 +78,11 @@ def report_of(
     patterns = Patterns(threshold)
     write_errors = _WriteErrors()
     left_out: Counter[str] = Counter()
-    table = RunTable(_runs(jobs, patterns, write_errors, left_out), most)
+    names: dict[str, str] = {}
+    table = RunTable(_runs(jobs, patterns, write_errors, left_out, names), most)
     report = report_of_table(table)
+    for group in report.series:
+        group.name = names[group.text]
     if count := left_out["dependants"]:
         further = counted(count, "further miss", "further misses", grouped=True)
         report.dependants = count
@@ -94,8 +97,9 @@ def report_of(
 
 
 def _runs(
-    jobs: Iterable[Run], patterns: Patterns, write_errors: _WriteErrors, left_out: Counter[str]
+    jobs: Iterable[Run], patterns: Patterns, write_errors: _WriteErrors, left_out: Counter[str], names: dict[str, str]
 ) -> Iterator[Observation]:
+    """Yield the runs to compare. `names` gets the name of each series, by its text with the tenant."""
     for run in jobs:
         if (run.outcome != "SATISFIED" and not run.miss) or run.is_rerun:
             continue
@@ -103,7 +107,9 @@ def _runs(
         if is_miss and _is_dependant(run):
             left_out["dependants"] += 1
             continue
-        series = f"{run.group or 'contract ' + run.contract[0]} ({run.job.partition('/')[0]})"
+        name = run.group or f"contract {run.contract[0]}"
+        series = f"{name} ({run.tenant})"
+        names[series] = name
         miss = Miss(run.job, run.reason, message_pattern(run.message), not run.outcome) if is_miss else None
         patterns.add(run, series, is_miss)
         if run.metrics:
@@ -141,6 +147,7 @@ def report_of_table(table: RunTable) -> CauseReport:
         errors=_groups(table, (miss.message or miss.reason for miss in table.misses.values())),
         labels=sample.names,
         truncated=table.is_truncated,
+        top_error=_top_error(table, causes),
     )
 
 
@@ -200,10 +207,15 @@ def _summary(table: RunTable, causes: list[Cause]) -> str:
     if not table.misses:
         return f"{head}."
     sentences = [f"{head}.", _top_cause(causes[0])] if causes else [f"{head}, with no common cause."]
-    errors = _groups(table, (miss.message for miss in table.misses.values()))
-    if errors and errors[0].missed > 1 and not (causes and "message" in causes[0].when):
-        sentences.append(f'The most frequent error is "{errors[0].text}" ({errors[0].missed:,} misses).')
+    if error := _top_error(table, causes):
+        sentences.append(f'The most frequent error is "{error.text}" ({error.missed:,} misses).')
     return " ".join(sentences)
+
+
+def _top_error(table: RunTable, causes: list[Cause]) -> MissGroup | None:
+    errors = _groups(table, (miss.message for miss in table.misses.values()))
+    is_news = errors and errors[0].missed > 1 and not (causes and "message" in causes[0].when)
+    return errors[0] if is_news else None
 
 
 def _top_cause(cause: Cause) -> str:

@@ -193,7 +193,7 @@ class Monitor:
             elif row.fault:
                 state = f"has been failing since {moment(row.failing_since)}" if row.failing_since else "is failing"
                 text = f"the receiver {row.name} {state}: {row.fault}"
-                yield Finding("RECEIVER_FAILING", row.name, text)
+                yield Finding("RECEIVER_FAILING", row.name, text, since=row.failing_since if row.tenant else None)
         if self._probe.is_lost:
             text = "the heartbeat's probe was not processed within a minute; check ingest, the voters and the validator"
             yield Finding("PROBE_LOST", "", text)
@@ -367,7 +367,8 @@ def check_processes(site: OpenSite, expects_executor: bool, now: int) -> Iterato
     """
     for told in read_alerts(site.kafka, site.names).values():
         if told.open:
-            yield Finding(told.alert.name, told.alert.replica, told.alert.text.removeprefix(f"{told.alert.name}: "))
+            alert = told.alert
+            yield Finding(alert.name, alert.replica, alert.text.removeprefix(f"{alert.name}: "), alert.cause)
     start = offsets_at(site.kafka, site.names.processes, (0,), now - _RECENT_MS)[0]
     values = (row.value for row in read_to_end(site.kafka, site.names.processes, 0, start))
     reports = [row for row in current_reports(values, now) if row.site == site.name]

@@ -61,15 +61,22 @@ class Overview:
         """Return one page of series, the number of series in each state, and the number of matching retired series."""
         if not any(selection) and not self.registry.dismissals:
             return *self.jobs.series(query, limit, offset), 0
-        heads = self.jobs.ask(series_heads, query._replace(status=""), bool(selection.labels))
-        heads = [head for head in heads if head[:2] not in self._deleted and self._is_selected(head, selection)]
-        retired = sum(head[:2] in self._retired for head in heads)
-        heads = [self._judged(head) for head in heads if (head[:2] in self._retired) == selection.retired]
+        heads, retired = self._heads(query, selection)
         shown = sorted(
             (head for head in heads if query.status in ("", STATUS_OF[head.state])), key=lambda head: head.rank
         )
         rows = [self.find(head.tenant, head.name) for head in shown[offset : offset + limit]]
         return list(filter(None, rows)), Counter(head.state for head in heads), retired
+
+    def heads(self, query: SeriesQuery, selection: Selection) -> list[SeriesHead]:
+        """Return all matching series of any status, each in the state that `page` gives it."""
+        return self._heads(query, selection)[0]
+
+    def _heads(self, query: SeriesQuery, selection: Selection) -> tuple[list[SeriesHead], int]:
+        heads = self.jobs.ask(series_heads, query._replace(status=""), bool(selection.labels))
+        heads = [head for head in heads if head[:2] not in self._deleted and self._is_selected(head, selection)]
+        retired = sum(head[:2] in self._retired for head in heads)
+        return [self._judged(head) for head in heads if (head[:2] in self._retired) == selection.retired], retired
 
     def find(self, tenant: str, name: str) -> SeriesRuns | None:
         """Return one series, even if it is retired, or None if it is unknown or deleted."""

@@ -144,7 +144,7 @@ def _is_valid(written: str) -> bool:
 
 def _uncertain(field: str, text: str, zone: tzinfo | None) -> str:
     if zone is None:
-        return f"{field} has no time zone; set zone in the mapping"
+        return f"{field} has no time zone; set zone in the mapping, or name it with --zone"
     return f"{field} {clip(text, 40)} falls into a clock change"
 
 

@@ -19,9 +19,10 @@ from zoneinfo import ZoneInfo, ZoneInfoNotFoundError
 from finality.core.errors import UsageError
 from finality.core.event import MAX_TIME
 
-__all__ = ["UNKNOWN_TIME", "epoch", "is_iso", "iso", "zone_of"]
+__all__ = ["NO_ZONE", "UNKNOWN_TIME", "epoch", "is_iso", "iso", "zone_of"]
 
 UNKNOWN_TIME = ("", "none")
+NO_ZONE = "without a zone: name it with --zone, or in the setting zone"
 
 _ISO = re.compile(
     r"(\d{4})-(\d\d)-(\d\d)[Tt ](\d\d):(\d\d):(\d\d)(?:[.,](\d{1,9}))?"

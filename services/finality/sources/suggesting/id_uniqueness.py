@@ -48,10 +48,6 @@ class RunIdentity:
         """The number of job keys."""
         return len(self._facts)
 
-    def unfinished(self) -> int:
-        """Count the jobs that never ended. The count grows if the chosen ID splits the records of one run."""
-        return sum(not any(fact.phase in ENDED for fact in facts) for facts in self._facts.values())
-
     def merged(self) -> dict[str, str]:
         """Return each key that probably covers several runs, with the evidence."""
         found = (

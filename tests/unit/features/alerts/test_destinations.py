@@ -109,7 +109,7 @@ def test_a_stored_destination_outside_the_list_gets_nothing(case, inbox):
     assert (case.slack.requests, inbox.messages) == ([], [])
     assert states(case, job) == {"webhook": "sent", **dict.fromkeys(outside, "failed")}
     assert "does not allow tenant acme" in case.receipts(job)["#beta"].detail
-    assert sorted(tenant for _, tenant in faults(case)) == ["acme", "beta"]
+    assert sorted(tenant for _, tenant in faults(case)) == ["acme"] * 3 + ["beta"] * 2
 
 
 def test_after_the_list_shrinks_a_destination_gets_no_retry_update_edit_or_ending(case, inbox):
@@ -141,7 +141,7 @@ def test_a_refused_destination_is_reported_and_holds_up_no_other(case, inbox):
     assert "channel_not_found" in problem_of(case, "#gone")
     assert "550 (the mail server does not know" in problem_of(case, "left@example.com")
     assert problem_of(case, "#data") == ""
-    assert faults(case) == [("#gone of tenant acme", "acme")]
+    assert sorted(faults(case)) == [("#gone of tenant acme", "acme"), ("left@example.com of tenant acme", "acme")]
     assert len(case.slack.requests) == 2
     case.notify("load", "#data")
     case.run(1_000)

@@ -84,3 +84,10 @@ def test_a_short_rate_limit_is_waited_for_twice(servers, monkeypatch, after, wai
     servers["slack"].faults.extend(Fault(429, after=seconds) for seconds in after)
     options = AlertOptions(receivers={"chat": ReceiverOptions("slack", servers["slack"].url)})
     assert (next(try_receivers(options)).is_taken, slept) == (is_taken, waits)
+
+
+def test_a_receiver_named_like_a_channel_id_is_tested_as_a_receiver(servers, tmp_path):
+    table = f'[alerts.receivers.C0123456789]\nkind = "slack"\nurl = "{servers["slack"].url}{PATHS["slack"]}"\n'
+    (tmp_path / "finality.toml").write_text(SITE + table)
+    done = finality("--config", "finality.toml", "alerts", "test", "C0123456789", folder=tmp_path)
+    assert (done.code, servers["slack"].requests) == (0, 2), done

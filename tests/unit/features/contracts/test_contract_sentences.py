@@ -105,6 +105,7 @@ EXAMPLES = {
     "owner": ({}, "payments", "payments"),
     "description": ({}, "Sends\ninvoices", "Sends invoices"),
     "runbook": ({}, "https://wiki.example.com/a", "https://wiki.example.com/a"),
+    "pingId": ({}, "7" * 40, "7" * 40),
     "severity": ({}, "critical", "critical"),
 }
 

@@ -48,13 +48,14 @@ def test_the_check_warns_if_the_selector_shows_spark(tmp_path):
     )
     done = finality("contracts", "check", "contracts.yaml", "--json", folder=tmp_path)
     assert done.code == 0, done.out
-    assert [WARNING in json.dumps(row) for row in done.document["files"]] == [True] * 3 + [False] * 4
+    assert [WARNING in json.dumps(row) for row in done.document["files"]] == [True] * 4 + [False] * 3
 
 
 @pytest.mark.parametrize(
-    ("name", "warned"), [("plain-four-writes", ["application", "totals"]), ("wrapped-four-writes", ["totals"])]
+    ("name", "warned"),
+    [("plain-four-writes", ["application", "totals", "orders"]), ("wrapped-four-writes", ["totals", "orders"])],
 )
-def test_a_dry_run_names_the_contracts_and_a_row_count_exposes_the_failed_writes(tmp_path, name, warned):
+def test_a_dry_run_names_the_contracts_even_if_they_require_a_row_count(tmp_path, name, warned):
     write_events(tmp_path, name)
     write_contracts(
         tmp_path,

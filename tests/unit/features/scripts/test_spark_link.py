@@ -109,6 +109,23 @@ def test_the_defaults_are_found_from_the_programs_place(tmp_path, home):
     assert link_spark(command, {}, "nightly", RUN_ID).variables
 
 
+@pytest.mark.parametrize(
+    ("options", "is_cluster"),
+    [
+        ("--extra-properties-file cluster", True),
+        ("--extra-properties-file=cluster --extra-properties-file spark-defaults.conf", True),
+        ("--extra-properties-file cluster --properties-file client", True),
+        ("--extra-properties-file cluster --extra-properties-file client", False),
+        ("-c spark.submit.deployMode=client --extra-properties-file cluster", False),
+    ],
+)
+def test_extra_properties_files_override_the_others_in_their_order(link, tmp_path, options, is_cluster):
+    for mode in ("cluster", "client"):
+        (tmp_path / mode).write_text(f"spark.master k8s://x\nspark.submit.deployMode {mode}\n")
+    found = link(f"spark-submit {options} job.py")
+    assert (bool(found.warning), bool(found.variables)) == (is_cluster, not is_cluster)
+
+
 def test_only_a_launchers_uuid_gives_its_id():
     assert (launcher_id(launcher_uuid(RUN_ID)), launcher_id(application_uuid(RUN_ID))) == (RUN_ID, "")
 

@@ -155,3 +155,18 @@ def test_the_warning_about_a_rejected_report_says_what_will_happen(case, caplog,
     assert promise in caplog.text
     report("next", token=producer(case), tenant=settings.get("tenant", ""))
     assert ("backup" in {event.name for event in case.events}) == is_sent
+
+
+@pytest.mark.parametrize("variables", [{}, {"FINALITY_SPOOL": "~/spool"}, {"XDG_STATE_HOME": "~/state"}])
+@pytest.mark.parametrize("has_home", [True, False])
+def test_no_folder_is_named_after_an_unexpanded_home(case, tmp_path, monkeypatch, variables, has_home):
+    (tmp_path / "work").mkdir()
+    monkeypatch.chdir(tmp_path / "work")
+    monkeypatch.setattr("pwd.getpwuid", {}.__getitem__)
+    for name in ("HOME", "FINALITY_SPOOL", "XDG_STATE_HOME"):
+        monkeypatch.delenv(name, raising=False)
+    for name, value in (variables | ({"HOME": str(tmp_path / "home")} if has_home else {})).items():
+        monkeypatch.setenv(name, value)
+    report("backup", token=producer(case))
+    assert arrived(case) == {("default", "backup")}
+    assert (list((tmp_path / "work").iterdir()), (tmp_path / "home").exists()) == ([], has_home)

@@ -61,3 +61,9 @@ def test_an_unusable_heartbeat_url_is_rejected_without_being_shown(tmp_path, val
     with pytest.raises(UsageError, match=r"alerts\.heartbeat_url") as error:
         configured(tmp_path, f"[alerts]\nheartbeat_url = {value}\n")
     assert "0123456789" not in str(error.value)
+
+
+def test_a_failing_destination_displaces_no_older_one_and_no_receiver():
+    destinations = [Finding("RECEIVER_FAILING", f"#{9 - age}", "", since=age) for age in range(6)]
+    groups = group_findings([*destinations, Finding("RECEIVER_FAILING", "oncall", "")])
+    assert sorted(row.subject for row in groups.values()) == ["", "#5", "#6", "#7", "#8", "#9", "oncall"]

@@ -178,4 +178,4 @@ def test_random_bytes_raise_nothing_but_a_rejection(server):
             decoder.decode(form, framed(ident, bytes(drawn.choices([0, 1, 2, 10, 97, 255], k=drawn.randrange(6)))))
             decoded += 1
     assert 0 < decoded < 3_000
-    assert decoder.decode("avro", framed(3, b"\2" * 200 + b"\0"))
+    assert decoder.decode("avro", framed(3, b"\2" * 63 + b"\0"))

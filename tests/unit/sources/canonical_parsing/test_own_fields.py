@@ -49,7 +49,7 @@ def test_a_time_of_any_unit_is_read(given, at, precision):
 
 def test_a_time_without_a_zone_is_told_and_read_with_the_zone_of_the_settings():
     fields = json.dumps({"job": JOB, "end": "2026-11-30 21:15:25"}).encode()
-    assert SOURCE.map(fields, ()).unknown == ("end 2026-11-30 21:15:25",)
+    assert SOURCE.map(fields, ()).unknown == ("end without a zone: name it with --zone, or in the setting zone",)
     mapped = Canonical(SourceSettings(zone="UTC")).map(fields, ())
     assert (mapped.events[0].end, mapped.unknown) == ("1796073325000000000", ())
 

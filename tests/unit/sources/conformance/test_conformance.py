@@ -18,6 +18,7 @@ from finality.sources.older_fold_versions import as_folded
 from finality.sources.registry import SOURCES, source_by_name
 from support.conformance.causes import CAUSES, WITHOUT_CAUSES
 from support.conformance.ci_models import GITHUB, GITLAB, JENKINS, show_github, show_gitlab, show_jenkins
+from support.conformance.idle_runs import IDLE_RUNS, WITHOUT_IDLE_RUNS
 from support.conformance.lifecycle import JOBS, Model, Moment, runs_of
 from support.conformance.preset_models import PRESET_MODELS
 from support.conformance.source_models import SLURM, SOURCE_MODELS, slurm_message
@@ -58,6 +59,18 @@ def test_every_source_and_preset_has_a_model() -> None:
     shipped = {kind.name for kind in SOURCES} | {f"preset:{name}" for name in preset_names()}
     assert {model.source for model in MODELS} == shipped, "add a model in tests/support/conformance"
     assert CAUSES.keys() ^ WITHOUT_CAUSES == shipped, "say in tests/support/conformance/causes.py what starts its runs"
+    assert IDLE_RUNS.keys() ^ WITHOUT_IDLE_RUNS.keys() == shipped, "add it to tests/support/conformance/idle_runs.py"
+
+
+@pytest.mark.parametrize(
+    ("name", "record", "phase"),
+    [pytest.param(name, *row, id=f"{name}-{what}") for name, rows in IDLE_RUNS.items() for what, *row in rows],
+)
+def test_a_run_that_did_no_work_is_no_success(name: str, record: object, phase: str) -> None:
+    events = source_of(name).map(json.dumps(record).encode(), ()).events
+    phases = [event.phase for event in events if not event.ends_children]
+    assert "SUCCEEDED" not in phases
+    assert phases[-1:] == ([phase] if phase else [])
 
 
 def missed_slots(events: list[Event]) -> int:

@@ -55,7 +55,7 @@ def conditions(state):
     "fields",
     [
         [conditions("CONDITION_SUCCEEDED"), conditions("CONDITION_FAILED"), conditions("CONDITION_RUNNING")],
-        [{"state": "JOB_STATE_DONE"}, {"state": "JOB_STATE_FAILED"}, {"state": "JOB_STATE_RUNNING"}],
+        [{"state": "JOB_STATE_SUCCEEDED"}, {"state": "JOB_STATE_FAILED"}, {"state": "JOB_STATE_RUNNING"}],
         [{"status": code, "status_humanized": word} for code, word in ((10, "Success"), (20, "Error"), (3, "Running"))],
         [{"project": {"status": "successful"}, "status": word} for word in ("successful", "failed", "running")],
         [

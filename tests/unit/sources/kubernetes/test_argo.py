@@ -10,6 +10,7 @@ from typing import Any
 import pytest
 
 from finality.core.event import Event
+from finality.index.packed_entries import zstd
 from finality.sources.base import Reading, SourceSettings
 from finality.sources.kubernetes.source import Kubernetes
 from support.records.mapped_files import DATA
@@ -128,21 +129,28 @@ def test_a_hook_is_not_an_attempt_of_a_retry_node() -> None:
     assert nodes(mapped(box))["step1"].attempt == 2
 
 
-def test_packed_nodes_say_the_same_as_plain_ones() -> None:
+@pytest.mark.parametrize("compress", [gzip.compress, zstd.compress], ids=["gzip", "zstd"])
+def test_packed_nodes_say_the_same_as_plain_ones(compress) -> None:
     box = workflow(FAIL_FAST)
     plain = mapped(box)
-    packed = base64.b64encode(gzip.compress(json.dumps(box["status"].pop("nodes")).encode())).decode()
+    packed = base64.b64encode(compress(json.dumps(box["status"].pop("nodes")).encode())).decode()
     box["status"]["compressedNodes"] = packed
     assert mapped(box) == plain
 
 
-def test_packed_nodes_that_do_not_unpack_or_unpack_too_far_are_rejected() -> None:
+def test_a_workflow_keeps_its_own_state_if_its_nodes_do_not_unpack_or_unpack_too_far() -> None:
     box = workflow(FAIL_FAST)
     del box["status"]["nodes"]
-    bomb = base64.b64encode(gzip.compress(b'{"a":"' + b"a" * (64 << 20) + b'"}')).decode()
-    for packed, code in (("no base64!", "BAD_NODES"), ("AAAA", "BAD_NODES"), (bomb, "TOO_LARGE")):
+    (alone,) = mapped(box).events
+    assert alone.phase == "FAILED"
+    large = b'{"a":"' + b"a" * (64 << 20) + b'"}'
+    brotli = b"\x8b\x00\x80{}\x03"
+    damaged = (brotli, zstd.compress(b"{}")[:-3], zstd.compress(b"{}")[:4] + b"\xff" * 9, gzip.compress(b"[]"))
+    contents = (*damaged, gzip.compress(large, 1), zstd.compress(large))
+    for packed in ("no base64!", "ü", *(base64.b64encode(content).decode() for content in contents)):
         box["status"]["compressedNodes"] = packed
-        assert mapped(box).code == code
+        found = mapped(box)
+        assert (list(found.events), found.unknown) == ([alone], ("nodes:unreadable",))
 
 
 def test_nodes_kept_in_a_database_are_reported() -> None:

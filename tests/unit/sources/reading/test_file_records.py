@@ -161,7 +161,8 @@ def test_what_stands_around_a_list_is_repeated_while_that_costs_little(tmp_path)
     path = tmp_path / "page.json"
     for entries, is_kept in ((100, True), (10_000, False)):
         path.write_text(json.dumps({"repository": {"id": 7, "about": "x" * 5_000}, "runs": [1] * entries}))
-        assert ("repository" in json.loads(next(read_json(path, (), ("runs",))).value)) == is_kept
+        repository = json.loads(next(read_json(path, (), ("runs",))).value)["repository"]
+        assert (repository["id"], "about" in repository) == (7, is_kept)
 
 
 @pytest.mark.parametrize("text", ['{"total":0,"runs":[]}', '{"runs":{}}', '{"a":{"runs":[1,2]}}'])

@@ -13,8 +13,10 @@ from finality.cli.sources import check_files
 from finality.core.errors import Rejected
 from finality.core.event import Event
 from finality.core.job_key import parse_job_key
+from finality.features.contracts.dry_run import Rehearsal
 from finality.sources.base import Reading, SourceSettings
 from finality.sources.github.source import GitHub
+from support.contract_documents import contract
 from support.records.reduce_events import State, reduce_events
 from support.records.sourced import Given, deliveries, events_of, give, give_file, table
 
@@ -260,3 +262,18 @@ def test_a_failure_without_times_conflicts_with_the_recorded_cancellation(tmp_pa
     (tmp_path / "failed.json").write_text(json.dumps({"workflow_run": failed}))
     found = check_files([FOLDER / "run-polls.ndjson.gz", tmp_path / "failed.json"])
     assert [job["phase"] for job in found["jobs"] if job["id"] == "686036126"] == ["CONFLICT"]
+
+
+@pytest.mark.parametrize("is_first", [False, True])
+def test_a_failure_of_attempt_1_conflicts_with_a_cancellation_of_the_same_time_without_an_attempt(is_first) -> None:
+    polls = polls_of(686036126)
+    cancelled = json.loads(polls[-1].value)["workflow_run"]
+    assert (cancelled["updated_at"], "run_attempt" in cancelled) == ("2021-03-25T09:38:16Z", False)
+    failed = {"workflow_run": cancelled | {"run_attempt": 1, "conclusion": "failure"}}
+    records = [reading.value for reading in polls]
+    records.insert(0 if is_first else len(records), json.dumps(failed).encode())
+    rehearsal = Rehearsal([contract({"selector": {"source": "github"}})])
+    for value in records:
+        rehearsal.fold(*SOURCE.map(value, ()).events)
+    rehearsal.finish()
+    assert [(row["outcome"], row["actual"]["phase"]) for row in rehearsal.results()] == [("UNPROVEN", "CONFLICT")]

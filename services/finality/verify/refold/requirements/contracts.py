@@ -247,6 +247,7 @@ _SPEC = _level(
         "alerts": _ALERTS,
         "agent": _AGENT,
         "splitBy": _at_most(4, list_of(_word("[!-~]+", 128))),
+        "pingId": _word("[0-9a-f]{40}|[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}", 40),
         "expect": _EXPECT,
         "selector": _SELECTOR,
         "targetState": _TARGET,
@@ -361,6 +362,8 @@ def compiled(tree: Any, version: int = 5) -> Contract:
         raise BadJson("the field needs fold version 4")
     if version < 4 and spec.keys() & _PROFILE.keys():
         raise BadJson("the description of a series needs fold version 4")
+    if version < 5 and "pingId" in spec:
+        raise BadJson("the field needs fold version 5")
     if version >= 5 and spec.get("splitBy") == []:
         lists.remove([])
     if not all(0 < len(items) == len(set(items)) for items in lists):

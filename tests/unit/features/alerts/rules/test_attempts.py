@@ -71,7 +71,7 @@ def test_jobs_show_says_that_a_failure_outlasts_a_cancelled_attempt(watched, fol
     backend = MagicMock(runs=SimpleNamespace(find=lambda key, freshness: found, clock_hint=lambda run: ""))
     with patch.object(jobs, "_excuse", return_value=None):
         notes = jobs.show_job(Caller(Visitor("ci", "reader", None)), backend, run.job).notes
-    text = "an earlier attempt failed and no later one has succeeded, so the run still counts as a miss (VIOLATED)"
+    text = "an earlier attempt failed and no later one has succeeded, so the run is still unsuccessful (VIOLATED)"
     assert notes == [text] * (is_miss and fold == 4)  # Under version 5, the outcome says so.
 
 

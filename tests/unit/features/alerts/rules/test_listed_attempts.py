@@ -7,6 +7,7 @@ import pytest
 
 from finality.core.hashing import encode
 from finality.features.alerts.run_description import unmet_of
+from finality.features.alerts.time_format import written
 from finality.features.alerts.version_4_attempts.corrections import may_hide_result, uncertified_failure
 from finality.features.causes.critical_path_graph import life_of
 from finality.index.redaction import REDACTED, hide_entry
@@ -97,7 +98,7 @@ def test_an_overtaken_overrun_is_described_by_the_time_that_it_ran(watched, phas
     first = [report(site, 1, "RUNNING", 50), report(site, 1, phase, 50, 20)]
     run = deliver(site, *first, report(site, 2, "RUNNING", 10), report(site, 2, "CANCELLED", 10, 5))
     clause = f"ran {took} s; the contract allows 20 s"
-    assert (run.outcome, unmet_of(run), run.took) == ("EXPIRED", [clause], None)
+    assert (run.outcome, list(map(written, unmet_of(run))), run.took) == ("EXPIRED", [clause], None)
     assert site.sent()
     assert clause in site.bodies[0]["data"]["summary"]
     assert site.bodies[0]["data"]["jobs"][0]["text"] == "a further attempt was cancelled"
@@ -108,7 +109,7 @@ def test_a_run_that_is_queued_again_is_not_said_to_be_running(watched):
     site = watched(db=BY_SERIES | {"limits": {"runTime": "20s"}})
     site.wait(2 * MINUTE)
     run = deliver(site, report(site, 1, "RUNNING", 50), report(site, 1, "PENDING", 50, 20))
-    assert unmet_of(run) == ["ran 30 s; the contract allows 20 s"]
+    assert list(map(written, unmet_of(run))) == ["ran 30 s; the contract allows 20 s"]
 
 
 @pytest.mark.parametrize("is_retried", [False, True])

@@ -1,0 +1,154 @@
+"""Promise 4: each time in a message is true. People get it in the zone of the schedule, and programs in UTC.
+
+The words around a time say what it is. A time without known words is a violation too, so that none goes unchecked.
+"""
+
+from __future__ import annotations
+
+import re
+from datetime import date, datetime, time
+from math import inf
+from zoneinfo import ZoneInfo
+
+from promises.configuration import APPROVAL_EXPIRES
+from promises.judge.case import MINUTE, SKEW_S, Violation
+from promises.judge.messages import subject_of
+from promises.terms import seconds
+
+_TIME = re.compile(r"(?:(\d{4}-\d\d-\d\d) )?(?<![\d:T])(\d\d:\d\d(?::\d\d)?) ([A-Z]{3,4})\b")
+_PROGRAMS = ("pagerduty", "alertmanager")
+_CONTEXT = 40  # characters before a time
+
+
+def times_are_true(case):
+    """A job's texts are judged against its own run, and a title against the runs that its message names."""
+    for message in case.seen.notifications:
+        if message.data["cause"] == "SYSTEM":
+            continue
+        subject = subject_of(case, message)
+        is_notice = message.data["cause"] == "NOT_JUDGED"
+        runs = case.company.runs if is_notice or subject is None else [subject, *case.named(message)]
+        yield from _judge(case, message.data["summary"], runs, message.at, False)
+        for job in message.jobs:
+            if run := case.run_of(job["job"], message.time_of(job)):  # Promise 5 reports an invented run.
+                text = "\n".join(job.get(name, "") for name in ("what", "miss", "text"))
+                yield from _judge(case, text, [run], message.at, False)
+    kinds = {receiver.name: receiver.kind for receiver in case.company.receivers}
+    for message in case.seen.messages:
+        runs = [run for run in case.company.runs if run.series.name in message.text or not run.series.is_named]
+        is_for_people = kinds[message.receiver] not in _PROGRAMS
+        yield from _judge(case, message.text, runs or case.company.runs, message.at, is_for_people)
+
+
+def _judge(case, text, runs, sent, is_for_people):
+    for found in _TIME.finditer(text):
+        before = text[max(0, found.start() - _CONTEXT) : found.start()]
+        meaning = next((row for row in _MEANINGS if re.search(f"(?:{row[0]}) $", before)), None)
+        if meaning is None:
+            yield Violation(4, "unexplained time", None, sent, before + found[0])
+            continue
+        _, name, periods_of, is_to_minute = meaning
+        rounding_s = MINUTE if is_to_minute and found[2].count(":") == 1 else 1
+        zones = []
+        for run in runs:
+            expected = _zones(case, run) if is_for_people else {"UTC"}
+            for since, until in periods_of(case, run, sent):
+                shown = {zone for zone in {"UTC", *_zones(case, run)} if _is_in(found, zone, since - rounding_s, until)}
+                zones += [zone in expected for zone in shown]
+        if not any(zones):
+            symptom = "time in the wrong zone" if zones else f"wrong time of {name}"
+            yield Violation(4, symptom, runs[0] if len(set(runs)) == 1 else None, sent, before + found[0])
+
+
+def _is_in(found, zone_name, since, until):
+    """Whether the clocks of a zone showed this time, under this abbreviation, at some moment of a period."""
+    if until < since:
+        return False
+    zone = ZoneInfo(zone_name)
+    day, clock, abbreviation = found.groups()
+    days = {date.fromisoformat(day)} if day else {datetime.fromtimestamp(at, zone).date() for at in (since, until)}
+    readings = [datetime.combine(one, time.fromisoformat(clock), zone) for one in days]
+    readings += [reading.replace(fold=1) for reading in readings]
+    return any(one.tzname() == abbreviation and since < one.timestamp() <= until for one in readings)
+
+
+def _versions(case, run):
+    return [run.terms, *(terms for _, terms, _ in case.company.changes if terms.place == run.terms.place)]
+
+
+def _zones(case, run):
+    """An edit of the contract may come between the run and its message."""
+    return {terms.spec.get("expect", {}).get("zone", "UTC") for terms in _versions(case, run)}
+
+
+def _slot(case, run, sent):
+    """An interval counts from the reports of the run before, so the company knows its end only roughly."""
+    drift_s = run.terms.period if run.terms.is_rolling else 0
+    return [(run.due - drift_s, min(run.due + drift_s, sent))] if run.has_slot else []
+
+
+def _end_of_grace(case, run, sent):
+    slots = _slot(case, run, sent)
+    return [(since + run.terms.grace, min(until + run.terms.grace, sent)) for since, until in slots]
+
+
+def _deadline(case, run, sent):
+    """A ping has no time of its own, and a run counts from its start while no validator can name its slot."""
+    times = []
+    for number, attempt in enumerate(run.attempts):
+        first = attempt.reports[0]
+        is_slotted = run.has_slot and not run.terms.is_rolling and not number
+        if attempt.intent is not None:
+            times.append(attempt.intent.limit)
+        else:
+            times.append((run.due if is_slotted else first.at) + run.terms.deadline)
+        if run.series.channel == "ping" and not is_slotted:
+            times.append(first.arrived + run.terms.deadline)
+        if run.doubt or run.trigger == "late" or any(one.stops_site for one in case.faults(run.due, attempt.end)):
+            times += [origin + run.terms.deadline for origin in (run.due, first.at, first.arrived)]
+    return [(at, at + 0.5) for at in times if at < inf]
+
+
+def _passed_deadline(case, run, sent):
+    return [(since, min(until, sent)) for since, until in _deadline(case, run, sent)]
+
+
+def _problem(case, run, sent):
+    """A problem dates from its run, and never from after the message. An interval's slot may come early."""
+    began = min([run.due, *(attempt.start for attempt in run.attempts)])
+    return [(began - SKEW_S - (run.terms.period if run.terms.is_rolling else 0), sent + SKEW_S)]
+
+
+def _miss(case, run, sent):
+    """Only a run that has missed can be said to have done so, and not before it did."""
+    misses = [miss.at for miss in case.misses_of[run] if miss.reason and not run.terms.is_rolling]
+    return [(min(misses) - SKEW_S, sent + SKEW_S)] if misses and not run.doubt else _problem(case, run, sent)
+
+
+def _outage(case, run, sent):
+    faults = [fault for fault in case.company.faults if fault.stops_site]
+    return [(fault.begin - MINUTE, min(fault.end + MINUTE, sent)) for fault in faults]
+
+
+def _expiry(case, run, sent):
+    return [(run.due, sent + seconds(APPROVAL_EXPIRES))]
+
+
+def _forecast(case, run, sent):
+    return [(since, until + 86_400) for since, until in _deadline(case, run, sent)]
+
+
+# The words before a time, what it is, the periods in which it may be, and whether it may be rounded to the minute.
+_MEANINGS = (
+    (r"missed its|scheduled for", "a slot", _slot, False),
+    (r"no run had \w+ by", "a grace period's end", _end_of_grace, False),
+    (r"had not ended by(?: its)?", "a deadline", _passed_deadline, False),
+    (r"likely to miss its|, after its", "a deadline", _deadline, True),
+    (r"after its", "a deadline", _passed_deadline, True),
+    (r"likely to end at", "a forecast", _forecast, True),
+    (r"; at|happened at", "a miss", _miss, True),
+    (r"since|Time:", "a problem", _problem, True),
+    (r"receive reports from|[A-Z]{3} to", "an outage", _outage, False),
+    (r"needs approval by", "an expiry", _expiry, True),
+)
+CHECKS = (times_are_true,)
