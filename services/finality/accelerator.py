@@ -8,7 +8,7 @@ from typing import Any
 
 __all__ = ["ACCELERATOR", "Accelerator"]
 
-_INTERFACE = 6
+_INTERFACE = 7
 
 
 class Accelerator:

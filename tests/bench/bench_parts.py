@@ -131,10 +131,10 @@ class _Parts:
             answer = accept_log(encode_log_record(block), tip, HOME)
             assert isinstance(answer, LogTip), answer
             tip = answer
-            for _ in range(len(block.entries)):
-                replica.window.popleft()
+            replica.window.drop_first(len(block.entries))
             count += len(block.entries)
-        replica.window.extend(rows)
+        for row in rows:
+            replica.window.append(row)
         replica.tip = _empty(self._first)
         return count
 

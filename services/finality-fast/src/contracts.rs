@@ -84,7 +84,7 @@ impl Contracts {
     }
 
     /// The contract that a new job gets. `value` holds the bytes of the event.
-    pub fn chosen(&mut self, oracle: &Bound<PyAny>, event: &Event, value: &Bound<PyAny>) -> PyResult<Known> {
+    pub fn chosen(&mut self, oracle: &Bound<PyAny>, event: &Event, value: &[u8]) -> PyResult<Known> {
         let tenant = tenant_of(event.job);
         self.load_selectors(oracle, tenant)?;
         let (by_name, by_series, labels) = &self.selectors[tenant];

@@ -77,6 +77,11 @@ pub fn is_plain_name(name: &str) -> bool {
     (1..=128).contains(&name.len()) && is_plain(name)
 }
 
+pub fn is_link(url: &str) -> bool {
+    let rest = url.strip_prefix("https://").or_else(|| url.strip_prefix("http://")).unwrap_or_default();
+    is_plain(url) && !url.contains(' ') && !rest.is_empty() && !rest.starts_with(['/', '?', '#'])
+}
+
 fn is_metric(value: &str) -> bool {
     let digits = |part: &str| !part.is_empty() && part.bytes().all(|byte| byte.is_ascii_digit());
     value.len() <= 40 && value.strip_prefix('-').unwrap_or(value).splitn(2, '.').all(digits)
@@ -161,7 +166,7 @@ impl<'a> Event<'a> {
     }
 
     /// Lengths are compared in escaped bytes, which are at least as many as the characters.
-    fn is_usual(&self) -> bool {
+    pub fn is_usual(&self) -> bool {
         let is_code = |byte: u8| byte.is_ascii_uppercase() || byte.is_ascii_digit() || byte == b'_';
         is_key(self.job)
             && [self.parent, self.root].iter().all(|key| key.is_empty() || is_key(key))

@@ -1,22 +1,27 @@
 //! Maps source records to events, and groups them by input partition, as `workers/ingest/map_batch.py` does.
 
-use crate::event::{first_known, Event, MAX_BYTES};
-use crate::json::{is_plain, NO_TIME};
+use crate::event::{first_known, is_link, Event, MAX_BYTES};
+use crate::json::NO_TIME;
+use crate::openlineage::Lineage;
+use crate::secrets::SecretCheck;
+use crate::sha256::Hasher;
 use crate::{borg, written};
 use indexmap::IndexMap;
 use pyo3::intern;
 use pyo3::prelude::*;
 use pyo3::types::{PyBytes, PyList};
-use sha2::{Digest, Sha256};
 
 const HISTORY_HEADER: &str = "fn-history";
 const PROMPT_MS: i64 = 60_000;
 
 /// The Rust counterpart of `Kernel` in `sources/event_rules.py`.
 #[derive(FromPyObject)]
-pub struct Kernel {
-    /// How the keys of Borg's jobs and tasks begin. None means the source `canonical`.
+pub struct Kernel<'py> {
+    /// How the keys of Borg's jobs and tasks begin. Without these and `lineage`, the source is `canonical`.
     borg_prefixes: Option<(String, String)>,
+    lineage: Option<Lineage<'py>>,
+    #[pyo3(from_py_with = SecretCheck::of)]
+    has_no_secret: SecretCheck<'py>,
     keeps_messages: bool,
     /// A label with one of these names, or a name with this prefix, may mark a rerun.
     rerun_labels: Vec<String>,
@@ -36,23 +41,25 @@ fn has_nanoseconds(event: &Event) -> bool {
     event.precision == "ns" || times.into_iter().all(|time| time == NO_TIME || time >= 10i64.pow(18))
 }
 
-fn is_link(url: &str) -> bool {
-    let rest = url.strip_prefix("https://").or_else(|| url.strip_prefix("http://")).unwrap_or_default();
-    is_plain(url) && !url.contains(' ') && !rest.is_empty() && !rest.starts_with(['/', '?', '#'])
-}
-
-impl Kernel {
+impl Kernel<'_> {
     /// The key that decides the partition, hashed, and the bytes of the event. `is_import`: the record has the header
     /// that marks history.
-    fn map(&self, value: &[u8], by_root: bool, stored: Option<i64>, is_import: bool) -> Option<(u64, String)> {
-        let take = |event: &Event| {
+    fn map(
+        &self,
+        hasher: &mut Hasher,
+        value: &[u8],
+        by_root: bool,
+        stored: Option<i64>,
+        is_import: bool,
+    ) -> Option<(u64, String)> {
+        let mut take = |event: &Event| {
             let is_marked = event.stored != NO_TIME
                 || event.ends_children
                 || (event.history && stored.is_none())
                 || event.name.starts_with(&self.rerun_prefix)
                 || event.labels.iter().any(|label| self.rerun_labels.iter().any(|name| name == label.0));
             let root = [event.root, event.parent].into_iter().find(|key| by_root && !key.is_empty());
-            let hash = Sha256::digest(root.unwrap_or(event.job));
+            let hash = hasher.one(&[root.unwrap_or(event.job).as_bytes()]);
             let date = first_known([event.end, event.start, event.at]).unwrap_or(NO_TIME);
             let history = event.history || is_import;
             let written = match stored.filter(|stored| history || date < stored - PROMPT_MS * 1_000_000) {
@@ -62,6 +69,11 @@ impl Kernel {
             let encoded = Some(written).filter(|encoded| !is_marked && encoded.len() <= MAX_BYTES)?;
             Some((u64::from_be_bytes(*hash.first_chunk()?), encoded))
         };
+        if let Some(lineage) = &self.lineage {
+            let stands =
+                |event: &Event| (event.message.is_empty() || self.keeps_messages) && self.has_no_secret.passes(event);
+            return lineage.map(value, |event| stands(event).then(|| take(event))?);
+        }
         match &self.borg_prefixes {
             Some(prefixes) => borg::map(value, prefixes, take),
             None => {
@@ -96,6 +108,7 @@ pub fn map_records<'py>(
 ) -> PyResult<(usize, Vec<(u64, Group<'py>)>)> {
     let (py, mut groups) = (records.py(), IndexMap::<u64, Group>::new());
     let (waited_before, stamps) = clock;
+    let mut hasher = Hasher::new();
     let history_header = (HISTORY_HEADER, PyBytes::new(py, b"true")).into_pyobject(py)?;
     while number < records.len() {
         let raw = records.get_item(number)?;
@@ -112,7 +125,7 @@ pub fn map_records<'py>(
         let value = value.cast::<PyBytes>().ok().filter(|_| !is_special);
         let stamp =
             (stamps && (1..9_000_000_000_000).contains(&stored)).then(|| stored * 1_000_000 + offset % 1_000_000);
-        let mapped = value.and_then(|value| kernel.map(value.as_bytes(), by_root, stamp, is_import));
+        let mapped = value.and_then(|value| kernel.map(&mut hasher, value.as_bytes(), by_root, stamp, is_import));
         let Some((hash, encoded)) = mapped else { break };
         let group = groups.entry(hash % partitions).or_default();
         group.0.push(number);

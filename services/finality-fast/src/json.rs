@@ -8,6 +8,9 @@ use std::cmp::Ordering;
 /// An unknown time.
 pub const NO_TIME: i64 = i64::MIN;
 
+const MAX_DEPTH: usize = 32;
+
+#[derive(Clone)]
 pub struct Reader<'a> {
     source: &'a str,
     at: usize,
@@ -26,6 +29,16 @@ impl<'a> Reader<'a> {
                 byte => return Some(byte),
             }
         }
+    }
+
+    /// The place at which the next value begins.
+    pub fn place(&mut self) -> Option<usize> {
+        self.peek().map(|_| self.at)
+    }
+
+    /// The number of bytes that have been read.
+    pub fn consumed(&self) -> usize {
+        self.at
     }
 
     pub fn is_at_end(&mut self) -> bool {
@@ -104,7 +117,28 @@ impl<'a> Reader<'a> {
         }
     }
 
+    /// Checks the next value, and moves past it.
+    #[inline(always)]
+    pub fn pass(&mut self) -> Option<()> {
+        self.pass_within(MAX_DEPTH)
+    }
+
+    fn pass_within(&mut self, levels: usize) -> Option<()> {
+        let inner = levels.checked_sub(1)?;
+        match self.peek()? {
+            b'"' => self.text().map(drop),
+            b'[' => self.each(LIST, |reader| reader.pass_within(inner)),
+            b'{' => self.each(OBJECT, |reader| {
+                reader.text()?;
+                reader.expect(":")?.pass_within(inner)
+            }),
+            b't' | b'f' | b'n' => ["true", "false", "null"].iter().any(|word| self.skip(word)).then_some(()),
+            _ => self.integer().map(drop),
+        }
+    }
+
     /// Calls `each` at every element of a list or member of an object.
+    #[inline(always)]
     pub fn each(&mut self, brackets: [&str; 2], mut each: impl FnMut(&mut Self) -> Option<()>) -> Option<()> {
         if self.expect(brackets[0])?.skip(brackets[1]) {
             return Some(());

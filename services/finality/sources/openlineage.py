@@ -36,6 +36,8 @@ rows_in, rows_out and bytes_out. The name is `namespace.job`, and the labels com
 A facet that does not match its schema is ignored, so that the event's ending is not lost. Clients up to 0.13 call the
 parent facet `parentRun`. A page of Marquez' API (`events`) is read event by event.
 
+The accelerator repeats the mapping of the usual events in `openlineage.rs`, so change both together.
+
 The rejection codes are those of `payload`, NO_RUN (a dataset or job event, or a run without an ID), KEY_TOO_LONG,
 KEY_NOT_TEXT and TOO_MANY_TASKS (over 4,096 tasks in one event).
 
@@ -45,10 +47,10 @@ Source: OpenLineage spec 2-0-2; apache-airflow-providers-openlineage facets; Ope
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from datetime import UTC
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -56,7 +58,7 @@ from msgspec.structs import replace
 from finality.core.errors import Rejected
 from finality.core.event import MAX_ATTEMPT, MAX_SERIES, Event
 from finality.sources.base import Headers, Keys, Mapped, Reading, SourceSettings
-from finality.sources.reading.cleared_dag_runs import dag_run_of, first_run
+from finality.sources.reading.cleared_dag_runs import FirstRun, dag_run_of, first_run
 from finality.sources.reading.descriptions import message_of, series_of, with_placement, with_trigger
 from finality.sources.reading.lineage_facets import (
     WANTED,
@@ -74,7 +76,7 @@ from finality.sources.reading.times import iso, zone_of
 from finality.sources.reading.top_level_fields import members
 from finality.sources.reading.unsupported_formats import OtherForm
 
-__all__ = ["OpenLineage"]
+__all__ = ["LineageKernel", "OpenLineage"]
 
 # The phase and reason for each event type.
 _TYPES = {
@@ -135,6 +137,15 @@ class _Seen(Struct, gc=False):
     trigger: str
 
 
+class LineageKernel(NamedTuple):
+    """What the accelerator needs to map the usual events; see `openlineage.rs`. The prefixes are those of job keys."""
+
+    parts: Any
+    run_prefix: str
+    task_prefix: str
+    first_run: Callable[[str, str, dict[str, Any]], FirstRun] = first_run
+
+
 class OpenLineage:
     """Reads the run events of any OpenLineage producer."""
 
@@ -164,6 +175,7 @@ class OpenLineage:
         self._keys = Keys(settings, self.name, ("run", "task"))
         self._tenant = settings.tenant
         self._zone = zone_of(settings.zone)
+        self.lineage_kernel = LineageKernel(_PARTS.parts, *(self._keys.of(kind, "x")[:-1] for kind in ("run", "task")))
 
     def looks_like(self, value: bytes, headers: Headers) -> bool:
         """Recognise an object with an `eventTime`, and an OpenLineage run, job or dataset."""

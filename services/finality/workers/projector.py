@@ -25,20 +25,20 @@ from __future__ import annotations
 from collections import Counter, deque
 from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass, field
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 from finality.core.batch_size import Portion
 from finality.core.errors import DependencyError, Disposition, IntegrityFault
 from finality.core.heartbeat_probe import PROBE_PREFIX
 from finality.core.interfaces import Clock, RecordReader, Sink, StepHook, unread_of
 from finality.core.jobs.outcome import OUTCOMES
-from finality.core.log.read_entries import CertifiedEntry, LogView
+from finality.core.log.read_entries import CertifiedEntry, LogView, PackedEntries
 from finality.core.metrics import Figure, Spread, by_label
 from finality.core.names import PLAIN_TOPICS
 from finality.core.progress import Work
 from finality.core.records import Record
 from finality.core.results.output_record import TOPICS, EntrySummary, PlainRecords, read_said
-from finality.core.sink_buffer import Transfer
+from finality.core.sink_buffer import Transfer, records_after
 
 __all__ = ["Projector", "ProjectorOptions"]
 
@@ -66,13 +66,15 @@ class _Target:
     - `opened_at` is when its last index was read (monotonic ns), or -1 once the log is known to reach that index.
     - `begins` is the index of the digest entry that the topic must start with. It is 0 to start with the log's first
       entry, and -1 until that digest is read.
-    - `read` has the entries for the topic that are not yet in the write buffer, `link`.
+    - `read` has the entries for the topic that are not yet in the write buffer, `link`. An item is an entry with
+      its summary, or a kind of entry with the accelerator's records of that kind. `unbuffered` counts the entries.
     - `timed` is one unpublished entry and its block's append time, for the latency metric.
     """
 
     link: Transfer
     begins: int
-    read: deque[tuple[CertifiedEntry, EntrySummary]] = field(default_factory=deque)
+    read: deque[tuple[CertifiedEntry | str, Any]] = field(default_factory=deque)
+    unbuffered: int = 0
     opened: int = 0
     opened_at: int = -1
     timed: tuple[int, int] | None = None
@@ -204,7 +206,7 @@ class Projector:
     def _has_room(self) -> bool:
         window = self._options.window
         return all(
-            len(target.link) + len(target.read) < window
+            len(target.link) + target.unbuffered < window
             for targets in self._targets.values()
             for target in targets.values()
         )
@@ -215,20 +217,44 @@ class Projector:
         records = self._log.poll(self._portion.count, options.quiet_s if is_quiet else options.poll_s)
         self._portion.learn(records)
         for record in records:
-            ways = self._ways[record.partition]
-            for attested in self._views[record.partition].read(record):
-                said = read_said(attested.entry)
-                if said.job.startswith(PROBE_PREFIX):
-                    continue
-                for target in ways.get(said.kind, ()):
-                    if target.begins < 0:
-                        if said.kind != "digest":
-                            continue
-                        target.begins = attested.number
-                    target.read.append((attested, said))
-                    if target.timed is None and attested.number > target.link.tail >= 0:
-                        target.timed = attested.number, record.timestamp
+            entries = self._views[record.partition].read_block(record)
+            if isinstance(entries, PackedEntries):
+                self._route_packed(entries, record)
+            else:
+                self._route(entries, record)
         return len(records)
+
+    def _route_packed(self, entries: PackedEntries, record: Record) -> None:
+        """Queue a block's entries for their topics. The accelerator takes the deltas and outcomes in groups."""
+        place = 0
+        while place < len(entries):
+            groups, place = self._records[record.partition].split(entries, place)
+            for kind, group in groups.items():
+                for target in self._ways[record.partition].get(kind, ()) if group else ():
+                    if target.begins >= 0:
+                        target.read.append((kind, group))
+                        target.unbuffered += len(group)
+                        _time_entry(target, group[-1].place, record)
+            if place < len(entries):
+                self._route([entries[place]], record)
+                place += 1
+
+    def _route(self, entries: list[CertifiedEntry], record: Record) -> None:
+        """Queue entries for their topics."""
+        ways = self._ways[record.partition]
+        for attested in entries:
+            said = read_said(attested.entry)
+            if said.job.startswith(PROBE_PREFIX):
+                continue
+            for target in ways.get(said.kind, ()):
+                if target.begins < 0:
+                    if said.kind != "digest":
+                        continue
+                    target.begins = attested.number
+                target.read.append((attested, said))
+                target.unbuffered += 1
+                if target.timed is None:
+                    _time_entry(target, attested.number, record)
 
     def _fill(self, partition: int, target: _Target) -> None:
         """Build the records that the target is missing.
@@ -241,7 +267,9 @@ class Projector:
         tail = link.tail
         while read:
             attested, said = read[0]
-            if attested.number > tail:
+            if isinstance(attested, str):
+                self._buffer_group(link, attested, records_after(said, tail))
+            elif attested.number > tail:
                 if said.kind == "digest":
                     link.put(make(attested, "mark", ""))
                 else:
@@ -250,6 +278,13 @@ class Projector:
                     if said.kind != "delta":
                         self._count(said)
             read.popleft()
+            target.unbuffered -= len(said) if isinstance(attested, str) else 1
+
+    def _buffer_group(self, link: Transfer, kind: str, group: Any) -> None:
+        if group:
+            link.put_all(group)
+            if kind == "outcome":
+                self.outcomes.update(dict(group.outcomes()))
 
     def _count(self, said: EntrySummary) -> None:
         if said.kind == "outcome":
@@ -293,6 +328,12 @@ class Projector:
                 f"{self._views[partition].tip.index}: certified entries were lost; compare with the other site",
             )
         target.opened_at = -1
+
+
+def _time_entry(target: _Target, index: int, record: Record) -> None:
+    """Choose an entry for the latency metric, unless one is chosen already or this one is published."""
+    if target.timed is None and index > target.link.tail >= 0:
+        target.timed = index, record.timestamp
 
 
 def _ways(targets: Mapping[str, _Target]) -> dict[str, tuple[_Target, ...]]:

@@ -183,7 +183,7 @@ def _lying(step: Callable[..., list[EmittedEntry]], position: int) -> Callable[.
     told: list[int] = []
 
     def lie(at: int, *record: Any) -> list[EmittedEntry]:
-        made = step(at, *record)
+        made = list(step(at, *record))
         if at >= position and made and not told:
             told.append(at)
             made[0].entry = _changed(made[0].entry)

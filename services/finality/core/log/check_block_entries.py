@@ -5,9 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterable
 from itertools import chain as joined
 from itertools import islice, repeat
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
-from finality.accelerator import ACCELERATOR
 from finality.core.hashing import MAX_INT, chain_next
 
 if TYPE_CHECKING:
@@ -58,21 +57,26 @@ def _are_own(rows: list[BlockRow], tip: LogTip, own: list[OwnEntry]) -> bool:
     return chain == first.chain and _CONTROL_MARK not in b"".join(entries)
 
 
-def follow_rows(rows: list[BlockRow], tip: LogTip, links: list[bytes], own: Iterable[OwnEntry]) -> bytes | str | None:
+def follow_rows(
+    rows: list[BlockRow] | Any, tip: LogTip, links: list[bytes], own: Iterable[OwnEntry]
+) -> bytes | str | None:
     """Validate the order and size of a block's entries, and append the chain hash after each to `links`.
 
     Return the control entry that ends the block, None if there is none, or the reason why the block is invalid. `own`
     has the entries after `tip` that the reader computed itself, whose hashes are reused.
+
+    `rows` may also be the accelerator's `Rows`. Their chain hashes are appended as one joined item.
     """
+    if not isinstance(rows, list):
+        end = (tip.stream, tip.fold, tip.index, tip.chain)
+        if (values := rows.follow(end, (tip.position, tip.ordinal), own)) is None:
+            return "ORDER"
+        links.append(values)
+        return None
     own = list(islice(own, len(rows)))
     if _are_own(rows, tip, own):
         links += [known.chain for known in own]
         return None
-    if ACCELERATOR.module is not None and 0 <= tip.fold < 2**32:
-        last = (tip.stream, tip.fold, tip.index, tip.chain)
-        if (found := ACCELERATOR.module.follow_rows(last, rows, (tip.position, tip.ordinal))) is not None:
-            links += found
-            return None
     chain, position, ordinal = tip.chain, tip.position, tip.ordinal
     index, stream, fold = tip.index, tip.stream, tip.fold
     control: bytes | None = None

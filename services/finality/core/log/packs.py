@@ -21,6 +21,7 @@ from typing import NamedTuple
 
 from msgspec.structs import replace
 
+from finality.accelerator import ACCELERATOR
 from finality.core.errors import Rejected
 from finality.core.log.arrival_header import ARRIVALS, arrivals_header, read_arrivals
 from finality.core.records import (
@@ -37,7 +38,18 @@ from finality.core.records import (
     encode_source,
 )
 
-__all__ = ["STEPS", "TRACES", "Pack", "encode_pack", "events_in", "is_packable_trace", "read_pack", "single_records"]
+__all__ = [
+    "STEPS",
+    "TRACES",
+    "Pack",
+    "UsualPack",
+    "encode_pack",
+    "events_in",
+    "is_packable_trace",
+    "read_pack",
+    "read_usual_pack",
+    "single_records",
+]
 
 STEPS = "fn-steps"
 TRACES = "fn-traces"
@@ -63,6 +75,14 @@ class Pack(NamedTuple):
     places: Sequence[Place]
     values: Sequence[bytes]
     traces: Sequence[bytes] = ()
+
+
+class UsualPack(NamedTuple):
+    """A pack whose events are in the order of their source records. `last` is the last event's source position."""
+
+    first: SourceMark
+    last: Coordinate
+    values: Sequence[bytes]
 
 
 def is_packable_trace(trace: bytes) -> bool:
@@ -106,6 +126,23 @@ def read_pack(value: bytes | None, headers: Headers) -> Pack:
     if len(parents) != len(values):
         raise Rejected("BAD_PACK", "its traces are not as many as its events")
     return Pack(first, places, values, [b"" if trace == _NO_TRACE else trace for trace in parents])
+
+
+def read_usual_pack(value: bytes | None, headers: Headers) -> UsualPack | None:
+    """Read a pack in the accelerator, which must be in use. Return None if `read_pack` has to read it."""
+    known = dict(reversed(headers))
+    found = ACCELERATOR.module.PackedEvents.read(value or b"", known.get(STEPS) or b"")
+    if found is None:
+        return None
+    values, distance = found
+    if (traces := known.get(TRACES)) is not None and traces.count(b" ") + 1 != len(values):
+        return None
+    try:
+        first = decode_source(known.get(SOURCE) or b"")
+    except Rejected:
+        return None
+    last = Coordinate(first.at.offset + distance, 0)
+    return UsualPack(first, last, values) if last.offset < _MOST else None
 
 
 def _places(first: Coordinate, steps: bytes) -> list[Place] | None:

@@ -19,12 +19,30 @@ import msgspec
 
 from finality.core.errors import IntegrityFault
 from finality.core.hashing import chain_next
-from finality.core.log.accept_blocks import Block, LogRecord, LogTip, accept_decoded, decode_log_record, first_tip
+from finality.core.log.accept_blocks import (
+    Block,
+    LogRecord,
+    LogTip,
+    accept_decoded,
+    decode_log_record,
+    first_tip,
+    read_log_record,
+)
 from finality.core.log.accept_input import Home
 from finality.core.log.genesis import decode_genesis
+from finality.core.log.packed_blocks import RECENT, PackedBlock
 from finality.core.records import COPY, KIND, SEED, Record
 
-__all__ = ["CHECKED", "CertifiedEntry", "CheckedBlocks", "LogStart", "LogView", "entries_of", "leads_to"]
+__all__ = [
+    "CHECKED",
+    "CertifiedEntry",
+    "CheckedBlocks",
+    "LogStart",
+    "LogView",
+    "PackedEntries",
+    "entries_of",
+    "leads_to",
+]
 
 _LINK = 32  # bytes of a chain value
 _FEWEST = 16  # A block with fewer entries is checked about as quickly as it is looked up.
@@ -33,8 +51,8 @@ _FEWEST = 16  # A block with fewer entries is checked about as quickly as it is 
 class CheckedBlocks:
     """A cache of the chain hashes of recently validated blocks, limited to `limit` bytes. Any thread may use it.
 
-    With it, the projector, job table and job index in one process do not each hash the same block. Validation is a pure
-    function, and the key includes the block's digest and the hash-chain position before it.
+    With it, the projector, job table and job index in one process do not each hash a block that Python has decoded.
+    Validation is a pure function, and the key includes the block's digest and the hash-chain position before it.
 
     A race between two threads can lose an update of the size counter. That only shifts the limit, until the cache is
     next found empty.
@@ -98,6 +116,40 @@ class CertifiedEntry(msgspec.Struct, frozen=True, gc=False):
         return document
 
 
+class PackedEntries:
+    """The entries of a `PackedBlock` at `offset`. Each becomes a `CertifiedEntry` only if it is asked for.
+
+    `rows` is the accelerator's `Rows`, and `first` is the index of the first entry.
+    """
+
+    def __init__(self, packed: PackedBlock, offset: int) -> None:
+        block = packed.block
+        self.rows = packed.rows
+        self.first = block.first
+        self.epoch = block.epoch
+        self.offset = offset
+        self._chain = packed.chain
+        self._proof = (offset, block.term, block.epoch, tuple([row.replica for row in block.voters]))
+
+    def __len__(self) -> int:
+        """Return the number of entries."""
+        return len(self.rows)
+
+    def __getitem__(self, place: int) -> CertifiedEntry:
+        """Return the entry at a place in the block, counted from 0."""
+        return self._between(place, place + 1)[0]
+
+    def __iter__(self) -> Iterator[CertifiedEntry]:
+        """Yield all entries."""
+        return iter(self._between(0, len(self)))
+
+    def _between(self, start: int, stop: int) -> list[CertifiedEntry]:
+        entries: list[CertifiedEntry] = self.rows.certified(
+            CertifiedEntry, start, stop, self.first, self._chain, self._proof
+        )
+        return entries
+
+
 class LogStart(NamedTuple):
     """A starting point for reading in the middle of a certified log.
 
@@ -136,6 +188,10 @@ class LogView:
 
         Raises `IntegrityFault` (RETENTION_OVERTOOK) if a log that was empty turns out not to start at the genesis.
         """
+        return list(self.read_block(record))
+
+    def read_block(self, record: Record) -> list[CertifiedEntry] | PackedEntries:
+        """Do the same as `read`, for a caller that can also work on the accelerator's rows."""
         if record.offset == 0 and (KIND, SEED) in record.headers:
             raise IntegrityFault("RETENTION_OVERTOOK", "this site's log is being initialised from a saved state; retry")
         if self._start is not None:
@@ -143,11 +199,15 @@ class LogView:
                 return self._read_earlier(record, self._start)
             self._start = None
         copied = any(name == COPY for name, _ in record.headers)
-        block = decode_log_record(record.value)
+        if (packed := RECENT.find((self.tip, self.home, copied), record.value)) is not None:
+            return self._advance(packed, record.offset)
+        block = read_log_record(record.value)
         links: list[bytes] = []
         if block is None or record.value is None:
             self.ignored["UNREADABLE"] += 1
             return []
+        if isinstance(block, Block) and not isinstance(block.entries, list):
+            return self._read_packed(block, record.value, copied, record.offset)
         answer = CHECKED.accept(record.value, block, self.tip, self.home, copied, links)
         if isinstance(answer, str):
             self.ignored[answer] += 1
@@ -158,6 +218,23 @@ class LogView:
             return []
         self.blocks += 1
         return _entries(block, links, record.offset)
+
+    def _read_packed(
+        self, block: Block, value: bytes, copied: bool, offset: int
+    ) -> list[CertifiedEntry] | PackedEntries:
+        links = [self.tip.chain]
+        answer = accept_decoded(block, self.tip, self.home, copied, links)
+        if isinstance(answer, str):
+            self.ignored[answer] += 1
+            return []
+        packed = PackedBlock(block, value, answer, b"".join(links))
+        RECENT.keep((self.tip, self.home, copied), packed)
+        return self._advance(packed, offset)
+
+    def _advance(self, packed: PackedBlock, offset: int) -> PackedEntries:
+        self.tip = packed.tip
+        self.blocks += 1
+        return PackedEntries(packed, offset)
 
     def _read_earlier(self, record: Record, start: LogStart) -> list[CertifiedEntry]:
         block = decode_log_record(record.value) if record.offset in start.earlier else None

@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, MutableSequence, Sequence
+from functools import partial
 from typing import Any, NamedTuple
 
+from finality.accelerator import ACCELERATOR
 from finality.core.jobs.accelerated.state import FastState
 from finality.core.jobs.accelerated.translate_contracts import Shapes
 from finality.core.jobs.compensation import imported_before
@@ -22,15 +24,19 @@ class Settled(NamedTuple):
 
 
 class FastEvents:
-    """Folds events with the accelerator. `accelerated` and `fallbacks` count the events folded by it and by Python."""
+    """Folds events with the accelerator. `accelerated` and `fallbacks` count the events folded by it and by Python.
+
+    `new_entries` makes the stand-in for a list to which the accelerator appends entries.
+    """
 
     def __init__(self, state: FastState, rules: JobRules, usual: UsualEvents) -> None:
         self._state, self._rules, self._usual = state, rules, usual
         self._shapes = Shapes(rules)
         self._limited = set(state.tenants.limits)
         self.accelerated = self.fallbacks = 0
+        self.new_entries = partial(ACCELERATOR.module.Emitted, EmittedEntry)
 
-    def fold(self, values: Sequence[bytes], number: int, made: list[EmittedEntry]) -> int:
+    def fold(self, values: Sequence[bytes], number: int, made: MutableSequence[EmittedEntry]) -> int:
         """Fold the events in `values` from index `number` on, and append their entries to `made`.
 
         Return the index of the first event that needs the general rules.
@@ -51,7 +57,7 @@ class FastEvents:
                 state.tombstones.put_all(finished)
             if number < len(values):
                 self.fallbacks += 1
-                if not self._usual.fold(values[number : number + 1], 0, made):
+                if not self._usual.fold((values[number],), 0, made):
                     break
                 number += 1
         return number

@@ -8,7 +8,7 @@ ways.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, MutableSequence, Sequence
 from sys import intern
 
 import msgspec
@@ -66,7 +66,7 @@ class UsualEvents:
     """
 
     def __init__(
-        self, state: State, rules: JobRules, collect: Callable[[int], list[EmittedEntry]], leap: int | None
+        self, state: State, rules: JobRules, collect: Callable[[int], MutableSequence[EmittedEntry]], leap: int | None
     ) -> None:
         self._state = state
         self._rules = rules
@@ -76,7 +76,7 @@ class UsualEvents:
         self._groups: dict[str, _Group] = {}
         self._pending: dict[tuple[Contract, str], Pending] = {}
 
-    def fold(self, values: Sequence[bytes], number: int, made: list[EmittedEntry]) -> int:
+    def fold(self, values: Sequence[bytes], number: int, made: MutableSequence[EmittedEntry]) -> int:
         """Fold events from index `number` on, and return the index of the first one that needs the general rules."""
         state = self._state
         if self._ruled != (state.control_epoch, state.control_number):
@@ -114,7 +114,7 @@ class UsualEvents:
             made += self._collect(len(made))
         return number
 
-    def _end(self, job: Job, made: list[EmittedEntry]) -> bool:
+    def _end(self, job: Job, made: MutableSequence[EmittedEntry]) -> bool:
         """Finalize an ended job on the fast path, and append its outcome to `made`.
 
         Return False without a change if the job needs the general rules.

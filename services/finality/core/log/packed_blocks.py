@@ -1,0 +1,65 @@
+"""Accepted blocks whose rows stay in the accelerator, so that readers need no Python object for each entry.
+
+The accelerator reads a block once. That pass checks the JSON and the order of the rows, and finds the members that the
+output topics and the job table need.
+"""
+
+from __future__ import annotations
+
+from collections import OrderedDict
+from threading import Lock
+from typing import Any, NamedTuple
+
+from finality.core.log.accept_blocks import Block, LogTip
+from finality.core.log.accept_input import Home
+
+__all__ = ["RECENT", "PackedBlock", "RecentBlocks"]
+
+_Before = tuple[LogTip, Home, bool]  # All that acceptance depends on, apart from the block: also whether it is a copy.
+
+
+class PackedBlock(NamedTuple):
+    """An accepted block, its encoded form and the tip after it.
+
+    `chain` has the chain value before the block, followed by the one after each entry.
+    """
+
+    block: Block
+    value: bytes
+    tip: LogTip
+    chain: bytes
+
+    @property
+    def rows(self) -> Any:
+        """The accelerator's `Rows`."""
+        return self.block.entries
+
+
+class RecentBlocks:
+    """The blocks that this process has accepted last, up to `limit` encoded bytes. Any thread may use it.
+
+    With it, the projector, the job table and the job index read and check a block once between them.
+    """
+
+    def __init__(self, limit: int = 2_000_000) -> None:
+        self._limit = limit
+        self._size = 0
+        self._blocks: OrderedDict[_Before, PackedBlock] = OrderedDict()
+        self._lock = Lock()
+
+    def find(self, before: _Before, value: bytes | None) -> PackedBlock | None:
+        """Return the block if another reader has accepted the same bytes at the same point."""
+        known = self._blocks.get(before)
+        return known if known is not None and known.value == value else None
+
+    def keep(self, before: _Before, block: PackedBlock) -> None:
+        """Add a block, and remove the oldest ones beyond the limit."""
+        with self._lock:
+            if self._blocks.setdefault(before, block) is block:
+                self._size += len(block.value)
+            while self._size > self._limit:
+                _, oldest = self._blocks.popitem(last=False)
+                self._size -= len(oldest.value)
+
+
+RECENT = RecentBlocks()
