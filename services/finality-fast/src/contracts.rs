@@ -25,7 +25,7 @@ pub struct Contracts {
 }
 
 fn tenant_of(key: &str) -> &str {
-    key.split_once('/').map_or(key, |parts| parts.0)
+    &key[..key.bytes().position(|byte| byte == b'/').unwrap_or(key.len())]
 }
 
 fn remember(answers: &mut HashMap<String, Known>, question: &str, answer: Bound<PyAny>) -> PyResult<Known> {

@@ -15,6 +15,10 @@ pub struct Statement<'a> {
     pub time: i64,
 }
 
+fn pluses_in(signature: &str) -> usize {
+    signature.bytes().filter(|&byte| byte == b'+').count()
+}
+
 impl Statement<'_> {
     fn unmet(&self) -> impl Iterator<Item = (&str, &str)> {
         self.findings.iter().filter(|one| !one.verdict.is_empty()).map(|one| (one.item, one.verdict))
@@ -39,7 +43,7 @@ impl Statement<'_> {
 
     pub fn delta(&self, class: &str) -> String {
         let (job, previous, gains) = (self.job, self.job.signature, self.gains());
-        let has_same_gains = previous.ends_with(&gains) && previous.matches('+').count() == gains.matches('+').count();
+        let has_same_gains = previous.ends_with(&gains) && pluses_in(previous) == pluses_in(&gains);
         let is_whole = previous.is_empty() || !has_same_gains;
         let mut out = self.begin();
         out.integer_if_set("attempts", job.attempts()).member("class").text(class);

@@ -68,9 +68,16 @@ pub fn first_known<const N: usize>(times: [i64; N]) -> Option<i64> {
 }
 
 pub fn is_key(key: &str) -> bool {
+    let bytes = key.as_bytes();
+    let slashes = bytes.iter().fold(0u16, |count, &byte| count.wrapping_add(u16::from(byte == b'/')));
+    let has_two_slashes =
+        bytes.iter().zip(bytes.iter().skip(1)).fold(false, |found, two| found | (two == (&b'/', &b'/')));
     key.len() <= 512
         && is_plain(key)
-        && key.split('/').try_fold(0, |parts, part| (!part.is_empty()).then_some(parts + 1)) == Some(5)
+        && slashes == 4
+        && !has_two_slashes
+        && !key.starts_with('/')
+        && !key.ends_with('/')
 }
 
 pub fn is_plain_name(name: &str) -> bool {

@@ -116,6 +116,11 @@ impl Rows {
         self.row_type.call1(py, (self.rows[at].position, self.rows[at].ordinal, PyBytes::new(py, self.entry(py, at))))
     }
 
+    /// A collision-resistant hash of the bytes from which the rows were read.
+    fn fingerprint<'py>(&self, py: Python<'py>) -> Bound<'py, PyBytes> {
+        PyBytes::new(py, blake3::hash(self.source(py)).as_bytes())
+    }
+
     /// The JSON list of the rows.
     fn encoded<'py>(&self, py: Python<'py>) -> Bound<'py, PyBytes> {
         if self.list.len() == self.source(py).len() {

@@ -45,9 +45,11 @@ impl Scene<'_> {
     }
 
     fn may_be_forgotten(&self, event: &Event) -> PyResult<bool> {
+        if self.2.is_empty() {
+            return Ok(false);
+        }
         let source = event.job.rsplitn(3, '/').last().unwrap_or_default();
-        let horizon = if self.2.is_empty() { None } else { self.2.get_item(source)? };
-        match (horizon, event.date()) {
+        match (self.2.get_item(source)?, event.date()) {
             (Some(horizon), Some(date)) => horizon.ge(date),
             _ => Ok(false),
         }

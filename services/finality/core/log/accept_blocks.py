@@ -24,6 +24,7 @@ This module enforces these invariants:
 from __future__ import annotations
 
 from collections.abc import Iterable
+from typing import Any
 
 import msgspec
 from msgspec.structs import replace
@@ -54,6 +55,7 @@ __all__ = [
     "decode_log_record",
     "encode_log_record",
     "first_tip",
+    "packed_rows_of",
     "read_log_record",
 ]
 
@@ -200,8 +202,8 @@ def first_tip(genesis: bytes, document: Genesis, partition: int) -> LogTip:
 
 def encode_log_record(record: LogRecord) -> bytes:
     """Encode a log record canonically. The entries' bytes are included unchanged."""
-    if isinstance(record, Block) and (encoded := getattr(record.entries, "encoded", None)) is not None:
-        record = replace(record, entries=msgspec.Raw(encoded()))
+    if rows := packed_rows_of(record):
+        record = replace(record, entries=msgspec.Raw(rows.encoded()))
     return encode(record)
 
 
@@ -223,6 +225,11 @@ def read_log_record(value: bytes | None) -> LogRecord | None:
         if isinstance(block, Block) and encode(block) == rest and not block.entries:  # No member is repeated.
             return replace(block, entries=rows)
     return decode_log_record(value)
+
+
+def packed_rows_of(record: LogRecord) -> Any:
+    """Return the accelerator's `Rows` if a record's entries are held in them, and otherwise None."""
+    return record.entries if isinstance(record, Block) and hasattr(record.entries, "follow") else None
 
 
 def block_row(position: int, ordinal: int, entry: bytes) -> BlockRow:

@@ -67,7 +67,7 @@ def follow_rows(
 
     `rows` may also be the accelerator's `Rows`. Their chain hashes are appended as one joined item.
     """
-    if not isinstance(rows, list):
+    if hasattr(rows, "follow"):
         end = (tip.stream, tip.fold, tip.index, tip.chain)
         if (values := rows.follow(end, (tip.position, tip.ordinal), own)) is None:
             return "ORDER"

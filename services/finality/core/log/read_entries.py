@@ -26,6 +26,7 @@ from finality.core.log.accept_blocks import (
     accept_decoded,
     decode_log_record,
     first_tip,
+    packed_rows_of,
     read_log_record,
 )
 from finality.core.log.accept_input import Home
@@ -51,8 +52,9 @@ _FEWEST = 16  # A block with fewer entries is checked about as quickly as it is 
 class CheckedBlocks:
     """A cache of the chain hashes of recently validated blocks, limited to `limit` bytes. Any thread may use it.
 
-    With it, the projector, job table and job index in one process do not each hash a block that Python has decoded.
-    Validation is a pure function, and the key includes the block's digest and the hash-chain position before it.
+    With it, the projector, job table and job index in one process do not each hash the same block, even if one of them
+    is too far behind for `RecentBlocks`. Validation is a pure function, and the key includes the block's digest and
+    the hash-chain position before it.
 
     A race between two threads can lose an update of the size counter. That only shifts the limit, until the cache is
     next found empty.
@@ -72,10 +74,11 @@ class CheckedBlocks:
         """
         if not isinstance(record, Block) or len(record.entries) < _FEWEST:
             return accept_decoded(record, tip, home, copied, links)
-        key = (blake2b(value, digest_size=32).digest(), tip, home, copied)
+        packed = packed_rows_of(record)
+        key = (packed.fingerprint() if packed else blake2b(value, digest_size=32).digest(), tip, home, copied)
         if (known := self._results.get(key)) is not None:
             after, chain = known
-            links += [chain[at : at + _LINK] for at in range(0, len(chain), _LINK)]
+            links += [chain] if packed else [chain[at : at + _LINK] for at in range(0, len(chain), _LINK)]
             return after
         answer = accept_decoded(record, tip, home, copied, links)
         if not isinstance(answer, str):
@@ -206,30 +209,21 @@ class LogView:
         if block is None or record.value is None:
             self.ignored["UNREADABLE"] += 1
             return []
-        if isinstance(block, Block) and not isinstance(block.entries, list):
-            return self._read_packed(block, record.value, copied, record.offset)
         answer = CHECKED.accept(record.value, block, self.tip, self.home, copied, links)
         if isinstance(answer, str):
             self.ignored[answer] += 1
             return []
-        self.tip = answer
         if not isinstance(block, Block):
+            self.tip = answer
             self.leaders += 1
             return []
+        if packed_rows_of(block):
+            packed = PackedBlock(block, record.value, answer, b"".join([self.tip.chain, *links]))
+            RECENT.keep((self.tip, self.home, copied), packed)
+            return self._advance(packed, record.offset)
+        self.tip = answer
         self.blocks += 1
         return _entries(block, links, record.offset)
-
-    def _read_packed(
-        self, block: Block, value: bytes, copied: bool, offset: int
-    ) -> list[CertifiedEntry] | PackedEntries:
-        links = [self.tip.chain]
-        answer = accept_decoded(block, self.tip, self.home, copied, links)
-        if isinstance(answer, str):
-            self.ignored[answer] += 1
-            return []
-        packed = PackedBlock(block, value, answer, b"".join(links))
-        RECENT.keep((self.tip, self.home, copied), packed)
-        return self._advance(packed, offset)
 
     def _advance(self, packed: PackedBlock, offset: int) -> PackedEntries:
         self.tip = packed.tip

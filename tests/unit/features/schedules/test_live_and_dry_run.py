@@ -23,6 +23,7 @@ from finality.features.contracts.dry_run import Rehearsal
 from finality.features.schedules import checker, input_runs
 from finality.features.schedules.expected_runs import decided_in, outlook
 from finality.features.schedules.timetable import Timetable
+from finality.sources.base import Mapped
 from finality.verify.refold import Refold
 from support.api.kept_notes import KeptNotes
 from support.command import finality
@@ -120,7 +121,7 @@ class Recording(list):
 
 def dry_run(spec, events):
     rehearsal = Rehearsal([contract({"selector": {"job": "n"}, **spec})])
-    rehearsal.read(Recording((None, SimpleNamespace(events=[Event(**event)])) for event in events), print)
+    rehearsal.read(Recording((None, Mapped((Event(**event),), ())) for event in events), print)
     return {row["job"].rpartition("/")[2]: row["outcome"] for row in rehearsal.results()}
 
 
