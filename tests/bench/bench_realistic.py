@@ -47,6 +47,8 @@ def _round(stack: Stack, namespace: str, workload: Workload, rounds: Rounds) -> 
 
 
 def _measure(stack: Stack, name: str, workload: Workload, peer: StreamsPeer | None) -> Table:
+    from bench.bench_floors import add_floors  # The last release also imports this module, but not that one.
+
     rounds = Rounds(workload.events.read_bytes().count(b"\n"))
     kernels = Rounds(rounds.events) if name == "realistic" and ACCELERATOR.module is not None else None
     steps = rounds.events + workload.outcomes.total()  # a settle window concludes each job
@@ -56,6 +58,7 @@ def _measure(stack: Stack, name: str, workload: Workload, peer: StreamsPeer | No
             with patch("finality.core.jobs.accelerated.state.FastState", State):  # Python then holds the jobs.
                 _round(stack, f"kernels{number}", workload, kernels)
         site = _round(stack, f"{name}{number}", workload, rounds)
+        add_floors(site, workload.source, rounds)
         if peer is not None:
             for _ in range(1 if number else WARM_ROUNDS + 1):
                 written = peer.begin(site.names.topic("input"), steps)

@@ -8,7 +8,19 @@ from bench.bench_ratios import Ratio, ratio_of
 from bench.bench_rows import Row
 from bench.bench_site import Spent
 
-__all__ = ["BARE", "INGEST", "LINE", "MINIMAL", "RECONCILER", "SAME", "TABLE", "TOPICS", "WARM_ROUNDS", "Rounds"]
+__all__ = [
+    "BARE",
+    "INGEST",
+    "LINE",
+    "MINIMAL",
+    "RECONCILER",
+    "SAME",
+    "TABLE",
+    "TOPICS",
+    "WARM_ROUNDS",
+    "Rounds",
+    "floor_of",
+]
 
 WARM_ROUNDS = 3  # of Kafka Streams, while its JVM compiles
 
@@ -20,6 +32,11 @@ LINE = (INGEST, RECONCILER, TOPICS, TABLE)
 BARE = "bare loop"
 MINIMAL = "Kafka Streams, last phase only"
 SAME = "Kafka Streams, same work"
+
+
+def floor_of(stage: str) -> str:
+    """The name of a stage's floor; see `bench_floors.py`."""
+    return f"{stage}, floor"
 
 
 class Rounds:

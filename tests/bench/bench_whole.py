@@ -1,4 +1,4 @@
-"""The complete `finality serve` beside release 53d7e4ed. Each measurement ends when its outcomes can be queried."""
+"""The complete `finality serve` beside the last release. Each measurement ends when its outcomes can be queried."""
 
 from __future__ import annotations
 

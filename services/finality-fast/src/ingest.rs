@@ -32,7 +32,9 @@ pub struct Kernel<'py> {
 type Group<'py> = (Vec<usize>, Vec<(i64, u8)>, Vec<Bound<'py, PyBytes>>);
 
 fn is_spelled_plainly(key: &str) -> bool {
-    key.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"/._~:@!$'()*+,;=-".contains(&byte))
+    // Without an early exit, the compiler tests many bytes at once.
+    let is_kept = |byte| matches!(byte, b'\''..=b';' | b'@'..=b'Z' | b'a'..=b'z' | b'_' | b'~' | b'!' | b'$' | b'=');
+    key.bytes().fold(true, |is_plain, byte| is_plain & is_kept(byte))
 }
 
 /// Whether all of an event's timestamps are unambiguously in nanoseconds.

@@ -45,11 +45,15 @@ impl<'a> Reader<'a> {
         self.peek().is_none()
     }
 
+    #[inline(always)]
+    fn is_next(&self, word: &str) -> bool {
+        self.source.as_bytes()[self.at..].starts_with(word.as_bytes())
+    }
+
     /// Consumes `word` if it comes next.
     #[inline(always)]
     pub fn skip(&mut self, word: &str) -> bool {
-        let is_next = |reader: &Self| reader.source.as_bytes()[reader.at..].starts_with(word.as_bytes());
-        let found = is_next(self) || (self.peek().is_some() && is_next(self));
+        let found = self.is_next(word) || (self.peek().is_some() && self.is_next(word));
         self.at += if found { word.len() } else { 0 };
         found
     }

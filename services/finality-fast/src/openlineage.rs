@@ -124,7 +124,8 @@ fn key_of(prefix: &str, id: &str) -> Option<String> {
             b'/' => key.push_str("%2F"),
             b'[' => key.push_str("%5B"),
             b']' => key.push_str("%5D"),
-            _ if byte.is_ascii_alphanumeric() || b"-._~:@!$'()*+,;=".contains(&byte) => key.push(byte.into()),
+            b'0'..=b'9' | b'a'..=b'z' | b'A'..=b'Z' | b'\''..=b'.' => key.push(byte.into()),
+            b'_' | b'~' | b':' | b'@' | b'!' | b'$' | b';' | b'=' => key.push(byte.into()),
             _ => return None,
         }
     }

@@ -175,7 +175,7 @@ class OpenLineage:
         self._keys = Keys(settings, self.name, ("run", "task"))
         self._tenant = settings.tenant
         self._zone = zone_of(settings.zone)
-        self.lineage_kernel = LineageKernel(_PARTS.parts, *(self._keys.of(kind, "x")[:-1] for kind in ("run", "task")))
+        self.lineage_kernel = LineageKernel(_PARTS.parts, self._key("run", "x")[:-1], self._key("task", "x")[:-1])
 
     def looks_like(self, value: bytes, headers: Headers) -> bool:
         """Recognise an object with an `eventTime`, and an OpenLineage run, job or dataset."""

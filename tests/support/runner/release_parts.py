@@ -7,14 +7,14 @@ from collections.abc import Sequence
 
 from finality import __version__
 from simulation.mutants import MUTANTS
+from support.released_source import LAST_RELEASE
 from support.runner.chaos_slices import UPGRADE
 from support.runner.groups import Group, pytest
 from support.runner.suites import suite_groups
 
-__all__ = ["first_seed", "release_parts"]
+__all__ = ["LAST_RELEASE", "first_seed", "release_parts"]
 
 MINUTES = 58
-LAST_RELEASE = "13ee16f7"
 SIMULATOR_SEEDS, PROMISE_SEEDS = (5, 1_000), (10, 30)  # the number of parts, and the seeds in each
 PLANTED_PARTS = 4
 _SIMULATOR_BUG = "tests/simulation/test_simulation.py::test_every_slip_is_noticed"
@@ -41,6 +41,7 @@ def release_parts() -> list[Group]:
         _chaos("install", "tests/release/test_installation.py"),
         _chaos("upgrade", f"{UPGRADE}[{LAST_RELEASE}]"),
         soak._replace(command=["env", "-u", "FINALITY_SOAK_MINUTES", *soak.command]),  # A short soak is not a pass.
+        Group("speed", ["env", "PYTHONPATH=tests", sys.executable, "-m", "bench.keep_speed"], MINUTES),
         _chaos("chaos-voters", "tests/agreement"),
         _chaos("chaos-demo", "tests/stack/test_demo_hard.py"),
         _chaos("chaos-takeovers", "tests/sites/test_takeover_often.py"),

@@ -208,7 +208,7 @@ class Fold:
 
     def _new_events(self, value: bytes | None, headers: Headers) -> tuple[Sequence[bytes], Sequence[int], int]:
         """Return a pack's new events, their indexes in it, and the number of all its events. Raises `Rejected`."""
-        usual = read_usual_pack(value, headers) if self.fast is not None else None
+        usual = read_usual_pack(value, headers) if self.fast is not None and self.state.fold_version >= 3 else None
         if usual is not None and self._is_next(usual.first):
             self.state.set_mark((usual.first.topic, usual.first.partition), usual.last)
             return usual.values, range(len(usual.values)), len(usual.values)

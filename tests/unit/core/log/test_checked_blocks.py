@@ -8,6 +8,7 @@ from msgspec.structs import replace
 from bench.path_records import borg_log
 from finality.core.log import read_entries
 from finality.core.log.accept_input import Home
+from finality.core.log.packed_blocks import RecentBlocks
 from finality.core.log.read_entries import CheckedBlocks, LogView
 
 
@@ -19,6 +20,7 @@ def history():
 @pytest.fixture
 def checks(monkeypatch):
     monkeypatch.setattr(read_entries, "CHECKED", CheckedBlocks())
+    monkeypatch.setattr(read_entries, "RECENT", RecentBlocks(0))
     monkeypatch.setattr(read_entries, "accept_decoded", Mock(wraps=read_entries.accept_decoded))
     return read_entries.accept_decoded
 

@@ -7,6 +7,7 @@ from typing import Any
 import msgspec
 import pytest
 
+from accelerator.plain_jobs import python_alone
 from finality.core.log import accept_blocks, check_block_entries
 from finality.core.log.accept_blocks import Block, Leader, VoterRow, accept_log, encode_log_record
 from finality.core.quorum.replica import Replica
@@ -37,11 +38,24 @@ def test_no_entry_is_hashed_twice(replica: Replica, monkeypatch: pytest.MonkeyPa
     right = accept_log(value, replica.tip, HOME)
     link = check_block_entries.chain_next
     monkeypatch.setattr(check_block_entries, "chain_next", lambda *parts: (hashed.append(parts), link(*parts))[1])
-    assert accept_log(value, replica.tip, HOME, own=replica.window) == right
+    with python_alone():
+        assert accept_log(value, replica.tip, HOME, own=replica.window) == right
     assert len(hashed) == 1  # it shows that both chains are one
     assert replica.read_log(Record(0, 1, None, value, [(KIND, BLOCK)]))
     assert replica.agrees
     assert not replica.window
+
+
+@pytest.mark.parametrize(("place", "is_reused"), [(0, False), (-1, True)])
+def test_own_chain_values_are_reused_only_if_the_first_one_continues_the_log(replica, place, is_reused) -> None:
+    value = block_of(replica)
+    rows = list(replica.window)
+    rows[place].chain = bytes(32)
+    rows[-1].chain = bytes(32)
+    replica.window.clear()
+    for row in rows:
+        replica.window.append(row)
+    assert (accept_log(value, replica.tip, HOME, own=replica.window) == "CHAIN") == is_reused
 
 
 @pytest.mark.parametrize("place", [0, 1, 30, 59])
