@@ -14,13 +14,14 @@ from accelerator.plain_jobs import event, python_alone
 from accelerator.test_same_fold import damaged
 from bench.workloads import write_workload
 from finality.core.interfaces import RawRecord, SourcePartition
-from finality.core.records import HISTORY, TRACE, Record
+from finality.core.records import HISTORY, SENDER, TRACE, Record
 from finality.options import RedactOptions
 from finality.sources.canonical_parsing.times import TIMES
 from finality.sources.event_rules import RuleSettings, with_rules
 from finality.sources.registry import source_by_name
 from finality.workers.ingest import map_batch
 from finality.workers.ingest.delays import Delays
+from finality.workers.ingest.identify_senders import Senders
 from finality.workers.ingest.map_batch import BatchMapper, Session, by_job, by_root
 from support.histories.borg_history import SAMPLE
 
@@ -38,16 +39,25 @@ def written(name, values, rng, redact=None, damage=0.1):
         headers = ((TRACE, b"00-ab-cd-01"),) if rng.random() < damage / 10 else ()
         headers += rng.choice(((), (), ((HISTORY, b"true"),)))
         headers += ((HISTORY, rng.choice((b"false", None))),) if rng.random() < damage / 10 else ()
-        stored = NOW // 10**6 - (700_000 if rng.random() < damage / 10 else 0)
+        headers += ((SENDER, rng.choice((b"token a", b"token b", b""))),) if rng.random() < 0.2 else ()
+        stored = NOW // 10**6 - (700_000 if rng.random() < damage / 10 else offset // 7 % 3)
         stored = -1 if rng.random() < damage / 5 else stored
         value = damaged(value, rng) if rng.random() < damage else value
         records.append(RawRecord(PLACE, Record(0, offset, None, value, headers, stored, offset // 9_000)))
     keys = {"raw": rng.choice((by_job, by_root))}
+    senders = Senders(lambda signed: [raw.record.headers[-1][1] for raw in signed], rng.choice((None, lambda: NOW)))
 
     def mapped():
         counts, sessions, delays = Counter(), {PLACE: Session(0)}, Delays(lambda: NOW, lambda: True)
         mapper = BatchMapper(
-            2, lambda *_: source, keys, 10**6, counts, delays=delays, has_version_4=lambda: redact is None
+            2,
+            lambda *_: source,
+            keys,
+            10**6,
+            counts,
+            delays=delays,
+            has_version_4=lambda: redact is None,
+            senders=senders,
         )
         outs = [
             out for at in range(0, len(records), 2_500) for out in mapper.map(records[at : at + 2_500], sessions, True)

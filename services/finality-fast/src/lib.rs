@@ -21,6 +21,7 @@ mod openlineage;
 mod output;
 mod pack;
 mod parts;
+mod pending_pack;
 mod rows;
 mod rules;
 mod secrets;
@@ -47,6 +48,7 @@ fn finality_fast(module: &Bound<'_, PyModule>) -> PyResult<()> {
     module.add_class::<emitted::Emitted>()?;
     module.add_class::<pack::PackedEvents>()?;
     module.add_class::<parts::Parts>()?;
+    module.add_class::<pending_pack::PendingPack>()?;
     module.add_class::<rows::Rows>()?;
     module.add_class::<store::Store>()?;
     module.add_class::<table::TableRows>()?;

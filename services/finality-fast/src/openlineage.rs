@@ -9,13 +9,10 @@ use crate::parts::Parts;
 use crate::tree::Value;
 use crate::written::rfc_3339;
 use pyo3::prelude::*;
-use pyo3::types::PyDict;
 
 const MAX_ATTEMPT: i64 = 1_000_000;
 const MAX_TAG: usize = 128;
 const LAUNCHER_NAMESPACE: &str = "finality-exec";
-const DAG_RUN_FIELDS: [&str; 6] =
-    ["dag_id", "logical_date", "execution_date", "run_after", "data_interval_start", "run_id"];
 
 /// The Rust counterpart of `LineageKernel` in `sources/openlineage.py`.
 #[derive(FromPyObject)]
@@ -23,6 +20,7 @@ pub struct Lineage<'py> {
     parts: Bound<'py, Parts>,
     run_prefix: String,
     task_prefix: String,
+    launcher_of: Bound<'py, PyAny>,
     first_run: Bound<'py, PyAny>,
 }
 
@@ -35,7 +33,7 @@ impl Lineage<'_> {
         let parent =
             [facets.at(&["parent"]), facets.at(&["parentRun"])].into_iter().find(|one| !one.members().is_empty());
         let parent = parent.unwrap_or(&Value::Other);
-        if needs_python(&record, facets, parent)? {
+        if needs_python(&record, facets)? {
             return None;
         }
         let run_id = record.text_at(&["run", "runId"]).filter(|id| !id.is_empty())?;
@@ -48,10 +46,13 @@ impl Lineage<'_> {
         let labels = labels_of(job_facets, facets, trigger)?;
         let metrics = metrics_of(&record)?;
         let (parent_id, root_id) = self.ancestors(parent, facets, namespace)?;
-        let parent_key = key_of(&self.run_prefix, &parent_id)?;
+        let launcher = self.launcher(parent)?;
+        let mut parent_key = key_of(&self.run_prefix, &parent_id).filter(|key| key.len() <= 512)?;
         let root_key = key_of(&self.run_prefix, &root_id)?;
         let (phase, reason) = phase_of(kind, &labels)?;
-        if kind == "FAIL" && !parent_id.is_empty() && label(&labels, "integration") == "SPARK" {
+        if !launcher.is_empty() {
+            parent_key = launcher;
+        } else if kind == "FAIL" && !parent_id.is_empty() && label(&labels, "integration") == "SPARK" {
             return None;
         }
         let mut job = key_of(&self.run_prefix, run_id).filter(|key| key.len() <= 512)?;
@@ -83,6 +84,15 @@ impl Lineage<'_> {
         event.is_usual().then(|| take(&event))?
     }
 
+    /// The key of the run of `finality exec` that launched Spark, or "".
+    fn launcher(&self, parent: &Value) -> Option<String> {
+        if parent.text_at(&["root", "job", "namespace"])? != LAUNCHER_NAMESPACE {
+            return Some(String::new());
+        }
+        let facet = parent.to_python(self.launcher_of.py())?;
+        self.launcher_of.call1((facet,)).ok()?.extract().ok()
+    }
+
     /// The IDs of the parent run and the root run. The tasks of a cleared DAG run are left to Python.
     fn ancestors(&self, parent: &Value, facets: &Value, namespace: &str) -> Option<(String, String)> {
         let parent_id = parent.text_at(&["run", "runId"])?;
@@ -90,10 +100,7 @@ impl Lineage<'_> {
         if !facets.has("airflow") {
             return Some((parent_id.into(), root_id.into()));
         }
-        let dag_run = PyDict::new(self.first_run.py());
-        for field in DAG_RUN_FIELDS {
-            dag_run.set_item(field, facets.text_at(&["airflow", "dagRun", field])?).ok()?;
-        }
+        let dag_run = facets.at(&["airflow", "dagRun"]).to_python(self.first_run.py())?;
         let found = self.first_run.call1((parent_id, namespace, dag_run)).ok()?;
         let (first_id, 0): (String, u32) = found.extract().ok()? else { return None };
         let root_id = if root_id == parent_id { first_id.clone() } else { root_id.into() };
@@ -101,13 +108,12 @@ impl Lineage<'_> {
     }
 }
 
-/// Whether the record is that of a DAG run, of Dagster, of a rerun, or of Spark with an error or under `finality exec`.
-fn needs_python(record: &Value, facets: &Value, parent: &Value) -> Option<bool> {
+/// Whether the record is that of a DAG run, of Dagster, of a rerun, or of Spark with an exception.
+fn needs_python(record: &Value, facets: &Value) -> Option<bool> {
     Some(
         ["airflowDagRun", "airflowState", "spark.exception"].iter().any(|name| facets.has(name))
             || record.text_at(&["producer"])?.ends_with("/integration/dagster")
-            || facets.text_at(&["airflow", "dagRun", "run_id"])?.starts_with("finality")
-            || parent.text_at(&["root", "job", "namespace"])? == LAUNCHER_NAMESPACE,
+            || facets.text_at(&["airflow", "dagRun", "run_id"])?.starts_with("finality"),
     )
 }
 

@@ -1,6 +1,8 @@
 //! The wanted members of a JSON document, as `PartReader` returns them, but without Python objects.
 
 use crate::walk::{Walk, Wanted};
+use pyo3::prelude::*;
+use pyo3::types::PyDict;
 
 pub enum Value<'a> {
     Object(Vec<(&'a str, Value<'a>)>),
@@ -76,6 +78,19 @@ impl<'a> Value<'a> {
             Self::Text(text, has_escapes) => (!has_escapes).then_some(text),
             _ => Some(""),
         }
+    }
+
+    /// A dictionary with an object's texts and inner objects, for a Python function that reads nothing else.
+    pub fn to_python<'py>(&self, py: Python<'py>) -> Option<Bound<'py, PyDict>> {
+        let dictionary = PyDict::new(py);
+        for (name, value) in self.members() {
+            match value {
+                Self::Object(_) => dictionary.set_item(name, value.to_python(py)?).ok()?,
+                Self::Text(..) => dictionary.set_item(name, value.text_at(&[])?).ok()?,
+                _ => {}
+            }
+        }
+        Some(dictionary)
     }
 
     /// As `count_of` in Python, which gives -1 for no count. Texts and fractions are left to Python.

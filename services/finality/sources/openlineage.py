@@ -49,6 +49,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator
 from datetime import UTC
+from functools import partial
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -143,6 +144,7 @@ class LineageKernel(NamedTuple):
     parts: Any
     run_prefix: str
     task_prefix: str
+    launcher_of: Callable[[dict[str, Any]], str]
     first_run: Callable[[str, str, dict[str, Any]], FirstRun] = first_run
 
 
@@ -175,7 +177,12 @@ class OpenLineage:
         self._keys = Keys(settings, self.name, ("run", "task"))
         self._tenant = settings.tenant
         self._zone = zone_of(settings.zone)
-        self.lineage_kernel = LineageKernel(_PARTS.parts, self._key("run", "x")[:-1], self._key("task", "x")[:-1])
+        self.lineage_kernel = LineageKernel(
+            _PARTS.parts,
+            self._key("run", "x")[:-1],
+            self._key("task", "x")[:-1],
+            partial(launcher_of, tenant=self._tenant),
+        )
 
     def looks_like(self, value: bytes, headers: Headers) -> bool:
         """Recognise an object with an `eventTime`, and an OpenLineage run, job or dataset."""

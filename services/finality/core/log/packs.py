@@ -42,10 +42,12 @@ __all__ = [
     "STEPS",
     "TRACES",
     "Pack",
+    "Place",
     "UsualPack",
     "encode_pack",
     "events_in",
     "is_packable_trace",
+    "pack_headers",
     "read_pack",
     "read_usual_pack",
     "single_records",
@@ -92,18 +94,22 @@ def is_packable_trace(trace: bytes) -> bool:
 
 def encode_pack(pack: Pack) -> tuple[bytes, Headers]:
     """Encode a pack, an input record with many events, as a Kafka value and headers."""
-    steps, last = [], pack.places[0][0]
-    for offset, ordinal in pack.places[1:]:
-        step, last = offset - last, offset
-        steps.append(b"%d.%d" % (step, ordinal) if ordinal else _WRITTEN[step] if 0 <= step < 1_000 else b"%d" % step)
-    headers: list[tuple[str, bytes | None]] = [
-        (KIND, PACK),
-        (SOURCE, encode_source(pack.first)),
-        (STEPS, b" ".join(steps)),
-    ]
-    if any(pack.traces):
-        headers.append((TRACES, b" ".join([trace or _NO_TRACE for trace in pack.traces])))
+    headers = [(KIND, PACK), (SOURCE, encode_source(pack.first)), *pack_headers(pack.places, pack.traces)]
     return b"\n".join(pack.values), headers
+
+
+def pack_headers(places: Sequence[Place], traces: Sequence[bytes]) -> list[tuple[str, bytes]]:
+    """Encode the source positions and the traces of a pack's events as headers."""
+    steps = []
+    last = places[0][0]
+    for offset, ordinal in places[1:]:
+        step = offset - last
+        last = offset
+        steps.append(b"%d.%d" % (step, ordinal) if ordinal else _WRITTEN[step] if 0 <= step < 1_000 else b"%d" % step)
+    headers = [(STEPS, b" ".join(steps))]
+    if any(traces):
+        headers.append((TRACES, b" ".join([trace or _NO_TRACE for trace in traces])))
+    return headers
 
 
 def read_pack(value: bytes | None, headers: Headers) -> Pack:

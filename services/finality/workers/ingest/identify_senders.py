@@ -2,8 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Sequence
-from itertools import repeat
+from collections.abc import Callable, Sequence
 from operator import attrgetter
 
 from msgspec.structs import replace
@@ -15,7 +14,7 @@ from finality.core.records import SENDER
 __all__ = ["CheckSenders", "Senders"]
 
 CheckSenders = Callable[[Sequence[RawRecord]], list[bytes]]
-_HEADERS, _TIME = attrgetter("record.headers"), attrgetter("record.timestamp")
+_HEADERS = attrgetter("record.headers")
 
 
 class Senders:
@@ -45,11 +44,15 @@ class Senders:
         for number, raw in signed.items():
             run[number] = RawRecord(raw.place, replace(raw.record, headers=raw.record.headers[:-1]), raw.is_unreadable)
 
-    def arrivals(self, records: Iterable[RawRecord]) -> list[Arrival]:
-        """Return (arrival time, sender) for records of the batch last passed to `begin`, or an empty list before fold
-        version 4.
+    def arrival(self, raw: RawRecord) -> Arrival | None:
+        """Return the arrival time and the sender of a record of the batch last passed to `begin`.
+
+        Return None before fold version 4.
         """
-        topic, name_of, now = self._topic, self._names.get, self._read_ms
-        if topic and not (now or self._names):  # This is the accelerator's usual case.
-            return list(zip(map(_TIME, records), repeat(topic)))
-        return [(now or raw.record.timestamp, name_of(raw.record.offset, topic)) for raw in records] if topic else []
+        if not self._topic:
+            return None
+        return self._read_ms or raw.record.timestamp, self._names.get(raw.record.offset, self._topic)
+
+    def known(self) -> tuple[int, dict[int, bytes], bytes]:
+        """Return what the accelerator needs to do the same as `arrival`."""
+        return self._read_ms, self._names, self._topic
