@@ -7,6 +7,7 @@ beforehand. It parses nothing and decides nothing. It hashes as the product does
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
+from functools import cache
 from hashlib import sha256
 from typing import Any
 
@@ -121,7 +122,9 @@ def _commit(site: OpenSite, topic: str, records: list[Record]) -> Work:
 
 
 def _arguments_of(records: list[Record]) -> list[tuple[Any, ...]]:
-    return [(record.value, record.key, record.partition, list(record.headers)) for record in records]
+    """Equal headers become one object, as in the stages. Otherwise the loop would mostly wait for memory."""
+    shared = cache(lambda pair: pair)
+    return [(record.value, record.key, record.partition, list(map(shared, record.headers))) for record in records]
 
 
 def _produce(producer: Producer, topic: str, records: list[tuple[Any, ...]]) -> None:
