@@ -135,9 +135,10 @@ def projected(genesis, log, tail):
         NoStepHook(),
         ProjectorOptions(batch=7),
     )
+    timed = []
     while projector.step() or not projector.drained():
-        pass
-    counts = (projector.counts, dict(projector.outcomes), projector.codes)
+        timed.append([target.timed for target in projector._targets[0].values()])
+    counts = (projector.counts, dict(projector.outcomes), projector.codes, timed)
     return {topic: sink.records for topic, sink in sinks.items()}, counts
 
 
@@ -214,6 +215,29 @@ def test_a_changed_block_is_accepted_or_rejected_for_the_same_reason(seed):
             reasons.add(answer if isinstance(answer, str) else "accepted")
         view.read(record)
     assert reasons >= {"accepted", "UNREADABLE", "CHAIN", "ORDER", "EMPTY", "ENTRY_SIZE"}
+
+
+@pytest.mark.parametrize("field", [{"position": -1}, {"position": 2**70}, {"index": -1}, {"chain": b"x"}])
+def test_a_tip_from_a_damaged_block_gives_the_same_answer(field):
+    history = history_of(1)
+    view = LogView(history.genesis, 0, HOME)
+    for record in certified(history, 1):
+        if packed_rows_of(read_log_record(record.value)):
+            tip = replace(view.tip, **field)
+            value = encode_log_record(
+                replace(decode_log_record(record.value), first=tip.index + 1, previous=tip.chain.hex())
+            )
+            answer = accept_log(value, tip, HOME)
+            with python_alone():
+                assert accept_log(value, tip, HOME) == answer
+        view.read(record)
+
+
+def test_small_blocks_count_with_their_memory_against_the_limit():
+    recent = RecentBlocks(25_000)
+    for number in range(100):
+        recent.keep(number, Mock(value=b"x"))
+    assert [number for number in range(100) if recent.find(number, b"x")] == list(range(91, 100))
 
 
 @pytest.mark.parametrize("count", [1, 2, 3, 15, 16, 17, 300])

@@ -96,8 +96,7 @@ def _fetch(site: OpenSite, topic: str, count: int, digest: Callable[[bytes], obj
 def _hash_entries(blocks: list[Any]) -> Work:
     yield True
     for rows in blocks:
-        first = rows[0]
-        assert rows.follow(_ANY_CHAIN, (first.position, first.ordinal - 1), ()) is not None
+        rows.follow(_ANY_CHAIN, ())
 
 
 def _append(site: OpenSite, topic: str, records: list[Record]) -> Work:

@@ -102,7 +102,10 @@ impl Lineage<'_> {
         }
         let dag_run = facets.at(&["airflow", "dagRun"]).to_python(self.first_run.py())?;
         let found = self.first_run.call1((parent_id, namespace, dag_run)).ok()?;
-        let (first_id, 0): (String, u32) = found.extract().ok()? else { return None };
+        let (first_id, clearings): (String, u32) = found.extract().ok()?;
+        if clearings > 0 {
+            return None;
+        }
         let root_id = if root_id == parent_id { first_id.clone() } else { root_id.into() };
         Some((first_id, root_id))
     }

@@ -22,12 +22,11 @@ struct Row {
 }
 
 impl Row {
-    /// Whether the row may come after the one with this position and ordinal.
-    fn follows(&self, (position, ordinal): (u64, i64)) -> bool {
-        if self.position == position {
-            i64::from(self.ordinal) == ordinal + 1
+    fn follows(&self, earlier: &Self) -> bool {
+        if self.position == earlier.position {
+            self.ordinal.checked_sub(1) == Some(earlier.ordinal)
         } else {
-            self.position > position && self.ordinal == 0
+            self.position > earlier.position && self.ordinal == 0
         }
     }
 }
@@ -75,7 +74,7 @@ impl Rows {
 
     fn checked(self, py: Python) -> Option<Self> {
         let is_usual = self.rows.last()?.position <= MAX_POSITION
-            && self.rows.windows(2).all(|two| two[1].follows((two[0].position, two[0].ordinal.into())))
+            && self.rows.windows(2).all(|two| two[1].follows(&two[0]))
             && self.rows.iter().all(|row| row.entry.len() <= MAX_ENTRY)
             && memchr::memmem::find(self.list.of(self.source(py)), CONTROL_MARK).is_none();
         is_usual.then_some(self)
@@ -129,17 +128,20 @@ impl Rows {
         PyBytes::new(py, self.list.of(self.source(py)))
     }
 
-    /// The chain values after all rows, joined. Returns None if the first row does not follow `last`, the position and
-    /// the ordinal of the entry before it. If `own` is a `Window` with the same entries, its values are reused.
-    fn follow<'py>(&self, end: ChainEnd, last: (u64, i64), own: &Bound<'py, PyAny>) -> Option<Bound<'py, PyBytes>> {
+    /// The number of the first delta or outcome of the usual form from `start` on, or else the number of rows.
+    fn next_usual(&self, start: usize) -> usize {
+        start + self.summaries[start..].iter().take_while(|summary| summary.is_none()).count()
+    }
+
+    /// The chain values after all rows, joined. If `own` is a `Window` with the same entries, its values are reused.
+    fn follow<'py>(&self, end: ChainEnd, own: &Bound<'py, PyAny>) -> Bound<'py, PyBytes> {
         let py = own.py();
-        self.rows[0].follows(last).then_some(())?;
         let source = self.source(py);
         let entries: Vec<_> = (self.rows.iter())
             .map(|row| PlacedEntry { position: row.position, ordinal: row.ordinal, bytes: row.entry.of(source) })
             .collect();
         let known = own.cast::<Window>().ok().and_then(|window| window.borrow().known_values(&end, &entries));
-        Some(PyBytes::new(py, known.unwrap_or_else(|| end.values_after(&entries)).as_flattened()))
+        PyBytes::new(py, known.unwrap_or_else(|| end.values_after(&entries)).as_flattened())
     }
 
     /// An `entry_type`, the class `CertifiedEntry`, for each row from `start` up to `stop`. `first` is the index of the

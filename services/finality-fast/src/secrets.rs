@@ -22,6 +22,10 @@ impl<'py> SecretCheck<'py> {
             return true;
         }
         let answer = self.has_no_secret.call1((event.write().as_bytes(),));
-        answer.and_then(|answer| answer.is_truthy()).unwrap_or(false) && self.clean.borrow_mut().insert(texts)
+        let is_clean = answer.and_then(|answer| answer.is_truthy()).unwrap_or(false);
+        if is_clean {
+            self.clean.borrow_mut().insert(texts);
+        }
+        is_clean
     }
 }

@@ -246,7 +246,7 @@ class _Ruled:
         self._rules = rules
         self.name = source.name
         prefixes = source.prefixes if type(source) is GoogleBorg else None
-        lineage = source.lineage_kernel if type(source) is OpenLineage else None
+        lineage = source.lineage_kernel() if type(source) is OpenLineage else None
         is_known = prefixes is not None or lineage is not None or type(source) is Canonical
         suspects = rules.suspect_records if lineage is None else lambda records: set()
         kernel = Kernel(prefixes, lineage, rules.keeps_messages, rules.has_no_secret, suspects)

@@ -177,12 +177,12 @@ class OpenLineage:
         self._keys = Keys(settings, self.name, ("run", "task"))
         self._tenant = settings.tenant
         self._zone = zone_of(settings.zone)
-        self.lineage_kernel = LineageKernel(
-            _PARTS.parts,
-            self._key("run", "x")[:-1],
-            self._key("task", "x")[:-1],
-            partial(launcher_of, tenant=self._tenant),
-        )
+
+    def lineage_kernel(self) -> LineageKernel:
+        """Return what the accelerator needs to map this source's usual events."""
+        run_prefix = self._key("run", "x")[:-1]
+        task_prefix = self._key("task", "x")[:-1]
+        return LineageKernel(_PARTS.parts, run_prefix, task_prefix, partial(launcher_of, tenant=self._tenant))
 
     def looks_like(self, value: bytes, headers: Headers) -> bool:
         """Recognise an object with an `eventTime`, and an OpenLineage run, job or dataset."""

@@ -59,6 +59,14 @@ class ProjectorOptions(NamedTuple):
     quiet_s: float = 0.5
 
 
+@dataclass(slots=True)
+class _Group:
+    """The accelerator's output records for consecutive entries of one kind."""
+
+    kind: str
+    records: Any
+
+
 @dataclass(slots=True, eq=False)
 class _Target:
     """The projector's state for one partition of an output topic.
@@ -67,13 +75,13 @@ class _Target:
     - `begins` is the index of the digest entry that the topic must start with. It is 0 to start with the log's first
       entry, and -1 until that digest is read.
     - `read` has the entries for the topic that are not yet in the write buffer, `link`. An item is an entry with
-      its summary, or a kind of entry with the accelerator's records of that kind. `unbuffered` counts the entries.
+      its summary, or a group. `unbuffered` counts the entries.
     - `timed` is one unpublished entry and its block's append time, for the latency metric.
     """
 
     link: Transfer
     begins: int
-    read: deque[tuple[CertifiedEntry | str, Any]] = field(default_factory=deque)
+    read: deque[tuple[CertifiedEntry, EntrySummary] | _Group] = field(default_factory=deque)
     unbuffered: int = 0
     opened: int = 0
     opened_at: int = -1
@@ -228,16 +236,24 @@ class Projector:
         """Queue a block's entries for their topics. The accelerator takes the deltas and outcomes in groups."""
         place = 0
         while place < len(entries):
-            groups, place = self._records[record.partition].split(entries, place)
-            for kind, group in groups.items():
-                for target in self._ways[record.partition].get(kind, ()) if group else ():
-                    if target.begins >= 0:
-                        target.read.append((kind, group))
-                        target.unbuffered += len(group)
-                        _time_entry(target, group[-1].place, record)
-            if place < len(entries):
-                self._route([entries[place]], record)
-                place += 1
+            usual = entries.rows.next_usual(place)
+            self._route(entries.between(place, usual), record)
+            if usual == len(entries):
+                return
+            groups, place = self._records[record.partition].split(entries, usual)
+            for kind, records in groups.items():
+                if records:
+                    self._route_group(_Group(kind, records), record)
+
+    def _route_group(self, group: _Group, record: Record) -> None:
+        for target in self._ways[record.partition].get(group.kind, ()):
+            if target.begins < 0:
+                continue
+            target.read.append(group)
+            target.unbuffered += len(group.records)
+            tail = target.link.tail
+            if target.timed is None and tail >= 0 and (unpublished := records_after(group.records, tail)):
+                target.timed = unpublished[0].place, record.timestamp
 
     def _route(self, entries: list[CertifiedEntry], record: Record) -> None:
         """Queue entries for their topics."""
@@ -253,8 +269,8 @@ class Projector:
                     target.begins = attested.number
                 target.read.append((attested, said))
                 target.unbuffered += 1
-                if target.timed is None:
-                    _time_entry(target, attested.number, record)
+                if target.timed is None and attested.number > target.link.tail >= 0:
+                    target.timed = attested.number, record.timestamp
 
     def _fill(self, partition: int, target: _Target) -> None:
         """Build the records that the target is missing.
@@ -263,28 +279,34 @@ class Projector:
         dead letter that is already published. If the bytes cannot be fetched now, the entry is retried in the next
         step.
         """
-        link, read, make = target.link, target.read, self._records[partition].make
-        tail = link.tail
-        while read:
-            attested, said = read[0]
-            if isinstance(attested, str):
-                self._buffer_group(link, attested, records_after(said, tail))
-            elif attested.number > tail:
-                if said.kind == "digest":
-                    link.put(make(attested, "mark", ""))
-                else:
-                    raw = self._raw(partition, said.position, said.sha256) if said.sha256 else None
-                    link.put(make(attested, said.kind, said.job, raw))
-                    if said.kind != "delta":
-                        self._count(said)
-            read.popleft()
-            target.unbuffered -= len(said) if isinstance(attested, str) else 1
+        while target.read:
+            item = target.read[0]
+            if isinstance(item, _Group):
+                self._buffer_group(target.link, item)
+                target.unbuffered -= len(item.records)
+            else:
+                self._buffer_entry(partition, target.link, *item)
+                target.unbuffered -= 1
+            target.read.popleft()
 
-    def _buffer_group(self, link: Transfer, kind: str, group: Any) -> None:
-        if group:
-            link.put_all(group)
-            if kind == "outcome":
-                self.outcomes.update(dict(group.outcomes()))
+    def _buffer_entry(self, partition: int, link: Transfer, attested: CertifiedEntry, said: EntrySummary) -> None:
+        if attested.number <= link.tail:
+            return
+        make = self._records[partition].make
+        if said.kind == "digest":
+            link.put(make(attested, "mark", ""))
+            return
+        raw = self._raw(partition, said.position, said.sha256) if said.sha256 else None
+        link.put(make(attested, said.kind, said.job, raw))
+        if said.kind != "delta":
+            self._count(said)
+
+    def _buffer_group(self, link: Transfer, group: _Group) -> None:
+        records: Any = records_after(group.records, link.tail)
+        if records:
+            link.put_all(records)
+            if group.kind == "outcome":
+                self.outcomes.update(dict(records.outcomes()))
 
     def _count(self, said: EntrySummary) -> None:
         if said.kind == "outcome":
@@ -328,12 +350,6 @@ class Projector:
                 f"{self._views[partition].tip.index}: certified entries were lost; compare with the other site",
             )
         target.opened_at = -1
-
-
-def _time_entry(target: _Target, index: int, record: Record) -> None:
-    """Choose an entry for the latency metric, unless one is chosen already or this one is published."""
-    if target.timed is None and index > target.link.tail >= 0:
-        target.timed = index, record.timestamp
 
 
 def _ways(targets: Mapping[str, _Target]) -> dict[str, tuple[_Target, ...]]:

@@ -222,9 +222,15 @@ def read_log_record(value: bytes | None) -> LogRecord | None:
     if value and ACCELERATOR.module is not None and (found := ACCELERATOR.module.Rows.read(value, block_row)):
         rows, rest = found
         block = decode_log_record(rest)
-        if isinstance(block, Block) and encode(block) == rest and not block.entries:  # No member is repeated.
+        if isinstance(block, Block) and _is_usual_head(block, rest):
             return replace(block, entries=rows)
     return decode_log_record(value)
+
+
+def _is_usual_head(head: Block, encoded: bytes) -> bool:
+    """Whether a block without its rows repeats no member, and has values that the accelerator can hash."""
+    is_in_range = 0 < head.first <= MAX_INT and 0 <= head.fold < 2**32 and _is_hash(head.previous)
+    return is_in_range and not head.entries and encode(head) == encoded
 
 
 def packed_rows_of(record: LogRecord) -> Any:

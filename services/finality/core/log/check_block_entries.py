@@ -68,10 +68,10 @@ def follow_rows(
     `rows` may also be the accelerator's `Rows`. Their chain hashes are appended as one joined item.
     """
     if hasattr(rows, "follow"):
-        end = (tip.stream, tip.fold, tip.index, tip.chain)
-        if (values := rows.follow(end, (tip.position, tip.ordinal), own)) is None:
+        first = rows[0]
+        if first.position < tip.position or first.ordinal != (tip.ordinal + 1 if first.position == tip.position else 0):
             return "ORDER"
-        links.append(values)
+        links.append(rows.follow((tip.stream, tip.fold, tip.index, tip.chain), own))
         return None
     own = list(islice(own, len(rows)))
     if _are_own(rows, tip, own):

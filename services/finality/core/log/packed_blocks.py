@@ -16,6 +16,7 @@ from finality.core.log.accept_input import Home
 __all__ = ["RECENT", "PackedBlock", "RecentBlocks"]
 
 _Before = tuple[LogTip, Home, bool]  # All that acceptance depends on, apart from the block: also whether it is a copy.
+_OVERHEAD = 2_500  # bytes of memory that a block takes in addition to its encoded form
 
 
 class PackedBlock(NamedTuple):
@@ -36,7 +37,7 @@ class PackedBlock(NamedTuple):
 
 
 class RecentBlocks:
-    """The blocks that this process has accepted last, up to `limit` encoded bytes. Any thread may use it.
+    """The blocks that this process has accepted last, up to about `limit` bytes. Any thread may use it.
 
     With it, the projector, the job table and the job index read and check a block once between them.
     """
@@ -56,10 +57,10 @@ class RecentBlocks:
         """Add a block, and remove the oldest ones beyond the limit."""
         with self._lock:
             if self._blocks.setdefault(before, block) is block:
-                self._size += len(block.value)
+                self._size += len(block.value) + _OVERHEAD
             while self._size > self._limit:
                 _, oldest = self._blocks.popitem(last=False)
-                self._size -= len(oldest.value)
+                self._size -= len(oldest.value) + _OVERHEAD
 
 
 RECENT = RecentBlocks()

@@ -140,13 +140,14 @@ class PackedEntries:
 
     def __getitem__(self, place: int) -> CertifiedEntry:
         """Return the entry at a place in the block, counted from 0."""
-        return self._between(place, place + 1)[0]
+        return self.between(place, place + 1)[0]
 
     def __iter__(self) -> Iterator[CertifiedEntry]:
         """Yield all entries."""
-        return iter(self._between(0, len(self)))
+        return iter(self.between(0, len(self)))
 
-    def _between(self, start: int, stop: int) -> list[CertifiedEntry]:
+    def between(self, start: int, stop: int) -> list[CertifiedEntry]:
+        """Return the entries from the place `start` up to `stop`."""
         entries: list[CertifiedEntry] = self.rows.certified(
             CertifiedEntry, start, stop, self.first, self._chain, self._proof
         )

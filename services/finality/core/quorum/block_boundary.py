@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 from bisect import bisect_left
+from collections import deque
 from operator import attrgetter
+from typing import Any
 
 from finality.core.log.accept_blocks import MAX_BLOCK_BYTES, OwnEntry
 from finality.core.log.check_block_entries import shares_block
@@ -34,22 +36,23 @@ class BlockEnd:
         self._size = _HEAD_BYTES
         self._is_final = False
 
-    def of(self, window: Window, fold: int = 1) -> int:
+    def of(self, window: deque[OwnEntry], fold: int = 1) -> int:
         """Return the highest index at which the next block may end.
 
         `window` holds the uncertified entries and must not be empty, and `fold` is the block's fold version.
         """
         if (first := window[0].number) != self._first:
             self._begin(first)
+        fitting: Any = getattr(type(window), "fitting", Window.fitting)  # Python's method also takes a plain deque.
         while not self._is_final and (start := self._end + 1 - first) < len(window):
-            count, size = window.fitting(start, MAX_BLOCK_BYTES - self._size, _ROW_BYTES)
+            count, size = fitting(window, start, MAX_BLOCK_BYTES - self._size, _ROW_BYTES)
             self._end += count
             self._size += size
             if start + count < len(window):
                 self._decide_on(window[start + count], window, fold)
         return self._end
 
-    def _decide_on(self, row: OwnEntry, window: Window, fold: int) -> None:
+    def _decide_on(self, row: OwnEntry, window: deque[OwnEntry], fold: int) -> None:
         """Add a control entry or one that is too large to the block, or end the block before it."""
         self._size += len(row.entry) + _ROW_BYTES
         if self._size > MAX_BLOCK_BYTES and self._end >= self._first:

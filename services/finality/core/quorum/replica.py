@@ -194,9 +194,10 @@ class Replica:
 
         `made` must not contain a control entry.
         """
-        end = (self.tip.stream, self._version, made[0].index - 1, self.chain)
+        index = made[0].index - 1
+        end = (self.tip.stream, self._version, index, self.chain)
         self.chain = self._packed_window.extend_chain(end, made, read.position, read.chain)
-        self.number = end[2] + len(made)
+        self.number = index + len(made)
 
     def _mark_digest(self, digest: DigestEntry, offset: int, before: InputTip) -> None:
         """Create the commit record for a new digest. The state can be saved once a block has certified that digest."""
