@@ -306,7 +306,7 @@ def test_the_records_printed_in_the_pages_are_taken() -> None:
     printed = (pages / "canonical.md").read_text(encoding="utf-8").split("```json\n")[1].split("```")[0]
     (event,) = Canonical(SETTINGS).map(printed.encode(), ()).events
     assert (event.phase, event.attempt, event.metrics) == ("SUCCEEDED", 2, {"accuracy": "0.93"})
-    shown = (pages / "cloudevents.md").read_text(encoding="utf-8").split("```text\n")[1].split("```")[0]
+    shown = (pages / "canonical.md").read_text(encoding="utf-8").split("```text\n")[1].split("```")[0]
     head, value = shown.strip().split("\n")
     headers = tuple((name, text.encode()) for name, text in (pair.split(" = ") for pair in head.split(", ")))
     (event,) = CloudEvents(SETTINGS).map(value.encode(), headers).events

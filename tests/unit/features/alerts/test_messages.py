@@ -66,7 +66,9 @@ def test_receivers_can_route_drift_by_its_name(case: AlertCase, cause: str, name
 
 
 def test_the_manuals_example_has_the_members_of_a_real_message(case: AlertCase) -> None:
-    (example,) = re.findall(r"^```json\n(.*?)^```$", (ROOT / "docs/monitor/ALERTS.md").read_text("utf-8"), re.M | re.S)
+    (example,) = re.findall(
+        r"^```json\n(.*?)^```$", (ROOT / "docs/monitor/RECEIVERS.md").read_text("utf-8"), re.M | re.S
+    )
     case.alerting.broken(problem(7, case.now, job=JOB))
     case.run(MINUTE)
 
