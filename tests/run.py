@@ -37,6 +37,8 @@ APART = (  # These tests use none of the shared servers, so they need not wait f
     "tests/stack/test_stored.py",
     "tests/stack/redis/test_ledger_model.py",
     "tests/manual/test_client_install.py",
+    "tests/manual/test_recipes.py",
+    "tests/manual/test_website.py",
     "tests/containers/test_chart_cluster.py",
     "tests/containers/test_chart_placer.py",
     "tests/containers/test_image_packages.py",

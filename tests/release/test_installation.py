@@ -8,6 +8,7 @@ from __future__ import annotations
 import re
 import shutil
 import subprocess
+import tarfile
 import zipfile
 from contextlib import closing
 
@@ -43,6 +44,12 @@ def test_the_wheel_holds_exactly_the_files_of_the_package(dist):
 def test_the_accelerator_is_built_for_the_stable_abi(dist):
     (wheel,) = dist.glob("finality_fast-*")
     assert wheel.name.startswith(f"finality_fast-{__version__}-cp311-abi3-")
+
+
+def test_the_manual_is_packaged_as_a_website(dist):
+    with tarfile.open(dist / f"finality-manual-{__version__}.tar.gz") as archive:
+        names = {name.partition("/")[2] for name in archive.getnames()}
+    assert names >= {"index.html", "search.js", "docs/CONCEPTS.html"}
 
 
 def test_the_packaged_chart_renders_like_its_folder(dist):

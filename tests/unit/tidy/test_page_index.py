@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import json
 import re
 from pathlib import Path
 
+from manual.website.navigation import navigation
 from support.tree import ROOT, files, name_of
 
 DOCS = ROOT / "docs"
@@ -43,6 +45,11 @@ def test_every_page_is_in_the_index() -> None:
     decisions = set((DOCS / "internals/adr").glob("*.md"))
     missing = sorted(map(name_of, pages - listed - decisions - {INDEX}))
     assert missing == [], "Link to each of these pages from docs/README.md or from the README.md of its folder."
+
+
+def test_the_navigation_of_the_website_has_every_page_once() -> None:
+    entries = re.findall(r'"([^"]+\.md)"', json.dumps(navigation(ROOT)))
+    assert sorted(entries) == sorted(map(name_of, [ROOT / "README.md", *DOCS.rglob("*.md")]))
 
 
 def test_the_index_fits_on_one_screen() -> None:
