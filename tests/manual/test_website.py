@@ -1,4 +1,4 @@
-"""The manual's website has no broken link, shows what the Markdown shows, works offline and answers users' questions."""
+"""The website has no broken link, shows what the Markdown shows, works offline and answers the questions of users."""
 
 from __future__ import annotations
 

@@ -7,6 +7,7 @@ Both are installed by their locks at the first build. Later builds and the websi
 from __future__ import annotations
 
 import json
+import re
 import shutil
 import subprocess
 import tempfile
@@ -79,4 +80,5 @@ def _replace_search(modules: Path, site: Path) -> None:
 def _run(folder: Path, *command: str) -> None:
     done = subprocess.run(command, cwd=folder, env=clean_variables(), capture_output=True, text=True, check=False)
     if done.returncode:
-        raise SystemExit(f"{done.stdout}{done.stderr}{Path(command[0]).name} failed, so the website was not built.")
+        output = re.sub(r"\x1b\[[\d;]*m", "", done.stdout + done.stderr)  # Zensical colours its output even in a pipe.
+        raise SystemExit(f"{output}{Path(command[0]).name} failed, so the website was not built.")

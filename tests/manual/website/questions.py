@@ -2,7 +2,7 @@
 
 QUESTIONS = {
     "How do I monitor a cron job?": ("index", "docs/QUICKSTART", "docs/sources/SCRIPTS", "docs/monitor/MONITOR-A-JOB"),
-    "How do I send alerts to Slack?": ("docs/monitor/SLACK", "docs/monitor/DESTINATIONS"),
+    "How do I send alerts to Slack?": ("docs/monitor/SLACK",),
     "How do I fail over to the second site?": ("docs/recover/TAKEOVER",),
     "How do I rerun a failed job automatically?": ("docs/monitor/ACTIONS", "docs/monitor/RERUNS", "docs/QUICKSTART"),
     "How do I connect Airflow?": ("docs/sources/openlineage", "docs/sources/index"),
