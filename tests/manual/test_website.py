@@ -82,11 +82,11 @@ def test_the_pages_have_the_structure_that_github_shows(website):
     assert differences == {}
 
 
-@pytest.mark.parametrize("link", ["docs/MISSING.md", "docs/README.md#missing"])
+@pytest.mark.parametrize("link", ["MISSING.md", "docs/README.md#missing"])
 def test_a_broken_link_fails_the_build(tmp_path, link):
     (tmp_path / "docs").mkdir()
     (tmp_path / "docs/README.md").write_text("# Index\n\nRead [this](PAGE.md).\n")
-    (tmp_path / "docs/PAGE.md").write_text("# Page\n")
+    (tmp_path / "docs" / "PAGE.md").write_text("# Page\n")
     (tmp_path / "README.md").write_text(f"# Overview\n\nRead [this]({link}).\n")
     with pytest.raises(SystemExit, match=re.escape(link)):
         build_website(tmp_path / "website", tmp_path)
