@@ -181,9 +181,10 @@ def main() -> int:
     prepare()
     with tempfile.TemporaryDirectory(prefix="finality-tests-") as folder:
         run = Run(ROOT, Path(folder), (chosen.at_once or SUITES_AT_ONCE) if is_suites else len(groups))
-        digests = {name: digest_of(ROOT, name) for name in SUITES}
+        is_recording = is_suites or chosen.record
+        digests = {name: digest_of(ROOT, name) for name in SUITES if is_recording}  # This takes some seconds.
         passed = run.all([groups[name] for name in dict.fromkeys(chosen.groups or groups)])
-        if is_suites or chosen.record:
+        if is_recording:
             record_suites(run, digests)
         if chosen.record:
             record_durations(run)

@@ -13,6 +13,7 @@ from hashlib import sha256
 from pathlib import Path
 from typing import NamedTuple
 
+from support.runner.file_digest import file_digest
 from support.runner.groups import Group, pytest
 
 __all__ = ["SUITES", "chosen_suites", "digest_of", "record_failure", "record_pass", "suite_groups"]
@@ -171,12 +172,13 @@ def suite_groups() -> list[Group]:
 
 
 def digest_of(root: Path, name: str) -> str:
-    """A hash of the names and contents of a suite's files."""
+    """A hash of the names and contents of a suite's files. Tidying a Python file does not change it."""
     suite, digest = SUITES[name], sha256()
     for place in (*suite.tests, *(f"services/finality/{path}" for path in suite.code)):
         for file in sorted([root / place, *(root / place).rglob("*")]):
             if file.is_file() and "__pycache__" not in file.parts:
-                digest.update(f"{file.relative_to(root)}\0".encode() + sha256(file.read_bytes()).digest())
+                path = file.relative_to(root)
+                digest.update(f"{path}\0".encode() + file_digest(path, file.read_bytes()))
     return digest.hexdigest()[:16]
 
 

@@ -20,6 +20,8 @@ def test_a_suite_stays_due_until_a_pass_is_recorded(tmp_path, monkeypatch):
     for name in SUITES:
         assert chosen_suites(tmp_path, record) == {name: "oldest pass"}
         record_pass(name, digest_of(tmp_path, name), record)
+    code.write_text('"""Tidied."""\n\nfirst  # A comment.\n')
+    assert chosen_suites(tmp_path, record) == {"agent": "oldest pass"}
     code.write_text("second")
     record_pass("dbt", digest_of(tmp_path, "dbt"), record)
     record_failure("slurm", record)
