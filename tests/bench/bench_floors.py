@@ -7,6 +7,7 @@ beforehand. It parses nothing and decides nothing. It hashes as the product does
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
 from functools import cache
 from hashlib import sha256
 from typing import Any
@@ -57,8 +58,10 @@ def add_floors(site: OpenSite, source: str, rounds: Rounds) -> None:
         TOPICS: [fetch_log(), _hash_entries(rows), _commit(site, scratch, outputs)],
         TABLE: [fetch_log()],
     }
-    for stage, parts in floors.items():
-        rounds.add(floor_of(stage), _measure(parts, stage))
+    # Reading the records has fragmented this thread's heap, which slows the Kafka client. Another thread has its own.
+    with ThreadPoolExecutor(1) as thread:
+        for stage, parts in floors.items():
+            rounds.add(floor_of(stage), thread.submit(_measure, parts, stage).result())
 
 
 def _records(site: OpenSite, topic: str) -> list[Record]:
