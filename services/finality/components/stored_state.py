@@ -33,7 +33,9 @@ class Behaviour(NamedTuple):
 
 
 _ENDED_NS = 7 * 86_400 * 10**9  # A restored alert that has ended is kept this long.
-_COPIED, _RESTORED, _OWN = "Replicated", "Restored", "Each site has its own"
+_COPIED = "Replicated"
+_RESTORED = "Restored"
+_OWN = "Each site has its own"
 TOPICS = (
     Behaviour("input log", "Replicated by the copier", _RESTORED),
     Behaviour("control", "Replicated by the standby's validator", _RESTORED),

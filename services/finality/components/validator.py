@@ -119,7 +119,8 @@ def build(launch: Launch) -> Validator:
     """Build the validator, with the gRPC job stream if `launch.listen` is set."""
     if launch.listen:
         return _with_stream(launch, LOOK_S)
-    shared, clock = launch.shared, SystemClock()
+    shared = launch.shared
+    clock = SystemClock()
     with ExitStack() as on_failure:
         notes = shared.notes()
         on_failure.callback(notes.close)
@@ -133,7 +134,8 @@ def _with_stream(launch: Launch, look_s: float) -> ValidatorService:
     _stream_class()
     from finality.components.gate import gate_of
 
-    shared, clock = launch.shared, SystemClock()
+    shared = launch.shared
+    clock = SystemClock()
     with ExitStack() as on_failure:
         address, gate = gate_of(launch)
         on_failure.callback(gate.close)

@@ -56,7 +56,9 @@ __all__ = ["CAUGHT_UP", "ActiveTasks"]
 CAUGHT_UP = 1_000  # An index that lags by at most this many log records has caught up.
 _MAX_VERSIONS = 20_000
 _FRESH_S = 20.0
-_SOON_S, _RETURN_S, _HOUR_S = 2.0, 5.0, 3_600.0
+_SOON_S = 2.0
+_RETURN_S = 5.0
+_HOUR_S = 3_600.0
 _PATIENCE_S = 5.0  # for the first read of the contracts
 
 
@@ -76,9 +78,15 @@ class ActiveTasks:
         pool: Executor,
         every_s: float,
     ) -> None:
-        self._index, self._active, self._clock = shared.index(), shared.active_site(), clock
-        site, jobs, options = self._index.opened(), self._index.jobs, shared.context.alerts
-        self._site, self._notes, self._context = site, notes, shared.context
+        self._index = shared.index()
+        self._active = shared.active_site()
+        self._clock = clock
+        site = self._index.opened()
+        jobs = self._index.jobs
+        options = shared.context.alerts
+        self._site = site
+        self._notes = notes
+        self._context = shared.context
         self._alerting = alerting
         registry = self._registry = Registry(notes.notes, clock.wall_ns)
         self._max_age_ms = parse_written_duration(options.max_age) // 10**6
@@ -87,7 +95,8 @@ class ActiveTasks:
         self._contracts: list[Contract] | None = None
         self._history: ContractHistory | None = None
         self._history_of: list[tuple[int, int]] | None = None  # the commands that were applied when it was read
-        self._is_outdated, self._drift_at = False, 0
+        self._is_outdated = False
+        self._drift_at = 0
         self._outages = Outages(notes.notes)
         self._collectors = CollectorLag(shared.context, notes.notes)
         known_until = self._collectors.known_until
@@ -140,7 +149,8 @@ class ActiveTasks:
         self._budgets = Budgets(jobs, alerting, clock, self._problems.problem, self._now, self._problems.is_history)
         probes = Probes(options.probes, pool, options.probe_proxy, options.ca_file)
         self._open_jobs = OpenJobAlerts(jobs, alerting, self._problems.problem, probes, clock)
-        ledger, trail = Ledger(), Trail(site)
+        ledger = Ledger()
+        trail = Trail(site)
         rollouts = RolloutSite(jobs, partial(ledger.read, site), partial(send, site, ledger), known_until)
         self._rollouts = RolloutController(rollouts, notes.notes, clock, pool)
         self._changes = ChangeSender(
@@ -152,7 +162,9 @@ class ActiveTasks:
         self._table = TaskTable("validator", self._tasks(drift, every_s), clock)
 
     def _tasks(self, drift: Drift, every_s: float) -> list[Task]:
-        jobs, registry, days = self._index.jobs, self._registry, self._context.index.retention_days
+        jobs = self._index.jobs
+        registry = self._registry
+        days = self._context.index.retention_days
         return [
             Task("uptime", self._record_uptime),
             Task("collectors", self._follow_collectors),

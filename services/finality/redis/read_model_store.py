@@ -28,7 +28,8 @@ __all__ = ["JOBS", "Head", "RedisReadModel"]
 JOBS = 500_000
 _SCAN = 1_000
 _ARGUMENTS_OF_ROW = 3
-_MARK, _DROPPED = b"mark", b"dropped"
+_MARK = b"mark"
+_DROPPED = b"dropped"
 
 
 class Head(NamedTuple):

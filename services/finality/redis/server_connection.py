@@ -260,7 +260,10 @@ class Server:
         self._began = self._clock()
         if self._began < self._resume:
             return False
-        self._calls, self._reads, self._expected, self.moved = calls, reads, expected, {}
+        self._calls = calls
+        self._reads = reads
+        self._expected = expected
+        self.moved = {}
         try:
             self._send()
         except (RedisError, OSError, ValueError) as error:

@@ -94,7 +94,8 @@ def check_context(context: Context) -> None:
 
 def _check_index(context: Context) -> None:
     """Validate `index.url`. It appears in messages and in the chart's values, so it must not hold a password."""
-    url, where = context.index.url, f"{context.path}: index.url"
+    url = context.index.url
+    where = f"{context.path}: index.url"
     if url and not re.fullmatch(r"postgres(ql)?://\S*", url):
         raise UsageError(f"{where} must look like postgresql://USER@HOST:5432/DATABASE")
     if re.search(r"//[^/@]*:[^/@]*@|[?&](ssl)?password=", unquote(url)):
@@ -163,7 +164,8 @@ def _check_api(context: Context) -> None:
 
 
 def _check_sign_in(context: Context) -> None:
-    oidc, prefix = context.api.oidc, context.api.prefix
+    oidc = context.api.oidc
+    prefix = context.api.prefix
     if "openid" not in oidc.scopes or not all(re.fullmatch(r"[!#-\[\]-~]+", scope) for scope in oidc.scopes):
         raise UsageError(
             f'{context.path}: api.oidc.scopes must list single words and "openid", as in ["openid", "groups"]'
@@ -183,7 +185,8 @@ def _check_sign_in(context: Context) -> None:
 
 
 def _check_alerts(context: Context) -> None:
-    alerts, place = context.alerts, f"{context.path}: alerts"
+    alerts = context.alerts
+    place = f"{context.path}: alerts"
     checked_duration(context, "alerts.quiet", alerts.quiet)
     checked_duration(context, "alerts.max_age", alerts.max_age)
     written = (("alerts.link", filter(None, [alerts.link])), ("alerts.probes", alerts.probes))
@@ -222,7 +225,8 @@ def _check_outbound(context: Context) -> None:
 
     The messages never quote a proxy or a receiver's URL, because both can contain a secret.
     """
-    alerts, oidc = context.alerts, context.api.oidc
+    alerts = context.alerts
+    oidc = context.api.oidc
     for name, proxy in (
         ("alerts.proxy", alerts.proxy),
         ("alerts.probe_proxy", alerts.probe_proxy),

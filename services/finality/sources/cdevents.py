@@ -87,21 +87,25 @@ class CDEvents:
 
     def of(self, document: dict[str, Any]) -> Mapped:
         """The event of a parsed document. Raises `Rejected`."""
-        context, subject = object_at(document, "context"), object_at(document, "subject")
+        context = object_at(document, "context")
+        subject = object_at(document, "subject")
         kind = text_at(context, "type").lower()
         if kind.startswith(CUSTOM):
             return NOTHING
         words = kind.removeprefix(PREFIX).split(".")
         if not kind.startswith(PREFIX) or len(words) < 2:
             raise Rejected("NOT_CDEVENT", f"context.type {clip(kind, 80)!r}")
-        name, predicate = words[0], words[1]
+        name = words[0]
+        predicate = words[1]
         if name not in _SUBJECTS:
             return NOTHING
         if predicate not in _PREDICATES:
             return Mapped((), (clip(f"{name}.{predicate}", 80),))
         content = object_at(subject, "content")
         outcome = text_at(content, "outcome") or text_at(content, "status")
-        phase, reason, word = _PREDICATES[predicate], "", predicate
+        phase = _PREDICATES[predicate]
+        reason = ""
+        word = predicate
         unknown: tuple[str, ...] = ()
         if predicate == "finished":
             known = _OUTCOMES.get(outcome.lower())

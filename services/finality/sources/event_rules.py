@@ -161,7 +161,8 @@ class EventRules:
             name: value if name.startswith("finality") else _scrubbed(value, scrub, uncut)
             for name, value in event.labels.items()
         }
-        message, word = _scrubbed(event.message, self.scrub_message, uncut), _scrubbed(event.word, scrub, uncut)
+        message = _scrubbed(event.message, self.scrub_message, uncut)
+        word = _scrubbed(event.word, scrub, uncut)
         word = word if word == event.word else word[:MAX_WORD]
         return replace(event, labels=labels, message=message, url=scrub(event.url), word=word)
 
@@ -254,7 +255,8 @@ class _Ruled:
 
     def map(self, value: bytes, headers: Headers) -> Mapped:
         """Map a record, and apply the redaction, URL and size rules to its events."""
-        found, rules = self._rules.scrubbed(self._map, value, headers), self._rules
+        found = self._rules.scrubbed(self._map, value, headers)
+        rules = self._rules
         if self._has_reruns and any(map(has_mark, found.events)):
             found = Mapped(tuple(with_repairs(found.events, self.name)), found.unknown)
         for event in found.events:

@@ -106,7 +106,9 @@ class FileRecords:
             reader = self._pinned or self._reader_of(file)
             if self._mapping is None or self._mapping.document.spec.builtin:
                 file.settle()  # A mapping first checks whether the file is JSON or CSV.
-            before, read, first = self.total, 0, ""
+            before = self.total
+            read = 0
+            first = ""
             for reading in reader.read(file):
                 self.total += 1
                 try:
@@ -187,7 +189,8 @@ class FileRecords:
         forms = [form for kind in SOURCES for form in getattr(kind, "other_forms", ())]
         hint = remedy(head, forms) or _fault(head) or preset_advice(read_json(file))
         hint = hint or "specify one with --source (see 'finality sources list')"
-        said, path = f": no source recognises these records; {hint}{_SUGGEST}", shown_path(file)
+        said = f": no source recognises these records; {hint}{_SUGGEST}"
+        path = shown_path(file)
         room = max(300 - len(said), 20)  # The path is shortened, so that the advice stays complete.
         raise UsageError((path if len(path) <= room else f"…{path[1 - room :]}") + said)
 

@@ -277,9 +277,12 @@ class OpenLineage:
     def _run(self, seen: _Seen, event: dict[str, Any]) -> Event:
         """The event of the run itself, or of the Airflow task whose try it is."""
         phase, reason = _TYPES.get(seen.kind, ("UNKNOWN", ""))
-        attempt, most, revision = 1, 0, ""
+        attempt = 1
+        most = 0
+        revision = ""
         job = self._keys.of("run", seen.run_id)
-        is_task, has_error = "airflow" in seen.facets, "errorMessage" in seen.facets
+        is_task = "airflow" in seen.facets
+        has_error = "errorMessage" in seen.facets
         instance = object_at(seen.facets, "airflow", "taskInstance") if is_task else {}
         labels = _labels(seen.job_facets, seen.facets)
         if is_task and seen.parent_id and (task_id := text_at(seen.facets, "airflow", "task", "task_id")):
@@ -288,12 +291,14 @@ class OpenLineage:
             place = count_of(instance.get("map_index"))
             mapped = f"[{place}]" if place >= 0 else ""
             job = self._key("task", f"{seen.parent_id}/{task_id}{mapped}")
-            attempt, most = max(tries, 1), max(retries, 0) + 1
+            attempt = max(tries, 1)
+            most = max(retries, 0) + 1
             if phase == "FAILED" and attempt < most:
                 phase = "RETRYING"
         elif labels.get("integration") == "AIRFLOW" and (task_id := _task_by_name(event, seen)):
             job = self._key("task", f"{seen.parent_id}/{task_id}")
-            attempt, revision = 0, seen.at if phase == "SUCCEEDED" else ""
+            attempt = 0
+            revision = seen.at if phase == "SUCCEEDED" else ""
         if labels.get("integration") == "DBT" and labels.get("type") != "JOB":
             phase = {"ABORT": "SKIPPED", "OTHER": "INCONCLUSIVE"}.get(seen.kind, phase)
         if phase in _LAST_WORDS and not _is_airflow(labels, seen.facets):
@@ -400,7 +405,8 @@ def _doubt_about_application(query: Event) -> Event:
 def _task_by_name(event: dict[str, Any], seen: _Seen) -> str:
     """Derive an Airflow task's ID from its name if its event has no `airflow` facet. Returns "" for any other run."""
     kind = object_at(event, "job", "facets", "jobType")
-    dag, name = text_at(seen.facets, "parent", "job", "name"), text_at(event, "job", "name")
+    dag = text_at(seen.facets, "parent", "job", "name")
+    name = text_at(event, "job", "name")
     is_task = (text_at(kind, "integration"), text_at(kind, "jobType")) == ("AIRFLOW", "TASK")
     return name.removeprefix(f"{dag}.") if is_task and seen.parent_id and name.startswith(f"{dag}.") else ""
 
@@ -412,7 +418,8 @@ def _is_airflow(labels: dict[str, str], facets: dict[str, Any]) -> bool:
 
 def _name(event: dict[str, Any]) -> str:
     """Return the job's name in the form `namespace.name`, which is what contract selectors match."""
-    namespace, name = text_at(event, "job", "namespace"), text_at(event, "job", "name")
+    namespace = text_at(event, "job", "namespace")
+    name = text_at(event, "job", "name")
     return clip(f"{namespace}.{name}" if namespace and name else namespace or name)
 
 

@@ -209,16 +209,19 @@ class ReadModelWriter:
     ) -> Iterator[Extension]:
         """Lazily yield the writes that seed the table. Only the last one leaves a valid checkpoint."""
         rows = (row_of(job, word) for job, word in origin.words)
-        written, some = 0, list(islice(rows, self._options.rows))
+        written = 0
+        some = list(islice(rows, self._options.rows))
         while True:
             more = list(islice(rows, self._options.rows))
             after = encode_checkpoint(structs.replace(mark, offset=-1 - written) if more else mark)
             write = Extension(partition, part.last, after, some, part.fresh)
-            part.last, part.fresh = after, False
+            part.last = after
+            part.fresh = False
             yield write
             if not more:
                 return
-            written, some = written + len(some), more
+            written = written + len(some)
+            some = more
 
     def _read(self) -> int:
         records = self._log.poll(self._portion.count, 0)

@@ -180,7 +180,8 @@ class Fold:
         A state digest follows if the position is a multiple of `digest_every`, as for any record, and also if the entry
         index passed such a multiple. Otherwise, hundreds of times as many events could fall between two digests.
         """
-        first, every = self.state.index, self._digest_every
+        first = self.state.index
+        every = self._digest_every
         made = self._new_entries()
         try:
             values, new, count = self._new_events(value, headers)
@@ -228,7 +229,9 @@ class Fold:
         """Return the indexes of the events in a multi-event record that are neither duplicates nor after a gap in their
         source's sequence, and advance the source position.
         """
-        source, before, places = (pack.first.topic, pack.first.partition), pack.first.before, pack.places
+        source = (pack.first.topic, pack.first.partition)
+        before = pack.first.before
+        places = pack.places
         if self._is_next(pack.first) and all(map(lt, places, places[1:])):
             self.state.set_mark(source, Coordinate(*places[-1]))
             return range(len(places))

@@ -338,7 +338,8 @@ def _is_ordered(record: Leader, proof: EpochProof, stream: bytes) -> bool:
         return False
     if not all(0 <= number <= MAX_INT for number in numbers):
         return False
-    entry, previous = proof.entry.encode(), bytes.fromhex(proof.previous)
+    entry = proof.entry.encode()
+    previous = bytes.fromhex(proof.previous)
     chain = chain_next(stream, proof.index, previous, proof.position, proof.ordinal, proof.fold, entry)
     if chain.hex() != proof.chain:
         return False

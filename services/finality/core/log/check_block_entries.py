@@ -43,7 +43,8 @@ def _are_own(rows: list[BlockRow], tip: LogTip, own: list[OwnEntry]) -> bool:
     """
     if not own or len(own) != len(rows) or own[-1].position > MAX_INT:
         return False
-    position, ordinal = tip.position, tip.ordinal
+    position = tip.position
+    ordinal = tip.ordinal
     for row, known in zip(rows, own, strict=True):
         ordinal = ordinal + 1 if row.position == position else 0
         if row.position < position or row.position != known.position or not ordinal == row.ordinal == known.ordinal:
@@ -77,8 +78,12 @@ def follow_rows(
     if _are_own(rows, tip, own):
         links += [known.chain for known in own]
         return None
-    chain, position, ordinal = tip.chain, tip.position, tip.ordinal
-    index, stream, fold = tip.index, tip.stream, tip.fold
+    chain = tip.chain
+    position = tip.position
+    ordinal = tip.ordinal
+    index = tip.index
+    stream = tip.stream
+    fold = tip.fold
     control: bytes | None = None
     is_ours = False  # true while the chain matches that of `own`
     for row, known in zip(rows, joined(own, repeat(None)), strict=False):
@@ -90,7 +95,8 @@ def follow_rows(
             return "ORDER"
         if len(entry) > MAX_ENTRY_BYTES:
             return "ENTRY_SIZE"
-        position, ordinal = row.position, row.ordinal
+        position = row.position
+        ordinal = row.ordinal
         same = known is not None and known.entry == entry and known.position == position and known.ordinal == ordinal
         if is_ours and same and known is not None:
             chain = known.chain

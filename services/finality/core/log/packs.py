@@ -115,7 +115,8 @@ def pack_headers(places: Sequence[Place], traces: Sequence[bytes]) -> list[tuple
 def read_pack(value: bytes | None, headers: Headers) -> Pack:
     """Decode a pack record. Raises `Rejected` (BAD_PACK) if it is malformed."""
     known = dict(reversed(headers))  # Of duplicate headers, the first one wins.
-    steps, traces = known.get(STEPS) or b"", known.get(TRACES)
+    steps = known.get(STEPS) or b""
+    traces = known.get(TRACES)
     values = (value or b"").split(b"\n")
     try:
         first = decode_source(known.get(SOURCE) or b"")

@@ -266,8 +266,10 @@ def _links(block: Block, stream: bytes) -> Iterator[bytes]:
 
 def _entries(block: Block, links: Iterable[bytes], offset: int) -> list[CertifiedEntry]:
     voters = tuple([row.replica for row in block.voters])
-    term, epoch = block.term, block.epoch
-    chain, number = bytes.fromhex(block.previous), block.first - 1
+    term = block.term
+    epoch = block.epoch
+    chain = bytes.fromhex(block.previous)
+    number = block.first - 1
     entries = []
     for row, after in zip(block.entries, links, strict=True):
         number += 1

@@ -136,7 +136,8 @@ class Replica:
         replica._version = start.state.fold_version
         replica._inputs_from = start.input.position
         replica._inputs += start.input.chain[:_MARK]
-        block, known = start.block, start.state.index - start.block.before.index
+        block = start.block
+        known = start.state.index - start.block.before.index
         if replica.number < replica.tip.index:
             replica._ahead.append(block._replace(first=block.first + known, marks=block.marks[4 * known :]))
         return replica
@@ -179,9 +180,13 @@ class Replica:
 
         A new fold version applies from the index after its control entry.
         """
-        stream, version, chain, position = self.tip.stream, self._version, self.chain, read.position
+        stream = self.tip.stream
+        version = self._version
+        chain = self.chain
+        position = read.position
         for entry in made:
-            index, ordinal = entry.index, entry.ordinal
+            index = entry.index
+            ordinal = entry.ordinal
             chain = chain_next(stream, index, chain, position, ordinal, version, entry.entry)
             self.window.append(OwnEntry(index, position, ordinal, entry.kind, entry.entry, chain, read.chain))
             if entry.kind == "control":
@@ -201,7 +206,8 @@ class Replica:
 
     def _mark_digest(self, digest: DigestEntry, offset: int, before: InputTip) -> None:
         """Create the commit record for a new digest. The state can be saved once a block has certified that digest."""
-        header, tip = self.fold.state.header, self.input
+        header = self.fold.state.header
+        tip = self.input
         marker = CommitRecord(
             tip.position, offset, before, tip, self.number, self.chain, digest.digest, digest.items, header
         )

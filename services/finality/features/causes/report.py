@@ -114,7 +114,8 @@ def _runs(
         patterns.add(run, series, is_miss)
         if run.metrics:
             write_errors.add(run, series)
-        labels, ended = run.all_labels, run.late_since or run.ended
+        labels = run.all_labels
+        ended = run.late_since or run.ended
         if DELAYED in labels or ORDER_LABEL in labels:  # Finality's own labels follow from what happened to a run.
             labels = {name: value for name, value in labels.items() if name not in (DELAYED, ORDER_LABEL)}
         yield Observation(NO_TIME if ended is None else ended, series, labels, miss)
@@ -122,7 +123,8 @@ def _runs(
 
 def report_of_table(table: RunTable) -> CauseReport:
     """Build the cause report from a run table. It has no failure patterns, which need fields that the table lacks."""
-    sample, causes = Sample(table), []
+    sample = Sample(table)
+    causes = []
     explained = bytes(len(table))
     for finding in search(sample):
         when, mask = _matching(table, finding)
@@ -165,7 +167,8 @@ def _cause(table: RunTable, when: dict[str, str], mask: bytes, explained: bytes,
     """Describe a cause. `explained` masks the runs of this and all stronger causes, which are not compared."""
     rows = list(compress(range(len(table)), mask))
     misses = [row for row in table.misses if mask[row]]
-    others, other_misses = explained.count(0), len(table.misses) - where([explained, table.missed]).count(1)
+    others = explained.count(0)
+    other_misses = len(table.misses) - where([explained, table.missed]).count(1)
     rate = len(misses) / len(rows)
     return Cause(
         when=when,

@@ -151,7 +151,8 @@ class Overview:
     def managed_fields(self, tenant: str, name: str, row: SeriesRuns | None) -> dict[str, Any]:
         """The fields that `Series` and `SeriesSettings` have in common."""
         routing = self.routing(tenant, name, row)
-        settings, period = self.registry.settings(tenant, name), self.registry.current_break(tenant, name, self.jobs)
+        settings = self.registry.settings(tenant, name)
+        period = self.registry.current_break(tenant, name, self.jobs)
         return {
             **routing.profile.fields,
             **({period.kind: break_document(period)} if period else {}),
@@ -183,7 +184,8 @@ class Overview:
 
     def tenants_of(self, name: str) -> set[str]:
         """Return the tenants in which a series of this name has runs, a contract, stored settings or a former name."""
-        notes, now = self.registry.notes, self.registry.now()
+        notes = self.registry.notes
+        now = self.registry.now()
         noted = [(row.tenant, row.name) for kind in (SETTINGS, BREAKS, SHARES) for row in kind.all(notes, now).values()]
         noted += [(tenant, period.renamed_to) for (tenant, _), period in self.registry.open_retirements.items()]
         indexed = {head.tenant for head in self.jobs.ask(series_heads, SeriesQuery(name=name))}
@@ -264,7 +266,8 @@ class Overview:
 
     @cached_property
     def _with_dismissals(self) -> set[tuple[str, str]]:
-        notes, now = self.registry.notes, self.registry.now()
+        notes = self.registry.notes
+        now = self.registry.now()
         excused = {(one.tenant, one.series) for one in EXCUSES.all(notes, now).values()}
         return excused | {(one.tenant, one.name) for one in BREAKS.all(notes, now).values()}
 

@@ -91,9 +91,11 @@ def _lines(file: InputFile, content: BufferedIOBase, limit: int) -> Iterator[tup
     number = 0
     while line := fetch(file, lambda: content.readline(limit + 2)):
         number += 1
-        size, end = len(line), line[-1:]
+        size = len(line)
+        end = line[-1:]
         while size > limit and end != b"\n" and (more := fetch(file, lambda: content.readline(1 << 20))):
-            size, end = size + len(more), more[-1:]
+            size = size + len(more)
+            end = more[-1:]
         yield number, line, size
 
 
@@ -174,7 +176,8 @@ def _unframed(lines: Iterator[tuple[int, bytes, int]]) -> Iterator[tuple[int, by
     begun = b""
     for number, line, size in lines:
         if begun or line[0] == 0:
-            whole, begun = begun + line, b""
+            whole = begun + line
+            begun = b""
             if whole.startswith(b"\0\0") and len(whole) <= 5:
                 begun = whole
                 continue

@@ -67,7 +67,9 @@ def iso(text: str, zone: tzinfo | None = None) -> tuple[str, str]:
     if match is None:
         return UNKNOWN_TIME
     year, month, day, hour, minute, second, fraction, utc, sign, off_hour, off_minute = match.groups()
-    hours, minutes, seconds = int(hour), int(minute), int(second)
+    hours = int(hour)
+    minutes = int(minute)
+    seconds = int(second)
     if hours > 23 or minutes > 59 or seconds > (60 if minutes == 59 else 59):
         return UNKNOWN_TIME
     try:

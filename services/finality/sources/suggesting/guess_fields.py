@@ -50,7 +50,8 @@ _DURATION_UNITS = {
     **dict.fromkeys(("min", "mins", "minutes"), "scale: 60"),
     **{"us": "unit: us", "ns": "unit: ns", "hours": "scale: 3600"},
 }
-_MAX_METRICS, _MAX_LABELS = 16, 8
+_MAX_METRICS = 16
+_MAX_LABELS = 8
 _MAX_TRIED = 4  # columns of each sort that are tried as part of an id
 _QUALIFIER = re.compile("(id|key|num|number|no|index|seq|date|day|partition|shard|env|environment|region)$")
 _KINDS = ("job", "task", "pipeline", "workflow", "dag", "flow", "process", "package", "script", "statemachine")
@@ -320,7 +321,8 @@ class Guess:
         clock: Clock | None = self._clocks.get("at")
         if clock is None or self.status is None or self.id is None or len(clock.formats) > 1:
             return []
-        times, phases = clock.times(), self.status.phases
+        times = clock.times()
+        phases = self.status.phases
         runs = {row: tuple(column.text(row) for column in self._key) for row in times}
         rows = sorted({(runs[row], time, phases.get(row, "")) for row, time in times.items()})
         steps = {(one[2], following[2]) for one, following in pairwise(rows) if one[0] == following[0]}

@@ -144,7 +144,8 @@ def _objects(records: Iterable[object]) -> list[dict[str, Any]]:
 
 
 def _builtin_for(samples: list[dict[str, Any]]) -> list[str]:
-    sources, known = build().values(), Counter[str]()
+    sources = build().values()
+    known = Counter[str]()
     for sample in samples:
         try:
             source = detect(orjson.dumps(sample), (), sources)

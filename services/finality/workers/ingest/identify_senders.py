@@ -25,9 +25,11 @@ class Senders:
     """
 
     def __init__(self, check: CheckSenders | None = None, now_ns: Callable[[], int] | None = None) -> None:
-        self._check, self._now_ns = check, now_ns
+        self._check = check
+        self._now_ns = now_ns
         self._names: dict[int, bytes] = {}
-        self._topic, self._read_ms = b"", 0
+        self._topic = b""
+        self._read_ms = 0
 
     def begin(self, run: list[RawRecord], is_recorded: bool) -> None:
         """Verify the senders of a batch of one partition's records, and remove their signature headers so that no dead

@@ -142,7 +142,8 @@ class BatchMapper:
         senders: Senders | None = None,
     ) -> None:
         self._senders = senders or Senders()
-        self._has_version_4, self._stamps = has_version_4, False
+        self._has_version_4 = has_version_4
+        self._stamps = False
         self._records = records
         self._kernels = ACCELERATOR.module
         self._new_pack: type[PendingPack] = PendingPack if self._kernels is None else self._kernels.PendingPack
@@ -192,7 +193,8 @@ class BatchMapper:
         Python for the rest.
         """
         place = run[0].place
-        key_of, number = self._keys.get(place.topic, by_job), 0
+        key_of = self._keys.get(place.topic, by_job)
+        number = 0
         while kernel is not None and key_of in (by_job, by_root) and number < len(run):
             waited_before = self._delays.waited_before() if self._delays else 0
             batch = (run, session.next_offset, waited_before, self._stamps, self._senders.known())
@@ -243,7 +245,8 @@ class BatchMapper:
             raise Rejected("UNREADABLE")
         value = record.value if record.value is not None else b""
         events = []
-        whole, source = self._records, None
+        whole = self._records
+        source = None
         try:
             if whole is not None:
                 mapped = whole.map(raw)
@@ -275,11 +278,14 @@ class BatchMapper:
         self, raw: RawRecord, session: Session, events: Sequence[tuple[Event, bytes]], most: int, key_of: PartitionKey
     ) -> list[Out]:
         """Add a record's events to the buffered packs, and return the input records that are now complete."""
-        place, record = raw.place, raw.record
+        place = raw.place
+        record = raw.record
         trace = _trace_of(record.headers) if record.headers else b""
         is_alone = most == 1 or (trace and not is_packable_trace(trace))
-        waiting, offset = session.waiting, record.offset
-        full, arrival = [], self._senders.arrival(raw)
+        waiting = session.waiting
+        offset = record.offset
+        full = []
+        arrival = self._senders.arrival(raw)
         for ordinal, (event, value) in enumerate(events):
             key = key_of(event)
             home = self._targets.get(key)
@@ -318,7 +324,8 @@ class BatchMapper:
         letter or the events. In any other partition, it could drop the dead letter as a duplicate although the events
         never arrived.
         """
-        place, record = raw.place, raw.record
+        place = raw.place
+        record = raw.record
         refusal = Rejected("RATE_LIMITED", f"tenant {tenant} exceeded events_per_second")
         headers = _refusal_headers(refusal, record.headers)
         keys = [key_of(event) for event, _ in events]
@@ -333,13 +340,15 @@ class BatchMapper:
 
     def _refuse(self, raw: RawRecord, session: Session, refusal: Rejected) -> Iterator[Out]:
         """Yield a rejected record with its original bytes and headers, split into parts if it is too large."""
-        place, record = raw.place, raw.record
+        place = raw.place
+        record = raw.record
         key = f"{place.topic}/{place.partition}".encode()
         target = partition_of(key, self._partitions)
         if target in session.waiting:
             yield _release(place, session, target)
         headers = _refusal_headers(refusal, record.headers)
-        value, size = record.value, self._part
+        value = record.value
+        size = self._part
         parts = [value] if value is None or len(value) <= size else _cut(value, size)
         for ordinal, part in enumerate(parts):
             at = Coordinate(record.offset, ordinal)

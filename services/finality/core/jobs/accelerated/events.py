@@ -30,7 +30,9 @@ class FastEvents:
     """
 
     def __init__(self, state: FastState, rules: JobRules, usual: UsualEvents) -> None:
-        self._state, self._rules, self._usual = state, rules, usual
+        self._state = state
+        self._rules = rules
+        self._usual = usual
         self._shapes = Shapes(rules)
         self._limited = set(state.tenants.limits)
         self.accelerated = self.fallbacks = 0
@@ -41,7 +43,8 @@ class FastEvents:
 
         Return the index of the first event that needs the general rules.
         """
-        state, first = self._state, number
+        state = self._state
+        first = number
         if state.fold_version < 3:
             number = self._usual.fold(values, number, made)
             self.fallbacks += number - first + (number < len(values))
@@ -49,7 +52,8 @@ class FastEvents:
         scene = self._scene()
         while number < len(values):
             finished: dict[str, bytes] = {}
-            first, known = number, len(made)
+            first = number
+            known = len(made)
             number = state.store.fold(scene, values, number, state.index, made, finished)
             state.index += len(made) - known
             self.accelerated += number - first
@@ -72,7 +76,8 @@ class FastEvents:
 
     def fire_timers(self, previous: int, settled: Callable[[Settled], None]) -> None:
         """Start the timers that waited for this tick, and fire the accelerator's and Python's timers in one order."""
-        state, timers = self._state, self._state.timers
+        state = self._state
+        timers = self._state.timers
         state.store.arm(previous, state.log_time)
         if timers.waiting:
             self._rules.arm(previous)

@@ -202,7 +202,8 @@ _ALERTS = _level(
     {"groupBy": "contract", "failureThreshold": 1, "routes": []},
 )
 _factor = _word(r"[0-9]{1,6}(\.[0-9]{1,6})?x", 20)
-_series, _count = _word("(?s:.+)", 256), _between(1, 100)
+_series = _word("(?s:.+)", 256)
+_count = _between(1, 100)
 _RELATIVE = _level(
     {},
     {"atMost": _factor, "atLeast": _factor, "of": _one_of("median", "previous"), "last": _count, "minRuns": _count},
@@ -287,7 +288,8 @@ class Contract:
         self.tenant: str = document["metadata"]["tenant"]
         self.name: str = document["metadata"]["name"]
         spec = self.spec = document["spec"]
-        limits, ordering = spec["limits"], spec["ordering"]
+        limits = spec["limits"]
+        ordering = spec["ordering"]
         phases = spec["targetState"]["phase"]
         self.targets = [phases] if isinstance(phases, str) else [phase for phase in ENDED if phase in phases]
         self.run_time = _ns(limits.get("runTime"))
