@@ -27,7 +27,9 @@ BIN = Path(sys.executable).parent
 ROOT = Path(__file__).resolve().parent.parent
 CORES = len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count() or 1
 SERVER_WORKERS = 3  # With four, each test lasts longer, and its idle services use more CPU time than is gained.
-YIELDING, LAST = 8, 15  # These nice values give a sixth and a thirtieth of the usual share of the CPU.
+# These nice values give a sixth and a thirtieth of the usual share of the CPU.
+YIELDING = 8
+LAST = 15
 
 UNITS = ("tests/unit", "tests/property")
 ONE_JOB = "tests/stack/test_testing_module.py::test_on_a_stack_of_its_own"
@@ -71,7 +73,8 @@ def ci() -> list[Group]:
     name = chosen_slice()
     print(f"Chaos slice: {name} (set {VARIABLE} to choose another)", flush=True)
     option = f"--chaos-slice={name}"
-    usual, slow = pytest("not chaos or in_slice", option), pytest("(slow and not chaos) or in_slice", option)
+    usual = pytest("not chaos or in_slice", option)
+    slow = pytest("(slow and not chaos) or in_slice", option)
     patient = pytest("not chaos", hung_s=4500)
     due = chosen_suites(ROOT)
     print(f"Heavy suites: {', '.join(f'{name} ({why})' for name, why in due.items()) or 'none'}", flush=True)

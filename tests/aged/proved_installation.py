@@ -135,7 +135,8 @@ class Installation:
 
     def clone(self, name: str, change: Callable[[str, Record], Record]) -> OpenSite:
         """A copy of the first site, with the same offsets, in which `change` has replaced records by kind of topic."""
-        site, config = self.case.site, self.config(name, "primary", ArchiveOptions())
+        site = self.case.site
+        config = self.config(name, "primary", ArchiveOptions())
         target = Refill(site.kafka, site.names._replace(namespace=f"{self.case.namespace}.{name}"))
         target.create_topics(len(PARTITIONS), ())
         for kind in ("snapshots", "log", "input"):

@@ -112,7 +112,9 @@ def test_voters_and_fold_version_change_under_load(case: Callable[..., Case]) ->
         document = json.loads(_told(here, config, 0, "site", "status", "--json"))
         assert faults_of("site-status", document) == []
         site = document["sites"][0]
-        assert (site["fold"], site["quorum"], site["unreachable"]) == (3, 2, [])
+        assert site["fold"] == 3
+        assert site["quorum"] == 2
+        assert site["unreachable"] == []
         assert [row["voter"] for row in site["voters"]] == ["r2", "r3", "r4"]
         assert any(row["lives"] for row in site["voters"])
     here.voters = ("r2", "r3", "r4")

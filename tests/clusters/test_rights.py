@@ -122,7 +122,8 @@ def _a_collector_writes(here: SiteCase, config: Path) -> None:
     collector = here.finality("run", "collector", config=config)
 
     def has_written() -> bool:
-        kafka, names = here.site.kafka, here.site.names
+        kafka = here.site.kafka
+        names = here.site.names
         notes = [record.key for record in read_to_end(kafka, names.notes, 0)]
         alerts = "".join(read_alerts(kafka, names))
         records = any(end_offsets(kafka, names.raw("canonical")).values())

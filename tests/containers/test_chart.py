@@ -61,7 +61,8 @@ def test_a_site_is_rendered(
     kind: str, voters: dict[str, int], services: set[str], sites: dict[str, list[dict[str, Any]]]
 ) -> None:
     rows = sites[kind]
-    sets, deployments = of_kind(rows, "StatefulSet"), of_kind(rows, "Deployment")
+    sets = of_kind(rows, "StatefulSet")
+    deployments = of_kind(rows, "Deployment")
     assert {name: spec["replicas"] for name, spec in sets.items()} == voters
     assert deployments.keys() == services
     budgets = {name: spec["selector"] for name, spec in of_kind(rows, "PodDisruptionBudget").items()}
@@ -112,8 +113,10 @@ def test_the_small_setup_is_one_pod_behind_every_service(kind, sites):
 def test_a_persistent_index_is_on_a_volume_that_outlives_the_pod(kind, names, sites):
     for name in names:
         workload = of_kind(sites[kind], "StatefulSet")[name]
-        pod, (claim,) = workload["template"]["spec"], workload["volumeClaimTemplates"]
-        args, mounts = pod["containers"][0]["args"], pod["containers"][0]["volumeMounts"]
+        pod = workload["template"]["spec"]
+        (claim,) = workload["volumeClaimTemplates"]
+        args = pod["containers"][0]["args"]
+        mounts = pod["containers"][0]["volumeMounts"]
         folder = str(Path(args[args.index("--index") + 1]).parent)
         assert {"name": claim["metadata"]["name"], "mountPath": folder} in mounts
         assert claim["metadata"]["name"] not in [volume["name"] for volume in pod["volumes"]]
@@ -220,7 +223,8 @@ def test_each_voter_sees_its_own_files_only(sites: dict[str, list[dict[str, Any]
     rows = sites["large"]
     pod = of_kind(rows, "StatefulSet")["voter-1"]["template"]["spec"]
     mount = pod["containers"][0]["volumeMounts"][0]
-    assert (mount["mountPath"], mount["subPathExpr"]) == ("/etc/finality", "r$(INDEX)")
+    assert mount["mountPath"] == "/etc/finality"
+    assert mount["subPathExpr"] == "r$(INDEX)"
     files = [item for row in pod["volumes"][0]["projected"]["sources"] for item in row["secret"]["items"]]
     wanted = {f"r{i}.{kind}": f"r{i}/{name}" for i in range(3) for kind, name in FILES.items()}
     assert {item["key"]: item["path"] for item in files} == wanted

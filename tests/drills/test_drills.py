@@ -48,7 +48,8 @@ def drilled(folder: Path, *words: object) -> tuple[dict[str, Any], Path]:
     assert faults_of("drills-run", done.document) == []
     report = done.document["report"]
     missed = [row for row in report["goals"] if not row["met"] and not row["figure"].endswith("_ms")]
-    assert (report["trouble"], missed) == ("", []), report
+    assert report["trouble"] == "", report
+    assert missed == [], report
     assert (done.code, report["verdict"]) in ((0, "met"), (1, "missed"))
     return report, folder / done.document["folder"]
 
@@ -75,13 +76,15 @@ def changes_are_found(folder: Path, report: dict[str, Any], tmp_path: Path) -> N
 
     (folder / "report.json").write_text(text.replace('"lost":0', '"lost":1'))
     found = finality("drills", "verify", folder, "--key", report["key"], "--json", folder=tmp_path)
-    assert (found.code, {row["what"] for row in found.document["differences"]} >= {"signature", "lost"}) == (4, True)
+    assert found.code == 4
+    assert {row["what"] for row in found.document["differences"]} >= {"signature", "lost"}
     (folder / "report.json").write_text(text)
 
     a_changed_byte_is_found(folder, report["key"], tmp_path)
 
     found = finality("drills", "verify", folder, "--key", "0" * 64, folder=tmp_path)
-    assert (found.code, "signature" in found.err) == (4, True), found
+    assert found.code == 4, found
+    assert "signature" in found.err, found
 
 
 def test_a_drill_leaves_the_real_namespace_alone(sites: Callable[..., SiteCase]) -> None:

@@ -68,7 +68,8 @@ def the_wrong_name_changes_nothing(here: SiteCase, scenario: Path) -> None:
 def test_sites_in_use_go_there_and_back_and_a_stranger_can_prove_it(
     is_whole: bool, sites: Callable[..., SiteCase], tmp_path: Path
 ) -> None:
-    here, out = sites(), tmp_path / "drills"
+    here = sites()
+    out = tmp_path / "drills"
     here.launch("reconciler", "--lease-ms", "1000")
     here.launch("ingest")
     here.copier()
@@ -106,7 +107,8 @@ def test_sites_in_use_go_there_and_back_and_a_stranger_can_prove_it(
     ]
     goals = {row["figure"]: row["met"] for row in report["goals"]}
     assert goals == dict.fromkeys(("missed", "lost", "doubled", "equal", "untouched", "clean", "unready"), True), report
-    assert (report["wrong"], report["load"]["records"] > 0) == (None, True)
+    assert report["wrong"] is None
+    assert report["load"]["records"] > 0
     is_proved(path.parent, report["key"], tmp_path)
     a_changed_byte_is_found(path.parent, report["key"], tmp_path)
     (row,) = finality("drills", "list", "--out", out, "--json", folder=tmp_path).document["drills"]

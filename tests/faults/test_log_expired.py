@@ -103,11 +103,13 @@ def test_what_is_derived_goes_on_without_the_logs_beginning(case: Callable[..., 
 
 def must_list_all(here: Case) -> None:
     """Every job is listed as its last word says; of partition 1, which has no read model, the flushed state tells."""
-    words, wanted = latest_entries(here.site), last_words(here)
+    words = latest_entries(here.site)
+    wanted = last_words(here)
     assert [row.true_to > 0 for row in words.coverage] == [True, False]
     told = {job: (partition, word.phase, word.outcome, word.delta) for job, (partition, word) in words.jobs.items()}
     assert told == {job: (one, word.phase, word.outcome, word.delta) for job, (one, word) in wanted.items()}
     for partition in PARTITIONS:
         last = next(row for row in reversed(certified(here, partition)) if latest_entry_of(row)[0])
         found = history_of(here.site, latest_entry_of(last)[0], list(PARTITIONS))
-        assert (found[0], found[1][-1].number) == (partition, last.number)
+        assert found[0] == partition
+        assert found[1][-1].number == last.number

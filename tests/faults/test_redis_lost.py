@@ -56,5 +56,7 @@ def test_a_redis_that_dies_and_forgets_is_survived(case: Callable[..., Case], st
     for voter in voters:
         voter.says("resolved after ")
         told = [line.partition("Redis at ")[0] for line in voter.said.splitlines() if "cannot be reached" in line]
-        assert (told[0], told[1][:15], len(told)) == ("", "resolved after ", 2), f"{voter} says it once, and its end"
+        assert told[0] == "", f"{voter} says it once, and its end"
+        assert told[1][:15] == "resolved after ", f"{voter} says it once, and its end"
+        assert len(told) == 2, f"{voter} says it once, and its end"
     here.judge(work)

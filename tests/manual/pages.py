@@ -46,7 +46,8 @@ def fenced(page: str, language: str) -> list[str]:
 
 def blocks(page: str) -> list[Block]:
     text = (DOCS / page).read_text("utf-8")
-    fences, found = list(_FENCE.finditer(text)), []
+    fences = list(_FENCE.finditer(text))
+    found = []
     for fence, after in zip(fences, [*fences[1:], None], strict=False):
         if fence[1] == "sh":
             headings = re.findall(r"^##? (.+)$", _FENCE.sub("", text[: fence.start()]), re.M)

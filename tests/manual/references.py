@@ -213,7 +213,8 @@ def _metrics() -> str:
 def _metric_row(name: str, meaning: MetricDefinition, rules: Sequence[dict[str, Any]]) -> tuple[str, ...]:
     series = re.compile(rf"\b{name}(_bucket|_sum|_count)?\b")
     alerts = dict.fromkeys(rule["alert"] for rule in rules if "alert" in rule and series.search(rule["expr"]))
-    labels, text = ", ".join(map(_literal, meaning.labels)), escaped(meaning.text).rstrip(".") + "."
+    labels = ", ".join(map(_literal, meaning.labels))
+    text = escaped(meaning.text).rstrip(".") + "."
     return f"`{name}`", meaning.kind, labels, text, ", ".join(map(_literal, alerts))
 
 

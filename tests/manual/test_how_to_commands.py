@@ -126,7 +126,8 @@ class Reader:
 
 @pytest.fixture(scope="module")
 def reader(stack1, tmp_path_factory):
-    folder, receiver = tmp_path_factory.mktemp("manual"), WebhookServer(lambda: time.time_ns() // 10**6)
+    folder = tmp_path_factory.mktemp("manual")
+    receiver = WebhookServer(lambda: time.time_ns() // 10**6)
     hook = f'[alerts.receivers.oncall]\nkind = "webhook"\nurl = "{receiver.url}/hook"\nkey = "{SECRET}"\n'
     tables = [hook, fenced("monitor/ACTIONS.md", "toml")[0], *fenced("capacity/SCALING.md", "toml")[:2]]
     config = write_config(folder, stack1, more="".join(tables))

@@ -64,7 +64,8 @@ def tell(shell: Shell, line: str) -> int:
 def document_of(shell: Shell, name: str, *words: str) -> Any:
     """What a command prints with --json: one document of its schema, and nothing beside it."""
     done = ask(shell, *words, "--json")
-    assert (done.code, done.err) == (0, ""), done
+    assert done.code == 0, done
+    assert done.err == "", done
     assert faults_of(name, done.document) == []
     return done.document
 
@@ -84,7 +85,8 @@ def test_listing_shows_every_job(shell: Shell) -> None:
     jobs = all_jobs(shell)["jobs"]
     assert {job["contract"] for job in jobs} == {"nightly-models"}
     few = document_of(shell, "jobs-list", "jobs", "list", "--outcome", "violated", "--limit", "3")
-    assert (few["total"], len(few["jobs"])) == (4, 3)
+    assert few["total"] == 4
+    assert len(few["jobs"]) == 3
     people = ask(shell, "jobs", "list", "*/training/*", "--since", "2026-03-10", "--tenant", "acme")
     assert people.code == 0
     ended = [(job["key"], job["outcome"]) for job in jobs if "/training/" in job["key"] and job["ended"] >= MARCH_10]
@@ -97,11 +99,13 @@ def test_listing_shows_every_job(shell: Shell) -> None:
 def test_a_job_shows_its_proof(shell: Shell) -> None:
     all_jobs(shell)
     job = document_of(shell, "jobs-show", "jobs", "show", KEY)
-    assert (job["outcome"], job["delta"]) == ("VIOLATED", {"metrics.accuracy": "UNMET"})
+    assert job["outcome"] == "VIOLATED"
+    assert job["delta"] == {"metrics.accuracy": "UNMET"}
     assert json.loads(job["proof"]["entry"])["job"] == KEY
     assert job["proof"]["voters"] == ["r1"]
     people = ask(shell, "jobs", "show", KEY)
-    assert (people.code, job["proof"]["chain"] in people.out) == (0, True)
+    assert people.code == 0
+    assert job["proof"]["chain"] in people.out
 
 
 def test_wrong_words_are_named(shell: Shell) -> None:
@@ -111,12 +115,15 @@ def test_wrong_words_are_named(shell: Shell) -> None:
         (("verify", "--site", "primry"), "primary"),
     ):
         done = ask(shell, *words)
-        assert (done.code, says in done.err, done.err.count("\n")) == (2, True, 1), done
+        assert done.code == 2, done
+        assert says in done.err, done
+        assert done.err.count("\n") == 1, done
 
 
 def test_wrong_keys_are_named(shell: Shell) -> None:
     absent = ask(shell, "jobs", "show", "default/google-borg/default/job/1")
-    assert (absent.code, "finality jobs list" in absent.err) == (2, True)
+    assert absent.code == 2
+    assert "finality jobs list" in absent.err
     assert ask(shell, "jobs", "show", "no-key").code == 2
 
 

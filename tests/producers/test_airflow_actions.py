@@ -59,7 +59,9 @@ def job_of(site: ActingSite, contract: str) -> str:
 
 def test_runs_are_cleared_triggered_and_made_up(serve, stack1: Stack, tmp_path: Path) -> None:
     (port,) = choose_ports(1)
-    url, home, password = f"http://127.0.0.1:{port}", tmp_path / "airflow", tmp_path / "password"
+    url = f"http://127.0.0.1:{port}"
+    home = tmp_path / "airflow"
+    password = tmp_path / "password"
     access = {"url": url, "login": {"user": "finality", "password": {"file": str(password)}}}
     actions = {name: {"airflow": access | does, "timeout": "2m"} for name, does in ACTIONS.items()}
     site = ActingSite(stack1, tmp_path, f'[actions]\ntargets = ["{url}"]\n', actions)

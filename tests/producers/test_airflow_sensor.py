@@ -77,7 +77,8 @@ class Airflow(AirflowHome):
             self.api.close()
 
     def _ended(self) -> list[Written]:
-        path, source = self.folder / "events.ndjson", OpenLineage(SourceSettings())
+        path = self.folder / "events.ndjson"
+        source = OpenLineage(SourceSettings())
         source = as_folded(source, 2)  # The log behind `ServedApi` has an earlier fold version.
         lines = path.read_bytes().splitlines() if path.exists() else []
         events = [event for line in lines for event in source.map(line, ()).events]

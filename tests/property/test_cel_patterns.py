@@ -62,7 +62,9 @@ def test_the_surrounding_expression_behaves_the_same(source: str) -> None:
 
 
 def test_a_pattern_is_compiled_once(monkeypatch: pytest.MonkeyPatch) -> None:
-    compilations, searches, original = [], [], re2.compile
+    compilations = []
+    searches = []
+    original = re2.compile
 
     class Counted:
         def __init__(self, pattern: bytes, options: Any) -> None:
@@ -76,7 +78,8 @@ def test_a_pattern_is_compiled_once(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(re2, "compile", Counted)
     assert {judged("name.matches('^once-[0-9]+$')", f"once-{number}") for number in range(20)} == {"true"}
     compiled_pattern.cache_clear()
-    assert (len(compilations), len(searches)) == (1, 20)
+    assert len(compilations) == 1
+    assert len(searches) == 20
 
 
 @pytest.mark.slow

@@ -64,7 +64,8 @@ def test_they_agree_through_delays_kills_and_a_failover(seed, tmp_path):
 
 
 def test_the_histories_meet_and_miss_every_term(tmp_path):
-    contracts, seen = [contract(name, spec) for name, spec in SPECS.items()], set()
+    contracts = [contract(name, spec) for name, spec in SPECS.items()]
+    seen = set()
     for seed in range(6):
         for entry in dry_run(contracts, history(seed, START, 8), tmp_path).said.values():
             seen |= {(item, row["verdict"]) for item, row in entry.get("evidence", {}).get("items", {}).items()}

@@ -113,9 +113,12 @@ def test_both_take_the_same_contracts(seed: int) -> None:
         other = None
     assert (one is None) == (other is None), document
     if one is not None and other is not None:
-        assert (one.document, one.version) == (other.bytes, other.version)
+        assert one.document == other.bytes
+        assert one.version == other.version
         assert one.expected == other.expected
-        assert (one.needs_labels, one.deadline, one.settle) == (other.needs_labels, other.deadline, other.settle)
+        assert one.needs_labels == other.needs_labels
+        assert one.deadline == other.deadline
+        assert one.settle == other.settle
 
 
 def test_most_changed_contracts_are_refused_and_many_are_not() -> None:
@@ -152,7 +155,8 @@ def test_both_select_the_same_contract(seed: int) -> None:
     other = [slow.compiled(document_of(value)) for value in values]
     for name in NAMES:
         job = (rng.choice("ab"), rng.choice("rs"), name, rng.choice(({}, {"team": "red"})), rng.choice(NAMES))
-        chosen, also = fast.select(one, *job), slow.most_specific(other, *job)
+        chosen = fast.select(one, *job)
+        also = slow.most_specific(other, *job)
         assert (chosen and chosen.name) == (also and also.name), (name, documents)
 
 

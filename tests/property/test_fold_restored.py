@@ -44,7 +44,8 @@ def test_restoring_at_every_record_changes_nothing(history: History, seed: int) 
     """Entries, then the state with its digest, equal those of a fold that was never stopped."""
     genesis = decode_genesis(history.genesis)
     order = random.Random(seed)
-    straight, stopped = Fold(genesis), Fold(genesis)
+    straight = Fold(genesis)
+    stopped = Fold(genesis)
     for position, record in enumerate(history.records, 2):
         assert step(stopped, position, record) == step(straight, position, record)
         assert sorted(stopped.state.items()) == sorted(straight.state.items())

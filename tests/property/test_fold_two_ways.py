@@ -37,7 +37,8 @@ def compare(history: History, states_every: int = 1) -> set[str]:
         fast.window.clear()
         if number % states_every == 0:
             assert sorted(slow.state_items()) == sorted(fast.fold.state.items()), record
-    assert (slow.chain, slow.input.chain) == (fast.chain, fast.input.chain)
+    assert slow.chain == fast.chain
+    assert slow.input.chain == fast.input.chain
     return kinds
 
 

@@ -92,7 +92,8 @@ def test_a_record_is_owed_exactly_while_the_new_fold_lacks_it(seed: int) -> None
 @given(st.integers(0, 2**32 - 1), st.integers(1, 9))
 def test_a_fork_that_is_too_long_to_list_is_counted_alike(seed: int, most: int) -> None:
     sites = play(Random(seed))
-    whole, short = report(sites), report(sites, most)
+    whole = report(sites)
+    short = report(sites, most)
     for name in ("sums", "recovery_point", "partitions", "fork"):
         assert short[name] == whole[name], name
     assert short["orphans"] == whole["orphans"][:most]

@@ -20,7 +20,8 @@ from support.histories.effort import effort
 def compare(history: History, rng: random.Random, every: int) -> None:
     """Restore about once in `every` records. Entries and state must stay equal to the first implementation's."""
     genesis = json.loads(history.genesis)
-    fast, slow = Fold(decode_genesis(history.genesis)), Folding(genesis)
+    fast = Fold(decode_genesis(history.genesis))
+    slow = Folding(genesis)
     for position, record in enumerate(history.records, 2):
         kind = dict(record.headers)[KIND] or b""
         made = fast.step(position, kind, record.key, record.value, record.headers)

@@ -28,7 +28,8 @@ def with_rollouts(seed: int) -> tuple[History, list[dict]]:
     rng = Random(seed)
     drawn = build(rng, [rng.randrange(2**32) for _ in range(50)], Shape(plain=seed % 2 == 0, malformed=False))
     genesis = json.dumps(json.loads(drawn.genesis) | {"fold_version": 3}, sort_keys=True, separators=(",", ":"))
-    history, entries = History(genesis.encode()), []
+    history = History(genesis.encode())
+    entries = []
     replica = Replica(history.genesis, 0, HOME)
     replica.feed(history.all[0])
     state = replica.fold.state

@@ -34,7 +34,8 @@ def _packed() -> Iterator[None]:
 @effort(60)
 @given(histories())
 def test_packed_jobs_change_nothing(history: History) -> None:
-    fast, slow = Replica(history.genesis, 0, HOME), Refold(history.genesis, 0, *HOME)
+    fast = Replica(history.genesis, 0, HOME)
+    slow = Refold(history.genesis, 0, *HOME)
     for record in history.all:
         made = fast.feed(record)
         rows = slow.feed_input(record.key, record.value, record.headers)
@@ -50,7 +51,8 @@ def test_packed_jobs_change_nothing(history: History) -> None:
 @given(seeds)
 def test_contents_are_the_last_word_on_each_key(seed: int) -> None:
     rng = random.Random(seed)
-    contents, plain = Contents(), dict[bytes, bytes]()
+    contents = Contents()
+    plain = dict[bytes, bytes]()
     for flush in range(12):
         written = {
             b"j/%d" % rng.randrange(20): rng.choice((None, b"%d [%d]" % (flush, rng.randrange(9))))

@@ -32,7 +32,8 @@ SOURCES = {fold: with_rules(source_by_name("canonical"), RuleSettings(), fold) f
 def results(seed: int, switch_at: int, lag: int) -> list[dict[str, Any]]:
     """All outcomes, action requests and rejections, and the amendments that say more than a description."""
     rng = Random(seed)
-    theme, part = rng.choice(THEMES), Partition(fold=2)
+    theme = rng.choice(THEMES)
+    part = Partition(fold=2)
     for name in ("one", "two"):
         part.command(op="contract", document=contract_of(rng, name, Shape(described=0), theme))
     has_schedules = all(contract.expect for contract in part.fold.state.contracts.values())

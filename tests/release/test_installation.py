@@ -66,7 +66,8 @@ def test_the_packaged_chart_renders_like_its_folder(dist):
 @pytest.mark.parametrize("way", WAYS)
 def test_an_installation_runs_the_quickstart(way, request, tmp_path):
     page, heading = WAYS[way]
-    folder, home = tmp_path / "work", tmp_path / "installed"
+    folder = tmp_path / "work"
+    home = tmp_path / "installed"
     if way == "clone":
         subprocess.run(["git", "clone", "--quiet", ROOT, folder], check=True)
     elif way == "files":

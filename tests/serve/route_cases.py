@@ -35,7 +35,8 @@ def route_cases(ids):
 
 
 def _queries(ids):
-    job, payroll = {"key": ids["job"]}, {"tenant": "acme", "name": "payroll"}
+    job = {"key": ids["job"]}
+    payroll = {"tenant": "acme", "name": "payroll"}
     files = [DocumentFile("next.yaml", contract("acme", "payroll", "2h").encode())]
     listings = "contracts/list contracts/expected sources/show alerts/list alerts/silences actions/list audit"
     return [
@@ -67,7 +68,8 @@ def _queries(ids):
 
 def _job_changes(ids):
     mailbox = {"tenant": "acme", "destination": "a@acme.example"}
-    series, excuse = {"tenant": "acme", "name": "payroll", "reason": "test"}, {"job": ids["job"], "reason": "test"}
+    series = {"tenant": "acme", "name": "payroll", "reason": "test"}
+    excuse = {"job": ids["job"], "reason": "test"}
     monitor = {"tenant": "acme", "name": "yearly", "cron": "0 3 1 7 *", "notify": []}
     now = time.time_ns() // 10**6
     silence = {"tenant": "acme", "contract": "x", "reason": "test", "owner": "", "begins": now, "ends": now + 10**7}

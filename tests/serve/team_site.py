@@ -39,7 +39,9 @@ class TeamSite:
     """Commands run in `home`, which has no configuration. `root` is a client with an admin's token for all tenants."""
 
     def __init__(self, serve, stack, kafka, receiver, folder):
-        self.kafka, self.receiver, self.home = kafka, receiver, folder / "home"
+        self.kafka = kafka
+        self.receiver = receiver
+        self.home = folder / "home"
         self.topics = {team: kafka.create(f"{team}.{fresh_name()}", 1, {}) for team in TEAMS}
         text = f'[actions]\ncommands = ["{sys.executable}"]\n[topics.allow]\nacme = ["acme.*"]\nbeta = ["beta.*"]\n'
         text += '[alerts.receivers.mail]\nkind = "email"\nurl = "smtp://127.0.0.1:9"\nsender = "finality@example.com"\n'
@@ -71,7 +73,8 @@ class TeamSite:
 
     def populate(self, team):
         """Give a team something of every kind, and return the names and IDs."""
-        root, job = self.root, f"{team}/canonical/prod/run/"
+        root = self.root
+        job = f"{team}/canonical/prod/run/"
         self.kafka.fill(self.topics[team], [b'{"id": "1", "status": "ok"}', b'{"status": "ok"}'])
         root.apply(self.home / team)
         root.send({"job": job + name, "series": "payroll", "phase": "FAILED"} for name in "123")

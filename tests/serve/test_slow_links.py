@@ -68,7 +68,8 @@ def test_a_site_certifies_with_a_slow_redis_and_blames_no_crash_for_a_slower_one
     site.logs("redis_away")
     site.send(f"{JOB}0", "FAILED")
     text = site.logs("alert", cause="REDIS")["message"]
-    assert ("has given no answer for" in text, "restart" in text) == (True, False), text
+    assert "has given no answer for" in text, text
+    assert "restart" not in text, text
 
 
 def test_a_site_stays_ready_and_keeps_its_leader_with_a_slow_kafka(serve, links, tmp_path):

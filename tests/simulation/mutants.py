@@ -39,14 +39,19 @@ class Caught(NamedTuple):
     finding: str
 
 
-FOLD, SEAT, LOOP = "core/jobs/fold.py", "workers/reconciler/leader.py", "workers/reconciler/loop.py"
-INGEST, LINK = "workers/ingest/loop.py", "core/sink_buffer.py"
+FOLD = "core/jobs/fold.py"
+SEAT = "workers/reconciler/leader.py"
+LOOP = "workers/reconciler/loop.py"
+INGEST = "workers/ingest/loop.py"
+LINK = "core/sink_buffer.py"
 MAPPER = "workers/ingest/map_batch.py"
 COPIER = "workers/copier/loop.py"
 FLUSHER = "workers/reconciler/flusher.py"
 WRITER = "workers/reconciler/write_ticks_and_commands.py"
-BALLOTS, REPLICA = "core/quorum/votes.py", "core/quorum/replica.py"
-SUCCESSION, VOTING = "workers/reconciler/failover.py", "workers/reconciler/voting.py"
+BALLOTS = "core/quorum/votes.py"
+REPLICA = "core/quorum/replica.py"
+SUCCESSION = "workers/reconciler/failover.py"
+VOTING = "workers/reconciler/voting.py"
 AGEING = (
     Mutant(
         "a recreated source topic keeps its old id", INGEST, "            self._restart_recreated()\n", "", "recreate"

@@ -53,7 +53,8 @@ def test_what_a_site_took_alone_was_offered_again_and_a_planned_takeover_leaves_
         site = judged[-1]
         if site.takeover:
             found[site.takeover] = report(site)
-    planned, cut = found["planned"], found["cut"]
+    planned = found["planned"]
+    cut = found["cut"]
     assert (planned["kind"], planned["fork"], planned["sums"]["fates"]["OPEN"]) == ("planned", False, 0)
     assert (cut["kind"], cut["fork"], cut["sums"]["fates"]["OPEN"]) == ("forced", True, 0)
     assert cut["sums"]["fates"]["OFFERED"] > 10

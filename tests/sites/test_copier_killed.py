@@ -46,7 +46,8 @@ def test_a_copier_that_wakes_up_beside_another_repeats_and_changes_nothing(sites
     assert sleeper.code is None, f"{sleeper} gave up"
     assert other.code is None, f"{other} gave up"
     here.judge(work)
-    first, second = here.copier(), here.copier()
+    first = here.copier()
+    second = here.copier()
     repeats = here.await_copy()
     assert first.code is None, f"{first} gave up"
     assert second.code is None, f"{second} gave up"

@@ -50,12 +50,14 @@ def test_a_foreign_consumer_moves_to_the_other_site_without_a_gap_or_a_repeat(si
     assert half + rest == read
 
     done = finality("--config", here.config, "verify", "--against", "dr", "--json", folder=here.folder)
-    assert (done.code, faults_of("verify-against", done.document)) == (0, []), done.err
+    assert done.code == 0, done.err
+    assert faults_of("verify-against", done.document) == [], done.err
     for row in done.document["partitions"]:
         log = reversed(here.records("log", row["partition"]))
         behind = next(count for count, record in enumerate(log) if (KIND, BLOCK) in record.headers)
         assert row["index"] > 50
-        assert (row["behind"], row["reads"]) == (0, behind + 1), "one block proves that all before it is equal"
+        assert row["behind"] == 0, "one block proves that all before it is equal"
+        assert row["reads"] == behind + 1, "one block proves that all before it is equal"
     assert finality("--config", here.config, "verify", "--site", "dr", folder=here.folder).code == 0
     standby = here.launch("reconciler", "--site", "dr")
 
@@ -68,5 +70,6 @@ def test_a_foreign_consumer_moves_to_the_other_site_without_a_gap_or_a_repeat(si
 
     until(verified, lambda: f"the standby's marks; {standby}")
     done = finality("--config", here.config, "site", "lag", "--json", folder=here.folder)
-    assert (done.code, faults_of("site-lag", done.document)) == (0, []), done.err
+    assert done.code == 0, done.err
+    assert faults_of("site-lag", done.document) == [], done.err
     assert {(row["records"], row["age_ms"]) for row in done.document["sites"]["dr"]} == {(0, 0)}

@@ -45,7 +45,8 @@ def one_order(here: SiteCase, target: OrderTarget, knows_keys: bool) -> None:
 
 def has_passed_all(site: OpenSite) -> bool:
     """The executors of a site have stored that the order needs nothing more."""
-    topic, group = site.names.topic("commands"), site.names.group("executor")
+    topic = site.names.topic("commands")
+    group = site.names.group("executor")
     ordered = [
         record
         for partition in range(site.genesis.partitions)
@@ -83,4 +84,5 @@ def test_an_order_has_its_effect_once_at_most(
         until(lambda: has_passed_all(here.dr if goes_on == "dr" else here.site), lambda: f"the offsets of {following}")
         assert until(ended, lambda: f"the end of the order; {following}") == [state]
         following.stop()
-        assert (len(target.seen), len(target.effects)) == (requests, min(requests, 1))
+        assert len(target.seen) == requests
+        assert len(target.effects) == min(requests, 1)

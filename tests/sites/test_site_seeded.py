@@ -85,7 +85,8 @@ def test_an_empty_site_begins_with_the_verified_state_of_the_other(sites: Callab
         assert (row["ok"], row["behind"]) == (True, 0)
         assert row["index"] > 50
     done = finality("--config", here.config, "verify", "--site", "dr", folder=here.folder)
-    assert (done.code, "every certified entry" in done.err) == (0, False), done
+    assert done.code == 0, done
+    assert "every certified entry" not in done.err, done
     marks = [index for index, kind, _ in expected(here, 1)["outcomes"] if kind == MARK]
     words = ("setup", "resume", "outcomes", "--site", "dr", "--partition", "1", "--after", str(marks[-1]))
     assert finality("--config", here.config, *words, folder=here.folder).code == 0
@@ -108,7 +109,8 @@ def test_a_beginning_that_was_cut_off_is_made_again(sites: Callable[..., SiteCas
     load, _ = aged(here, work)
     killed = here.copier("--at", f"{step}:kill")
     killed.ends(-signal.SIGKILL, load.step)
-    first, second = here.copier(), here.copier()
+    first = here.copier()
+    second = here.copier()
     for copier in (first, second):
         copier.says("ready", load.step)
     load.each = 50

@@ -84,7 +84,9 @@ def test_a_site_that_goes_on_after_it_was_replaced_ends_and_nothing_of_it_counts
     status = here.finality("site", "status", "--json")
     until(lambda: status.code is not None, "the status")
     first, second = json.loads(status.said[status.said.index("{") : status.said.rindex("}") + 1])["sites"]
-    assert (first["role"], second["role"], second["epoch"]) == ("archive", "active", 2)
+    assert first["role"] == "archive"
+    assert second["role"] == "active"
+    assert second["epoch"] == 2
 
 
 def test_a_replaced_site_is_an_archive_even_if_it_certified_the_failover(sites: Callable[..., SiteCase]) -> None:
@@ -131,7 +133,9 @@ def test_a_planned_takeover_and_back_in_the_same_topics(sites: Callable[..., Sit
     work = Workload(borg_rows(300))
     load, near = running(here, work)
     told = here.take_over("--planned")
-    assert (told["kind"], told["to"], told["epoch"]) == ("planned", "dr", 2)
+    assert told["kind"] == "planned"
+    assert told["to"] == "dr"
+    assert told["epoch"] == 2
     near[1].ends(5, meanwhile=load.step)
     here.write_input(0, b'{"at":"1"}', ((KIND, TICK),))  # behind its end: it counts for nobody, also when read later
     here.finality("run", "ingest", "--from", "primary", "--site", "dr")
@@ -160,7 +164,10 @@ def test_after_a_fork_the_first_site_goes_on_in_new_topics(sites: Callable[..., 
     for service in near:
         service.kill()
     told = here.take_over("--forced", "--fenced", "killed")
-    assert (told["kind"], told["to"], told["epoch"], told["debts"]) == ("forced", "dr", 2, [])
+    assert told["kind"] == "forced"
+    assert told["to"] == "dr"
+    assert told["epoch"] == 2
+    assert told["debts"] == []
     here.finality("run", "ingest", "--from", "primary", "--site", "dr")
     back = here.finality("site", "failback", "--wait", "240")
     back.says("  start: finality run copier", meanwhile=load.step)

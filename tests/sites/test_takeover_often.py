@@ -16,7 +16,8 @@ from support.command import finality
 from support.waiting import until
 
 pytestmark = pytest.mark.chaos
-TIMES, PARTITIONS = 20, 8
+TIMES = 20
+PARTITIONS = 8
 
 
 def started(here: SiteCase) -> list[Running]:

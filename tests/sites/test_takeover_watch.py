@@ -18,8 +18,10 @@ def test_it_takes_over_when_the_site_is_gone_and_its_witness_agrees(sites: Calla
     load = here.raw_load(work, each=5)
     load.step(len(work.rows) // 2)
 
-    word, fenced = here.folder / "it is gone", here.folder / "fenced"
-    witness, fence = f"test -e '{word}'", f"touch '{fenced}'"
+    word = here.folder / "it is gone"
+    fenced = here.folder / "fenced"
+    witness = f"test -e '{word}'"
+    fence = f"touch '{fenced}'"
     watcher = here.finality("site", "watch", "--after", "10", "--witness", witness, "--fence", fence)
     watcher.says("primary is active and reachable", meanwhile=load.step)
     for service in near:

@@ -83,7 +83,9 @@ def shown(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Shown]:
 def test_every_outcome_is_the_known_truth(shown: Shown) -> None:
     figures = shown.figures
     assert faults_of("demo", figures) == []
-    assert (figures["events_in"], figures["jobs"], figures["rejected"]) == (158_120, 54_042, 0)
+    assert figures["events_in"] == 158_120
+    assert figures["jobs"] == 54_042
+    assert figures["rejected"] == 0
     assert figures["entries"] >= 158_174  # one more for each digest that repeats of ingest bring about
     assert figures["by_outcome"] == TRUTH
     assert figures["by_phase"] == PHASES
@@ -100,11 +102,15 @@ def test_what_the_screen_shows_is_as_recorded(shown: Shown) -> None:
 def test_the_commands_that_it_names_work(shown: Shown) -> None:
     code, said = shown.follow("jobs show")
     golden, seen = kept("proof", said)
-    assert (code, golden) == (0, seen)
+    assert code == 0
+    assert golden == seen
     code, said = shown.follow("jobs list")
-    assert (code, said.count("VIOLATED"), "5 of 1623" in said) == (0, 5, True), said
+    assert code == 0, said
+    assert said.count("VIOLATED") == 5, said
+    assert "5 of 1623" in said, said
     code, said = shown.follow("replay")
-    assert (code, "33 records sent to canonical" in said) == (0, True), said
+    assert code == 0, said
+    assert "33 records sent to canonical" in said, said
 
 
 def test_the_dashboard_that_it_names_opens(shown: Shown, tmp_path: Path) -> None:
@@ -130,7 +136,8 @@ def test_it_ends_on_a_dashboard_with_a_failure_and_a_missed_run(shown: Shown) ->
     unwell = {name: row["status"] for name, row in series.items() if row["status"] not in ("ok", "running")}
     assert unwell == {"billing-export": "failing", "crm-sync": "failing", "warehouse-load": "late"}
     runs = items("jobs?text=billing&series=billing-export&order=time")
-    assert (len(runs), runs[0]["outcome"]) == (14, "VIOLATED")
+    assert len(runs) == 14
+    assert runs[0]["outcome"] == "VIOLATED"
     assert "billing-db.internal" in runs[0]["message"]
     assert runs[0]["url"].startswith("https://openlineage.example.com/runs/")
 

@@ -35,7 +35,8 @@ SERVICES = (
     ("standby", "--site", "dr"),
 )
 RUNS = "acme/canonical/later/run"
-NEW, LAST = f"{RUNS}/new", f"{RUNS}/last"
+NEW = f"{RUNS}/new"
+LAST = f"{RUNS}/last"
 PAYMENT = "acme/payments/default/job/20"  # The sample's topic holds the jobs 0 to 19.
 EXCUSED = "acme/canonical/etl/other/11"
 REDACTED = "acme/canonical/etl/mail/11"
@@ -356,7 +357,8 @@ def check_open_job_commands(folder: Path) -> None:
     until(lambda: finality("jobs", "close", job, "--dry-run", folder=folder).code == 0, "the job", patience_s=SECONDS)
     assert ask(folder, "jobs", "close", job, "--json").document["closed"] == 1
     shown = ask(folder, "jobs", "show", job, "--json").document
-    assert (shown["outcome"], shown["marks"]) == ("UNPROVEN", ["CLOSED"])
+    assert shown["outcome"] == "UNPROVEN"
+    assert shown["marks"] == ["CLOSED"]
 
 
 @pytest.mark.parametrize("version", SAMPLES)
@@ -389,12 +391,14 @@ def test_a_released_store_opens_whole_and_goes_on(version: str, outside_data: Pa
             assert f"fold version {sample.fold_version}" in status.out
             if sample.fold_version < 3:
                 early = finality("jobs", "close", "--older-than", "1d", folder=tmp_path)
-                assert (early.code, "finality site fold 3" in early.err) == (2, True)
+                assert early.code == 2
+                assert "finality site fold 3" in early.err
                 ask(tmp_path, "site", "fold", "3")
             back = until(
                 lambda: (said := finality("site", "fold", "1", folder=tmp_path)).code != 3 and said, "a refusal"
             )
-            assert (back.code, "cannot be downgraded" in back.err) == (2, True)
+            assert back.code == 2
+            assert "cannot be downgraded" in back.err
             ask(tmp_path, "replay", "new.ndjson", "--source", "canonical")
 
             def told() -> bool:

@@ -92,7 +92,8 @@ def test_a_record_sent_to_the_right_source_changes_its_job(case: Callable[..., C
     assert [row["kind"] for row in history[-2:]] == ["outcome", "amendment"]
 
     again = ask(here, "dead-letters", "replay", second["place"], "--source", "google-borg")
-    assert (again.code, "--again" in again.err) == (1, True), again
+    assert again.code == 1, again
+    assert "--again" in again.err, again
     repeat = ask(here, "dead-letters", "replay", first["place"])  # to its own topic, where nobody knows it still
     assert repeat.code == 0, repeat
     until(lambda: len(letters()) == 3, lambda: f"one more dead letter, not {letters()}")

@@ -49,7 +49,8 @@ def _acknowledged(producer: Running) -> list[dict[str, Any]]:
 def test_every_value_that_was_acknowledged_is_in_the_input_once(
     whole: Case, stack3: Stack, tmp_path: Path, values: int, rate: int, deaths: int
 ) -> None:
-    here, topic = whole, whole.site.names.raw(SOURCE)
+    here = whole
+    topic = whole.site.names.raw(SOURCE)
     members = [here.launch("ingest"), here.launch("ingest")]
     settings = tmp_path / "producer.properties"
     settings.write_text("retries=100\n")  # On a busy machine, most values can be in flight when the broker dies.

@@ -32,7 +32,8 @@ def recreate(here, topic):
 
 def test_every_event_of_a_recreated_source_topic_is_processed(case) -> None:
     here = case(log_time="events", sources=("canonical",))
-    topic, group = here.site.names.raw("canonical"), here.site.names.group("ingest")
+    topic = here.site.names.raw("canonical")
+    group = here.site.names.group("ingest")
     ingest = here.launch("ingest")
     here.launch("reconciler")
 

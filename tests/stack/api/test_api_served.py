@@ -45,7 +45,8 @@ def test_every_address_answers(site: ServedSite) -> None:
     for path in PLAIN:
         assert until(lambda path=path: site.ask(path) is not None, path)
     state = site.ask(f"jobs/{KEY}/contract-state")
-    assert (state["outcome"], state["delta"]) == ("VIOLATED", {"metrics.accuracy": "UNMET"})
+    assert state["outcome"] == "VIOLATED"
+    assert state["delta"] == {"metrics.accuracy": "UNMET"}
     history = site.ask(f"jobs/{KEY}/history")
     assert history[-1]["index"] == state["proof"]["index"]
     assert site.ask(f"jobs/{KEY}/verify", "POST")["ok"] is True
@@ -99,7 +100,8 @@ def test_a_python_program_sends_an_event_and_waits_for_what_comes_of_it(site: Se
         until(lambda: changes.place, "the stream")
         assert client.send({**event, "start": event["at"], "metrics": metrics, "labels": {"team": "models"}}) == 1
         state = client.wait(event["job"], timeout=PATIENCE_S, every=0.1)
-        assert (state.outcome, state.contract[0]) == ("SATISFIED", "nightly-models")
+        assert state.outcome == "SATISFIED"
+        assert state.contract[0] == "nightly-models"
         assert told.result(PATIENCE_S).outcome == "SATISFIED"
     assert [row.name for row in client.sites() if row.here and row.role == "active"] == ["primary"]
 

@@ -72,7 +72,8 @@ def test_each_order_counts_once_whoever_dies(site: ServedSite, target: OrderTarg
     slow: Slow = target.answer  # type: ignore[assignment]
     (site.folder / "nightly.yaml").write_text(CONTRACT)
     site.command("contracts", "apply", str(site.folder / "nightly.yaml"))
-    first, second = site.run("executor"), site.run("executor")
+    first = site.run("executor")
+    second = site.run("executor")
     jobs = [f"acme/canonical/nightly/load/{number}" for number in range(JOBS)]
     now = datetime.now(UTC).isoformat()  # An older failure would count as imported, and get no action.
     lines = [{"job": job, "phase": "FAILED", "attempt": 1, "at": now} for job in jobs]

@@ -102,7 +102,9 @@ def test_the_lag_is_reported_while_another_thread_polls(kafka: KafkaCase) -> Non
     one = _Reader(kafka, topic)
     until(lambda: one.reader.poll(1, 0.1), "the first record")
     assert list(one.reader.unread().values()) == [2]
-    consumer, is_inside, may_return = one.reader._consumer, Event(), Event()
+    consumer = one.reader._consumer
+    is_inside = Event()
+    may_return = Event()
 
     def consume(*_):
         is_inside.set()
@@ -114,7 +116,8 @@ def test_the_lag_is_reported_while_another_thread_polls(kafka: KafkaCase) -> Non
         polled = pool.submit(one.reader.poll, 1, 0.1)
         assert is_inside.wait(PATIENCE_S)
         busy.reset_mock()
-        lag, calls = one.reader.unread(), list(busy.mock_calls)
+        lag = one.reader.unread()
+        calls = list(busy.mock_calls)
         may_return.set()
     assert (list(lag.values()), calls, polled.result()) == ([2], [], [])
     one.reader.close()

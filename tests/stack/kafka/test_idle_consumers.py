@@ -17,7 +17,8 @@ from support.waiting import until
 @pytest.fixture
 def opened(kafka, monkeypatch):
     """The clients that are opened during a test, which has a pool of its own. Nothing in it times out."""
-    names, config = [], connection._config
+    names = []
+    config = connection._config
     pool = idle_consumers._Pool()
     monkeypatch.setattr(connection, "_config", lambda *given: names.append(given[1]) or config(*given))
     monkeypatch.setattr(idle_consumers, "_POOL", pool)

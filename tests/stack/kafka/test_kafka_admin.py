@@ -63,7 +63,10 @@ def assert_one_genesis(kafka: KafkaCase, sites: dict[str, KafkaSite], value: byt
         assert read_genesis(site.settings, site.names).value == value
     for partition in range(PARTITIONS):
         first = next(read_to_end(kafka.settings, sites["primary"].names.topic("input"), partition))
-        assert (first.offset, first.key, first.value, list(first.headers)) == (0, None, value, [(KIND, GENESIS)])
+        assert first.offset == 0
+        assert first.key is None
+        assert first.value == value
+        assert list(first.headers) == [(KIND, GENESIS)]
     assert set(end_offsets(kafka.settings, sites["dr"].names.topic("input")).values()) == {0}
 
 
@@ -133,7 +136,8 @@ def test_options_that_contradict_the_genesis_are_refused(kafka: KafkaCase) -> No
 
 
 def test_two_histories_are_never_joined(kafka: KafkaCase) -> None:
-    one, other = two_sites(kafka), two_sites(kafka)
+    one = two_sites(kafka)
+    other = two_sites(kafka)
     set_up(one, wish())
     set_up(other, wish())
     with pytest.raises(IntegrityFault, match="GENESIS_DIFFERS"):

@@ -46,7 +46,8 @@ def test_each_append_is_reported_once_with_its_place(kafka: KafkaCase) -> None:
     assert {report.error for report in found} == {""}
     for report in found:
         number = tickets[report.ticket]
-        assert (report.partition, report.offset) == (number % 3, number // 3)
+        assert report.partition == number % 3
+        assert report.offset == number // 3
     for partition in range(3):
         values = [record.value for record in read_to_end(kafka.settings, topic, partition)]
         assert values == [b"%d" % n for n in range(partition, 300, 3)]

@@ -302,4 +302,6 @@ def test_a_commit_marker_at_the_end_is_no_stall(kafka, monkeypatch):
     client = reader._consumer._own
     later = kafka.clock.monotonic_ns() + 4 * 10**9
     until(lambda: not reader.poll(100, 0.1) and reader.end(0) and reader.end(0).fetched_at > later, "later answers")
-    assert (reader.position(0), reader.end(0).offset, reader._consumer._own) == (1, 2, client)
+    assert reader.position(0) == 1
+    assert reader.end(0).offset == 2
+    assert reader._consumer._own == client

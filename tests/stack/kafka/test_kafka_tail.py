@@ -104,7 +104,8 @@ def test_the_first_record(kafka: KafkaCase) -> None:
 def test_identity_and_absence(kafka: KafkaCase) -> None:
     topic = kafka.topic(partitions=3)
     identity, count = describe(kafka.settings, topic)
-    assert (len(identity), count) == (22, 3)
+    assert len(identity) == 22
+    assert count == 3
     for ask in (describe, end_offsets, start_offsets):
         with pytest.raises(UsageError):
             ask(kafka.settings, "no.such.topic")

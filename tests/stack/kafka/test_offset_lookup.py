@@ -73,7 +73,8 @@ class Spread:
         return {row.id for row in found.result().partitions if row.leader}
 
     def ask_until_stopped(self):
-        places, answered = [(self.topic, partition) for partition in range(3)], 0
+        places = [(self.topic, partition) for partition in range(3)]
+        answered = 0
         while not self.stopping.wait(0.005):
             found = offsets_at_once(self.kafka.admin, places, "end", "read_uncommitted", 1)
             assert all(end == partition + 1 for (_, partition), end in found.items()), found
@@ -91,7 +92,8 @@ class Spread:
 
 def test_healthy_partitions_are_answered_while_leaders_are_lost_again_and_again(stack3):
     spread = Spread(stack3)
-    settings, topic = spread.kafka.settings, spread.topic
+    settings = spread.kafka.settings
+    topic = spread.topic
     with ThreadPoolExecutor(1) as pool:
         asking = pool.submit(spread.ask_until_stopped)
         try:

@@ -161,7 +161,9 @@ def test_flushed_scripts_cost_nothing(world: RealWorld) -> None:
         proposal = Proposal(clock, clock, hash_of("a"), 10, hash_of("i"))
         writes = (LeaseWrite(0, "acquire", 60_000), ProposeWrite(0, proposal), VoteWrite(0, (), clock))
         view = see(ledger, *writes)
-        assert (owner(view), view.proposal, view.rows["r1"].clock_ns) == (("r1", "b1"), proposal, clock)
+        assert owner(view) == ("r1", "b1")
+        assert view.proposal == proposal
+        assert view.rows["r1"].clock_ns == clock
         admin.script_flush()
 
 
@@ -225,9 +227,11 @@ def test_a_server_is_left_alone_for_four_times_as_long_as_its_failure_took(make_
 
 
 def test_rows_are_the_union_of_two_servers(make_server: MakeServer) -> None:
-    one, two = make_server(), make_server()
+    one = make_server()
+    two = make_server()
     world = RealWorld(one, two)
-    r1, r2 = world.ledger("r1"), world.ledger("r2")
+    r1 = world.ledger("r1")
+    r2 = world.ledger("r2")
     see(r1, VoteWrite(0, (vote("r1", 1), vote("r1", 2)), 1))
     see(r2, VoteWrite(0, (vote("r2", 1),), 1))
     one.admin().flushall()
@@ -247,7 +251,8 @@ def test_rows_are_the_union_of_two_servers(make_server: MakeServer) -> None:
 def test_one_of_two_servers_is_enough(make_server: MakeServer, lost: int) -> None:
     servers = [make_server(), make_server()]
     world = RealWorld(*servers)
-    r1, r2 = world.ledger("r1"), world.ledger("r2")
+    r1 = world.ledger("r1")
+    r2 = world.ledger("r2")
     proposal = Proposal(1, 1, hash_of("a"), 10, hash_of("i"))
     see(r1, LeaseWrite(0, "acquire", 600_000), ProposeWrite(0, proposal), VoteWrite(0, (vote("r1", 1),), 1))
     servers[lost].kill()
@@ -263,9 +268,11 @@ def test_one_of_two_servers_is_enough(make_server: MakeServer, lost: int) -> Non
 
 
 def test_the_lease_is_what_the_first_server_in_order_says(make_server: MakeServer) -> None:
-    one, two = make_server(), make_server()
+    one = make_server()
+    two = make_server()
     world = RealWorld(one, two)
-    r1, r2 = world.ledger("r1"), world.ledger("r2")
+    r1 = world.ledger("r1")
+    r2 = world.ledger("r2")
     see(r1, LeaseWrite(0, "acquire", 600_000))
     two.admin().flushall()
     assert owner(see(r2, LeaseWrite(0, "acquire", 600_000))) == ("r1", "b1"), "r2 holds the second one only"
@@ -295,7 +302,8 @@ def _as(world: RealWorld, replica: str, user: str) -> RedisVoteStore:
 
 
 def test_a_voter_has_all_rights_that_voting_needs(guarded: RealWorld) -> None:
-    r1, r2 = _as(guarded, "r1", "r1"), _as(guarded, "r2", "r2")
+    r1 = _as(guarded, "r1", "r1")
+    r2 = _as(guarded, "r2", "r2")
     r1.check()
     proposal = Proposal(1, 1, hash_of("a"), 10, hash_of("i"))
     for verb in ("acquire", "renew", "acquire", "release", "acquire"):
@@ -309,7 +317,8 @@ def test_a_voter_has_all_rights_that_voting_needs(guarded: RealWorld) -> None:
 
 
 def test_a_voter_cannot_vote_in_anothers_name(guarded: RealWorld) -> None:
-    honest, thief = _as(guarded, "r2", "r2"), _as(guarded, "r2", "r1")
+    honest = _as(guarded, "r2", "r2")
+    thief = _as(guarded, "r2", "r1")
     see(honest, VoteWrite(0, (vote("r2", 1),), 1))
     assert thief.exchange((VoteWrite(0, (vote("r2", 1, "x"),), 9),), {0: VOTERS}) is None
     assert "rejected this user" in thief.troubles[0]

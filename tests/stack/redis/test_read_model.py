@@ -140,7 +140,8 @@ def test_writers_that_take_turns_and_one_that_wakes_up_late_change_nothing(
     late = writer(model(), MemoryLog(LOG[:60]), "late")
     for _ in range(4):
         late.step()  # it has read, and offered a part
-    one, two = writer(model(), MemoryLog(LOG), "one"), writer(model(), MemoryLog(LOG), "two")
+    one = writer(model(), MemoryLog(LOG), "one")
+    two = writer(model(), MemoryLog(LOG), "two")
     reached = place(model())
     while one.behind() or two.behind():
         one.step()
@@ -261,7 +262,8 @@ def test_a_beginning_is_left_to_who_writes_it_until_he_stands_still(model: Calla
     catch_up(third)
     catch_up(second)
     catch_up(first)
-    assert (third.counts["begun"], second.counts["begun"]) == (1, 0)
+    assert third.counts["begun"] == 1
+    assert second.counts["begun"] == 0
     assert said(model()) == {job: row[0] for job, row in wanted(LOG).items()}
 
 
@@ -280,7 +282,8 @@ def test_beyond_its_bound_the_oldest_finished_jobs_leave_and_open_ones_stay(
 ) -> None:
     small = model(jobs=300)
     catch_up(writer(small, MemoryLog(LOG)))
-    there, all_of_them = held(small), wanted(LOG)
+    there = held(small)
+    all_of_them = wanted(LOG)
     opened = {job for job, (said, _) in all_of_them.items() if not said[2]}
     assert 0 < len(opened) < 300 < len(all_of_them)
     assert len(there) == 300

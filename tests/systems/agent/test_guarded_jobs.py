@@ -83,7 +83,8 @@ def test_the_batch_job_is_limited_and_frozen_and_a_stop_undoes_it(site, box):
     assert site.actions("hog") == ["limit", "freeze", "thaw", "freeze", "thaw", "release"]
     assert not site.access.gate.noted.nodes["n1"].is_short_of_memory
     for job in (hog, vital):
-        assert (job.communicate("\n", 60)[1], job.returncode) == ("", 0)
+        assert job.communicate("\n", 60)[1] == ""
+        assert job.returncode == 0
 
 
 @pytest.mark.parametrize("version", [1, 2])
@@ -101,7 +102,8 @@ def test_nothing_stays_frozen_after_kill_9_and_the_next_agent_carries_on(site, b
     assert [limits_of(box, "hog")[at] for at in (0, 1, 3)] == ["1024", "-1", "0"]
     until(lambda: site.actions("hog") == ["limit", "freeze", "thaw", "release"], lambda: str(site.actions("hog")))
     for job in (hog, vital):
-        assert (job.communicate("\n", 60)[1], job.returncode) == ("", 0)
+        assert job.communicate("\n", 60)[1] == ""
+        assert job.returncode == 0
     assert int(site.runs("hog")[0].metrics["usage_peak_memory_bytes"]) > 150 * MB
 
 
@@ -127,19 +129,18 @@ def test_a_hung_job_is_warned_terminated_and_killed_but_a_quiet_one_is_not(site,
         "quiet", *PYTHON, "import os, select\nwhile not select.select([0], [], [], 1)[0]: os.write(1, b'.')"
     )
     orphan = Path(f"/proc/{int(stubborn.stdout.readline())}/cmdline")
-    assert (stubborn.wait(90), polite.wait(90)) == (124, 124)
+    assert stubborn.wait(90) == 124
+    assert polite.wait(90) == 124
     until(lambda: site.actions("stubborn") == ["warn", "terminate", "kill"], lambda: str(site.actions("stubborn")))
     until(lambda: not orphan.exists() or not orphan.read_bytes(), "the end of the process that left its session")
     times = [one.at for one in site.decisions("stubborn")]
     assert min(times[1] - times[0], times[2] - times[1]) >= 900
     for name in ("stubborn", "polite"):
         (run,) = site.runs(name)
-        assert (run.phase, run.reason, run.outcome, "no activity" in run.message) == (
-            "FAILED",
-            "HUNG",
-            "VIOLATED",
-            True,
-        )
+        assert run.phase == "FAILED"
+        assert run.reason == "HUNG"
+        assert run.outcome == "VIOLATED"
+        assert "no activity" in run.message
     time.sleep(4)
     assert (site.actions("polite"), site.actions("quiet")) == (["warn", "terminate"], [])
     quiet.communicate("\n", 60)

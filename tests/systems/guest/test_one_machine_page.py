@@ -217,4 +217,5 @@ def test_both_units_start_again_after_a_reboot_without_a_network(shared, tmp_pat
             for unit in commands:
                 assert "before-reboot" in report(reader, unit, "after-reboot")
             journal = reader.type("journalctl --no-pager --unit finality-local")
-            assert ("Deactivated successfully" in journal, "server_died" in journal) == (True, False), journal
+            assert "Deactivated successfully" in journal, journal
+            assert "server_died" not in journal, journal

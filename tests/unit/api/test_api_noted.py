@@ -58,8 +58,12 @@ def test_orders_of_a_job_are_listed_the_newest_first(client: TestClient[Any], no
     assert said(client, JOB, "orders").json() == [], "nobody took them in"
     client.take()  # type: ignore[attr-defined]
     newest, first = said(client, JOB, "orders").json()
-    assert (newest["id"], newest["state"], newest["ended"]) == ("b", "begun", "")
-    assert (first["answer"], first["tries"], first["begun"]) == (DONE.answer, 2, "2026-02-25T06:13:20Z")
+    assert newest["id"] == "b"
+    assert newest["state"] == "begun"
+    assert newest["ended"] == ""
+    assert first["answer"] == DONE.answer
+    assert first["tries"] == 2
+    assert first["begun"] == "2026-02-25T06:13:20Z"
     assert said(client, JOB, "orders", **{"x-who": "umbra"}).status_code == 404
 
     notes.say(note_key(ORDER, "b"), None, time.time_ns())

@@ -83,7 +83,8 @@ def test_a_caller_sees_only_its_tenants(client):
 def test_too_many_series_are_refused_and_can_be_scraped_in_parts(client, monkeypatch):
     monkeypatch.setattr(exposition, "MAX_SERIES", 2)
     answer = client.get("/api/v1/series/metrics")
-    assert (answer.status_code, "4 series match" in answer.text) == (400, True)
+    assert answer.status_code == 400
+    assert "4 series match" in answer.text
     assert list(scrape(client, "label=team=pay")) == ["load"]
 
 

@@ -26,7 +26,8 @@ from support.api.incident import CONTRACT, incident_case, incident_events
 from support.waiting import until
 
 pytestmark = pytest.mark.slow
-RED, BLUE = frozenset({"red"}), frozenset({"blue"})
+RED = frozenset({"red"})
+BLUE = frozenset({"blue"})
 
 
 @pytest.fixture
@@ -90,7 +91,8 @@ def test_errors_keep_their_type_and_the_worker_is_reused(pool):
     pid = pool.run(RED, os.getpid)
     with pytest.raises(ContractError, match="is not JSON") as caught:
         pool.run(RED, partial(compile_contract, b"{"))
-    assert (len(caught.value.faults), pool.run(RED, os.getpid)) == (1, pid)
+    assert len(caught.value.faults) == 1
+    assert pool.run(RED, os.getpid) == pid
 
 
 def test_a_tenant_leaves_a_worker_to_others_and_closing_ends_its_call(pool, tmp_path):

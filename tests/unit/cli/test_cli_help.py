@@ -122,7 +122,8 @@ def test_the_version_is_the_package_s(tmp_path: Path) -> None:
 @pytest.mark.parametrize("shell", ["bash", "zsh", "fish"])
 def test_shells_can_have_completion(shell: str, tmp_path: Path) -> None:
     done = finality(folder=tmp_path, _FINALITY_COMPLETE=f"source_{shell}")
-    assert (done.code, "_FINALITY_COMPLETE=complete_" + shell in done.out) == (0, True), done
+    assert done.code == 0, done
+    assert "_FINALITY_COMPLETE=complete_" + shell in done.out, done
 
 
 def test_completion_can_be_installed() -> None:

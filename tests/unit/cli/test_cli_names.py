@@ -52,7 +52,8 @@ def dry_run(folder: Path, spec: dict[str, Any], events: list[dict[str, Any]], *w
 def test_a_dry_run_finds_the_run_that_never_came(tmp_path: Path, fourth: list[Any], missed: int) -> None:
     done = dry_run(tmp_path, DAILY, [run(5), *fourth, run(3)], "--json", "--fail-on", "VIOLATED")
     found = [(row["job"][-17:], row["series"]) for row in done.document["results"] if row["reason"] == "NEVER_BEGAN"]
-    assert (done.code, found) == (missed, [("2026-05-04T05:00Z", "billing")] * missed)
+    assert done.code == missed
+    assert found == [("2026-05-04T05:00Z", "billing")] * missed
     assert faults_of("contracts-dry-run", done.document) == []
 
 
@@ -68,19 +69,22 @@ def test_a_dry_run_that_selects_nothing_shows_the_names_that_it_saw(tmp_path: Pa
     assert done.out.splitlines()[1].split() == ["canonical", "job", "billing", "load\\x1b", "2"]
     assert "'expect' was not checked" in done.err
     document = dry_run(tmp_path, spec, events, "--json").document
-    assert (document["names"][0]["series"], faults_of("contracts-dry-run", document)) == ("billing", [])
+    assert document["names"][0]["series"] == "billing"
+    assert faults_of("contracts-dry-run", document) == []
 
 
 def test_offline_commands_apply_the_configured_rules(tmp_path: Path) -> None:
     settings = '[redact]\nmask_messages = ["space"]\n[sources.canonical]\nurl_template = "https://ci.example/{series}"'
     (tmp_path / "rules.toml").write_text(settings)
     assert "billing: second   line\n" in dry_run(tmp_path, {}, [run(3, phase="FAILED", message=HOSTILE)]).out
-    check, dry = ("sources", "check", "events"), ("contracts", "dry-run", "c.yaml", "events")
+    check = ("sources", "check", "events")
+    dry = ("contracts", "dry-run", "c.yaml", "events")
     for words, member in ((check, "jobs"), (dry, "results")):
         (job,) = finality("--config", "rules.toml", *words, "--json", folder=tmp_path).document[member]
         assert (job["message"], job["url"]) == (HOSTILE.replace("space", "***"), "https://ci.example/billing")
     broken = finality("--config", "missing.toml", *check, folder=tmp_path)
-    assert (broken.code, "are not applied" in broken.err) == (0, True)
+    assert broken.code == 0
+    assert "are not applied" in broken.err
     assert "billing" in broken.out
     assert "\x1b" not in broken.out
 

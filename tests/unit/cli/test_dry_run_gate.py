@@ -31,7 +31,8 @@ def gate(folder, rows, *words):
 )
 def test_input_that_was_not_judged_fails_unless_it_is_allowed(tmp_path, rows, gap):
     done = gate(tmp_path, rows, "--fail-on", "VIOLATED")
-    assert (done.exit_code, f"--allow {gap}" in done.output) == (1, True)
+    assert done.exit_code == 1
+    assert f"--allow {gap}" in done.output
     assert gate(tmp_path, rows, "--fail-on", "VIOLATED", "--allow", gap).exit_code == 0
     assert gate(tmp_path, rows).exit_code == 0
 
@@ -80,11 +81,13 @@ def local_gate(folder, source, terms, *words):
 @pytest.mark.parametrize("terms", [{"deadline": "2h"}, {"expect": {"cron": "0 1 * * *", "zone": "Europe/Zurich"}}])
 def test_a_run_with_an_unknown_time_satisfies_no_contract_that_depends_on_times(tmp_path, source, zone, terms):
     done = local_gate(tmp_path, source, terms, "--zone", zone, "--fail-on", "VIOLATED")
-    assert (done.exit_code, "SATISFIED" in done.output) == (1, False)
+    assert done.exit_code == 1
+    assert "SATISFIED" not in done.output
     assert "1 run with unknown times; name the zone with --zone" in done.output
 
 
 @pytest.mark.parametrize(("terms", "zone"), [({}, ""), ({"deadline": "2h"}, "UTC")])
 def test_times_that_are_known_or_not_needed_pass(tmp_path, terms, zone):
     done = local_gate(tmp_path, "slurm", terms, "--zone", zone, "--fail-on", "VIOLATED,EXPIRED,UNPROVEN")
-    assert (done.exit_code, "SATISFIED" in done.output) == (0, True)
+    assert done.exit_code == 0
+    assert "SATISFIED" in done.output

@@ -49,7 +49,8 @@ def test_commands_without_a_broker_print_what_is_shown(block: Block, tmp_path: P
         timeout=300,
         check=False,
     )
-    assert (done.returncode, done.stdout) == (0, block.shown)
+    assert done.returncode == 0
+    assert done.stdout == block.shown
 
 
 def test_the_contract_of_the_readme_selects_and_judges_its_job(tmp_path: Path) -> None:

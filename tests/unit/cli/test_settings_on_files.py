@@ -39,7 +39,9 @@ def test_a_file_gets_the_keys_and_times_that_ingest_would_give(
     rules = RuleSettings(sources={"slurm": SourceOptions("acme", "birch", "Europe/Zurich")})
     records = FileRecords([folder / "sacct.txt"], source, zone, rules=rules)
     (event,) = [event for _, mapped in records for event in mapped.events]
-    assert (event.job, int(event.start), records.zone_warnings()) == ("acme/slurm/birch/job/7", start, [])
+    assert event.job == "acme/slurm/birch/job/7"
+    assert int(event.start) == start
+    assert records.zone_warnings() == []
 
 
 @pytest.mark.parametrize(

@@ -58,7 +58,8 @@ def test_the_url_counts_only_without_a_site_and_the_option_always(tmp_path):
 def test_an_error_has_its_exit_code_and_stays_text(status, fields, code, text):
     with problem(status, **fields) as api:
         found, output = run("alerts list", FINALITY_URL=api.url)
-    assert (found, text in output) == (code, True), output
+    assert found == code, output
+    assert text in output, output
 
 
 def test_a_released_use_of_the_option_keeps_its_exit_code():

@@ -149,7 +149,8 @@ def test_an_answer_of_something_else_is_no_answer() -> None:
         Finality(proxy.url).summary()
     with Elsewhere(503, b"{}", {"retry-after": "7"}) as proxy, pytest.raises(Unavailable) as later:
         Finality(proxy.url).summary()
-    assert (later.value.status, later.value.retry_after) == (503, 7)
+    assert later.value.status == 503
+    assert later.value.retry_after == 7
 
 
 def test_many_events_are_sent_in_several_requests(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -179,7 +180,8 @@ def test_a_wait_goes_on_while_the_api_is_away_and_ends_with_the_outcome(tmp_path
     assert not waiting.done()
     api.start()
     state = waiting.result(PATIENCE_S)
-    assert (state.key, state.outcome) == (RANKING, "VIOLATED")
+    assert state.key == RANKING
+    assert state.outcome == "VIOLATED"
     api.stop()
     with pytest.raises(Unavailable, match="cannot be reached"):
         Finality(api.url, token=TOKEN, patience=0).wait(RANKING)

@@ -22,10 +22,13 @@ CONTRACT = ("acme", "nightly")
 
 def write_history(path, seed, batch):
     """Runs end, are amended, move in time and are forgotten with their partition."""
-    rng, changes = random.Random(seed), []
+    rng = random.Random(seed)
+    changes = []
     for number in range(1, 400):
-        job, outcome = rng.randrange(200), rng.choice(["SATISFIED"] * 5 + ["VIOLATED", "CANCELLED", ""])
-        tenant, series = ("acme", "other")[job % 5 == 0], f"s{job % 40}"
+        job = rng.randrange(200)
+        outcome = rng.choice(["SATISFIED"] * 5 + ["VIOLATED", "CANCELLED", ""])
+        tenant = ("acme", "other")[job % 5 == 0]
+        series = f"s{job % 40}"
         entry = run_entry(str(job), rng.uniform(0, 120), outcome, tenant, series=series, labels={"env": "prod"})
         changes.append(change_of_entry(entry, number, partition=job % 3))
     with closing(IndexWriter(open_tables(path, "h"))) as writer:

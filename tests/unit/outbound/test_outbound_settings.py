@@ -57,7 +57,8 @@ def act(context: Context, url: str) -> bool:
     actions_of(context)
     case = OrderCase()
     order_of(case, 7)
-    order, action = read_order(case.topic.values[0]), action_of(f'http: {{url: "{url}/run"}}')
+    order = read_order(case.topic.values[0])
+    action = action_of(f'http: {{url: "{url}/run"}}')
     assert order is not None
     with suppress(Away):
         return carry_out(action, ExecutionContext(context.actions, action.spec, order)).ok
@@ -119,7 +120,8 @@ def test_each_sender_uses_its_own_proxy_and_ca_file(
         monkeypatch.setenv("https_proxy", inherited.url)
         assert sender(load(tmp_path, *trusted, f'{setting} = "none"'), server.url)
         assert sender(load(tmp_path, *trusted, f'{setting} = "{configured.url}"'), server.url)
-        assert (bool(configured.received), bool(inherited.received)) == (True, False)
+        assert bool(configured.received)
+        assert not bool(inherited.received)
         assert sender(load(tmp_path, *trusted), server.url)
         assert bool(inherited.received) == uses_environment
 
@@ -129,7 +131,8 @@ def test_each_sender_uses_its_own_proxy_and_ca_file(
     ("name", "reason"), [("absent.pem", "No such file"), ("finality.toml", "no valid certificate")]
 )
 def test_a_service_rejects_an_unusable_ca_file(sender: Sender, name: str, reason: str, tmp_path: Path) -> None:
-    section, url = SENDERS[sender][0].rpartition(".")[0], "https://service.invalid"
+    section = SENDERS[sender][0].rpartition(".")[0]
+    url = "https://service.invalid"
     context = load(tmp_path, *features(url), f'{section}.ca_file = "{name}"')
     with pytest.raises(UsageError, match=f"^{section}.ca_file .*{name} cannot be used: .*{reason}"):
         sender(context, url)

@@ -71,7 +71,8 @@ def test_a_failure_concerns_one_record_and_names_the_plugin(lines, record, text)
     assert mapped(**record).startswith(text)
     assert ("in act <" in "".join(lines)) == ("UNAVAILABLE" in text)
     event = mapped(id="../" + "x" * 100, metrics={"rows": 100, "ratio": 0.25}, message="y" * 200_000)
-    assert (event.job.partition("/")[0], event.metrics) == ("acme", {"rows": "100", "ratio": "0.25"})
+    assert event.job.partition("/")[0] == "acme"
+    assert event.metrics == {"rows": "100", "ratio": "0.25"}
     assert "s3cret" not in "".join(lines)
 
 
@@ -91,14 +92,16 @@ def test_a_plugin_that_keeps_crashing_is_paused_and_then_tried_again(lines):
     ]
     assert plugin.figures()[0].value == 0
     now[0] += 31
-    assert (run(""), plugin.figures()[0].value) == ("ok", 1)
+    assert run("") == "ok"
+    assert plugin.figures()[0].value == 1
     plugin.drain()
 
 
 def test_the_previous_plugin_maps_what_the_new_one_cannot_and_is_drained_afterwards(lines, tmp_path):
     assert use("source", drained=str(tmp_path / "drained")).start() == ""
     new = use("source", call="raise")
-    assert (mapped().phase, new.regressions) == ("SUCCEEDED", 1)
+    assert mapped().phase == "SUCCEEDED"
+    assert new.regressions == 1
     assert not (tmp_path / "drained").exists()
     PLUGINS.settle()
     assert (tmp_path / "drained").exists()
@@ -153,5 +156,7 @@ def test_an_alert_waits_while_its_plugin_fails_and_is_delivered_once(lines, tmp_
     path.parent.mkdir()
     case.run(MINUTE, 10_000)
     (alert,) = map(json.loads, Path(path).read_text().splitlines())
-    assert (alert["type"], alert["data"]["contract"], alert["id"][-2:]) == ("finality.alert.opened", "nightly", "-1")
+    assert alert["type"] == "finality.alert.opened"
+    assert alert["data"]["contract"] == "nightly"
+    assert alert["id"][-2:] == "-1"
     case.close()

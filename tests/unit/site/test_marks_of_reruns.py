@@ -95,13 +95,16 @@ def test_a_marked_run_is_the_second_attempt_in_every_partition(
     for part in parts:
         outcome = part.last(key(1))
         (rerun,) = outcome["reruns"]
-        assert (outcome["phase"], outcome["attempts"], rerun.split("/")[3]) == (phase, 2, kind)
+        assert outcome["phase"] == phase
+        assert outcome["attempts"] == 2
+        assert rerun.split("/")[3] == kind
         assert all("RERUN" in entry["marks"] for entry in part.said if entry.get("job", key(1)) != key(1))
 
 
 def test_an_element_of_a_slurm_array_repairs_nothing(tmp_path: Path) -> None:
     ((_, value),) = ingested(tmp_path, "slurm", slurm(ID, "4711_1"))
-    assert (json.loads(value)["labels"], b"repairs" in value) == ({ORDER_LABEL: ID}, False)
+    assert json.loads(value)["labels"] == {ORDER_LABEL: ID}
+    assert b"repairs" not in value
 
 
 def test_earlier_fold_versions_get_no_marks(tmp_path: Path) -> None:
@@ -113,10 +116,12 @@ def test_earlier_fold_versions_get_no_marks(tmp_path: Path) -> None:
 
 def test_a_make_up_run_repairs_the_missed_job_and_fills_no_slot(tmp_path: Path) -> None:
     spec: dict[str, Any] = {"selector": {"job": "*"}, "expect": {"cron": "0 5 * * *"}, "compensations": [RULE]}
-    part, scheduled = LongPartition(spec | {"settle": "none"}), contract(spec)
+    part = LongPartition(spec | {"settle": "none"})
+    scheduled = contract(spec)
     missed = missed_job(scheduled, part.time, part.time)
     part.event(**missed)
-    runs, selectors = BegunRuns(), selectors_of([scheduled])
+    runs = BegunRuns()
+    selectors = selectors_of([scheduled])
     for partition, value in ingested(tmp_path, "slurm", slurm(part.said[-1]["id"])):
         assert runs.take(value, selectors, part.time, part.time) is None
         if partition == 0:

@@ -71,10 +71,8 @@ def test_only_a_pass_at_the_first_attempt_counts_for_a_suite(tmp_path: Path) -> 
     files = {"a": PASSES, "b": FLAKY.format("assert False"), "c": "import pytest\ndef test_c(): pytest.skip()"}
     for name, text in files.items():
         (tmp_path / f"test_{name}.py").write_text(text)
-    run, command = (
-        Run(tmp_path, tmp_path),
-        [sys.executable, "-m", "pytest", "-pxdist.plugin", "-psupport.runner.results"],
-    )
+    run = Run(tmp_path, tmp_path)
+    command = [sys.executable, "-m", "pytest", "-pxdist.plugin", "-psupport.runner.results"]
     assert run.all([Group("some", command, 10, tests=["."])])
     assert [run.verdict_of([f"test_{name}.py"]) for name in "abcd"] == [True, False, None, None]
 

@@ -28,13 +28,16 @@ def test_the_page_is_up_to_date() -> None:
 def test_every_field_has_its_line() -> None:
     assert len(FIELDS) > 30
     assert len(LINES) == len(LINE.findall(TEXT)), f"{PAGE} names a field twice"
-    missing, gone = FIELDS.keys() - LINES.keys(), LINES.keys() - FIELDS.keys()
-    assert (missing, gone) == (set(), set()), "contract_fields.toml: add the first, take out the second"
+    missing = FIELDS.keys() - LINES.keys()
+    gone = LINES.keys() - FIELDS.keys()
+    assert missing == set(), "contract_fields.toml: add the first, take out the second"
+    assert gone == set(), "contract_fields.toml: add the first, take out the second"
 
 
 @pytest.mark.parametrize("path", LINES)
 def test_a_line_says_type_and_default(path: str) -> None:
-    field, (_, kind, means) = FIELDS[path], LINES[path]
+    field = FIELDS[path]
+    (_, kind, means) = LINES[path]
     assert ("required" in kind) == field.required
     words = re.findall(r"`([^`]+)`", kind)
     default = field.shape.get("default")

@@ -76,7 +76,8 @@ def of_the_broker() -> list[FinalityError]:
 
 def compare(heading: str, known: set[str], there: list[str]) -> None:
     assert len(there) == len(set(there)), f"'{heading}' in docs/PROBLEMS.md names a code twice"
-    missing, gone = known - set(there), set(there) - known
+    missing = known - set(there)
+    gone = set(there) - known
     assert not missing, (
         f"add {', '.join(sorted(missing))} to the table '{heading}' of docs/PROBLEMS.md: a line of its own that says "
         "what it means and what to do, or put it into the first cell of a line that fits"
@@ -135,7 +136,8 @@ def _of_quarantine(node: ast.Call) -> Iterator[str]:
 
 def _chosen_cause(node: ast.Assign) -> Iterator[str]:
     """`cause, word = (A, …) if … else (B, …)`."""
-    target, value = node.targets[0], node.value
+    target = node.targets[0]
+    value = node.value
     if isinstance(target, ast.Tuple) and getattr(target.elts[0], "id", "") == "cause" and isinstance(value, ast.IfExp):
         yield from codes(value)
 

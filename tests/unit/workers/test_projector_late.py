@@ -84,13 +84,17 @@ def half() -> tuple[LogStart, list[CertifiedEntry]]:
 
 def test_blocks_are_found_backwards_and_count_as_they_did() -> None:
     start, before = half()
-    index, chain, found, offsets = start.tip.index, start.tip.chain, [], []
+    index = start.tip.index
+    chain = start.tip.chain
+    found = []
+    offsets = []
     for record in reversed(LOG[: start.offset]):
         rows = leads_to(record, start.tip.stream, index, chain)
         if rows and rows[-1].number > 300:
             found[:0] = rows
             offsets.append(record.offset)
-            index, chain = rows[0].number - 1, rows[0].previous
+            index = rows[0].number - 1
+            chain = rows[0].previous
     assert found == before[-len(found) :]
     view = LogView(GENESIS, 0, HOME, LogStart(start.tip, start.offset, frozenset(offsets)))
     whole = entries(LOG, LogView(GENESIS, 0, HOME))

@@ -41,7 +41,10 @@ class Store:
 
 @pytest.mark.parametrize("part", [0, 0.5, 1])
 def test_remembered_jobs_are_asked_for_as_they_are_written(part: float) -> None:
-    store, view, offset, taken = Store(), LogView(GENESIS, 0, HOME), int(len(LOG) * part), 0
+    store = Store()
+    view = LogView(GENESIS, 0, HOME)
+    offset = int(len(LOG) * part)
+    taken = 0
     known: dict[str, LatestEntry] = {}
     for record in LOG[:offset]:
         known |= {job: word for job, word in map(latest_entry_of, view.read(record)) if word is not None}

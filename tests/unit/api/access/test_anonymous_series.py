@@ -106,7 +106,9 @@ def test_after_the_first_token_nothing_is_listed_or_offered(site):
     admin = {"authorization": f"Bearer {site.access.add('admin', ['beta']).text}"}
     assert site.client.get(TOKENS, headers=admin).json()["anonymous_series"] is None
     answer = site.client.post(TOKENS, json={**FIRST, "tenants": ["beta"], "with_job_token": True}, headers=admin)
-    assert (answer.status_code, "already ended" in answer.text, len(site.tokens())) == (400, True, 1)
+    assert answer.status_code == 400
+    assert "already ended" in answer.text
+    assert len(site.tokens()) == 1
 
 
 def test_an_ordinary_request_has_no_field_that_an_earlier_api_rejects():
@@ -132,7 +134,8 @@ def test_the_json_of_the_command_lists_the_series(url, tmp_path):
 def test_on_a_terminal_the_command_asks_before_anonymous_access_ends(site, url, tmp_path, keys, count):
     with closing(Terminal([sys.executable, "-m", "finality", *ADD, "--api", url], tmp_path)) as terminal:
         terminal.until("[Y/n]")
-        assert ("(tenant acme)" in terminal.said, site.tokens()) == (True, [])
+        assert "(tenant acme)" in terminal.said
+        assert site.tokens() == []
         terminal.type(keys)
         assert (terminal.end() == 0) == bool(count)
     assert len(re.findall(SECRET, terminal.said)) == len(site.tokens()) == count

@@ -89,7 +89,8 @@ def test_a_stream_begins_with_the_filter_and_leaves_no_outcome_between_it_and_wh
     ended: set[str] = set()
     truth = last_words(case)
     newest = max(number for number, _ in truth.values())
-    place, seen = "", 0
+    place = ""
+    seen = 0
     for update in updates:
         for part in update.filter:
             layer = layers.setdefault(part.layer, Layer(part.size // 16))
@@ -114,7 +115,9 @@ def test_others_see_neither_jobs_nor_their_filter(case: Case) -> None:
     case.read()
     key, (number, outcome) = next(iter(last_words(case).items()))
     found = case.job(key)
-    assert (found.key, found.index, found.outcome) == (key, number, outcome)
+    assert found.key == key
+    assert found.index == number
+    assert found.outcome == outcome
     for who, name, code in (
         ("u", key, grpc.StatusCode.NOT_FOUND),
         ("all", "acme/none", grpc.StatusCode.NOT_FOUND),

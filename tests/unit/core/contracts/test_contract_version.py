@@ -45,7 +45,9 @@ SECOND = 10**9
 
 def test_everything_that_a_contract_says_is_compiled() -> None:
     made = contract(FULL)
-    assert (made.run_time, made.latency, made.deadline) == (3600 * SECOND, 800_000_000, 6 * 3600 * SECOND)
+    assert made.run_time == 3600 * SECOND
+    assert made.latency == 800_000_000
+    assert made.deadline == 6 * 3600 * SECOND
     assert (made.settle, made.retries, made.strict) == (30 * SECOND, 2, True)
     assert (made.contiguous, made.hold_max, made.hold_for) == (True, 64, 60 * SECOND)
     assert (made.stages[0], made.cascade, made.follow_latest, made.needs_labels) == ("Pending", True, True, True)
@@ -108,7 +110,9 @@ def test_labels_are_needed_only_where_they_are_looked_at() -> None:
 @pytest.mark.parametrize("settle", [0, 1, 30 * SECOND, 2**62])
 def test_the_built_in_contract_never_fails(tenant: str, settle: int) -> None:
     made = default_contract(tenant, settle)
-    assert (made.name, made.version, made.tenant) == ("default", "", tenant)
+    assert made.name == "default"
+    assert made.version == ""
+    assert made.tenant == tenant
     assert made.settle == min(settle, MAX_DURATION)
     assert made.expected == {"phase": "SUCCEEDED"}
     assert made.selects("any", "thing", "at all", {})

@@ -15,7 +15,8 @@ from finality.sources.registry import source_by_name
 from finality.verify.refold.restore_snapshot import restored
 from support.histories.long_partition import HOUR, MINUTE, SECOND, LongPartition, key
 
-JOB, ITEM = key(1), "after.import"
+JOB = key(1)
+ITEM = "after.import"
 AFTER = {"after": [{"series": "import"}], "settle": "none"}
 
 
@@ -48,11 +49,9 @@ def restart(part):
 def test_an_ended_job_waits_and_its_outcome_shows_the_evidence(verdict, outcome, marks):
     part = ended()
     waiting = part.last(JOB)
-    assert (waiting["class"], waiting["marks"], waiting["delta"]) == (
-        "pending",
-        ["AWAITING_EVIDENCE"],
-        {ITEM: "UNKNOWN"},
-    )
+    assert waiting["class"] == "pending"
+    assert waiting["marks"] == ["AWAITING_EVIDENCE"]
+    assert waiting["delta"] == {ITEM: "UNKNOWN"}
     restart(part)
     evidence(part, verdict)
     said = part.last(JOB)
@@ -201,7 +200,8 @@ def test_the_largest_contract_and_evidence_fit_into_an_entry():
 
 
 def random_step(part, rng, contract):
-    job, choice = key(rng.randrange(3)), rng.random()
+    job = key(rng.randrange(3))
+    choice = rng.random()
     if choice < 0.4:
         phase = rng.choice(("RUNNING", "SUCCEEDED", "SUCCEEDED", "SUCCEEDED", "FAILED", ""))
         fields = {"at": part.time + rng.randrange(3), "attempt": rng.randrange(3), "revision": rng.randrange(1, 9)}

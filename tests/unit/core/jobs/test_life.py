@@ -79,7 +79,8 @@ def awaiting_evidence() -> None:
     part.event("SUCCEEDED", at=2)
     for steps in (1, 5, 1, 8):
         part.tick(steps)
-    assert (part.outcomes(), part.said[-1]["marks"]) == ([], ["AWAITING_EVIDENCE"])
+    assert part.outcomes() == []
+    assert part.said[-1]["marks"] == ["AWAITING_EVIDENCE"]
     part.tick(1)
     assert part.outcomes() == ["outcome UNPROVEN"]
 
@@ -148,10 +149,14 @@ def amended() -> None:
     assert part.event("SUCCEEDED", at=2) == []  # a repeat
     entry = part.event("FAILED", at=3)[0]
     final = next(row for row in part.said if row["kind"] == "outcome")
-    assert (entry["kind"], entry["outcome"], entry["class"]) == ("amendment", "VIOLATED", "outcome")
+    assert entry["kind"] == "amendment"
+    assert entry["outcome"] == "VIOLATED"
+    assert entry["class"] == "outcome"
     assert part.said.index(final) + 1 == entry["amends"]
     late = part.event(at=1)[0]  # older evidence: only when it was created is news
-    assert (late["class"], late["outcome"], late["created"]) == ("evidence", "VIOLATED", "1")
+    assert late["class"] == "evidence"
+    assert late["outcome"] == "VIOLATED"
+    assert late["created"] == "1"
 
 
 def quarantined() -> None:

@@ -31,10 +31,13 @@ def read(view, records):
 
 def test_a_second_reader_gets_the_same_entries_without_checking_large_blocks(history, checks):
     genesis, home, _, log, _ = history
-    first, second = LogView(genesis, 0, home), LogView(genesis, 0, home)
+    first = LogView(genesis, 0, home)
+    second = LogView(genesis, 0, home)
     entries = read(first, log)
-    assert (checks.call_count, len(entries) > 900) == (len(log), True)
-    assert (read(second, log), second.tip) == (entries, first.tip)
+    assert checks.call_count == len(log)
+    assert len(entries) > 900
+    assert read(second, log) == entries
+    assert second.tip == first.tip
     assert checks.call_count < 2 * len(log) - 1
 
 

@@ -34,7 +34,8 @@ def block_of(replica: Replica, **changes: Any) -> bytes:
 
 
 def test_no_entry_is_hashed_twice(replica: Replica, monkeypatch: pytest.MonkeyPatch) -> None:
-    value, hashed = block_of(replica), []
+    value = block_of(replica)
+    hashed = []
     right = accept_log(value, replica.tip, HOME)
     link = check_block_entries.chain_next
     monkeypatch.setattr(check_block_entries, "chain_next", lambda *parts: (hashed.append(parts), link(*parts))[1])

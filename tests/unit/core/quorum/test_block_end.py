@@ -13,7 +13,8 @@ from finality.core.quorum.window import Window
 
 
 def slowly(window: Window) -> int:
-    size, rows = 2_048, []
+    size = 2_048
+    rows = []
     for row in window:
         size += len(row.entry) + 40
         if size > MAX_BLOCK_BYTES and rows:
@@ -30,7 +31,9 @@ def slowly(window: Window) -> int:
 def test_it_ends_where_counting_all_ends(seed: int) -> None:
     rng = random.Random(seed)
     window = ACCELERATOR.module.Window(OwnEntry) if ACCELERATOR.module and seed % 4 < 2 else Window()
-    end, number, position = BlockEnd(), 0, 1
+    end = BlockEnd()
+    number = 0
+    position = 1
     seen = set()
     for _ in range(300):
         for _ in range(rng.randrange(20)):

@@ -33,7 +33,10 @@ from support.histories.borg_history import (
 )
 
 HOUR = 3_600_000_000  # microseconds
-SUBMIT, SCHEDULE, FINISH, KILL = "0", "1", "4", "5"
+SUBMIT = "0"
+SCHEDULE = "1"
+FINISH = "4"
+KILL = "5"
 ENDINGS = "23456"
 
 
@@ -114,7 +117,8 @@ def told(events: list[Written], partitions: int) -> dict[str, Truth]:
 
 def _read(entry: bytes) -> Truth:
     document = json.loads(entry)
-    begin, end = document.get("start"), document.get("end")
+    begin = document.get("start")
+    end = document.get("end")
     run_time = (int(end) - int(begin)) // 1000 if begin and end else None
     succeeded = document["phase"] == "SUCCEEDED"
     if succeeded and document["outcome"] == "VIOLATED":
@@ -159,7 +163,8 @@ def test_the_slow_fold_says_the_same_of_five_thousand_jobs(expected: dict[str, T
             entry = json.loads(row["entry"])
             if entry["kind"] in ("outcome", "amendment"):
                 said[entry["job"]] = _read(row["entry"])
-    assert (slow.chain, slow.index) == (fast.chain, fast.number)
+    assert slow.chain == fast.chain
+    assert slow.index == fast.number
     names = [job.decode() for job in jobs]
     assert {job: said.get(job, Truth("OPEN", False, None)) for job in names} == {job: expected[job] for job in names}
 

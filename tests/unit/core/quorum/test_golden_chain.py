@@ -191,7 +191,8 @@ def test_records_handed_out_twice_give_the_entries_of_one() -> None:
     first = genesis(digest_every=10**9)
     records = event_records(sample_events(revisions=False, limit=20_000))
     doubled = [record for pair in zip(records, records, strict=True) for record in pair]
-    once, twice = Replica(first, 0, HOME), Replica(first, 0, HOME)
+    once = Replica(first, 0, HOME)
+    twice = Replica(first, 0, HOME)
     tell(once, first, head(first, CONTRACT) + records)
     tell(twice, first, head(first, CONTRACT) + doubled)
     assert [row.entry for row in twice.window] == [row.entry for row in once.window]

@@ -163,7 +163,8 @@ def events() -> list[Any]:
     ids=str,
 )
 def test_an_event_is_taken_where_the_document_says_so(change: dict[str, Any], good: bool) -> None:
-    source, schema = Canonical(SourceSettings()), MADE["components"]["messages"]["event"]["payload"]
+    source = Canonical(SourceSettings())
+    schema = MADE["components"]["messages"]["event"]["payload"]
     for event in events():
         changed = {**event, **change}
         assert valid(schema, changed) is good, changed

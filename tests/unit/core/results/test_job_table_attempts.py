@@ -63,7 +63,8 @@ def test_the_state_gives_the_attempts_of_the_last_entry(seed):
 def assert_state_matches(part):
     from_state = dict(entries_of_state(part.fold.state, 0))[JOB]
     from_entry = row(part)
-    assert (from_state.phase, from_state.outcome) == (from_entry.phase, from_entry.outcome)
+    assert from_state.phase == from_entry.phase
+    assert from_state.outcome == from_entry.outcome
     assert from_state.attempt_history == from_entry.attempt_history
     if from_entry.outcome:
         assert details_of(part.fold.state, JOB).get("attempt_history") == last_entry(part).get("attempt_history")

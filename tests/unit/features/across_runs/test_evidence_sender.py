@@ -90,4 +90,5 @@ def test_an_upstream_run_that_has_left_the_index_changes_no_outcome(site):
     site.prune(key("import"))
     site.start_validator()
     site.run_until(site.time + MINUTE, 10 * SECOND)
-    assert (site.jobs.job(key("import")), outcomes(site, key("report"))) == (None, [("outcome", "SATISFIED")])
+    assert site.jobs.job(key("import")) is None
+    assert outcomes(site, key("report")) == [("outcome", "SATISFIED")]

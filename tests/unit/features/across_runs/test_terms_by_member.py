@@ -29,7 +29,8 @@ def test_after_prefers_the_own_instance(watched, tmp_path, instance, outcome):
 
 
 def test_after_follows_an_upstream_series_that_has_moved(watched):
-    site, outcomes = watched(report=AFTER), []
+    site = watched(report=AFTER)
+    outcomes = []
     site.run("load", "FAILED")
     for _ in range(7):
         site.wait(DAY)

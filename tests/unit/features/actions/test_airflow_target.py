@@ -33,7 +33,8 @@ class Airflow:
 
     def __init__(self) -> None:
         self.server = OrderTarget(self.answer)
-        self.is_paused, self.tasks = False, [{"start_date": BEFORE}]
+        self.is_paused = False
+        self.tasks = [{"start_date": BEFORE}]
         self.changes: list[tuple[str, Any]] = []
         dates = [(FIRST + timedelta(day)).isoformat() for day in range(150)]
         self.runs = [
@@ -143,12 +144,14 @@ def test_a_run_without_failed_tasks_is_a_failure_except_after_a_crash(airflow: A
 @pytest.mark.parametrize("what", [CLEAR, TRIGGER])
 def test_a_paused_dag_is_a_failure(airflow: Airflow, what: str) -> None:
     airflow.is_paused = True
-    assert ("paused" in airflow.do(what, key(149)).answer, airflow.changes) == (True, [])
+    assert "paused" in airflow.do(what, key(149)).answer
+    assert airflow.changes == []
 
 
 def test_a_dry_run_counts_the_tasks(airflow: Airflow) -> None:
     result = airflow.do(CLEAR, key(149), is_rehearsal=True)
-    assert (result.answer, airflow.changes) == ("dry run: 1 tasks of r149 go again", [])
+    assert result.answer == "dry run: 1 tasks of r149 go again"
+    assert airflow.changes == []
 
 
 def test_one_request_triggers_one_run(airflow: Airflow) -> None:

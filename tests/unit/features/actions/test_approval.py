@@ -71,15 +71,20 @@ def desk() -> Iterator[Desk]:
 @pytest.mark.parametrize("is_approved", [True, False])
 def test_a_decision_survives_restarts_and_is_recorded(desk: Desk, is_approved: bool) -> None:
     desk.restart()
-    assert (desk.done.state, desk.target.seen, desk.case.topic.committed) == ("awaiting approval", [], 0)
+    assert desk.done.state == "awaiting approval"
+    assert desk.target.seen == []
+    assert desk.case.topic.committed == 0
     desk.say(decide(desk.done, is_approved, "ann", "checked", desk.case.now // 10**6))
     with pytest.raises(UsageError, match="ann has already"):
         decide(desk.done, not is_approved, "eve", "", desk.case.now // 10**6)
     desk.case.run(desk.restart(), 1)
-    assert (desk.case.told, len(desk.target.seen)) == ([(desk.ident, is_approved)], is_approved)
+    assert desk.case.told == [(desk.ident, is_approved)]
+    assert len(desk.target.seen) == is_approved
     approval = desk.done.approval
     assert approval is not None
-    assert (approval.by, approval.comment, desk.done.requested_by) == ("ann", "checked", "bob")
+    assert approval.by == "ann"
+    assert approval.comment == "checked"
+    assert desk.done.requested_by == "bob"
 
 
 def test_an_approval_that_comes_too_late_runs_nothing(desk: Desk) -> None:
@@ -89,7 +94,8 @@ def test_an_approval_that_comes_too_late_runs_nothing(desk: Desk) -> None:
         decide(desk.done, True, "ann", "", now)
     desk.say(Approval(now + 1, "approved", "ann", now))
     desk.case.run(desk.executor, 1)
-    assert (desk.done.answer, desk.target.seen) == ("it was not approved in time", [])
+    assert desk.done.answer == "it was not approved in time"
+    assert desk.target.seen == []
 
 
 def test_the_command_line_lists_and_approves(desk: Desk, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -107,7 +113,8 @@ def test_the_command_line_lists_and_approves(desk: Desk, monkeypatch: pytest.Mon
     assert desk.ident not in ask("list", "--waiting").output
     desk.case.run(desk.executor, 1)
     listed = json.loads(ask("list", "--json").stdout)
-    assert (listed["orders"][0]["approval"]["by"], faults_of("actions-list", listed)) == ("ann", [])
+    assert listed["orders"][0]["approval"]["by"] == "ann"
+    assert faults_of("actions-list", listed) == []
 
 
 def test_the_executor_publishes_its_actions(desk: Desk) -> None:
@@ -134,7 +141,8 @@ def test_applying_a_contract_warns_of_an_action_that_cannot_run(
 
 def test_an_operator_s_rerun_names_an_action_of_the_tenant() -> None:
     command = rerun_command(JOB, "", "ann", KNOWN)
-    assert (command.name, command.upto) == ("rerun\nann", 2_700)
+    assert command.name == "rerun\nann"
+    assert command.upto == 2_700
     for job, action, known, reason in (
         (JOB, "a", KNOWN, "has no action 'a'"),
         ("default/s/i/run/1", "", KNOWN, "choose one of a, b"),

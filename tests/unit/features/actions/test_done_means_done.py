@@ -27,7 +27,8 @@ from unit.features.actions.test_targets import program
 
 ID = "ab" * 16
 UID = "7f3c0000-0000-4000-8000-000000000001"
-BEFORE, AFTER = "2026-05-04T02:00:00Z", "2026-05-04T04:00:00Z"
+BEFORE = "2026-05-04T02:00:00Z"
+AFTER = "2026-05-04T04:00:00Z"
 DESCRIBED = {"name": "load", "labels": {"namespace": "batch"}}
 GENERATED = {"controller-uid": UID, "batch.kubernetes.io/controller-uid": UID, "job-name": "load", "team": "data"}
 LIVE_JOB = {
@@ -88,7 +89,8 @@ def test_argo_retries_the_job_s_own_workflow_without_reading_its_nodes(target: O
     target.answer = lambda seen: (200, {"status": {"phase": "Failed", "startedAt": BEFORE}})
     assert run(f'argo: {{url: "{target.url}"}}', target.url, is_again=True, **DESCRIBED).ok
     asked, retried = [seen.path.removeprefix("/api/v1/workflows/") for seen in target.seen]
-    assert (asked.partition(",")[0], retried) == ("batch/load?fields=status.phase", "batch/load/retry")
+    assert asked.partition(",")[0] == "batch/load?fields=status.phase"
+    assert retried == "batch/load/retry"
 
 
 @pytest.mark.parametrize(
@@ -133,7 +135,8 @@ def test_a_quota_conflict_is_retried(target: OrderTarget) -> None:
 def test_a_live_job_is_cleaned_and_outlives_its_request(target: OrderTarget, fields: str) -> None:
     target.answer = lambda seen: (200, LIVE_JOB)
     assert ask(target, "kubernetes", fields, **DESCRIBED).ok
-    labels, sent = {"team": "data", "finality.dev/order": ID}, target.seen[-1]
+    labels = {"team": "data", "finality.dev/order": ID}
+    sent = target.seen[-1]
     assert sent.path == "/apis/batch/v1/namespaces/batch/jobs?fieldValidation=Strict"
     assert sent.body["spec"] == {"template": {"metadata": {"labels": labels}}, "ttlSecondsAfterFinished": 300}
     assert {name: value for name, value in sent.body["metadata"].items() if value} == {
@@ -198,7 +201,8 @@ def test_dbt_retries_only_the_failure_of_its_job(tmp_path: Path, status: str, id
     (tmp_path / "target" / "run_results.json").write_text(json.dumps(results))
     script = program(tmp_path, "dbt", "")
     result = run(f'dbt: {{program: "{script}", project: "{tmp_path}"}}', script, job=f"a/dbt/c/invocation/{UID}")
-    assert (result.ok, (tmp_path / "ran").exists()) == (ok, ok)
+    assert result.ok == ok
+    assert (tmp_path / "ran").exists() == ok
 
 
 def test_a_submitted_script_is_found_in_a_long_queue(tmp_path: Path) -> None:
@@ -230,7 +234,8 @@ def test_an_absent_controller_is_retried_with_the_action_s_variables(
     )
     spec = f'slurm: {{programs: "{tmp_path}", submit: [x], env: {{A: {{env: TOKEN}}}}}}'
     with closing(OrderCase(action_of(spec), commands=(script,))) as case:
-        ident, executor = order_of(case, 1), case.begin()
+        ident = order_of(case, 1)
+        executor = case.begin()
 
         def step() -> None:
             case.now += 10**8

@@ -8,8 +8,11 @@ from support.waiting import until
 
 
 def test_other_requests_run_and_a_request_that_may_have_acted_is_not_repeated(monkeypatch, failures):
-    case, started = OrderCase(action_of("{command: {run: [backup]}}")), []
-    unreadable, crashing, healthy = order_of(case, 1, time="never"), order_of(case, 2), order_of(case, 3)
+    case = OrderCase(action_of("{command: {run: [backup]}}"))
+    started = []
+    unreadable = order_of(case, 1, time="never")
+    crashing = order_of(case, 2)
+    healthy = order_of(case, 3)
 
     def carry_out(action, means):
         started.append(means.order.id)

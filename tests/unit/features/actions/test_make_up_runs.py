@@ -67,4 +67,6 @@ def test_a_waiting_request_runs_when_it_may_and_says_why_it_expired():
         case.now += HOUR
         executor.step()
         expired = orders_in(case.notes.notes, case.now)[second]
-        assert (case.told, expired.state, WAITING in expired.answer) == ([(first, True)], "expired", True)
+        assert case.told == [(first, True)]
+        assert expired.state == "expired"
+        assert WAITING in expired.answer

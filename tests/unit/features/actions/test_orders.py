@@ -126,7 +126,8 @@ def test_orders_rest_while_actions_are_paused(target: OrderTarget) -> None:
 
 def test_what_cannot_be_done_is_told_at_once(target: OrderTarget) -> None:
     case = http_case(target, a_minute=1)
-    missing, refused = order_of(case, 1, "nobody"), order_of(case, 2)
+    missing = order_of(case, 1, "nobody")
+    refused = order_of(case, 2)
     order_of(case, 3, expires_after="1", time="1")
     target.answer = lambda seen: (422, {"error": "no such run"})
     case.run(case.begin(), 2)
@@ -157,7 +158,8 @@ def test_a_jobs_name_stays_text_everywhere(target: OrderTarget, tmp_path: Path) 
     order_of(case, 2, job=job_key("acme", "canonical", "prod", "nightly", "a b/ü?x=1#f"))
     case.run(case.begin(), 2)
     (done,) = [done for done in orders_in(case.notes.notes, case.now).values() if done.job == key]
-    assert (done.state, target.seen[0].path) == ("failed", "/run/a%20b%2F%C3%BC%3Fx%3D1%23f")
+    assert done.state == "failed"
+    assert target.seen[0].path == "/run/a%20b%2F%C3%BC%3Fx%3D1%23f"
     assert "is not on the list" in done.answer, "its dots could lead out of the path"
     with suppress(Killed):
         case.close()
@@ -180,7 +182,8 @@ def test_what_may_have_arrived_goes_again_only_where_that_is_harmless(
         executor.step()
 
     until(lambda: case.topic.committed, "the end of the order", step)
-    assert (len(target.seen), states_of(case)) == (requests, [state])
+    assert len(target.seen) == requests
+    assert states_of(case) == [state]
     case.close()
 
 
@@ -208,7 +211,9 @@ def test_an_order_that_waited_here_while_the_other_site_took_it_up_is_not_sent(
     case.now += 61 * SECOND
     Memory(case.notes, case).keep({waits: Done("acme/canonical/prod/nightly/2", "rerun", 1, there, 1)})
     executor.step()
-    assert (len(target.seen), states_of(case), case.topic.committed) == (1, ["done", here], 2)
+    assert len(target.seen) == 1
+    assert states_of(case) == ["done", here]
+    assert case.topic.committed == 2
     case.close()
 
 
@@ -223,16 +228,19 @@ def test_an_answer_that_comes_after_a_takeover_is_kept_for_the_new_site(target: 
     assert case.told == []
     case.leads = True
     case.run(case.begin(), 1)
-    assert (case.told, len(target.seen)) == ([(order, True)], 1)
+    assert case.told == [(order, True)]
+    assert len(target.seen) == 1
     case.close()
 
 
 @pytest.mark.parametrize("name", ["夜間", "two\nlines"])
 def test_a_name_that_fits_in_no_header_fails_its_order_alone(target: OrderTarget, name: str) -> None:
     case = OrderCase(action_of(f'http: {{url: "{target.url}/", headers: {{X-Job: "${{id}}"}}}}'), targets=(target.url,))
-    odd, usual = order_of(case, 1, job=job_key("acme", "canonical", "prod", "nightly", name)), order_of(case, 2)
+    odd = order_of(case, 1, job=job_key("acme", "canonical", "prod", "nightly", name))
+    usual = order_of(case, 2)
     case.run(case.begin(), 2)
-    assert (sorted(case.told), len(target.seen)) == ([(odd, False), (usual, True)], 1)
+    assert sorted(case.told) == [(odd, False), (usual, True)]
+    assert len(target.seen) == 1
     case.close()
 
 
@@ -245,5 +253,6 @@ def test_an_order_whose_beginning_could_not_be_noted_is_sent_once_it_can(target:
         executor.step()
     case.notes.trouble = ""
     case.run(executor, 1)
-    assert (case.told, len(target.seen)) == ([(order, True)], 1)
+    assert case.told == [(order, True)]
+    assert len(target.seen) == 1
     case.close()

@@ -30,7 +30,8 @@ def test_only_a_later_run_of_the_same_job_counts(tmp_path, mark, hour, host, is_
     failed = run_entry("failed", 1, "", series="backup", phase="FAILED", labels=labels)
     other = run_entry("other", hour, series="backup", labels={"host": host})
     index_runs(tmp_path / "index", [other, failed])
-    jobs, order = IndexReader(tmp_path / "index"), Order("again", 1, ("c", "v"), "1", "id", failed["job"], "1", labels)
+    jobs = IndexReader(tmp_path / "index")
+    order = Order("again", 1, ("c", "v"), "1", "id", failed["job"], "1", labels)
     assert later_run(jobs, order) == (other["job"] if is_outdated else "")
     jobs.close()
 

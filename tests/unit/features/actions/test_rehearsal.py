@@ -28,7 +28,8 @@ def tried(target: OrderTarget, folder: Path, *more: str, name: str = "${id}") ->
 def test_it_says_what_would_be_sent(tmp_path: Path) -> None:
     with closing(OrderTarget(lambda seen: (200, {"status": {"phase": "Failed"}}))) as target:
         done = tried(target, tmp_path)
-    assert (done.code, faults_of("actions-try", done.document)) == (0, [])
+    assert done.code == 0
+    assert faults_of("actions-try", done.document) == []
     assert done.document["request"].startswith(f"PUT {target.url}/api/v1/workflows/jobs/7/retry")
     assert [seen.method for seen in target.seen] == ["GET"]
 
@@ -43,4 +44,6 @@ def test_the_values_that_describe_a_job_can_be_given(tmp_path: Path) -> None:
 def test_a_target_that_is_away_gets_one_line(tmp_path: Path) -> None:
     with closing(OrderTarget(lambda seen: (503, {}))) as target:
         done = tried(target, tmp_path)
-    assert (done.code, len(done.err.splitlines()), "503" in done.err) == (3, 1, True), done
+    assert done.code == 3, done
+    assert len(done.err.splitlines()) == 1, done
+    assert "503" in done.err, done

@@ -79,7 +79,8 @@ def test_the_description_is_inserted_as_data(target: OrderTarget) -> None:
     values = {"name": "a/b?${id}", "series": 'x"y', "slot": "1777863600000000000", "labels": {"a.io/ns": "batch"}}
     assert run(spec, target.url, **values).ok
     (seen,) = target.seen
-    assert (seen.path, seen.body) == ("/batch/a%2Fb%3F%24%7Bid%7D", ['x"y', "2026-05-04T03:00:00Z"])
+    assert seen.path == "/batch/a%2Fb%3F%24%7Bid%7D"
+    assert seen.body == ['x"y', "2026-05-04T03:00:00Z"]
 
 
 @pytest.mark.parametrize("name", ["name", "series", "slot", "labels.team"])

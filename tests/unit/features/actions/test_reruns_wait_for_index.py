@@ -27,7 +27,8 @@ from support.api.order_case import OrderCase, action_of, order_of
 from support.histories.borg_history import HOME, written
 from support.histories.log_history import MemoryLog, attested_log
 
-JOB, SECOND = "acme/canonical/prod/run/backup", 10**9
+JOB = "acme/canonical/prod/run/backup"
+SECOND = 10**9
 RECOVERED = "the job has met its contract since"
 CONTRACT = {
     "apiVersion": "finality.dev/v1alpha1",
@@ -44,9 +45,13 @@ class Site:
         steps = [(JOB, "RUNNING"), (f"{JOB}-2", "RUNNING"), (JOB, "SUCCEEDED"), (f"{JOB}-3", "RUNNING")]
         events = [written(Event(job=job, phase=phase, at=str(at))) for at, (job, phase) in enumerate(steps, 5)]
         self.genesis_value, records = attested_log(events, 1, CONTRACT)
-        self.log, self._coming = records[:-3], records[-3:]
+        self.log = records[:-3]
+        self._coming = records[-3:]
         self.genesis = decode_genesis(self.genesis_value)
-        self.home, self.names, self.kafka, self.is_mirrored = HOME, Names(), None, False
+        self.home = HOME
+        self.names = Names()
+        self.kafka = None
+        self.is_mirrored = False
 
     def certify(self, count: int = 1) -> None:
         self.log += [self._coming.pop(0) for _ in range(count)]

@@ -20,7 +20,8 @@ def test_a_command_that_prints_its_secret(script, monkeypatch, tmp_path):
         ident = order_of(case, 1)
         case.run(case.begin(), 1)
         answer = orders_in(case.notes.notes, case.now)[ident].answer
-    assert ("battery" in answer, "***" in answer) == (False, True)
+    assert "battery" not in answer
+    assert "***" in answer
 
 
 def test_the_log_masks_a_secret_that_is_not_configured():

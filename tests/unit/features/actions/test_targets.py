@@ -170,7 +170,8 @@ def test_a_rehearsal_changes_nothing(target: OrderTarget, tmp_path: Path) -> Non
     result, ident = done(
         f'http: {{url: "{target.url}/run", json: {{job: "${{id}}"}}}}', "a/b/c/d/e", target, is_rehearsal=True
     )
-    assert (result.request, result.answer) == (f'POST {target.url}/run {{"job":"e"}}', "not sent")
+    assert result.request == f'POST {target.url}/run {{"job":"e"}}'
+    assert result.answer == "not sent"
     made = program(tmp_path, "touches", "")
     done(f'command: {{run: ["{made}"]}}', "a/b/c/d/e", commands=(made,), is_rehearsal=True)
     assert target.seen == []

@@ -58,7 +58,8 @@ def test_an_alert_and_its_recovery_are_sent_and_have_a_receipt(case, server):
     case.recover("load")
     case.run(5_000)
     opened, recovered = [json.loads(request.body) for request in server.received]
-    assert (opened["type"], recovered["type"]) == ("failure", "success")
+    assert opened["type"] == "failure"
+    assert recovered["type"] == "success"
     assert "OSError: disk full" in opened["title"]
     assert "Open: https://finality.example.com/" in opened["message"]
     assert "phone" in case.receipts(job)

@@ -31,12 +31,14 @@ def test_a_first_message_says_that_the_job_has_recovered_and_the_next_failure_is
     case.slack.closed.clear()
     case.run(MINUTE, 5_000)
     (message,) = case.slack.channels["#all"]
-    assert (message.colour, message.replies) == ("green", [])
+    assert message.colour == "green"
+    assert message.replies == []
     assert message.text.startswith("Recovered, but still watched: load (acme) is OK again")
     assert "disk full" in message.text
     case.fail("load")
     case.run(MINUTE, 5_000)
-    assert (message.colour, len(message.replies)) == ("red", 1)
+    assert message.colour == "red"
+    assert len(message.replies) == 1
 
 
 def test_a_delayed_update_about_a_relapse_mentions_the_recovery(case):
@@ -46,7 +48,8 @@ def test_a_delayed_update_about_a_relapse_mentions_the_recovery(case):
     case.slack.closed.clear()
     case.run(MINUTE, 5_000)
     message = case.slack.channels["#all"][-1]
-    assert (message.colour, "OK again for now" in message.text) == ("red", False)
+    assert message.colour == "red"
+    assert "OK again for now" not in message.text
     assert ["OK again for now" in reply.text for reply in message.replies] == [True]
 
 

@@ -38,7 +38,8 @@ def server():
 
 
 def test_an_alert_and_its_resolution_form_one_thread_and_a_busy_server_is_asked_again(server):
-    mail, case = server(), AlertCase()
+    mail = server()
+    case = AlertCase()
     case.receivers["mail"] = ReceiverOptions("email", f"smtp://127.0.0.1:{mail.port}", **ADDRESSES)
     case.restart()
     mail.handler.replies.append("451 try again later")
@@ -54,11 +55,14 @@ def test_an_alert_and_its_resolution_form_one_thread_and_a_busy_server_is_asked_
     assert "Bcc" not in opened
     for text in ("Überweisung", "Run: https://ci.example.com/7", "Attempt: 3", "accuracy was 0.901; the contract"):
         assert text in opened.get_content()
-    assert ("Recovered" in resolved["Subject"], resolved["In-Reply-To"]) == (True, opened["Message-ID"])
+    assert "Recovered" in resolved["Subject"]
+    assert resolved["In-Reply-To"] == opened["Message-ID"]
 
 
 def test_the_password_is_sent_only_to_a_server_with_a_trusted_certificate(server, tmp_path, monkeypatch):
-    cert, key, logins = tmp_path / "cert.pem", tmp_path / "key.pem", []
+    cert = tmp_path / "cert.pem"
+    key = tmp_path / "key.pem"
+    logins = []
     request = "req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=test"
     request += " -addext subjectAltName=IP:127.0.0.1"
     subprocess.run(["openssl", *request.split(), "-keyout", key, "-out", cert], check=True, capture_output=True)
@@ -106,7 +110,8 @@ def test_wrong_settings_are_named(tmp_path, settings, said):
 
 
 def test_a_stored_tenant_with_a_carriage_return_gets_its_mail(server):
-    mail, case = server(), AlertCase()
+    mail = server()
+    case = AlertCase()
     case.receivers = {"mail": ReceiverOptions("email", f"smtp://127.0.0.1:{mail.port}", **ADDRESSES)}
     case.restart()
     case.alerting.broken(problem(1, case.now)._replace(tenant="acme\r"))

@@ -88,7 +88,9 @@ def test_a_redaction_reaches_a_channel_that_is_no_longer_allowed(case):
     case.run(10_000)
     redact(case, job)
     (message,) = case.slack.channels["#data"]
-    assert ("hunter2" in str(message.arguments), message.colour, message.replies) == (False, "red", [])
+    assert "hunter2" not in str(message.arguments)
+    assert message.colour == "red"
+    assert message.replies == []
 
 
 def test_the_incident_after_a_rejected_recovery_gets_a_new_message(case):

@@ -39,7 +39,8 @@ def test_a_stored_job_keeps_its_times_and_leaves_those_in_its_error_alone():
     wording = ("had not ended by its ", to_second("deadline", ns("2024-01-05T02:00Z")), " deadline")
     late = problem(1, 0, message="gave up at 02:00 UTC")._replace(zone="Europe/Zurich").worded(miss=wording)
     job = msgspec.json.decode(msgspec.json.encode(described(late)), type=BrokenJob).in_own_zone()
-    assert (job.miss, job.message) == ("had not ended by its 03:00 CET deadline", "gave up at 02:00 UTC")
+    assert job.miss == "had not ended by its 03:00 CET deadline"
+    assert job.message == "gave up at 02:00 UTC"
 
 
 def test_a_missed_slot_is_described_from_its_metrics_whatever_its_texts_say():

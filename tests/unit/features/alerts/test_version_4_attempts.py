@@ -73,7 +73,10 @@ def test_a_failure_keeps_its_own_error(watched, order, style, settle):
     run = deliver(site, *(reports[at] for at in order))
     assert seen(site) == MISSED
     assert "failed: disk full" in summary(site)
-    assert (run.outcome, run.reason, run.end, run.marks) == ("CANCELLED", "KILLED", reports[2]["at"], ())
+    assert run.outcome == "CANCELLED"
+    assert run.reason == "KILLED"
+    assert run.end == reports[2]["at"]
+    assert run.marks == ()
 
 
 @pytest.mark.parametrize("order", [(0, 1, 2), (1, 0, 2), (2, 1, 0)])
@@ -175,7 +178,9 @@ def test_a_miss_that_is_found_during_a_third_attempt_alerts_and_leaves_that_atte
     assert seen(site) == MISSED
     assert standing_miss_of(site.jobs.job(failure["job"])) == "VIOLATED"
     run = deliver(site, success)
-    assert (run.outcome, run.message, site.sent()) == ("SATISFIED", "", ["recovered"])
+    assert run.outcome == "SATISFIED"
+    assert run.message == ""
+    assert site.sent() == ["recovered"]
 
 
 def test_a_cancelled_retry_alerts_even_if_the_validator_first_sees_its_third_attempt(watched):
@@ -259,7 +264,9 @@ def test_the_result_is_sent_once_and_is_the_same_when_entries_are_read_backwards
         backwards.inherit(entry)
     apply_earlier_result(backwards)
     for one in (run, backwards, merge_entries(entries)):
-        assert (one.miss, one.message, one.earlier) == ("VIOLATED", "disk full", run.earlier)
+        assert one.miss == "VIOLATED"
+        assert one.message == "disk full"
+        assert one.earlier == run.earlier
 
 
 @pytest.mark.parametrize("name", ["x.v1.FAILED.VIOLATED", "1.v1.RUNNING.VIOLATED", "1.v1.FAILED.SATISFIED", ""])
@@ -297,7 +304,9 @@ def test_a_cancellation_without_a_time_never_lends_its_message_to_the_failure(wa
     site = watched(db=BY_SERIES)
     failure, *retry = attempts(site, FAILED, CANCELLED | {"at": "", "message": own})
     run = deliver(site, *retry, failure)
-    assert (run.miss, run.message, run.end) == ("VIOLATED", shown, "")
+    assert run.miss == "VIOLATED"
+    assert run.message == shown
+    assert run.end == ""
 
 
 LIMITS = [{"limits": {"runTime": "5m"}}, {"deadline": "5m"}]

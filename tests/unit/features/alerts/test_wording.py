@@ -42,7 +42,8 @@ def test_a_metric_is_given_with_its_value_and_its_recovery_is_good_news(watched)
     assert titles(site) == ["load (default) failed: wrote 0 rows; the contract requires more than 0"]
     site.end(site.start("load"), metrics={"rows": "7"})
     (title,) = titles(site)
-    assert (title.startswith("Recovered after "), title.endswith(": load (default) is OK again")) == (True, True)
+    assert title.startswith("Recovered after ")
+    assert title.endswith(": load (default) is OK again")
 
 
 def test_a_failed_run_has_its_host_and_no_requirement_that_only_follows(watched):
@@ -145,7 +146,8 @@ def test_a_root_that_has_not_finished_gives_its_own_owner(watched):
     site.wait(MINUTE)
     site.run("report")
     (opening,) = sent(site, MINUTE)
-    assert (opening["summary"].startswith("import (default) had not finished"), opening["owner"]) == (True, "ingest")
+    assert opening["summary"].startswith("import (default) had not finished")
+    assert opening["owner"] == "ingest"
 
 
 @pytest.mark.parametrize("path", sorted((ROOT / "tests/data/error-output").glob("*.txt")), ids=lambda path: path.stem)
@@ -172,7 +174,8 @@ def test_a_summary_gives_an_example_of_the_error(watched):
         site.event(site.start(f"copy-{number}", "default") | {"phase": "FAILED", "message": "disk full"})
     sent(site, MINUTE)
     title, example, *_ = texts[0].splitlines()
-    assert (title, example.endswith(" failed: disk full")) == ("12 series of default have failed", True)
+    assert title == "12 series of default have failed"
+    assert example.endswith(" failed: disk full")
 
 
 def test_an_alert_that_is_only_held_against_flapping_sends_no_reminder():

@@ -56,7 +56,8 @@ def suggested(tmp_path, *lines):
 )
 def test_a_job_is_named_after_its_task(tmp_path, command, name):
     (one,) = suggested(tmp_path, f"0 3 * * * {command}")
-    assert (one.series, "CHECK" in one.text) == (name, False)
+    assert one.series == name
+    assert "CHECK" not in one.text
 
 
 def test_jobs_that_only_a_counter_tells_apart_ask_for_a_name(tmp_path):
@@ -121,7 +122,8 @@ def test_a_contract_says_what_it_cannot_notice(tmp_path, lines, words):
 def test_a_suggested_line_is_not_wrapped_again(tmp_path):
     (first,) = suggested(tmp_path, "0 3 * * * cd / && a | logger")
     (second,) = suggested(tmp_path, first.text.splitlines()[1].removeprefix("#"))
-    assert ("already reports" in second.text, "WARNING" in second.text) == (True, False)
+    assert "already reports" in second.text
+    assert "WARNING" not in second.text
 
 
 def session(request):
@@ -199,7 +201,8 @@ def test_cr_line_ends_are_read_with_a_note(tmp_path, ends):
     expected = [one.text for one in suggested(tmp_path, *lines)]
     (tmp_path / "tab").write_bytes("".join(map(str.__add__, lines, ends)).encode())
     found = suggest_from_crontab(tmp_path / "tab", "default", "UTC")
-    assert (len(expected), [one.text for one in found.contracts]) == (2, expected)
+    assert len(expected) == 2
+    assert [one.text for one in found.contracts] == expected
     assert [one.series for one in found.skipped] == ["line 5"]
     assert "save it with LF" in found.notes[0]
 

@@ -43,7 +43,8 @@ def nanoseconds(time):
 
 def test_one_command_writes_valid_contracts_and_names_what_is_left(tmp_path):
     done = finality("contracts", "suggest", LIST, "--output", "out", "--tenant", "acme", folder=tmp_path)
-    assert (done.code, len(list((tmp_path / "out").iterdir()))) == (0, len(CHECKS) - 1), done
+    assert done.code == 0, done
+    assert len(list((tmp_path / "out").iterdir())) == len(CHECKS) - 1, done
     assert all(words in done.err for words in ("never occurs", ": Never", "integrations", "in 5 contracts")), done
     assert finality("contracts", "check", "out", folder=tmp_path).code == 0
     spec = yaml.safe_load((tmp_path / "out/acme.db-backup.yaml").read_text())["spec"]
@@ -170,4 +171,6 @@ def test_a_list_may_be_filtered_and_saved_by_other_tools(texts, tmp_path, encodi
 def test_a_bad_list_or_check_gives_its_cause(tmp_path, text, options, code, words):
     (tmp_path / "list").write_text(text)
     done = finality("contracts", "suggest", "list", *options, folder=tmp_path)
-    assert (done.code, done.out, words in done.err) == (code, "", True), done
+    assert done.code == code, done
+    assert done.out == "", done
+    assert words in done.err, done

@@ -88,4 +88,5 @@ def test_a_suggestion_does_not_claim_to_notice_failures(tmp_path):
     assert "It notices a run that fails." in finality(*words, folder=tmp_path).out
     events.write_text(events.read_text().replace("finality-exec", "airflow"))
     text = finality(*words, folder=tmp_path).out
-    assert (WARNING in text, "It notices a run that fails." in text) == (True, False)
+    assert WARNING in text
+    assert "It notices a run that fails." not in text

@@ -13,7 +13,9 @@ from finality.features.schedules.validation_and_slots import next_slots
 from finality.index.miss_definition import miss_of_result
 from promises.plan import GOOD, draw_company
 
-BEGIN, HOUR, FORTNIGHT = 1_699_833_600, 3_600, 14 * 86_400
+BEGIN = 1_699_833_600
+HOUR = 3_600
+FORTNIGHT = 14 * 86_400
 PHASES = {"killed": "CANCELLED", "hung": "RUNNING"}
 
 

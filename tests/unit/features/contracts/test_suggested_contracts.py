@@ -26,7 +26,8 @@ from finality.index.runs import Run
 from support.across_runs.planted_series import BEGIN, DAY, Planted, planted
 from support.command import faults_of
 
-LEARNED, TRIED = BEGIN + 45 * DAY, BEGIN + 66 * DAY
+LEARNED = BEGIN + 45 * DAY
+TRIED = BEGIN + 66 * DAY
 
 
 def is_recovered(series, expect):
@@ -110,7 +111,9 @@ def test_a_series_that_has_stopped_gets_no_schedule():
     ends = {"going": 30, "stopped": 10}
     events = [Planted(name, "daily", "UTC", 0, 3, 60).events(1, BEGIN, BEGIN + end * DAY) for name, end in ends.items()]
     going, stopped = suggest_from_events([*events[0], *events[1]], "UTC", Effort(100, 600)).contracts
-    assert ("cron:" in going.text, "cron:" in stopped.text, stopped.missed_runs) == (True, False, 0)
+    assert "cron:" in going.text
+    assert "cron:" not in stopped.text
+    assert stopped.missed_runs == 0
     assert "but then stopped" in stopped.text
 
 
@@ -146,7 +149,8 @@ def test_any_series_gets_a_valid_contract_whose_comment_is_that_of_a_dry_run(tmp
         lines += [
             {**json.loads(encode_event(event)), "series": name} for event in events[: 3 if name == "rare" else 99]
         ]
-    file, folder = tmp_path / "events.ndjson", tmp_path / "out"
+    file = tmp_path / "events.ndjson"
+    folder = tmp_path / "out"
     file.write_text("".join(json.dumps(line) + "\n" for line in lines))
     found = json.loads(command("suggest", file, "--json", "--output", folder).stdout)
     assert not faults_of("contracts-suggest", found)

@@ -111,9 +111,10 @@ def test_only_contracts_that_ask_for_it_alert_and_the_alert_resolves(site):
             return bodies
 
         (body,) = sent(12)
-        assert (body["data"]["cause"], body["data"]["summary"]) == (
-            "AT_RISK",
-            "import (default) is at risk: it is likely to end at 06:20 UTC, after its 06:00 UTC deadline",
+        assert body["data"]["cause"] == "AT_RISK"
+        assert (
+            body["data"]["summary"]
+            == "import (default) is at risk: it is likely to end at 06:20 UTC, after its 06:00 UTC deadline"
         )
         assert "a forecast of 2026-05-04 06:20 UTC" in json.dumps(body)
         assert sent(13) == []

@@ -43,12 +43,17 @@ def test_a_pod_between_filter_and_bind_holds_its_room():
 
 
 def test_the_sums_follow_any_order_of_claims_pods_and_nodes():
-    own, chance = Modelled({"a": {}, "b": {"zone": "y"}}), Random(1)
-    book, claims, pods = own.engine.book, {}, {}
+    own = Modelled({"a": {}, "b": {"zone": "y"}})
+    chance = Random(1)
+    book = own.engine.book
+    claims = {}
+    pods = {}
     nodes = list(book.every_node())
     for _ in range(3_000):
         use = Claim("t", chance.choice("123"), "c", chance.choice("ab"), chance.randrange(1, 9), 1)
-        uid, node, step = chance.choice("uvw"), chance.choice(nodes), chance.randrange(6)
+        uid = chance.choice("uvw")
+        node = chance.choice(nodes)
+        step = chance.randrange(6)
         if step == 0:
             book.put(claims.__setitem__(use.key, use) or use)
         elif step == 1:
@@ -127,7 +132,8 @@ def test_idle_quota_is_lent_and_returns_to_a_tenant_that_waits():
 
 
 def test_under_constant_pressure_every_tenant_reaches_its_quota_even_an_unlisted_one():
-    own, running = Modelled(EIGHT, tenants={"g": "gold", "s": "silver"}), []
+    own = Modelled(EIGHT, tenants={"g": "gold", "s": "silver"})
+    running = []
     for turn in range(120):
         own.now += 1
         for key in running[:1]:
@@ -142,7 +148,9 @@ def test_under_constant_pressure_every_tenant_reaches_its_quota_even_an_unlisted
 
 
 def test_small_jobs_do_not_starve_a_large_one():
-    own, running, granted = Modelled({"a": {}, "b": {}}), [], None
+    own = Modelled({"a": {}, "b": {}})
+    running = []
+    granted = None
     for turn in range(40):
         own.now += 5
         if running:
@@ -163,5 +171,7 @@ def test_fleets_in_a_pool_get_their_quotas_and_lend_what_they_do_not_need():
     governors["g"].size = 1
     decisions = pools.apply(0.0, dict.fromkeys(fleets))
     assert pools.sizes == {"g": 1, "s": 18, "b": 13, "alone": 50}
-    assert (decisions["s"].before, decisions["s"].after, decisions["alone"]) == (10, 18, None)
+    assert decisions["s"].before == 10
+    assert decisions["s"].after == 18
+    assert decisions["alone"] is None
     assert decisions["s"].rules[0].why == "it needs 50 and gets 18 of pool all, where its quota is 10.0"

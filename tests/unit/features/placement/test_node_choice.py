@@ -42,7 +42,8 @@ def test_misses_exclude_no_node_if_the_series_fails_everywhere_or_nothing_else_h
     own = Modelled(PAIR)
     own.ran("a", 3, missed=True)
     own.claim(4, nodes=["b"])
-    assert (own.rank().best().name, own.rank().remarks) == ("a", ["Only nodes with recent misses have room."])
+    assert own.rank().best().name == "a"
+    assert own.rank().remarks == ["Only nodes with recent misses have room."]
     own = Modelled(PAIR | {"c": {}})
     own.ran("a", 3, missed=True)
     own.ran("b", 3, missed=True)
@@ -83,7 +84,8 @@ def test_annotations_admit_only_nodes_that_are_known_to_be_stable(prefix):
     assert [node.name for node in ranking.nodes] == ["good"]
     assert ranking.filtered["its stability is unknown, because it has no recent agent report"] == ["stale", "silent"]
     ignored = own.rank(stability=stability_of(limits))
-    assert (ignored.filtered, "ignored" in ignored.remarks[0]) == ({}, True)
+    assert ignored.filtered == {}
+    assert "ignored" in ignored.remarks[0]
 
 
 @pytest.mark.parametrize("text", ["six", "nan", "-1", ""])

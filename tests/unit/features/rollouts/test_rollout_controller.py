@@ -44,7 +44,8 @@ def test_a_schedule_in_the_wrong_time_zone_is_rolled_back_by_its_slots(site_of):
     site = site_of(NIGHTLY)
     site.start({**NIGHTLY, "expect": {**NIGHTLY["expect"], "zone": "America/New_York"}})
     rollout = site.night()
-    assert (rollout.state, rollout.percent) == ("rolled-back", 5)
+    assert rollout.state == "rolled-back"
+    assert rollout.percent == 5
     (miss,) = rollout.measurement.new_misses
     assert miss.reason.startswith("The run scheduled for 2024-10-04T06:00Z had not started")
     assert [row.name for row in site.controller.figures()] == ["finality_rollout_rolled_back"]
@@ -59,8 +60,12 @@ def test_misses_under_both_versions_do_not_count_against_the_new_one(site_of):
         site.load(40, slow=4, failed=2)
         assert site.wait(MINUTE).percent == percent
     found = site.rollout.measurement
-    assert (site.rollout.state, found.runs, found.stable_missed, found.new_missed) == ("promoted", 400, 20, 20)
-    assert (found.canary_p95_seconds, found.other_p95_seconds) == (540, 540)
+    assert site.rollout.state == "promoted"
+    assert found.runs == 400
+    assert found.stable_missed == 20
+    assert found.new_missed == 20
+    assert found.canary_p95_seconds == 540
+    assert found.other_p95_seconds == 540
     assert found.canary_runs == sum("CANARY" in row.get("marks", ()) for row in site.said.values())
 
 
@@ -107,7 +112,8 @@ def test_a_validator_cannot_overrule_an_operator_and_reports_when_it_cannot_act(
     site.give(commands.abort(PLACE, "by hand"))
     with pytest.raises(UsageError, match="has no running rollout"):
         site.give(commands.advance(PLACE, "late", seen=seen))
-    assert (site.rollout.state, site.rollout.percent) == ("aborted", 20)
+    assert site.rollout.state == "aborted"
+    assert site.rollout.percent == 20
 
 
 def test_a_contract_that_does_not_fit_into_a_command_is_rejected(site_of):

@@ -46,7 +46,8 @@ def test_the_interval_of_a_series_that_never_succeeds_counts_from_its_first_run(
 def test_a_dry_run_checks_a_recording_without_any_success(tmp_path):
     events = [*ran("a", 1, 1, "CANCELLED", series="db"), *ran("b", 8, 8, "CANCELLED", series="db")]
     found = dry_run([contract("db", {"expect": {"successEvery": "6h"}})], events, tmp_path)
-    assert (misses(found.said), found.schedules.notes) == ([("db", 7)], [])
+    assert misses(found.said) == [("db", 7)]
+    assert found.schedules.notes == []
 
 
 @pytest.mark.parametrize("restarts", [False, True])

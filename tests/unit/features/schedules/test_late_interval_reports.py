@@ -136,5 +136,6 @@ def test_late_reports_leave_as_many_misses_as_punctual_ones(watched, seed):
     times = [*sorted(starts), end + 7]
     misses = sum(len(range(before + interval, after - grace, interval)) for before, after in pairwise(times))
     categories = counted(site)
-    assert (categories.count("missed"), len(categories)) == (misses, misses + len(times))
+    assert categories.count("missed") == misses
+    assert len(categories) == misses + len(times)
     assert site.series("db").status == "ok"

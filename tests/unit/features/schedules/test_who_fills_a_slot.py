@@ -163,10 +163,13 @@ def test_a_job_that_sends_starts_is_not_told_to_report_only_its_end(watched, lon
         )
     site.wait(DAY + HOUR)
     last = site.series("glue").last_run
-    assert (last.state, "expect.reports" in last.message) == ("missed", is_advised)
+    assert last.state == "missed"
+    assert ("expect.reports" in last.message) == is_advised
 
 
 def test_the_suggestion_for_endings_flags_only_the_night_without_a_run():
     events = [Event(**ending(day, 35 + day * 7 % 12)) for day in range(20) if day != 9]
     (found,) = suggest_from_events(events, "UTC", Effort(100, 60)).contracts
-    assert ('reports: "end"' in found.text, found.flagged, found.missed_runs) == (True, 0, 1)
+    assert 'reports: "end"' in found.text
+    assert found.flagged == 0
+    assert found.missed_runs == 1

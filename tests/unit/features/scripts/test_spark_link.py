@@ -97,7 +97,8 @@ def test_another_cluster_mode_gets_a_warning_and_no_link(link, command, defaults
 def test_an_existing_parent_stays_and_an_uncertain_exit_code_decides_nothing(link, tmp_path, command, variables):
     (tmp_path / "parent.yml").write_text("parentRunId: 1\n")
     found = link(command, **variables)
-    assert (found.variables, found.warning) == ({}, "")
+    assert found.variables == {}
+    assert found.warning == ""
 
 
 @pytest.mark.parametrize("home", ["", "lib/python3.11/site-packages/pyspark"])
@@ -123,7 +124,8 @@ def test_extra_properties_files_override_the_others_in_their_order(link, tmp_pat
     for mode in ("cluster", "client"):
         (tmp_path / mode).write_text(f"spark.master k8s://x\nspark.submit.deployMode {mode}\n")
     found = link(f"spark-submit {options} job.py")
-    assert (bool(found.warning), bool(found.variables)) == (is_cluster, not is_cluster)
+    assert bool(found.warning) == is_cluster
+    assert bool(found.variables) == (not is_cluster)
 
 
 def test_only_a_launchers_uuid_gives_its_id():
@@ -145,7 +147,8 @@ def launcher(tmp_path):
 def test_the_application_fails_with_the_error_from_standard_output(launcher):
     case, words, variables = launcher
     done = subprocess.run([*words, "job.py"], env=os.environ | variables, capture_output=True, text=True, check=False)
-    assert (done.stdout, done.stderr) == ("KeyError: job.py\n", "INFO ShutdownHookManager: called\n")
+    assert done.stdout == "KeyError: job.py\n"
+    assert done.stderr == "INFO ShutdownHookManager: called\n"
     jobs = folded([event for event in case.events if not event.ends_children], 4)
     assert {key.split("/")[1]: job.phase for key, job in jobs.items()} == {"script": "FAILED", "openlineage": "FAILED"}
     assert {error_line(event.message) for event in case.events if event.message} == {"KeyError: job.py"}

@@ -25,7 +25,8 @@ def configured(folder, text):
 def test_an_outage_of_all_partitions_and_many_sources_opens_few_alerts():
     findings = [Finding("LOG_TIME_HELD", "", ""), *(Finding("STALLED", f"r{n % 3}", "Redis") for n in range(48))]
     groups = group_findings(findings + [Finding("SOURCE_BEHIND", f"acme/{n}", "") for n in range(100)])
-    assert (len(groups), groups["outcomes"].text) == (7, "Redis")
+    assert len(groups) == 7
+    assert groups["outcomes"].text == "Redis"
     assert "more than 5" in groups["source_behind"].text
 
 

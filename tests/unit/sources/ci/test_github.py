@@ -60,7 +60,8 @@ def job(**fields: Any) -> Event:
 )
 def test_each_status_and_conclusion(status: str, conclusion: str | None, phase: str, reason: str) -> None:
     event = job(status=status, conclusion=conclusion)
-    assert (event.phase, event.reason) == (phase, reason)
+    assert event.phase == phase
+    assert event.reason == reason
 
 
 def test_an_ending_dated_before_the_job_began_still_ends_it_and_has_no_end() -> None:
@@ -71,7 +72,8 @@ def test_an_ending_dated_before_the_job_began_still_ends_it_and_has_no_end() -> 
         started_at="2026-05-04T10:01:00Z",
         completed_at="2026-05-02T08:00:00Z",
     )
-    assert (skipped.end, skipped.at) == ("", iso("2026-05-04T10:01:00Z")[0])
+    assert skipped.end == ""
+    assert skipped.at == iso("2026-05-04T10:01:00Z")[0]
     for _, events in orders([open_, skipped]):
         assert reduce_events(events)[JOB + "7"].phase == "SKIPPED"
 
@@ -99,7 +101,10 @@ def test_runs_as_gh_run_list_prints_them() -> None:
             "headBranch": "main",
         }
     ).events
-    assert (event.job, event.attempt, event.phase, event.name) == (RUN + "41", 3, "FAILED", "nightly")
+    assert event.job == RUN + "41"
+    assert event.attempt == 3
+    assert event.phase == "FAILED"
+    assert event.name == "nightly"
     assert (event.start, event.at) == (iso("2026-05-04T10:00:10Z")[0], iso("2026-05-04T10:05:00Z")[0])
     assert event.labels == {"branch": "main"}
 
@@ -175,4 +180,5 @@ def test_the_combined_status_of_a_commit_and_the_list_of_a_deployment_s_statuses
     assert {event.job: event.phase for event in combined} == {begin + "lint": "SUCCEEDED", begin + "unit": "FAILED"}
     url = "https://api.github.com/repos/acme/shop/deployments/9"
     (event,) = mapped([{"id": 1, "state": "error", "deployment_url": url, "created_at": "2026-05-04T10:00:00Z"}]).events
-    assert (event.job, event.phase) == ("default/github/default/deployment/9", "FAILED")
+    assert event.job == "default/github/default/deployment/9"
+    assert event.phase == "FAILED"

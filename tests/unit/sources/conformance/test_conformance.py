@@ -118,7 +118,9 @@ def test_a_job_shows_the_current_state_after_each_event_in_either_order(model: M
 
 @each_model
 def test_each_run_is_one_job_and_each_recurring_job_is_one_series(model: Model) -> None:
-    runs, keys, series = list(runs_of(model)), set(), {job: set() for job in JOBS}
+    runs = list(runs_of(model))
+    keys = set()
+    series = {job: set() for job in JOBS}
     for run in runs:
         events = modelled(model, [event for now in run for event in events_of(model, now)])
         named = {event.series for event in events} - {""}
@@ -156,7 +158,8 @@ def test_polls_and_webhooks_give_the_same_jobs(server, model: Model, api_type, s
     made.start(system_of("test", made.options, lambda *_: None, made.api))
     for run in runs_of(model):
         server.reply = api = api_type()
-        pushed, polled = [], []
+        pushed = []
+        polled = []
         for now in run:
             show(api, now)
             pushed += events_of(model, now)
@@ -167,7 +170,8 @@ def test_polls_and_webhooks_give_the_same_jobs(server, model: Model, api_type, s
 
 def test_slurms_completion_messages_and_accounting_rows_give_the_same_jobs() -> None:
     for run in runs_of(SLURM):
-        pushed, polled = [], []
+        pushed = []
+        polled = []
         for now in run:
             polled += events_of(SLURM, now)
             if message := slurm_message(now):

@@ -150,4 +150,5 @@ def test_the_command_is_found_among_the_options(written: str, command: str) -> N
 def test_an_artifact_without_runs_gives_a_reason_that_is_no_unknown_value(tmp_path: Path) -> None:
     found = checked(tmp_path, [COMMANDS["build"]["results"] | {"results": []}, COMMANDS["compile"]["results"]])
     assert "artifacts without nodes do not count" in found["unknown_words"]
-    assert (found["jobs"], found["records"]["unknown"]) == ([], 0)
+    assert found["jobs"] == []
+    assert found["records"]["unknown"] == 0

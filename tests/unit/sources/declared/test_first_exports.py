@@ -44,7 +44,8 @@ def test_the_rules_and_the_row_count_of_a_database_client_are_no_records(tmp_pat
     path = tmp_path / "runs.txt"
     path.write_text(table)
     found = checked(source_in(suggest_for_file(path)), path)
-    assert (found["by_phase"], found["first_rejections"]) == ({"SUCCEEDED": 1, "FAILED": 1}, {})
+    assert found["by_phase"] == {"SUCCEEDED": 1, "FAILED": 1}
+    assert found["first_rejections"] == {}
 
 
 def conditions(state):
@@ -89,7 +90,8 @@ def test_the_id_of_a_job_is_not_taken_for_that_of_a_run_if_the_statuses_are_numb
 @pytest.mark.parametrize("field", ["reason", "source", "refreshType", "SCHEDULED_FROM"])
 def test_a_field_that_names_the_schedule_is_the_trigger_and_not_the_message(field):
     event = first_event(runs({"status": "failed", field: "Schedule"}, {"status": "ok", field: "manual"}))
-    assert (event.labels["trigger"], event.message) == ("scheduled", "")
+    assert event.labels["trigger"] == "scheduled"
+    assert event.message == ""
 
 
 @pytest.mark.parametrize("field", ["return_message", "traceback", "diagnostics", "ADDITIONAL_INFO", "messages"])

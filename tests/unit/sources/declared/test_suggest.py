@@ -126,13 +126,16 @@ def test_the_cases_that_need_a_mapping_give_their_truth(outside_data: Path) -> N
         "t3-debezium-dag-run": document_text(dag_runs),
     }
     for case, text in documents.items():
-        path, source = cases / case / "events.ndjson", source_in(text)
+        path = cases / case / "events.ndjson"
+        source = source_in(text)
         found = checked(source, path)
         jobs = {job["id"]: job | {"job": job["id"]} for job in found["jobs"]}
         for _, mapped in FileRecords([path], mapping=source):
             for event in filter(lambda event: event.metrics, mapped.events):
                 jobs[event.job.rpartition("/")[2]]["metrics"] = {key: int(text) for key, text in event.metrics.items()}
         truth = json.loads((cases / case / "case.json").read_text())["truth"]
-        assert (found["rejections"], found["unknown_words"], len(jobs)) == ({}, {}, len(truth))
+        assert found["rejections"] == {}
+        assert found["unknown_words"] == {}
+        assert len(jobs) == len(truth)
         for row in truth:
             assert {key: jobs[row["job"]].get(key, row["why"] if key == "why" else None) for key in row} == row

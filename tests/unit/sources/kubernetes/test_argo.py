@@ -19,7 +19,10 @@ from support.records.sourced import Given, give
 SOURCE = Kubernetes(SourceSettings())
 OBJECTS = DATA / "kubernetes" / "objects.ndjson"
 LINES = {json.loads(one.value).get("metadata", {}).get("uid", ""): one for one in SOURCE.read(OBJECTS)}
-FAIL_FAST, DAG_RETRIES, DAG_FAIL, FAILED_RETRIES = "w-failfast", "w-retries", "w-running", "w-bare"
+FAIL_FAST = "w-failfast"
+DAG_RETRIES = "w-retries"
+DAG_FAIL = "w-running"
+FAILED_RETRIES = "w-bare"
 
 
 def workflow(line: str) -> dict[str, Any]:
@@ -44,7 +47,8 @@ def test_dag_disable_fail_fast_failed_though_d_and_e_succeeded() -> None:
     found = of_line(FAIL_FAST)
     assert give(SOURCE, LINES[FAIL_FAST]).events[0].phase == "FAILED"
     assert {name: found[name].phase for name in "ABCDE"} == dict.fromkeys("ABDE", "SUCCEEDED") | {"C": "FAILED"}
-    assert (found["C"].attempt, found["B"].attempt) == (2, 1)
+    assert found["C"].attempt == 2
+    assert found["B"].attempt == 1
     assert [found[f"C({n})"].phase for n in (0, 1)] == ["FAILED", "FAILED"]
 
 
@@ -53,12 +57,14 @@ def test_dag_with_retries_is_active_though_its_label_says_failed() -> None:
     assert box["metadata"]["labels"]["workflows.argoproj.io/phase"] == "Failed"
     assert "phase" not in box["status"]
     event = give(SOURCE, LINES[DAG_RETRIES]).events[0]
-    assert (event.phase, event.word) == ("RUNNING", "")
+    assert event.phase == "RUNNING"
+    assert event.word == ""
 
 
 def test_a_retry_node_that_succeeded_at_its_third_attempt() -> None:
     step = of_line(DAG_RETRIES)["step1"]
-    assert (step.phase, step.attempt) == ("SUCCEEDED", 3)
+    assert step.phase == "SUCCEEDED"
+    assert step.attempt == 3
 
 
 def test_attempts_are_jobs_of_another_kind_and_children_of_their_node() -> None:
@@ -81,13 +87,16 @@ def test_failed_retries_started_years_after_they_finished_and_no_duration_is_neg
 
 def test_a_running_retry_node_whose_last_attempt_failed_is_retrying() -> None:
     found = of_line(FAILED_RETRIES)
-    assert (found["delayed-fail"].phase, found["delayed-fail"].attempt) == ("RETRYING", 2)
-    assert (found["fail"].phase, found["fail"].attempt) == ("FAILED", 2)
+    assert found["delayed-fail"].phase == "RETRYING"
+    assert found["delayed-fail"].attempt == 2
+    assert found["fail"].phase == "FAILED"
+    assert found["fail"].attempt == 2
 
 
 def test_a_node_fails_while_its_workflow_runs_on() -> None:
     found = of_line(DAG_FAIL)
-    assert (found["C"].phase, found["B"].phase) == ("FAILED", "SUCCEEDED")
+    assert found["C"].phase == "FAILED"
+    assert found["B"].phase == "SUCCEEDED"
     assert give(SOURCE, LINES[DAG_FAIL]).events[0].phase == "RUNNING"
 
 
@@ -100,7 +109,9 @@ def test_a_workflow_that_was_stopped_is_cancelled(stop: str) -> None:
     box = workflow(FAIL_FAST)
     box["spec"]["shutdown"] = stop
     event = mapped(box).events[0]
-    assert (event.phase, event.reason, event.word) == ("CANCELLED", "USER", "Failed")
+    assert event.phase == "CANCELLED"
+    assert event.reason == "USER"
+    assert event.word == "Failed"
     box["status"] |= {"phase": "Running", "finishedAt": None}
     assert mapped(box).events[0].phase == "CANCELLING"
 
@@ -120,7 +131,9 @@ def test_phases_of_nodes(phase: str, kind: str, expected: str, reason: str) -> N
     box = workflow(FAIL_FAST)
     box["status"]["nodes"] = {"n-1": {"type": kind, "phase": phase, "displayName": "n"}}
     event = nodes(mapped(box))["n"]
-    assert (event.phase, event.reason, event.word) == (expected, reason, phase)
+    assert event.phase == expected
+    assert event.reason == reason
+    assert event.word == phase
 
 
 def test_a_hook_is_not_an_attempt_of_a_retry_node() -> None:
@@ -150,7 +163,8 @@ def test_a_workflow_keeps_its_own_state_if_its_nodes_do_not_unpack_or_unpack_too
     for packed in ("no base64!", "ü", *(base64.b64encode(content).decode() for content in contents)):
         box["status"]["compressedNodes"] = packed
         found = mapped(box)
-        assert (list(found.events), found.unknown) == ([alone], ("nodes:unreadable",))
+        assert list(found.events) == [alone]
+        assert found.unknown == ("nodes:unreadable",)
 
 
 def test_nodes_kept_in_a_database_are_reported() -> None:
@@ -181,7 +195,8 @@ def test_more_nodes_than_any_workflow_has_are_reported_and_do_not_cost_its_endin
     box = workflow(FAIL_FAST)
     box["status"]["nodes"] = {str(number): {} for number in range(20_000)}
     given = mapped(box)
-    assert ([event.phase for event in given.events], given.unknown) == (["FAILED"], ("nodes:too many",))
+    assert [event.phase for event in given.events] == ["FAILED"]
+    assert given.unknown == ("nodes:too many",)
 
 
 def test_the_list_of_argo_s_own_server_names_no_kind() -> None:

@@ -76,7 +76,8 @@ def test_other_says_nothing_of_a_run_that_is_no_node_of_dbt() -> None:
 def test_the_parent_is_known_under_its_old_name_too(name: str) -> None:
     facet = {"run": {"runId": "p"}, "root": {"run": {"runId": "top"}}}
     (one,) = SOURCE.map(event("START", **{name: facet}), ()).events
-    assert (one.parent.rpartition("/")[2], one.root.rpartition("/")[2]) == ("p", "top")
+    assert one.parent.rpartition("/")[2] == "p"
+    assert one.root.rpartition("/")[2] == "top"
 
 
 def test_a_dag_run_of_airflow_that_was_cleared_runs_again_under_its_id() -> None:

@@ -93,8 +93,12 @@ def ends(source: OpenLineage, *records: bytes) -> dict[str, tuple[str, str, int]
 
 def test_a_first_failure_with_a_retry_left_is_retrying_and_not_failed(source: OpenLineage) -> None:
     (event,) = source.map(airflow("FAIL", 1, 5, "run-1"), ()).events
-    assert (event.job, event.phase, event.reason) == (TASK + "dag-run%2Fload", "RETRYING", "ERROR")
-    assert (event.attempt, event.max_attempts, event.parent) == (1, 2, RUN + "dag-run")
+    assert event.job == TASK + "dag-run%2Fload"
+    assert event.phase == "RETRYING"
+    assert event.reason == "ERROR"
+    assert event.attempt == 1
+    assert event.max_attempts == 2
+    assert event.parent == RUN + "dag-run"
     assert event.created == "1796072340000000000"
 
 

@@ -62,7 +62,8 @@ def test_nodes_of_the_dbt_build_that_failed_and_that_were_skipped_are_told_apart
 @pytest.mark.parametrize("path", [AIRFLOW, DBT], ids=["airflow", "dbt"])
 def test_every_recorded_event_is_taken_without_an_unknown_word(path: Path) -> None:
     mapped = map_file(SOURCE, path)
-    assert (mapped.rejected, mapped.unknown) == ({}, {})
+    assert mapped.rejected == {}
+    assert mapped.unknown == {}
     assert all(event.at and event.precision == "us" for event in mapped.events)
 
 
@@ -76,7 +77,9 @@ def test_statements_of_a_dbt_node_are_runs_of_their_own_and_name_it_as_parent() 
 
 def test_the_log_of_the_same_dbt_build_says_the_same_of_each_node() -> None:
     mapped = map_file(Dbt(SourceSettings()), DATA / "producers" / "dbt-log.jsonl.gz")
-    assert (len(mapped.lines), mapped.rejected, mapped.unknown) == (191, {}, {})
+    assert len(mapped.lines) == 191
+    assert mapped.rejected == {}
+    assert mapped.unknown == {}
     for order, events in orders(mapped.events):
         found = {job.partition("%2F")[2]: (s.phase, s.word) for job, s in reduce_events(events).items()}
         assert found == {

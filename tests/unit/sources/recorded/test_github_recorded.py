@@ -109,9 +109,12 @@ def test_run_686036126_ended_twice_under_one_id_and_its_last_state_counts() -> N
 def test_run_2874767918_waits_for_a_person_and_then_succeeds_in_attempt_2() -> None:
     own = polls_of(2874767918)
     (first,) = [e for e in events_of(give(SOURCE, r) for r in own) if e.attempt == 1]
-    assert (first.phase, first.reason, first.end) == ("PAUSED", "ACTION_REQUIRED", "")
+    assert first.phase == "PAUSED"
+    assert first.reason == "ACTION_REQUIRED"
+    assert first.end == ""
     state = states(own)[key("run", 2874767918)]
-    assert (state.phase, state.attempts) == ("SUCCEEDED", 2)
+    assert state.phase == "SUCCEEDED"
+    assert state.attempts == 2
 
 
 def test_run_6804432015_says_two_endings_at_one_time_and_is_reported() -> None:
@@ -150,7 +153,8 @@ def test_job_289782451_runs_again_in_september_after_it_completed_in_august() ->
 
 
 def test_action_queued_with_status_waiting_is_waiting() -> None:
-    assert (hook(28).phase, hook(28).word) == ("PAUSED", "waiting")
+    assert hook(28).phase == "PAUSED"
+    assert hook(28).word == "waiting"
 
 
 def test_a_start_after_the_state_is_left_out_and_no_duration_is_negative() -> None:
@@ -167,13 +171,15 @@ def test_action_rerequested_brings_the_old_success_and_no_new_state() -> None:
 def test_commit_statuses_without_action_are_states_of_repository_commit_and_context() -> None:
     for line in (20, 21, 22):
         kind, ident = parse_job_key(hook(line).job)[3:]
-        assert (kind, hook(line).phase) == ("status", "SUCCEEDED")
+        assert kind == "status"
+        assert hook(line).phase == "SUCCEEDED"
         assert ident.endswith("/6113728f27ae82c7b1a177c8d03f9e96e0adf246/default")
 
 
 def test_a_deployment_status_that_carries_a_whole_run_speaks_for_its_deployment_only() -> None:
     assert hook(17).job == key("deployment", 145988746)
-    assert (hook(17).phase, hook(17).labels["environment"]) == ("RUNNING", "github-pages")
+    assert hook(17).phase == "RUNNING"
+    assert hook(17).labels["environment"] == "github-pages"
 
 
 def test_the_header_names_the_event_where_there_is_no_wrapper() -> None:
@@ -206,7 +212,8 @@ def test_an_unknown_word_is_kept_and_counted_and_never_a_success() -> None:
         ("completed", None, "completed/", "INCONCLUSIVE"),
     ):
         given = mapped({"workflow_run": run | {"status": status, "conclusion": conclusion}})
-        assert (given.events[0].phase, given.events[0].word) == (phase, word)
+        assert given.events[0].phase == phase
+        assert given.events[0].word == word
         assert given.unknown == (f"status:{word}",)
 
 
@@ -223,7 +230,8 @@ def test_an_unknown_word_is_kept_and_counted_and_never_a_success() -> None:
 def test_every_conclusion_has_its_phase(conclusion: str, phase: str, reason: str) -> None:
     run = json.loads(POLLS[5].value)["workflow_run"] | {"status": "completed", "conclusion": conclusion}
     (event,) = mapped({"workflow_run": run}).events
-    assert (event.phase, event.reason) == (phase, reason)
+    assert event.phase == phase
+    assert event.reason == reason
 
 
 def test_a_reported_status_goes_from_pending_to_success_under_two_ids() -> None:
@@ -253,7 +261,8 @@ def test_tenant_and_instance_of_the_settings_stand_in_the_key() -> None:
 
 
 def test_files_are_read_whole() -> None:
-    assert (len(POLLS), len(HOOKS)) == (156, 32)
+    assert len(POLLS) == 156
+    assert len(HOOKS) == 32
     assert all(not one.code for one in give_file(SOURCE, FOLDER / "webhooks.ndjson.gz"))
 
 
@@ -268,7 +277,8 @@ def test_a_failure_without_times_conflicts_with_the_recorded_cancellation(tmp_pa
 def test_a_failure_of_attempt_1_conflicts_with_a_cancellation_of_the_same_time_without_an_attempt(is_first) -> None:
     polls = polls_of(686036126)
     cancelled = json.loads(polls[-1].value)["workflow_run"]
-    assert (cancelled["updated_at"], "run_attempt" in cancelled) == ("2021-03-25T09:38:16Z", False)
+    assert cancelled["updated_at"] == "2021-03-25T09:38:16Z"
+    assert "run_attempt" not in cancelled
     failed = {"workflow_run": cancelled | {"run_attempt": 1, "conclusion": "failure"}}
     records = [reading.value for reading in polls]
     records.insert(0 if is_first else len(records), json.dumps(failed).encode())

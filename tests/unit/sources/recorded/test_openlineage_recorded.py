@@ -85,7 +85,8 @@ def test_5_parents_are_there_with_their_children_and_2_never_occur(mapped: Mappe
     jobs = {event.job for event in mapped.events}
     assert sorted(children[parent] for parent in children if parent in jobs) == [1, 2, 3, 6, 9]
     absent = [parent for parent in children if parent not in jobs]
-    assert (len(absent), sum(children[parent] for parent in absent)) == (2, 7)
+    assert len(absent) == 2
+    assert sum(children[parent] for parent in absent) == 7
 
 
 def test_an_event_without_producer_and_12_without_schema_url_count_like_others(
@@ -119,7 +120,8 @@ def test_several_complete_events_of_one_run_are_one_ending(
     mapped: MappedFile, states: dict[str, State], run: str, endings: int
 ) -> None:
     assert sum(event.job == RUN + run and event.phase == "SUCCEEDED" for event in mapped.events) == endings
-    assert (states[RUN + run].phase, states[RUN + run].attempts) == ("SUCCEEDED", 1)
+    assert states[RUN + run].phase == "SUCCEEDED"
+    assert states[RUN + run].attempts == 1
 
 
 def test_lines_98_and_100_have_no_run_and_end_nothing(mapped: MappedFile) -> None:
@@ -134,25 +136,34 @@ def test_lines_103_and_104_without_type_change_no_phase_whatever_their_order(
 ) -> None:
     first, second = lines_of(mapped, 103, 104)
     assert int(first.at) > int(second.at)
-    assert (first.precision, second.precision) == ("us", "ms")
-    assert (first.phase, second.phase, states[first.job].wording) == ("", "", "UNKNOWN")
+    assert first.precision == "us"
+    assert second.precision == "ms"
+    assert first.phase == ""
+    assert second.phase == ""
+    assert states[first.job].wording == "UNKNOWN"
 
 
 def test_line_65_has_a_run_id_that_is_no_uuid(mapped: MappedFile) -> None:
     (event,) = mapped.of_line(65)
-    assert (event.job, event.name, event.phase) == (RUN + "run_id", "job_namespace.job_name", "SUCCEEDED")
+    assert event.job == RUN + "run_id"
+    assert event.name == "job_namespace.job_name"
+    assert event.phase == "SUCCEEDED"
 
 
 def test_line_78_without_zone_is_unknown_until_the_setting_gives_one(mapped: MappedFile) -> None:
     (event,) = mapped.of_line(78)
-    assert (event.at, event.precision, event.phase) == ("", "none", "RUNNING")
+    assert event.at == ""
+    assert event.precision == "none"
+    assert event.phase == "RUNNING"
     zoned = map_file(OpenLineage(SourceSettings(zone="UTC")), EVENTS).of_line(78)[0]
-    assert (zoned.at, zoned.precision) == ("1635936832427343000", "us")
+    assert zoned.at == "1635936832427343000"
+    assert zoned.precision == "us"
 
 
 def test_21_events_at_plus_10_hours_are_told_in_utc(mapped: MappedFile) -> None:
     (event,) = mapped.of_line(89)
-    assert (event.at, event.precision) == ("1598742000000000000", "ms")
+    assert event.at == "1598742000000000000"
+    assert event.precision == "ms"
 
 
 def test_lines_66_to_75_start_and_end_at_one_time_and_line_75_alone_fails(mapped: MappedFile) -> None:

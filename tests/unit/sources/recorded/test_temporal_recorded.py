@@ -124,7 +124,9 @@ def test_failed_or_timed_out_workflow_tasks_and_activities_end_nothing() -> None
 
 def test_rainbow_statuses_fails_by_its_own_event_after_an_activity_timed_out() -> None:
     last = events(64)[-1]
-    assert (last.phase, last.word, last.metrics["activities_timed_out"]) == ("FAILED", "WorkflowExecutionFailed", "1")
+    assert last.phase == "FAILED"
+    assert last.word == "WorkflowExecutionFailed"
+    assert last.metrics["activities_timed_out"] == "1"
 
 
 def test_cancel_requested_in_3_histories_that_complete_is_not_cancelled() -> None:
@@ -139,7 +141,8 @@ def test_a_history_that_stops_after_a_cancel_request_is_cancelling() -> None:
     history = HISTORIES[line - 1]
     place = next(n for n, event in enumerate(history) if kind(event) == "workflowexecutioncancelrequested")
     cut = mapped(history[: place + 2]).events[-1]
-    assert (cut.phase, cut.revision) == ("CANCELLING", str(place + 2))
+    assert cut.phase == "CANCELLING"
+    assert cut.revision == str(place + 2)
 
 
 def test_run_bdb5a608_is_on_two_lines_and_continued_once() -> None:
@@ -204,7 +207,8 @@ def test_an_unknown_event_type_is_counted_and_ends_nothing() -> None:
     history = HISTORIES[2][:5]
     given = mapped([*history, {"eventId": "6", "eventType": "EVENT_TYPE_WORKFLOW_EXECUTION_EVAPORATED"}])
     assert given.unknown == ("event:WorkflowExecutionEvaporated",)
-    assert (given.events[-1].phase, given.events[-1].revision) == ("RUNNING", "6")
+    assert given.events[-1].phase == "RUNNING"
+    assert given.events[-1].revision == "6"
 
 
 @pytest.mark.parametrize(
@@ -228,7 +232,9 @@ def test_endings_that_the_recorded_set_lacks(word: str, attributes: dict[str, st
     field = word[:1].lower() + word[1:] + "EventAttributes"
     event = {"eventId": "6", "eventType": word, "eventTime": "2030-01-01T00:00:00Z", field: attributes}
     last = mapped([*HISTORIES[2][:5], event]).events[-1]
-    assert (last.phase, last.reason, last.revision) == (phase, reason, "6")
+    assert last.phase == phase
+    assert last.reason == reason
+    assert last.revision == "6"
 
 
 def test_no_duration_is_negative() -> None:

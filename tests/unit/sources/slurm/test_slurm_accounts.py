@@ -131,7 +131,10 @@ def test_eight_days_of_run_time_are_seconds() -> None:
 
 
 def test_local_times_are_unknown_without_a_zone_and_exact_with_one() -> None:
-    assert (event().at, event().precision, event().start, event().created) == ("", "none", "", "")
+    assert event().at == ""
+    assert event().precision == "none"
+    assert event().start == ""
+    assert event().created == ""
     berlin = Slurm(SourceSettings(zone="Europe/Berlin"))
     assert int(event(IN_UTC).at) - int(event(berlin).at) == 3600 * 10**9
     assert event(IN_UTC).precision == "s"
@@ -152,7 +155,8 @@ def test_a_requeued_job_keeps_its_id_and_its_last_start_counts() -> None:
         assert (state.phase, state.attempts, state.conflict) == ("SUCCEEDED", 2, False), how
         assert int(state.end) - int(state.start) == 3600 * 10**9
     (open_,) = states(IN_UTC, [Reading(one) for one in rows[:2]]).values()
-    assert (open_.phase, open_.attempts) == ("RUNNING", 2)
+    assert open_.phase == "RUNNING"
+    assert open_.attempts == 2
 
 
 @pytest.mark.parametrize(
@@ -179,13 +183,15 @@ def test_states_that_the_rows_lack(state: str, phase: str, reason: str) -> None:
 def test_an_unknown_state_is_kept_and_counted_and_an_ending_where_the_row_has_an_end() -> None:
     for end, phase in (("2024-03-01T09:00:00", "INCONCLUSIVE"), ("Unknown", "UNKNOWN"), ("", "UNKNOWN")):
         given = mapped(IN_UTC, State="DREAMING by 7", End=end)
-        assert (given.events[0].phase, given.events[0].word) == (phase, "DREAMING")
+        assert given.events[0].phase == phase
+        assert given.events[0].word == "DREAMING"
         assert given.unknown == ("state:DREAMING",)
 
 
 def test_steps_and_array_tasks_have_keys_of_their_own() -> None:
     step = event(JobID="50102.batch")
-    assert (step.job, step.parent) == ("default/slurm/birch/step/50102.batch", KEY + "50102")
+    assert step.job == "default/slurm/birch/step/50102.batch"
+    assert step.parent == KEY + "50102"
     assert event(JobID="4700_11").job == KEY + "4700_11"
     assert event(JobID="4800+1").job == KEY + "4800+1"
     assert mapped(JobID="4700_[3-9%2]", State="PENDING") == Given(())
@@ -194,7 +200,8 @@ def test_steps_and_array_tasks_have_keys_of_their_own() -> None:
 def test_a_name_may_hold_a_bar_and_bytes_that_are_no_utf_8() -> None:
     assert event(JobName="a|b|c").name == "a|b|c"
     (named,) = give(SOURCE, Reading(row().replace(b"mesh", "Größe".encode("latin-1")))).events
-    assert (named.name, named.phase) == ("Gr\ufffd\ufffde", "SUCCEEDED")
+    assert named.name == "Gr\ufffd\ufffde"
+    assert named.phase == "SUCCEEDED"
 
 
 def test_the_line_of_titles_names_the_columns(tmp_path: Path) -> None:
@@ -204,7 +211,9 @@ def test_the_line_of_titles_names_the_columns(tmp_path: Path) -> None:
         "7|FAILED|birch|2|n1|2024-03-01T08:00:00|2024-03-01T09:00:00|\n8|RUNNING|birch\n"
     )
     one, two = give_file(IN_UTC, path)
-    assert (one.events[0].job, one.events[0].phase, one.events[0].attempt) == (KEY + "7", "FAILED", 3)
+    assert one.events[0].job == KEY + "7"
+    assert one.events[0].phase == "FAILED"
+    assert one.events[0].attempt == 3
     assert two.code == "BAD_COLUMNS"
 
 
@@ -226,22 +235,30 @@ def test_rows_that_cannot_be_read_are_rejected(value: bytes, code: str) -> None:
 
 def test_completion_messages_are_in_utc_whatever_the_setting() -> None:
     (one,) = completion().events
-    assert (one.job, one.phase) == ("default/slurm/hpc1/job/4711", "SUCCEEDED")
+    assert one.job == "default/slurm/hpc1/job/4711"
+    assert one.phase == "SUCCEEDED"
     assert int(one.end) - int(one.start) == 510 * 10**9
     (oom,) = completion(state="OUT_OF_MEMORY", exit_code="0:125", array_job_id=4700, array_task_id=11).events
-    assert (oom.job, oom.reason, oom.metrics["exit_signal"]) == ("default/slurm/hpc1/job/4700_11", "OOM", "125")
+    assert oom.job == "default/slurm/hpc1/job/4700_11"
+    assert oom.reason == "OOM"
+    assert oom.metrics["exit_signal"] == "125"
 
 
 def test_a_job_cancelled_while_pending_has_unknown_times_in_its_message() -> None:
     (one,) = completion(**{"state": "CANCELLED", "@start": "Unknown", "@end": "Unknown"}).events
-    assert (one.phase, one.start, one.end, one.precision) == ("CANCELLED", "", "", "none")
+    assert one.phase == "CANCELLED"
+    assert one.start == ""
+    assert one.end == ""
+    assert one.precision == "none"
 
 
 def test_a_message_of_a_job_that_never_ran_has_no_start() -> None:
     """Slurm sets start to end, and writes null where no node was assigned."""
     times = {"@start": "2026-11-30T19:05:00", "@end": "2026-11-30T19:05:00", "elapsed": 0}
     (one,) = completion(state="CANCELLED", nodes=None, **times).events
-    assert (one.phase, one.start, one.end) == ("CANCELLED", "", iso("2026-11-30T19:05:00Z")[0])
+    assert one.phase == "CANCELLED"
+    assert one.start == ""
+    assert one.end == iso("2026-11-30T19:05:00Z")[0]
     (ran,) = completion(state="FAILED", nodes="n[1-2]", **times).events
     assert ran.start == ran.end
 
@@ -260,7 +277,9 @@ def test_the_time_limit_is_in_seconds_whoever_tells_it() -> None:
 def test_a_title_may_name_the_raw_job_id_alone(tmp_path: Path) -> None:
     (tmp_path / "jobs").write_text("JobIDRaw|State|TimelimitRaw\n4711|COMPLETED|120\n")
     (one,) = events_of(give_file(SOURCE, tmp_path / "jobs"))
-    assert (one.job, one.phase, one.metrics["limit_s"]) == ("default/slurm/default/job/4711", "SUCCEEDED", "7200")
+    assert one.job == "default/slurm/default/job/4711"
+    assert one.phase == "SUCCEEDED"
+    assert one.metrics["limit_s"] == "7200"
 
 
 def test_message_and_row_of_one_job_agree() -> None:

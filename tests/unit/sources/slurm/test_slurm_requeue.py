@@ -81,7 +81,9 @@ def test_rows_without_a_time_of_submission_are_ordered_by_their_own_times() -> N
 def test_a_message_without_a_state_says_that_the_job_runs() -> None:
     start = message(**{"state": None, "@start": "2026-06-01T08:01:00", "job_name": "train"})
     state = told("", start)
-    assert (state.phase, state.start, state.word) == ("RUNNING", "1780300860000000000", "RUNNING")
+    assert state.phase == "RUNNING"
+    assert state.start == "1780300860000000000"
+    assert state.word == "RUNNING"
     times = {"@start": "2026-06-01T08:01:00", "@end": "2026-06-01T08:05:00"}
     assert told("", start, message(state="FAILED", exit_code="1:0", **times)).phase == "FAILED"
 

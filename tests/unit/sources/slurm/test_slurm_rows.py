@@ -115,7 +115,8 @@ def test_a_text_with_the_separator_in_it_moves_no_other_cell(tmp_path: Path, nam
     titles = "|".join(("JobID", columns[0], "State", *columns[1:], "ExitCode"))
     cells = "|".join(("5", name, "COMPLETED", *("x" for _ in columns[1:]), "0:0"))
     (state,) = states(tmp_path, f"{titles}\n{cells}\n").values()
-    assert (state.word, state.metrics["exit_code"]) == ("COMPLETED", "0")
+    assert state.word == "COMPLETED"
+    assert state.metrics["exit_code"] == "0"
 
 
 def test_a_row_whose_cells_cannot_be_told_apart_is_refused_and_loses_no_neighbour(tmp_path: Path) -> None:
@@ -158,7 +159,9 @@ def test_times_that_are_unknown_are_reported_once_a_row(tmp_path: Path, word: st
     zone, time = given
     (tmp_path / "jobs").write_text(f"JobID|State|Submit|Start|End\n1|FAILED|{time}|{time}|{time}\n")
     (one,) = give_file(Slurm(SourceSettings(zone=zone)), tmp_path / "jobs")
-    assert (one.events[0].phase, one.events[0].end, len(one.unknown)) == ("FAILED", "", 1)
+    assert one.events[0].phase == "FAILED"
+    assert one.events[0].end == ""
+    assert len(one.unknown) == 1
     assert word in one.unknown[0]
 
 

@@ -42,7 +42,8 @@ def history(close: str = "WorkflowExecutionTimedOut", run: str = "r1", **attribu
 
 def mapped(document: object) -> tuple[Event, ...]:
     given = give(SOURCE, Reading(json.dumps(document).encode()))
-    assert (given.code, given.unknown) == ("", ())
+    assert given.code == ""
+    assert given.unknown == ()
     return given.events
 
 
@@ -89,8 +90,13 @@ def test_every_form_of_a_history_is_known_and_gives_the_same_events(document: ob
 
 def test_the_events_know_what_event_1_says() -> None:
     last = mapped({"events": history()})[-1]
-    assert (last.phase, last.reason, last.attempt, last.max_attempts) == ("FAILED", "TIMEOUT", 2, 3)
-    assert (last.name, last.labels["task_queue"], last.parent.rpartition("/")[2]) == ("Import", "cron", "p")
+    assert last.phase == "FAILED"
+    assert last.reason == "TIMEOUT"
+    assert last.attempt == 2
+    assert last.max_attempts == 3
+    assert last.name == "Import"
+    assert last.labels["task_queue"] == "cron"
+    assert last.parent.rpartition("/")[2] == "p"
 
 
 @pytest.mark.parametrize("turn", [1, -1], ids=["oldest first", "newest first"])
@@ -132,7 +138,8 @@ def test_a_cron_run_that_continued_as_new_ended_as_its_failure_says(
 ) -> None:
     close = history("WorkflowExecutionContinuedAsNew", initiator=initiator, newExecutionRunId="r2", **attributes)
     last = mapped(close)[-1]
-    assert (last.phase, last.reason) == (phase, reason)
+    assert last.phase == phase
+    assert last.reason == reason
 
 
 @pytest.mark.parametrize(
@@ -142,14 +149,16 @@ def test_a_cron_run_that_continued_as_new_ended_as_its_failure_says(
 def test_a_run_that_goes_on_in_another_one_is_continued(initiator: object, reason: str) -> None:
     close = history("WorkflowExecutionContinuedAsNew", initiator=initiator, newExecutionRunId="r2", failure=FAILED)
     last = mapped(close)[-1]
-    assert (last.phase, last.reason) == ("CONTINUED", reason)
+    assert last.phase == "CONTINUED"
+    assert last.reason == reason
 
 
 @pytest.mark.parametrize("close", ["WorkflowExecutionFailed", "WorkflowExecutionTimedOut"])
 @pytest.mark.parametrize("state", ["InProgress", "RETRY_STATE_IN_PROGRESS", "IN_PROGRESS", 1])
 def test_a_failure_that_is_tried_again_is_continued_in_every_spelling(close: str, state: object) -> None:
     last = mapped(history(close, retryState=state, newExecutionRunId="r2"))[-1]
-    assert (last.phase, last.reason) == ("CONTINUED", "RETRY")
+    assert last.phase == "CONTINUED"
+    assert last.reason == "RETRY"
     plain = mapped(history(close, retryState="RETRY_STATE_RETRY_POLICY_NOT_SET", newExecutionRunId="r2"))[-1]
     assert plain.phase == "FAILED"
 

@@ -84,11 +84,13 @@ def test_a_page_from_the_middle_and_two_events_of_one_number_are_refused() -> No
 def test_a_type_that_nobody_knows_is_counted_and_ends_nothing() -> None:
     given = mapped([*PLAIN[:5], {"eventId": "6", "eventType": "EVENT_TYPE_WORKFLOW_EXECUTION_EVAPORATED"}])
     assert given.unknown == ("event:WorkflowExecutionEvaporated",)
-    assert (given.events[-1].phase, given.events[-1].revision) == ("RUNNING", "6")
+    assert given.events[-1].phase == "RUNNING"
+    assert given.events[-1].revision == "6"
 
 
 def test_a_reset_supersedes_the_history_that_it_copies_whatever_the_numbers() -> None:
-    old, new = LINES[20], LINES[21]
+    old = LINES[20]
+    new = LINES[21]
     assert int(give(SOURCE, old).events[-1].revision) > int(give(SOURCE, new).events[-1].revision)
     for readings in ([old, new], [new, old]):
         assert [state.phase for state in states(readings).values()] == ["FAILED"]

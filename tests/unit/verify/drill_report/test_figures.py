@@ -43,7 +43,9 @@ def test_a_source_record_that_nobody_took_is_lost(drill: DrillFolder) -> None:
     at = BEGAN + 100
     change(drill, "primary/raw.a.ndjson.gz", lambda rows: rows.append([0, EVENTS, at, None, "{}", []]))
     found = figures(drill)
-    assert (found["lost"], found["load"]["records"], found["verdict"]) == (1, EVENTS + 1, "missed")
+    assert found["lost"] == 1
+    assert found["load"]["records"] == EVENTS + 1
+    assert found["verdict"] == "missed"
     assert [row["unread"] for row in found["takeovers"]] == [2, 0], "it was there when the other site took over"
 
 
@@ -102,9 +104,13 @@ def test_a_site_that_is_gone_leaves_figures_open(drill: DrillFolder) -> None:
         2,
     ]
     assert [back[name] for name in ("led_ms", "missed", "unread")] == [705, None, None]
-    assert (found["lost"], found["equal"], found["doubled"], found["wrong"]) == (None, None, 0, 0)
+    assert found["lost"] is None
+    assert found["equal"] is None
+    assert found["doubled"] == 0
+    assert found["wrong"] == 0
     assert found["partitions"][0]["shared"] is None
-    assert (list(found["seconds"]), there["partitions"]) == (["primary"], [])
+    assert list(found["seconds"]) == ["primary"]
+    assert there["partitions"] == []
     goals = {row["figure"]: (row["found"], row["met"]) for row in found["goals"]}
     assert (goals["missed"], goals["lost"]) == ((None, False),) * 2
     assert goals["fault_ms"] == (100, False)  # of the only takeover that had a fault before it
@@ -122,8 +128,11 @@ def test_of_a_drill_that_broke_off_early_the_journal_is_enough(tmp_path: Path) -
         ]
     )
     found = figures(drill, led_ms=5)
-    assert (found["verdict"], found["trouble"]) == ("broken", "no broker answers")
-    assert (found["leads"], found["takeovers"], found["partitions"]) == ({"site": "", "generation": 0}, [], [])
+    assert found["verdict"] == "broken"
+    assert found["trouble"] == "no broker answers"
+    assert found["leads"] == {"site": "", "generation": 0}
+    assert found["takeovers"] == []
+    assert found["partitions"] == []
     assert [found[name] for name in ("lost", "doubled", "wrong", "equal")] == [None] * 4
     assert (found["untouched"], found["clean"]) == (False, False)
     assert [row["met"] for row in found["goals"]] == [False] * 7

@@ -220,15 +220,14 @@ def test_a_late_run_that_waits_for_an_action_shows_what_it_missed(watched, fold)
     site.event({"job": job, "name": "db", "phase": "SUCCEEDED"} | times)
     site.wait(MINUTE)
     shown = job_of(site.jobs.job(job))
-    assert (shown.outcome, shown.delta, shown.state) == (
-        "",
-        {"deadline": "UNMET"},
-        "overdue" if fold == 4 else "failed",
-    )
+    assert shown.outcome == ""
+    assert shown.delta == {"deadline": "UNMET"}
+    assert shown.state == ("overdue" if fold == 4 else "failed")
     assert "the action ticket" in shown.advice
     site.wait(5 * MINUTE)
     shown = job_of(site.jobs.job(job))
-    assert (shown.outcome, shown.advice) == ("EXPIRED", "")
+    assert shown.outcome == "EXPIRED"
+    assert shown.advice == ""
 
 
 def test_an_overdue_run_that_is_closed_weeks_after_its_recovery_opens_no_second_alert(watched):
@@ -289,7 +288,8 @@ def test_a_success_that_started_before_the_deadline_of_a_hung_run_recovers_neith
 def test_a_run_that_ended_below_its_contract_is_not_shown_as_overdue_while_it_waits(watched):
     site = watched(db=RERUN | {"targetState": {"metrics": {"rows": "> 0"}}})
     run = site.run("db", metrics={"rows": "0"})
-    assert (run.outcome, run.state) == ("", "failed")
+    assert run.outcome == ""
+    assert run.state == "failed"
 
 
 def test_a_run_whose_timer_fired_late_has_missed_at_its_deadline():

@@ -54,7 +54,8 @@ def test_a_newer_error_is_not_hidden_by_an_overtaken_one(watched):
     cancelled = report(site, 2, "CANCELLED", 40, 30, revision="3", message="stopped")
     assert deliver(site, cancelled, report(site, 1, "FAILED", 60, 50, revision="2", message="disk full")).miss
     run = deliver(site, report(site, 3, "FAILED", 5, 0, revision="4", message="bad credentials"))
-    assert (run.message, run.marks) == ("bad credentials", ())
+    assert run.message == "bad credentials"
+    assert run.marks == ()
 
 
 def test_a_late_failure_of_a_finished_run_pages_no_one_after_its_contract_was_removed(watched):
@@ -66,7 +67,8 @@ def test_a_late_failure_of_a_finished_run_pages_no_one_after_its_contract_was_re
     deliver(site, failed)
     assert site.sent() == []
     (miss,) = site.case.alerting.outbox.misses.all.values()
-    assert (miss.why, miss.receipts["webhook"].state) == ("closed", "failed")
+    assert miss.why == "closed"
+    assert miss.receipts["webhook"].state == "failed"
 
 
 def test_a_late_failure_with_a_hung_rerun_is_recovered_by_a_run_that_began_after_its_end(watched):
@@ -98,7 +100,9 @@ def test_an_overtaken_overrun_is_described_by_the_time_that_it_ran(watched, phas
     first = [report(site, 1, "RUNNING", 50), report(site, 1, phase, 50, 20)]
     run = deliver(site, *first, report(site, 2, "RUNNING", 10), report(site, 2, "CANCELLED", 10, 5))
     clause = f"ran {took} s; the contract allows 20 s"
-    assert (run.outcome, list(map(written, unmet_of(run))), run.took) == ("EXPIRED", [clause], None)
+    assert run.outcome == "EXPIRED"
+    assert list(map(written, unmet_of(run))) == [clause]
+    assert run.took is None
     assert site.sent()
     assert clause in site.bodies[0]["data"]["summary"]
     assert site.bodies[0]["data"]["jobs"][0]["text"] == "a further attempt was cancelled"
