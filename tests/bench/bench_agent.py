@@ -21,7 +21,10 @@ from support.waiting import until
 
 __all__ = ["agent"]
 
-RUNS, HOGS, JOBS, WATCH_S = 40, 6, 200, 30
+RUNS = 40
+HOGS = 6
+JOBS = 200
+WATCH_S = 30
 CRITICAL = "import time\nkept = b'x' * (120 << 20)\nwhile time.process_time() < 0.25: pass"
 HOG = """
 import time
@@ -85,7 +88,8 @@ def _beside_hogs(guard: str) -> list[Row]:
             box.exec("critical", *PYTHON, CRITICAL).wait(60)
         for hog in hogs:
             hog.wait(240)
-        runs, batch = site.runs("critical")[1:], site.runs("hog")
+        runs = site.runs("critical")[1:]
+        batch = site.runs("hog")
     took = sorted(run.took / 1e6 for run in runs)
     finished = [run.took / 1e9 for run in batch if run.outcome == "SATISFIED"]
     return [

@@ -35,7 +35,9 @@ __all__ = ["api", "written_run"]
 
 _JOBS = 1_000_000
 _SERIES = 5_000
-_RATE, _SECONDS, _ASKERS = 200, 10, 8
+_RATE = 200
+_SECONDS = 10
+_ASKERS = 8
 _PAGES = 20
 _STREAMS = 500
 _FIRST_MS = int(time.time()) * 1_000  # One job ended in each second before this, so the last 24 hours are full.
@@ -138,7 +140,8 @@ def _asked(address: str, paths: Iterator[str], every_s: float, seconds: float) -
 
 def _page(address: str, name: str, paths: tuple[str, ...]) -> Row:
     """The time for all requests of a page, one after the other. Each round shows another series."""
-    connection, took = HTTPConnection(address, timeout=60), []
+    connection = HTTPConnection(address, timeout=60)
+    took = []
     for turn in range(_PAGES):
         began = time.monotonic()
         for path in paths:

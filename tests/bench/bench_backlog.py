@@ -58,7 +58,8 @@ def _await_end(site: OpenSite, voters: VoterProcesses, began: float) -> float:
     last = heard = began
     while last == began or time.time() - heard < _SILENCE_S:
         for record in reader.poll(100, 0.5):
-            last, heard = max(last, record.timestamp / 1000), time.time()
+            last = max(last, record.timestamp / 1000)
+            heard = time.time()
         voters.check()
         if time.time() - began > _PATIENCE_S:
             raise Failed(f"bench: the backlog is not done after {_PATIENCE_S:.0f} s")

@@ -105,7 +105,8 @@ class Copying:
         """CPU and wall seconds for records that were written while the process stood still."""
         self.process.signal(signal.SIGSTOP)
         self.send(count, size)
-        cpu, wall = self.cpu_s(), time.monotonic()
+        cpu = self.cpu_s()
+        wall = time.monotonic()
         self.process.signal(signal.SIGCONT)
         self.finish()
         return self.cpu_s() - cpu, time.monotonic() - wall

@@ -120,7 +120,8 @@ def _scrapes(site: LargeSite) -> Callable[[], None]:
     def scrape() -> None:
         for _ in range(_SCRAPES):
             status, text = request(f"{site.url}/api/v1/series/metrics?tenant=default")
-            assert (status, text.count('status="ok"')) == (200, SERIES), text[:200]
+            assert status == 200, text[:200]
+            assert text.count('status="ok"') == SERIES, text[:200]
 
     return scrape
 

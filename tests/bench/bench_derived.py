@@ -103,7 +103,8 @@ def _project(first: bytes, log: Sequence[Record]) -> int:
 def _copy(first: bytes, records: Sequence[Record]) -> int:
     """Every input record through a copier; how many it read back."""
     tails = Tails(InputTail(_DR, chained=False), LogTail(_DR, first_tip(first, decode_genesis(first), 0)))
-    inputs, logs = _Appender(), _Appender()
+    inputs = _Appender()
+    logs = _Appender()
     readers = (_Source(records), _Source([]), _Source(inputs.records), _Source(logs.records))
     loop = Copier(HOME, {0: tails}, CopierInterfaces(*readers, inputs, logs, lambda: None, Clock(), NoStepHook()))
     while tails.input.place < len(records):

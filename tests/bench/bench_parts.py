@@ -123,7 +123,8 @@ class _Parts:
         """Cut, encode and accept the whole window; µs per entry."""
         replica = self.replica
         tip = _led(self._first)
-        count, rows = 0, list(replica.window)
+        count = 0
+        rows = list(replica.window)
         while replica.window:
             replica.tip = tip
             block = replica.block(replica.number, (VoterRow("r1", "b1"),))
@@ -189,7 +190,8 @@ def parts() -> list[Table]:
 def _in_packs(events: list[Written], bare: float) -> Row:
     """The same events as ingest writes them when it has many; the outcomes must be the known ones."""
     first = msgspec.json.encode(msgspec.json.decode(genesis()) | {"fold_version": 2}, order="sorted")
-    replica, packs = Replica(first, 0, HOME), pack_records(events)
+    replica = Replica(first, 0, HOME)
+    packs = pack_records(events)
     for record in head(first, CONTRACT):
         replica.feed(record)
     begin = time.process_time_ns()

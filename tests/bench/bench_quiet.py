@@ -40,7 +40,8 @@ def light_load_us(site: OpenSite, reconciler: Running, events: Iterator[Written]
     """Send the next events for ten seconds, and return the reconciler's CPU microseconds for each."""
     count = LIGHT_RATE * _SECONDS
     with closing(KafkaAppender(site.kafka, site.names.topic("input"))) as appender:
-        began, used = time.monotonic(), cpu_s_of(reconciler.pid)
+        began = time.monotonic()
+        used = cpu_s_of(reconciler.pid)
         for sent in range(_BURST, count + 1, _BURST):
             for key, value in islice(events, _BURST):
                 appender.append(partition_of(key, _PARTITIONS), key, value, [(KIND, EVENT)])
@@ -83,7 +84,8 @@ def quiet() -> list[Table]:
         running = {name: finality(folder / f"{name}.log", config, "run", name) for name in _SERVICES}
         for one in running.values():
             opened.callback(one.kill)
-        idle, events = _idle_shares(running), iter(sample_events())
+        idle = _idle_shares(running)
+        events = iter(sample_events())
         busy = statistics.median(light_load_us(site, running["reconciler"], events) for _ in range(_ROUNDS))
         assert opened.enter_context(closing(Follower(site))).count(), "no job got an outcome"
     idle["all five"] = [sum(shares) for shares in zip(*idle.values(), strict=True)]

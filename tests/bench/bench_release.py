@@ -206,7 +206,8 @@ def release_load() -> list[Table]:
 def release_copy() -> list[Table]:
     """The copier on records of 300 bytes. See `bench_copy.py` for the method."""
     with stage(with_dr=True) as (builds, new_config), ExitStack() as opened:
-        builds, copiers = [build for build in builds if build.name != PYTHON], {}
+        builds = [build for build in builds if build.name != PYTHON]
+        copiers = {}
         for build in builds:
             config = new_config(build)
             copying = Copying(config, build.service(config, "copier", "--site", "dr"))

@@ -84,7 +84,8 @@ class Rounds:
         found = []
         for short, peer in (("streams", MINIMAL), ("same_work", SAME)):
             for name, parts in (("reconciler", (RECONCILER,)), ("line", LINE)):
-                warm, theirs = self.costs(*parts), self.costs(peer)
+                warm = self.costs(*parts)
+                theirs = self.costs(peer)
                 new = [cost + start * len(parts) for cost in warm]
                 found.append(ratio_of(f"{name}_to_{short}", new, [self.starting[peer]] * len(new)))
                 found.append(ratio_of(f"{name}_to_warm_{short}", warm, theirs))

@@ -80,9 +80,11 @@ def _suggested(series: int) -> dict[str, Any]:
 
 
 def _run(number: int, series: int, fails: bool) -> Iterator[Event]:
-    start, name = _START + number * 7 * _SECOND, f"load_{series}"
+    start = _START + number * 7 * _SECOND
+    name = f"load_{series}"
     labels = {"team": f"team-{series % 7}", "env": "prod", "node": f"node-{number % 40}", "trigger": "scheduled"}
-    job, end = f"default/batch/main/run/{number}", str(start + (60 + number % 300) * _SECOND)
+    job = f"default/batch/main/run/{number}"
+    end = str(start + (60 + number % 300) * _SECOND)
     begun = Event(job=job, at=str(start), start=str(start), phase="RUNNING", name=name, series=name, labels=labels)
     yield begun
     if fails:
@@ -104,7 +106,8 @@ def _log(contracts: Sequence[object], events: Sequence[Written]) -> Log:
         tick = json.dumps({"at": json.loads(event.value).get("at", "0")}).encode()
         inputs += [Record(0, 0, None, tick, [(KIND, TICK)]), pack]
     inputs = [replace(record, offset=offset) for offset, record in enumerate(inputs)]
-    replica, log = Replica(genesis, 0, HOME), []
+    replica = Replica(genesis, 0, HOME)
+    log = []
 
     def append(record: Any, kind: bytes) -> None:
         log.append(Record(0, len(log), None, encode_log_record(record), ((KIND, kind),)))

@@ -207,7 +207,8 @@ def main(words: list[str]) -> int:
         parser.error(f"{chosen.json}: there is no such folder")
     here = where()
     print(", ".join(f"{name} {value}" for name, value in here.items()) + "\n")
-    names, ratios = [name for word in chosen.benches for name in (EVIDENCE if word == "evidence" else [word])], []
+    names = [name for word in chosen.benches for name in (EVIDENCE if word == "evidence" else [word])]
+    ratios = []
     for name in names or USUAL:  # Each result is printed at once, so that a later failure does not lose it.
         for table in run(name):
             print("\n".join([*table.lines(), *(ratio_lines(table.ratios) if table.ratios else ())]), flush=True)
