@@ -13,13 +13,13 @@ from urllib.parse import urlsplit
 
 from promises import faults, operators, reporters
 from promises.model import Attempt
-from promises.observer import Observer, Seen
-from promises.plan import GOOD, fail_with_error
+from promises.observer import Observations, Observer
+from promises.plan import GOOD_METRICS, fail_with_error
 from promises.receivers import Notification, read_messages
-from promises.summaries import SeenSummary
+from promises.summaries import ReceivedSummary
 
 _RETRY_S = 5
-_PATIENCE_S = 900
+_TIMEOUT_S = 900
 _REPORT_PATHS = ("events/", "ping/", "lineage")
 
 
@@ -37,7 +37,7 @@ class Installation(Protocol):
     def request(self, method, path, token, body):
         """Call the API of the active site. Return the status, which is 0 without a response, and the body."""
 
-    def command(self, *words):
+    def command(self, *arguments):
         """Run `finality` with these arguments. Return its exit code, and its output or its error."""
 
     def produce(self, value):
@@ -66,12 +66,12 @@ class Day:
         self.company = company
         self.finality = finality
         self._folder = folder
-        self.seen = Seen()
+        self.seen = Observations()
         self.observer = Observer(self)
         self.tokens = {}
         self.current_fault = None
         self.requests = set()  # the method and path of each write that the API accepted
-        self.operated_at = -inf  # the time of the last write that was not a job's report
+        self.last_operation_at = -inf  # the time of the last write that was not a job's report
         self.phases = set()  # those of the canonical events
 
     def connect(self):
@@ -81,7 +81,7 @@ class Day:
     def play(self, tail_s):
         """The whole day. The last look is `tail_s` after the last period."""
         yield from operators.apply_contracts(self)
-        for activity in (self.observer.watch(), faults.strike(self), *operators.activities(self)):
+        for activity in (self.observer.watch(), faults.inject_faults(self), *operators.activities(self)):
             self.finality.spawn(activity)
         for run in sorted((run for run in self.company.runs if run.trigger != "import"), key=lambda run: run.due):
             yield run.due
@@ -100,43 +100,45 @@ class Day:
     def request(self, method, path, tenant, document=None):
         """The response's body, or None while the API is unavailable."""
         body = document if isinstance(document, bytes) else b"" if document is None else json.dumps(document).encode()
-        status, answer = self.finality.request(method, f"/api/v1/{path}", self.tokens[tenant], body)
+        status, response = self.finality.request(method, f"/api/v1/{path}", self.tokens[tenant], body)
         if method != "GET" and 200 <= status < 300:
-            self.note_write(method, path)
-        is_moving = self.current_fault is not None and self.current_fault.kind in faults.TAKEOVERS
-        assert status < 300 or status in (429, 503) or is_moving, f"{method} {path} returned {status}: {answer}"
-        return answer if 200 <= status < 300 else None
+            self.record_write(method, path)
+        is_switching_sites = self.current_fault is not None and self.current_fault.kind in faults.SITE_SWITCHES
+        assert status < 300 or status in (429, 503) or is_switching_sites, (
+            f"{method} {path} returned {status}: {response}"
+        )
+        return response if 200 <= status < 300 else None
 
     def call(self, *request):
         """Repeat a request until it succeeds."""
-        for _ in range(_PATIENCE_S // _RETRY_S):
-            if (answer := self.request(*request)) is not None:
-                return answer
+        for _ in range(_TIMEOUT_S // _RETRY_S):
+            if (response := self.request(*request)) is not None:
+                return response
             yield self.finality.now() + _RETRY_S
         raise AssertionError(f"The API never answered {request[:2]}.")
 
-    def command(self, *words, may_refuse=False):
+    def command(self, *arguments, may_fail=False):
         """Repeat a command until it succeeds. Routine work waits until an outage is over."""
-        for _ in range(_PATIENCE_S // _RETRY_S):
-            if words[0] == "site" or not (self.current_fault and self.current_fault.stops_site):
-                code, output = self.try_command(*words)
-                if code == 0 or (may_refuse and self.company.faults):
+        for _ in range(_TIMEOUT_S // _RETRY_S):
+            if arguments[0] == "site" or not (self.current_fault and self.current_fault.stops_site):
+                code, output = self.try_command(*arguments)
+                if code == 0 or (may_fail and self.company.faults):
                     return output
-                assert code != 2, f"finality {' '.join(words)}: {output}"
+                assert code != 2, f"finality {' '.join(arguments)}: {output}"
             yield self.finality.now() + _RETRY_S
-        raise AssertionError(f"finality {' '.join(words)} never succeeded: {output}")
+        raise AssertionError(f"finality {' '.join(arguments)} never succeeded: {output}")
 
-    def try_command(self, *words):
+    def try_command(self, *arguments):
         """A command calls the same operation as the route with its name does."""
-        code, output = self.finality.command(*words)
+        code, output = self.finality.command(*arguments)
         if code == 0:
-            self.note_write("POST", f"operations/{words[0]}/{words[1]}")
+            self.record_write("POST", f"operations/{arguments[0]}/{arguments[1]}")
         return code, output
 
-    def note_write(self, method, path):
+    def record_write(self, method, path):
         self.requests.add((method, f"/api/v1/{path.partition('?')[0]}"))
         if not path.startswith(_REPORT_PATHS):
-            self.operated_at = self.finality.now()
+            self.last_operation_at = self.finality.now()
 
     def write(self, name, document):
         (self._folder / name).write_text(json.dumps(document))
@@ -146,7 +148,7 @@ class Day:
         """The attempt that an action starts."""
         attempt = Attempt(self.finality.now() + 1, 5 * self.company.unit, ending, {}, started_by)
         if ending == "succeeded":
-            attempt.metrics = GOOD
+            attempt.metrics = GOOD_METRICS
         fail_with_error(self.company, run, attempt)
         return attempt
 
@@ -163,13 +165,13 @@ class Day:
             return (503, b"") if fault and fault.kind == "source" else (200, schema)
         if endpoint == "api":  # This is the proxy in front of both sites, through which `finality exec` reports.
             token = headers["authorization"].split()[1]
-            status, answer = self.finality.request("POST", url[url.index(path) :], token, body)
+            status, response = self.finality.request("POST", url[url.index(path) :], token, body)
             tenant = next(tenant for tenant, known in self.tokens.items() if known == token)
-            reporters.note_script_reports(self, tenant, json.loads(body), status == 202)
+            reporters.record_script_reports(self, tenant, json.loads(body), status == 202)
             self.requests.add(("POST", path))
-            return status, answer
+            return status, response
         if endpoint == "actions":
-            reporters.act(self, rest[0], json.loads(body))
+            reporters.handle_action(self, rest[0], json.loads(body))
         elif endpoint == "heartbeat":
             self.seen.heartbeats.append(self.finality.now())
         return 200, b""
@@ -177,18 +179,18 @@ class Day:
     def _receive(self, name, headers, body):
         now = self.finality.now()
         fault = self.current_fault
-        trouble = fault.kind if fault and fault.target == name else ""
-        if trouble == "receiver-503":
-            self.seen.refusals.append((now, name))
+        fault_kind = fault.kind if fault and fault.target == name else ""
+        if fault_kind == "receiver-503":
+            self.seen.rejected_requests.append((now, name))
             return 503
         if "webhook-id" in headers:
             sent = json.loads(body)
             kind = sent["type"].rpartition(".")[2]
             if kind == "summary":
-                self.seen.summaries.append(SeenSummary(now, headers["webhook-id"], sent["data"]))
+                self.seen.summaries.append(ReceivedSummary(now, headers["webhook-id"], sent["data"]))
             else:
                 self.seen.notifications.append(Notification(now, name, headers["webhook-id"], kind, sent["data"]))
         else:
             (receiver,) = [one for one in self.company.receivers if one.name == name and one.until == inf]
             self.seen.messages.extend(read_messages(receiver, body, now))
-        return 0 if trouble == "lost-response" else 200
+        return 0 if fault_kind == "lost-response" else 200

@@ -30,16 +30,16 @@ class Teams:
     def sent(self, to):
         return [json.loads(body) for name, body in self.posts if name == to]
 
-    def command(self, *words):
-        code, output = self.site.command(*words, "--json")
+    def command(self, *arguments):
+        code, output = self.site.command(*arguments, "--json")
         assert code == 0, output
         return json.loads(output)
 
     def ask(self, tenant, path, body=None, method="POST"):
         content = json.dumps(body).encode() if body else b""
-        status, answer = self.site.request(method if body else "GET", f"/api/v1/{path}", self.tokens[tenant], content)
-        assert status < 300, (path, answer)
-        return json.loads(answer)
+        status, response = self.site.request(method if body else "GET", f"/api/v1/{path}", self.tokens[tenant], content)
+        assert status < 300, (path, response)
+        return json.loads(response)
 
     def apply(self, tenant, name, **spec):
         document = {"apiVersion": "finality.dev/v1alpha1", "kind": "StatefulJob"}
@@ -47,9 +47,9 @@ class Teams:
             "metadata": {"name": name, "tenant": tenant},
             "spec": {"selector": {"series": name}, "settle": "none", **spec},
         }
-        answer = self.ask(tenant, "contracts", {"text": json.dumps(document)}, "PUT")
+        response = self.ask(tenant, "contracts", {"text": json.dumps(document)}, "PUT")
         self.site.wait(10)
-        return json.dumps(answer)
+        return json.dumps(response)
 
     def run(self, tenant, series, ident, phase="SUCCEEDED", **fields):
         job, now = f"{tenant}/canonical/prod/run/{ident}", self.site.wall_ns()
@@ -110,8 +110,8 @@ def reruns(teams):
     for name in ("paused", "retired", "excused"):
         assert f"{name} the" in teams.ask("acme", f"jobs/{jobs[name]}/orders")[0]["answer"]
     teams.command("series", "set", "untouched", "--owner", "payments")
-    words = ("--series-owner", "payments", "--label", "tier=gold", "--for", "1h", "--reason", "r")
-    assert teams.site.command("alerts", "silence", *words)[0] == 0
+    arguments = ("--series-owner", "payments", "--label", "tier=gold", "--for", "1h", "--reason", "r")
+    assert teams.site.command("alerts", "silence", *arguments)[0] == 0
     teams.ask("acme", "silences", {"tenant": "acme", "series_owner": "payments", "minutes": 5, "reason": "r"})
     teams.site.wait(10)
     assert sorted(len(row["labels"]) for row in teams.ask("acme", "silences") if row["series_owner"]) == [0, 1]

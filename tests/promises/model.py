@@ -9,7 +9,7 @@ from math import inf
 from typing import NamedTuple
 
 from promises.receivers import Receiver, usual_receivers
-from promises.terms import Terms
+from promises.terms import ContractTerms
 
 TENANTS = ("acme", "beta")
 OPEN_PHASES = ("PENDING", "RUNNING", "PAUSED", "RETRYING", "CANCELLING", "UNKNOWN")
@@ -26,7 +26,7 @@ class Series:
     tenant: str
     name: str
     channel: str
-    terms: Terms
+    terms: ContractTerms
     is_recurring: bool = True
     is_named: bool = True  # Otherwise its events have neither a series nor a name.
     owners: list[tuple[float, str]] = field(default_factory=list)  # each change of its owner, with the time
@@ -105,7 +105,7 @@ class Dismissal(NamedTuple):
 
 
 @dataclass(eq=False)
-class Run:
+class SimulatedRun:
     """A piece of work that was due. Without attempts, it never started.
 
     trigger: scheduled, manual, push, unscheduled, backfill, import, or late if it started after its grace period.
@@ -118,21 +118,21 @@ class Run:
     instance: str = "prod"
     host: str = "worker-1"
     trigger: str = "scheduled"
-    upstream: Run | None = None
+    upstream: SimulatedRun | None = None
     predates_contract: bool = False
-    version: Terms | None = None  # the contract that it started under, if its series' contract changes
+    version: ContractTerms | None = None  # the contract that it started under, if its series' contract changes
     labels: dict = field(default_factory=dict)
     names_slot: bool = True  # Its canonical events say for which time it was scheduled.
     rerun_endings: tuple[str, ...] = ()  # how its first reruns end. Further ones succeed.
     actions: list[float] = field(default_factory=list)  # when Finality started an action for it without being asked
-    reruns_asked: list[float] = field(default_factory=list)  # when an operator asked for a rerun
+    rerun_requests: list[float] = field(default_factory=list)  # when an operator asked for a rerun
     approvals: list[float] = field(default_factory=list)
     dismissals: list[Dismissal] = field(default_factory=list)
     closed_at: float = inf  # when an operator closed it while it was open
     released_at: float = 0.0  # when its quarantine ended
     timer_held_until: float = 0.0  # A run that is overdue at its release waits a minute for its ending.
     redacted_at: float = inf
-    doubt: str = ""  # why the promises allow several answers for it
+    exemption: str = ""  # why the promises allow several answers for it
 
     @property
     def terms(self):
@@ -147,21 +147,21 @@ class Run:
         return self.terms.grace is not None and self.trigger == "scheduled"
 
     @property
-    def place(self):
+    def series_key(self):
         """Its tenant and the name of its series."""
         return self.series.tenant, self.series.name
 
     @property
     def member(self):
         """The part of its series that fails and recovers separately."""
-        return self.place, self.instance, self.host if "splitBy" in self.terms.spec else ""
+        return self.series_key, self.instance, self.host if "splitBy" in self.terms.spec else ""
 
     def started_by(self, *who):
         return [attempt for attempt in self.attempts if attempt.started_by in who]
 
     def shares_member(self, other):
         """An empty slot, or a run whose contract splits by no label, stands for several members."""
-        if self.place != other.place:
+        if self.series_key != other.series_key:
             return False
         if not (self.started_by("scheduler") and other.started_by("scheduler")):
             is_per_instance = any("instance" in run.terms.spec.get("selector", ()) for run in (self, other))
@@ -219,7 +219,7 @@ class Silence:
         return self.may_cover(run) and is_owned and not self.alert
 
 
-class Handling(NamedTuple):
+class AlertOperation(NamedTuple):
     """An operator did something with an alert. kind: close, acknowledge or withdraw."""
 
     at: float
@@ -241,22 +241,24 @@ class Company:
     is_calm: bool
     quiet: str = ""
     series: list[Series] = field(default_factory=list)
-    runs: list[Run] = field(default_factory=list)
+    runs: list[SimulatedRun] = field(default_factory=list)
     faults: list[Fault] = field(default_factory=list)
     silences: list[Silence] = field(default_factory=list)
-    rollouts: list[Terms] = field(default_factory=list)
+    rollouts: list[ContractTerms] = field(default_factory=list)
     receivers: list[Receiver] = field(default_factory=usual_receivers)
-    handlings: list[Handling] = field(default_factory=list)
+    alert_operations: list[AlertOperation] = field(default_factory=list)
     action_pauses: list[tuple[float, float]] = field(default_factory=list)
-    changes: list[tuple[float, Terms, str]] = field(default_factory=list)  # when a contract changed, and how
+    contract_changes: list[tuple[float, ContractTerms, str]] = field(
+        default_factory=list
+    )  # when a contract changed, and how
     retention: float = inf  # of the job index
-    errors: int = 0  # how many error messages its jobs have written
-    switched_at: float = -inf  # when the site's switch from fold version 4 was certainly in effect
+    error_count: int = 0  # how many error messages its jobs have written
+    fold_switched_at: float = -inf  # when the site's switch from fold version 4 was certainly in effect
     summary: tuple | None = None  # the `SummaryPlan` of a story
 
-    def is_before_switch(self, run):
+    def predates_fold_switch(self, run):
         """Whether the site may have first seen a run under fold version 4."""
-        return min([run.due, *(attempt.start for attempt in run.attempts)]) < self.switched_at
+        return min([run.due, *(attempt.start for attempt in run.attempts)]) < self.fold_switched_at
 
     @property
     def unit(self):
@@ -284,13 +286,13 @@ class Company:
         near += [run for run in slotted if abs(run.due - time) < self.period / 2]  # An interval's slot can drift.
         near += [run for run in slotted if not self.period and _is_early_for(run, time)]
         near += [run for run in slotted if self._follows_lost_run(run) and 0 < time - run.due < run.terms.period]
-        owed = (run for run in near if not (suffix and series) or run.series.name == series)
-        return next((run for run in owed if (run.series.tenant, run.terms.name) == (tenant, contract)), None)
+        candidates = (run for run in near if not (suffix and series) or run.series.name == series)
+        return next((run for run in candidates if (run.series.tenant, run.terms.name) == (tenant, contract)), None)
 
     def _follows_lost_run(self, run):
         """Whether an empty interval began while no report could arrive. The site then counts it from a later time."""
-        began = run.due - run.terms.period
-        is_in_gap = any(fault.stops_intake and fault.begin <= began <= fault.end for fault in self.faults)
+        started_at = run.due - run.terms.period
+        is_in_gap = any(fault.stops_intake and fault.begin <= started_at <= fault.end for fault in self.faults)
         return run.terms.is_rolling and not run.started_by("scheduler") and is_in_gap
 
 

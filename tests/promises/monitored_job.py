@@ -16,8 +16,8 @@ from promises.virtual.substitution import load_product
 HOURLY = ("--cron", "0 * * * *", "--zone", "UTC")
 
 
-def monitor(teams, name, *words):
-    return teams.site.command("series", "monitor", name, "--tenant", "acme", *words)
+def monitor(teams, name, *arguments):
+    return teams.site.command("series", "monitor", name, "--tenant", "acme", *arguments)
 
 
 def wait_for_minute(teams, minute):
@@ -25,7 +25,7 @@ def wait_for_minute(teams, minute):
 
 
 def bad_input_changes_nothing(teams):
-    for words, text in [
+    for arguments, text in [
         ((), "has not run yet"),
         (("--cron", "61 * * * *"), "cron"),
         (("--cron", "0 " * 3000), "at most 4,000"),
@@ -43,8 +43,8 @@ def bad_input_changes_nothing(teams):
         ((*HOURLY, "--split-by", "a,b,c,d,e"), "at most 4"),
         (("--update", "--deadline", "1h"), "leave out --update"),
     ]:
-        code, line = monitor(teams, "backup", *words, "--yes")
-        assert (code, text in line, "\n" in line) == (2, True, False), (words, line)
+        code, line = monitor(teams, "backup", *arguments, "--yes")
+        assert (code, text in line, "\n" in line) == (2, True, False), (arguments, line)
     assert monitor(teams, "backup", *HOURLY) == (
         1,
         "nothing was applied; repeat the command with --yes to apply this proposal",
@@ -58,11 +58,11 @@ def bad_input_changes_nothing(teams):
 
 def a_new_job_is_monitored(teams):
     wait_for_minute(teams, 25)
-    words = ("series", "monitor", "backup", "--tenant", "acme", *HOURLY, "--notify", "#data", "--yes")
-    words += ("--deadline", "10m")
-    first = teams.command(*words)
+    arguments = ("series", "monitor", "backup", "--tenant", "acme", *HOURLY, "--notify", "#data", "--yes")
+    arguments += ("--deadline", "10m")
+    first = teams.command(*arguments)
     assert (first["is_applied"], first["has_run"], first["blind_spots"]) == (True, False, [])
-    assert teams.command(*words)["version"] == first["version"], "repeating it is harmless"
+    assert teams.command(*arguments)["version"] == first["version"], "repeating it is harmless"
     code, line = monitor(teams, "backup", "--cron", "@daily", "--yes")
     assert (code, "already has the contract backup" in line) == (2, True)
 
@@ -92,7 +92,7 @@ class Terminal(io.StringIO):
         return True
 
 
-def a_terminal_is_asked_and_gives_the_zone(teams):
+def a_terminal_prompts_and_supplies_the_zone(teams):
     for answer, expected in (("n", 1), ("y", 0)):
         with patch("sys.stdin", Terminal(f"{answer}\n")), patch.dict(os.environ, TZ="Europe/Rome"):
             assert monitor(teams, "asked", "--cron", "0 3 * * *")[0] == expected
@@ -111,11 +111,11 @@ def a_wider_contract_is_not_overridden(teams):
     assert (code, "can select other series too" in line) == (2, True), line
 
 
-def update(teams, name, *words):
-    return teams.command("series", "monitor", name, "--tenant", "acme", "--update", *words, "--yes")
+def update(teams, name, *arguments):
+    return teams.command("series", "monitor", name, "--tenant", "acme", "--update", *arguments, "--yes")
 
 
-def said_about(teams, name):
+def messages_about(teams, name):
     """Return the colour and the text of each message about a series in the team's channel."""
     return [(one.colour, str(one.arguments)) for one in teams.slack.channels["#data"] if name in one.text]
 
@@ -123,8 +123,8 @@ def said_about(teams, name):
 def guessed_bounds_are_off_until_chosen(teams):
     for number in range(6):
         teams.run("acme", "orders", f"orders-{number}", metrics={"rows": str(12_000 + 10 * number)})
-    words = ("--cron", "0 3 1 1 *", "--zone", "Asia/Tokyo", "--deadline", "90s", "--yes")
-    made = teams.command("series", "monitor", "orders", "--tenant", "acme", *words)
+    arguments = ("--cron", "0 3 1 1 *", "--zone", "Asia/Tokyo", "--deadline", "90s", "--yes")
+    made = teams.command("series", "monitor", "orders", "--tenant", "acme", *arguments)
     assert (made["metrics"], made["offered_metrics"], made["grace"]) == ({}, {"rows": ">= 10000"}, "45s")
     assert teams.outcome(teams.run("acme", "orders", "few", metrics={"rows": "9400"})) == "SATISFIED"
 
@@ -133,7 +133,7 @@ def guessed_bounds_are_off_until_chosen(teams):
     assert (changed["zone"], changed["warnings"]) == ("Asia/Tokyo", [])
     assert changed["history"] == "In the last 30 days, it would have reported 1 of 7 runs."
     teams.run("acme", "orders", "few-again", metrics={"rows": "9400"})
-    assert [(colour, "9,400" in text) for colour, text in said_about(teams, "orders")] == [("red", True)]
+    assert [(colour, "9,400" in text) for colour, text in messages_about(teams, "orders")] == [("red", True)]
     assert "0 4 1 1 *" in json.dumps(teams.command("audit"))
     changed = update(teams, "orders", "--metric", "rows=none", "--notify", "#all")
     assert changed["changes"] == ["targetState.metrics.rows: >= 10000 → none", "destinations: #data → #all"]
@@ -160,7 +160,7 @@ def an_update_keeps_what_was_written_by_hand(teams):
     assert teams.site.request("POST", "/api/v1/monitors/terms", teams.tokens["beta"], content)[0] == 403
 
 
-def slot(teams, name, **phases):
+def run_in_next_slot(teams, name, **phases):
     """Wait for the next five-minute slot, and report one run from each given host, 15 seconds apart."""
     teams.site.wait(300 - teams.site.wall_ns() // 10**9 % 300)
     for host, phase in phases.items():
@@ -175,24 +175,24 @@ def slot(teams, name, **phases):
 def one_of_three_hosts_fails_and_then_stops(teams):
     healthy = {"db1": "SUCCEEDED", "db2": "SUCCEEDED", "db3": "SUCCEEDED"}
     for _ in range(6):
-        slot(teams, "pg-dump", **healthy)
+        run_in_next_slot(teams, "pg-dump", **healthy)
     made = teams.command("series", "monitor", "pg-dump", "--tenant", "acme", "--notify", "#data", "--yes")
     assert (made["cron"], made["split_by"], made["misses"]) == ("*/5 * * * *", ["host"], [])
-    slot(teams, "pg-dump", **healthy)
-    assert said_about(teams, "pg-dump") == []
+    run_in_next_slot(teams, "pg-dump", **healthy)
+    assert messages_about(teams, "pg-dump") == []
     for _ in range(3):
-        slot(teams, "pg-dump", **healthy | {"db2": "FAILED"})
-        assert [(colour, "db2" in text) for colour, text in said_about(teams, "pg-dump")] == [("red", True)]
+        run_in_next_slot(teams, "pg-dump", **healthy | {"db2": "FAILED"})
+        assert [(colour, "db2" in text) for colour, text in messages_about(teams, "pg-dump")] == [("red", True)]
     for _ in range(2):
-        slot(teams, "pg-dump", db1="SUCCEEDED", db3="SUCCEEDED")
-        assert [colour for colour, _ in said_about(teams, "pg-dump")] == ["red"]
+        run_in_next_slot(teams, "pg-dump", db1="SUCCEEDED", db3="SUCCEEDED")
+        assert [colour for colour, _ in messages_about(teams, "pg-dump")] == ["red"]
     jobs = teams.ask("acme", "jobs?series=pg-dump")["jobs"]
     assert [job["labels"]["host"] for job in jobs if job["state"] == "missed"] == ["db2", "db2"]
-    slot(teams, "pg-dump", **healthy)
-    assert [colour for colour, _ in said_about(teams, "pg-dump")] == ["green"]
+    run_in_next_slot(teams, "pg-dump", **healthy)
+    assert [colour for colour, _ in messages_about(teams, "pg-dump")] == ["green"]
     teams.command("series", "retire", "pg-dump", "--label", "host=db3", "--reason", "replaced")
     for _ in range(3):
-        slot(teams, "pg-dump", db1="SUCCEEDED", db2="SUCCEEDED")
+        run_in_next_slot(teams, "pg-dump", db1="SUCCEEDED", db2="SUCCEEDED")
     preview = teams.ask("acme", "monitors/propose", {"tenant": "acme", "name": "pg-dump", "update": True})
     assert preview["history"].endswith(", and 2 missing runs."), preview["history"]
     assert {miss["what"].partition(":")[0] for miss in preview["misses"]} == {"host=db2"}, preview["misses"]
@@ -200,19 +200,19 @@ def one_of_three_hosts_fails_and_then_stops(teams):
 
 
 def a_job_gains_a_host(teams):
-    slot(teams, "sync", web1="SUCCEEDED")
+    run_in_next_slot(teams, "sync", web1="SUCCEEDED")
     monitor(teams, "sync", "--cron", "*/5 * * * *", "--notify", "#data", "--yes")
     scope = {"tenant": "acme", "contract": "sync", "series": "sync"}
     for _ in range(3):
         assert teams.ask("acme", "monitors/terms", scope)["offered_split"] is None
-        slot(teams, "sync", web1="SUCCEEDED", web2="SUCCEEDED")
+        run_in_next_slot(teams, "sync", web1="SUCCEEDED", web2="SUCCEEDED")
     assert teams.ask("acme", "monitors/terms", scope)["offered_split"]["label"] == "host"
     assert update(teams, "sync")["changes"] == [], "an update splits only on request"
     changes = update(teams, "sync", "--split-by", "host")["changes"]
     assert changes == ["expect.per: none → series", "splitBy[0]: none → host"]
-    assert (teams.ask("acme", "monitors/terms", scope)["offered_split"], said_about(teams, "sync")) == (None, [])
-    slot(teams, "sync", web1="SUCCEEDED")
-    assert [("missed" in text, "web2" in text) for _, text in said_about(teams, "sync")] == [(True, True)]
+    assert (teams.ask("acme", "monitors/terms", scope)["offered_split"], messages_about(teams, "sync")) == (None, [])
+    run_in_next_slot(teams, "sync", web1="SUCCEEDED")
+    assert [("missed" in text, "web2" in text) for _, text in messages_about(teams, "sync")] == [(True, True)]
 
 
 def removing_the_last_destination_warns_first(teams):
@@ -235,7 +235,7 @@ if __name__ == "__main__":
         bad_input_changes_nothing(teams)
         applied = a_new_job_is_monitored(teams)
         a_job_with_history_is_monitored(teams)
-        a_terminal_is_asked_and_gives_the_zone(teams)
+        a_terminal_prompts_and_supplies_the_zone(teams)
         a_wider_contract_is_not_overridden(teams)
         guessed_bounds_are_off_until_chosen(teams)
         an_update_keeps_what_was_written_by_hand(teams)

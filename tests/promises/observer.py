@@ -18,7 +18,7 @@ HISTORY_S = 5 * 86_400  # A report starts this long before the company does, so 
 _TENANT_LISTS = {"jobs?limit=1000": "jobs", "series": "series", "job-alerts": "", "expected": ""}
 
 
-class Shown(NamedTuple):
+class JobSnapshot(NamedTuple):
     """How the list of jobs showed a job from the time `at` on."""
 
     at: float
@@ -26,7 +26,7 @@ class Shown(NamedTuple):
     state: str
     phase: str
     marks: tuple
-    began: str = ""  # It tells the runs of a key apart, if the key is used again.
+    started_at: str = ""  # It tells the runs of a key apart, if the key is used again.
 
     @property
     def is_miss(self):
@@ -44,7 +44,7 @@ class Shown(NamedTuple):
         return self.state in ("failed", "missed")
 
 
-class Counted(NamedTuple):
+class CountedRun(NamedTuple):
     """A run in a report. counts_as: met, missed, not_judged, without_contract or neither."""
 
     job: str
@@ -54,23 +54,25 @@ class Counted(NamedTuple):
 
 
 @dataclass
-class Seen:
+class Observations:
     """All observations."""
 
-    jobs: dict[str, list[Shown]] = field(default_factory=dict)
+    jobs: dict[str, list[JobSnapshot]] = field(default_factory=dict)
     series: dict[str, str] = field(default_factory=dict)  # of each job
     notifications: list[Notification] = field(default_factory=list)
     messages: list[Message] = field(default_factory=list)
-    refusals: list[tuple[float, str]] = field(default_factory=list)  # the requests to a receiver that was down
+    rejected_requests: list[tuple[float, str]] = field(default_factory=list)  # the requests to a receiver that was down
     heartbeats: list[float] = field(default_factory=list)
     stray_actions: list[tuple[float, str]] = field(default_factory=list)  # for jobs that the company never had
-    visible: dict[str, set] = field(default_factory=dict)  # the tenants whose data each tenant's token could read
-    not_judged: list[tuple] = field(default_factory=list)  # tenant, contract, first slot and last slot
+    visible_tenants: dict[str, set] = field(
+        default_factory=dict
+    )  # the tenants whose data each tenant's token could read
+    unjudged_periods: list[tuple] = field(default_factory=list)  # tenant, contract, first slot and last slot
     past_until: float = 0.0  # the end of the period of a report that was read twice
-    past: list[Counted] = field(default_factory=list)
-    past_later: list[Counted] = field(default_factory=list)
-    counted: list[Counted] = field(default_factory=list)
-    figures: list[dict] = field(default_factory=list)  # the last report's row for each contract
+    past_runs: list[CountedRun] = field(default_factory=list)
+    past_runs_reread: list[CountedRun] = field(default_factory=list)
+    counted_runs: list[CountedRun] = field(default_factory=list)
+    contract_totals: list[dict] = field(default_factory=list)  # the last report's row for each contract
     receipts: dict[str, list[dict]] = field(default_factory=dict)  # of each job that was last shown as a miss
     outcomes: dict[str, dict] = field(default_factory=dict)  # each job's last record on the output topic
     quiet_minutes: list = field(default_factory=list)  # Only a story has them.
@@ -90,20 +92,20 @@ class Observer:
         self._day = day
         self._seen = day.seen
         self._versions = set()
-        self._repeating = set()  # A further attempt can become overdue without moving up in the list.
+        self._open_retries = set()  # A further attempt can become overdue without moving up in the list.
 
     def watch(self):
         while True:
             yield (self._day.finality.now() // POLL_S + 1) * POLL_S
-            self.look()
+            self.poll()
 
-    def look(self):
+    def poll(self):
         """Read the jobs that changed last, in longer lists until one reaches jobs that are unchanged."""
-        any(self._list(f"jobs?limit={limit}") for limit in (4, 12, 40, 1_000))
+        any(self._poll_page(f"jobs?limit={limit}") for limit in (4, 12, 40, 1_000))
 
-    def read_past(self, until):
+    def read_past_report(self, until):
         """Read the report on a past period. `finish` reads it again."""
-        self._seen.past = yield from self._counted(until)
+        self._seen.past_runs = yield from self._read_counted_runs(until)
         self._seen.past_until = until
 
     def finish(self):
@@ -112,9 +114,9 @@ class Observer:
         seen.until = self._day.finality.now()
         yield from self._read_all_jobs()
         if seen.past_until:
-            seen.past_later = yield from self._counted(seen.past_until)
-        seen.counted = yield from self._counted(seen.until)
-        seen.figures = (yield from self._get(self._report_path(seen.until)))["contracts"]
+            seen.past_runs_reread = yield from self._read_counted_runs(seen.past_until)
+        seen.counted_runs = yield from self._read_counted_runs(seen.until)
+        seen.contract_totals = (yield from self._get(self._report_path(seen.until)))["contracts"]
         seen.outcomes = last_outcomes(self._day.finality)
         yield from self.read_unjudged()
         for key in [key for key, history in seen.jobs.items() if history[-1].is_miss]:
@@ -122,13 +124,15 @@ class Observer:
         for tenant in TENANTS:
             for path, name in (_TENANT_LISTS | {self._report_path(seen.until): "contracts"}).items():
                 rows = yield from self._get(path, tenant)
-                seen.visible.setdefault(tenant, set()).update(row["tenant"] for row in (rows[name] if name else rows))
+                seen.visible_tenants.setdefault(tenant, set()).update(
+                    row["tenant"] for row in (rows[name] if name else rows)
+                )
 
     def read_unjudged(self):
         for row in (yield from self._get("expected")):
             for period in row["unjudged"]:
                 slots = [datetime.fromisoformat(period[edge]).timestamp() for edge in ("first", "last")]
-                self._seen.not_judged.append((row["tenant"], row["contract"], *slots))
+                self._seen.unjudged_periods.append((row["tenant"], row["contract"], *slots))
 
     def _read_all_jobs(self):
         page = yield from self._get("jobs?limit=1000")
@@ -137,38 +141,38 @@ class Observer:
             page = yield from self._get(f"jobs?limit=1000&cursor={quote(page['next'])}")
             jobs += page["jobs"]
         gone = sorted(self._seen.jobs.keys() - {job["key"] for job in jobs})
-        self._note([*jobs, *({"key": key, "outcome": "", "state": "gone", "phase": "", "marks": ()} for key in gone)])
+        self._record([*jobs, *({"key": key, "outcome": "", "state": "gone", "phase": "", "marks": ()} for key in gone)])
 
     def _report_path(self, until):
         return f"report?since={iso(self._day.company.begin - HISTORY_S)}&until={iso(until)}"
 
-    def _counted(self, until):
+    def _read_counted_runs(self, until):
         text = yield from self._day.call("GET", f"{self._report_path(until)}&format=runs-csv", "*")
         found = []
         for row in csv.DictReader(io.StringIO(text.decode("utf-8-sig"))):
             is_special = row["category"] in ("not_judged", "without_contract")
             counts_as = row["category" if is_special else "counts_as"]
             at = datetime.fromisoformat(row["counted_at"]).timestamp()
-            found += [Counted(row["job"], at, counts_as, row["outcome"])] if row["job"] else []
+            found += [CountedRun(row["job"], at, counts_as, row["outcome"])] if row["job"] else []
             if counts_as == "not_judged" and not row["job"]:  # The report still has it after its schedule is gone.
-                self._seen.not_judged.append((row["tenant"], row["contract"], at, at))
+                self._seen.unjudged_periods.append((row["tenant"], row["contract"], at, at))
         return found
 
     def _get(self, path, tenant="*"):
         return json.loads((yield from self._day.call("GET", path, tenant)))
 
-    def _list(self, path):
+    def _poll_page(self, path):
         """Return False if further jobs may have changed beyond this page."""
-        answer = self._day.request("GET", path, "*")
-        jobs = json.loads(answer)["jobs"] if answer else []
-        self._note(jobs)
+        response = self._day.request("GET", path, "*")
+        jobs = json.loads(response)["jobs"] if response else []
+        self._record(jobs)
         versions = [(job["key"], job["index"], job["changed"]) for job in jobs]
         is_complete = self._versions.issuperset(versions[-3:])
         self._versions.update(versions)
         keys = {job["key"] for job in jobs}
-        is_complete = is_complete and keys >= self._repeating
-        self._repeating -= keys
-        self._repeating |= {job["key"] for job in jobs if self._may_become_overdue(job)}
+        is_complete = is_complete and keys >= self._open_retries
+        self._open_retries -= keys
+        self._open_retries |= {job["key"] for job in jobs if self._may_become_overdue(job)}
         return is_complete
 
     def _may_become_overdue(self, job):
@@ -178,10 +182,10 @@ class Observer:
         run = self._day.company.run_of(job["key"])
         return job["state"] == "running" or (run is not None and bool(run.started_by("person")))
 
-    def _note(self, jobs):
+    def _record(self, jobs):
         for job in jobs:
             state = (job["outcome"], job["state"], job["phase"], tuple(job["marks"]), job.get("time", ""))
-            shown = Shown(self._day.finality.now(), *state)
+            shown = JobSnapshot(self._day.finality.now(), *state)
             self._seen.series.setdefault(job["key"], job.get("series"))
             history = self._seen.jobs.setdefault(job["key"], [])
             if not history or history[-1][1:] != shown[1:]:

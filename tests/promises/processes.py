@@ -9,17 +9,17 @@ import sys
 from support.tree import ROOT
 
 
-def python(*words):
+def python(*arguments):
     paths = filter(None, (str(ROOT / "tests"), os.environ.get("PYTHONPATH")))
     variables = os.environ | {"PYTHONPATH": os.pathsep.join(paths), "PYTHONHASHSEED": "0"}
-    return subprocess.run([sys.executable, *map(str, words)], env=variables, capture_output=True, check=False)
+    return subprocess.run([sys.executable, *map(str, arguments)], env=variables, capture_output=True, check=False)
 
 
-def play(folder, *words):
+def play(folder, *arguments):
     """The results of `make promises` with these options."""
     file = folder / "results.json"
     file.unlink(missing_ok=True)
-    done = python("-m", "promises.run", "--shrink", 0, "--json", file, *words)
+    done = python("-m", "promises.run", "--shrink", 0, "--json", file, *arguments)
     assert file.exists(), done.stderr.decode()
     results = json.loads(file.read_text())
     assert done.returncode == any(result["violations"] for result in results)
@@ -27,8 +27,8 @@ def play(folder, *words):
     return results
 
 
-def play_scenes(*words):
+def play_scenes(*arguments):
     """For each case of `promises.scenes`, what its views have said wrongly."""
-    done = python("-m", "promises.scenes", *words)
+    done = python("-m", "promises.scenes", *arguments)
     assert done.stdout, done.stderr.decode()
     return json.loads(done.stdout)

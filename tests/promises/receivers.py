@@ -9,7 +9,7 @@ from email import message_from_bytes, policy
 from math import inf
 from typing import NamedTuple
 
-MISSES = ("VIOLATED", "EXPIRED", "UNPROVEN")
+MISS_OUTCOMES = ("VIOLATED", "EXPIRED", "UNPROVEN")
 # For each receiver of a day: its tenant, and the team whose contracts it wants, or "" for all of them.
 RECEIVERS = {"acme": ("acme", ""), "analytics": ("acme", "analytics"), "beta": ("beta", "")}
 OTHER_KINDS = ("slack", "teams", "email", "pagerduty", "alertmanager")

@@ -15,7 +15,7 @@ from random import Random
 import fastavro
 
 from promises.model import iso
-from promises.plan import GOOD, MARKS_IMPORTS, UNREADABLE
+from promises.plan import GOOD_METRICS, HISTORY_FLAG_TENANT, UNREADABLE_METRICS
 
 TOPIC = "beta.job-events"
 _FIELDS = {"id": "string", "series": "string", "status": "string", "at": "string", "start": "string"}
@@ -65,7 +65,7 @@ def _series_of(day, key):
     return day.seen.series.get(key)
 
 
-def act(day, action, variables):
+def handle_action(day, action, variables):
     """The executor has run the command of an action with these environment variables."""
     now = day.finality.now()
     key = variables["FINALITY_JOB"]
@@ -73,13 +73,13 @@ def act(day, action, variables):
     if run is None:
         day.seen.stray_actions.append((now, key))
         return
-    is_asked = len(run.reruns_asked) > len(run.started_by("operator"))
-    if not is_asked:
+    is_requested = len(run.rerun_requests) > len(run.started_by("operator"))
+    if not is_requested:
         run.actions.append(now)
     earlier = len(run.started_by("action", "operator"))
     if action != "ticket" and earlier < _MAX_RERUNS:
         ending = (*run.rerun_endings[earlier:], "succeeded")[0]
-        attempt = day.plan_rerun(run, "operator" if is_asked else "action", ending)
+        attempt = day.plan_rerun(run, "operator" if is_requested else "action", ending)
         attempt.variables = variables
         run.attempts.append(attempt)
         start(day, run, attempt)
@@ -93,7 +93,7 @@ def import_history(day, runs):
     if reports:
         Random(day.company.seed).shuffle(reports)
         tenant = runs[0].series.tenant
-        path = "events/canonical" + "?history=true" * (tenant == MARKS_IMPORTS)
+        path = "events/canonical" + "?history=true" * (tenant == HISTORY_FLAG_TENANT)
         yield from day.call("POST", path, tenant, [canonical_event(*row) for row in reports])
     for _, _, report in reports:
         report.delivered = day.finality.now()
@@ -108,7 +108,7 @@ def repeat_topic_report(day):
             yield day.finality.now() + _RETRY_S
 
 
-def note_script_reports(day, tenant, reports, is_accepted):
+def record_script_reports(day, tenant, reports, is_accepted):
     """`finality exec` chooses the IDs of its runs, so the company reads them from the requests that pass its proxy."""
     for sent in reports:
         key = f"{tenant}/script/default/run/{sent['name']}@{sent['id']}"
@@ -122,7 +122,7 @@ def note_script_reports(day, tenant, reports, is_accepted):
             report.delivered = day.finality.now()
 
 
-def _ident(run, attempt):
+def _run_id(run, attempt):
     """A retry keeps the ID of its run, and a rerun gets a new one."""
     is_rerun = attempt.started_by in ("action", "operator")
     ident = f"{run.id}-{run.attempts.index(attempt)}" if is_rerun else run.id
@@ -130,9 +130,9 @@ def _ident(run, attempt):
 
 
 def _key(run, attempt):
-    places = {"canonical": f"canonical/{run.instance}/run/", "openlineage": "openlineage/default/run/"}
-    places |= {"topic": "scheduler/default/job/", "ping": f"script/default/run/{run.series.name}@"}
-    return f"{run.series.tenant}/{places[run.series.channel]}{_ident(run, attempt)}"
+    prefixes = {"canonical": f"canonical/{run.instance}/run/", "openlineage": "openlineage/default/run/"}
+    prefixes |= {"topic": "scheduler/default/job/", "ping": f"script/default/run/{run.series.name}@"}
+    return f"{run.series.tenant}/{prefixes[run.series.channel]}{_run_id(run, attempt)}"
 
 
 def _report(day, run, attempt, report):
@@ -149,7 +149,7 @@ def _report(day, run, attempt, report):
 
 
 def _send(day, run, attempt, report):
-    series, status, ident = run.series, _status(attempt, report), _ident(run, attempt)
+    series, status, ident = run.series, _status(attempt, report), _run_id(run, attempt)
     if series.channel == "topic":
         event = canonical_event(run, attempt, report)
         record = event | event["metrics"] | {"id": ident, "status": status, "order": event["labels"].get(_ORDER)}
@@ -192,8 +192,8 @@ def canonical_event(run, attempt, report):
     if report.kind == "end":
         event |= {"metrics": attempt.metrics} | ({} if attempt.ending == "retrying" else {"end": iso(attempt.end)})
         event |= {"message": attempt.output} if attempt.output else {}
-    elif attempt.metrics == UNREADABLE:
-        event["metrics"] = GOOD  # An earlier value must not stand in for the last one.
+    elif attempt.metrics == UNREADABLE_METRICS:
+        event["metrics"] = GOOD_METRICS  # An earlier value must not stand in for the last one.
     return event
 
 

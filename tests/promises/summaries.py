@@ -35,7 +35,7 @@ class SummaryPlan(NamedTuple):
         return datetime.fromtimestamp(self.first // 60 * 60, ZoneInfo(_ZONE))
 
 
-class SeenSummary(NamedTuple):
+class ReceivedSummary(NamedTuple):
     """A summary that the manager's webhook took. `data` is the payload's."""
 
     at: float
@@ -54,24 +54,24 @@ def read_reports(day):
     """
     plan = day.company.summary
     seen = day.seen
-    answered = 0
+    compared_count = 0
     while True:
         yield day.finality.now() // 1 + 1
         now = day.finality.now()
-        periods = [summary.period for summary in seen.summaries[answered:]]
+        periods = [summary.period for summary in seen.summaries[compared_count:]]
         last = max((summary.period[1] for summary in seen.summaries), default=day.company.begin)
         is_down = any(fault.stops_site and fault.begin <= now < fault.end for fault in day.company.faults)
         awaited = [] if is_down else plan.periods(last, now)
         if all(_read(day, period) for period in {*periods, *awaited[:1]}):
-            answered = len(seen.summaries)
+            compared_count = len(seen.summaries)
 
 
 def _read(day, period):
     """Return whether the API has answered."""
     query = f"tenant={day.company.summary.tenant}&since={iso(period[0])}&until={iso(period[1])}"
-    if (answer := day.request("GET", f"report?{query}", "*")) is None:
+    if (response := day.request("GET", f"report?{query}", "*")) is None:
         return False
-    report = json.loads(answer)
+    report = json.loads(response)
     counts = {"without_contract": sum(row["runs"] for row in report["without_contract"])}
     for row in report["contracts"]:
         counts |= {name: counts.get(name, 0) + count for name, count in row["runs"].items()}

@@ -69,12 +69,12 @@ def prepare(teams):
     site.wait(45)
     for name, channel in (("etl.load", "#data"), ("etl.sync", "#data"), ("etl.calm", "#calm")):
         teams.command("series", "set", name, "--notify", channel)
-    words = ("--tenant", "acme", "--every", "10:04", "--zone", "Europe/Zurich")
-    assert site.command("summaries", "set", "#data", *words)[0] == 0
+    arguments = ("--tenant", "acme", "--every", "10:04", "--zone", "Europe/Zurich")
+    assert site.command("summaries", "set", "#data", *arguments)[0] == 0
     teams.ask("acme", "summaries/set", {"tenant": "", "destination": "#calm", "every": "Wed 09:04"})
-    assert "may not notify" in site.command("summaries", "set", "#other", *words)[1]
-    assert "not a valid recurring time" in site.command("summaries", "set", "#data", *words[:3], "25:00")[1]
-    assert "time zone database" in site.command("summaries", "set", "#data", *words[:5], "Mars/Olympus")[1]
+    assert "may not notify" in site.command("summaries", "set", "#other", *arguments)[1]
+    assert "not a valid recurring time" in site.command("summaries", "set", "#data", *arguments[:3], "25:00")[1]
+    assert "time zone database" in site.command("summaries", "set", "#data", *arguments[:5], "Mars/Olympus")[1]
 
 
 def preview(teams):
@@ -143,7 +143,7 @@ def play(teams):
     assert (days, teams.posted("#data")) == ([15, 16, 17], [team]), days
 
 
-def loose_ends(teams):
+def preview_open_slots_and_alerts(teams):
     """A slot within its grace period, and a flapping job whose alert stays open."""
     site = teams.site
     schedule = {"cron": "* * * * *", "grace": "10m"}
@@ -160,8 +160,8 @@ def loose_ends(teams):
     assert found["summary"]["awaited"] in (6, 7, 8), found
     assert "no series is failing, but 1 still has an open alert; 2 of 5 runs missed; " in found["text"], found
     assert "a further failure may send no message: etl.flap\n" in found["text"], found
-    _, said = site.command("alerts", "test", "C0123456780", "--tenant", "acme")
-    assert "may not notify #C0123456780" in said, said
+    _, output = site.command("alerts", "test", "C0123456780", "--tenant", "acme")
+    assert "may not notify #C0123456780" in output, output
 
 
 if __name__ == "__main__":
@@ -169,4 +169,4 @@ if __name__ == "__main__":
     with tempfile.TemporaryDirectory() as folder:
         teams = SummaryTeams(Path(folder))
         play(teams)
-        loose_ends(teams)
+        preview_open_slots_and_alerts(teams)

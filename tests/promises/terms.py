@@ -16,7 +16,7 @@ def seconds(text):
     return inf if text is None else sum(float(number) * _UNITS[unit] for number, unit in parts)
 
 
-class Terms:
+class ContractTerms:
     """A version of a contract. Without a name, it stands for a job that has none and only has to succeed.
 
     `period` is the usual number of seconds between two of its slots.
@@ -52,7 +52,7 @@ class Terms:
             self.action_wait += self.budget * self.settle
 
     @property
-    def place(self):
+    def contract_key(self):
         """What all versions of the contract have in common."""
         return self.tenant, self.name
 
@@ -60,7 +60,7 @@ class Terms:
         head = {"apiVersion": "finality.dev/v1alpha1", "kind": "StatefulJob"}
         return {**head, "metadata": {"name": self.name, "tenant": self.tenant}, "spec": self.spec | changes}
 
-    def metric_fault(self, metrics):
+    def metric_problem(self, metrics):
         """Why these final values do not meet the contract, or ""."""
         for name, bound in self.bounds.items():
             comparison, limit = bound.split()

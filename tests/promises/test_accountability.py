@@ -7,7 +7,7 @@ import sys
 from support.tree import ROOT
 
 
-def test_senders_the_audit_trail_and_redaction():
+def test_senders_and_changes_are_audited_and_redaction_hides_text():
     variables = os.environ | {"PYTHONPATH": str(ROOT / "tests"), "PYTHONHASHSEED": "0"}
     done = subprocess.run(
         [sys.executable, "-m", "promises.virtual.accountability"],

@@ -8,7 +8,7 @@ import pytest
 
 from finality.core.event import PHASES
 from finality.options import ReceiverOptions
-from promises import left_out
+from promises import coverage_exclusions
 from promises.stories.player import STEPS
 from support.tree import ROOT
 
@@ -47,7 +47,7 @@ def write_operations():
     return {f"{method} {path}" for method, path in writes if method not in ("GET", "HEAD")}
 
 
-def gaps(offered, used, reasons, separator=""):
+def coverage_gaps(offered, used, reasons, separator=""):
     """What is neither used nor listed, and what is listed although it is used or does not exist."""
 
     def is_used(name):
@@ -62,32 +62,32 @@ def gaps(offered, used, reasons, separator=""):
     return missing, [name for name in reasons if name not in offered or is_used(name)]
 
 
-def test_every_field_of_a_contract_is_used_or_left_out(used):
+def test_every_contract_field_is_used_or_excluded(used):
     assert "spec.relative.*.atMost" in contract_fields()
-    assert gaps(contract_fields(), used["fields"], left_out.FIELDS, ".") == ([], [])
+    assert coverage_gaps(contract_fields(), used["fields"], coverage_exclusions.FIELDS, ".") == ([], [])
 
 
-def test_every_phase_is_used_or_left_out(used):
-    assert gaps(PHASES, used["phases"], left_out.PHASES) == ([], [])
+def test_every_phase_is_used_or_excluded(used):
+    assert coverage_gaps(PHASES, used["phases"], coverage_exclusions.PHASES) == ([], [])
 
 
-def test_every_write_operation_is_used_or_left_out(used):
-    assert gaps(write_operations(), used["requests"], left_out.OPERATIONS) == ([], [])
+def test_every_write_operation_is_used_or_excluded(used):
+    assert coverage_gaps(write_operations(), used["requests"], coverage_exclusions.OPERATIONS) == ([], [])
 
 
-def test_every_kind_of_receiver_is_used_or_left_out(used):
+def test_every_receiver_kind_is_used_or_excluded(used):
     kinds = get_args(get_type_hints(ReceiverOptions)["kind"])
-    assert gaps(kinds, used["receivers"], left_out.RECEIVERS) == ([], [])
+    assert coverage_gaps(kinds, used["receivers"], coverage_exclusions.RECEIVERS) == ([], [])
 
 
-def test_every_kind_of_step_applies_in_some_story(used):
-    assert gaps(STEPS, used["steps"], {}) == ([], [])
+def test_every_step_kind_is_played(used):
+    assert coverage_gaps(STEPS, used["steps"], {}) == ([], [])
 
 
-def test_a_new_name_and_an_outdated_reason_are_both_noticed():
+def test_unused_names_and_stale_exclusions_are_detected():
     offered = {"spec.new", "spec.agent", "spec.agent.cores", "POST /jobs/{key}/close", "spec.used"}
     reasons = {"spec.agent": "A reason.", "spec.used": "A reason.", "spec.gone": "A reason."}
-    assert gaps(offered, {"spec.used", "POST /jobs/a/b/close"}, reasons, ".") == (
+    assert coverage_gaps(offered, {"spec.used", "POST /jobs/a/b/close"}, reasons, ".") == (
         ["spec.new"],
         ["spec.used", "spec.gone"],
     )

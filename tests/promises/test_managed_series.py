@@ -14,7 +14,7 @@ from support.tree import ROOT
 
 @pytest.mark.parametrize("story", ["sharing", "reruns", "failover", "finish_time"])
 def test_teams_manage_their_series(story):
-    words = [sys.executable, "-m", "promises.managed_series", story]
+    arguments = [sys.executable, "-m", "promises.managed_series", story]
     variables = os.environ | {"PYTHONPATH": str(ROOT / "tests"), "PYTHONHASHSEED": "0"}
-    done = subprocess.run(words, env=variables, capture_output=True, check=False)
+    done = subprocess.run(arguments, env=variables, capture_output=True, check=False)
     assert done.returncode == 0, done.stderr.decode()

@@ -12,5 +12,5 @@ def wrong_views():
 
 
 @pytest.mark.parametrize("case", CASES)
-def test_all_views_give_the_decided_answer(wrong_views, case):
+def test_all_views_show_expected_result(wrong_views, case):
     assert not wrong_views[case], "\n".join(wrong_views[case])

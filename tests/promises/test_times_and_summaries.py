@@ -10,11 +10,11 @@ from promises.processes import python
 
 _PROGRAM = """
 import pickle, sys
-from promises.stories.design import Design
+from promises.stories.design import ContractDesign
 from promises.stories.story import Step, Story
 from promises.virtual.installation import play_story
 
-design = Design(schedule="cron", is_local=True, limit="deadline", is_grouped_by_series=True)
+design = ContractDesign(schedule="cron", is_local=True, limit="deadline", is_grouped_by_series=True)
 endings = ("absent", *["succeeded"] * 4, "hung", "succeeded")
 steps = (*(Step("run", 0, {"ending": ending}) for ending in endings), Step("wait", 0, {"seconds": 200}))
 day = play_story(Story("clocks", (design,), steps, start="as summer time starts", quiet="1m", mirror="email"))
@@ -29,7 +29,7 @@ def story():
     return pickle.loads(done.stdout)
 
 
-def test_people_get_the_times_of_both_sides_of_the_change(story):
+def test_messages_use_local_time_across_daylight_saving_change(story):
     _, seen = story
     assert [(one.symptom, one.detail) for one in Judge(*story).violations()] == []
     text = " ".join(message.text for message in seen.messages)
@@ -42,13 +42,13 @@ def test_people_get_the_times_of_both_sides_of_the_change(story):
 
 
 def reword(old, new):
-    def cheat(seen):
+    def tamper(seen):
         seen.messages = [message._replace(text=message.text.replace(old, new)) for message in seen.messages]
 
-    return cheat
+    return tamper
 
 
-def send_utc_to_people(seen):
+def send_utc_in_email(seen):
     seen.messages[0] = seen.messages[0]._replace(text=seen.notifications[0].data["summary"])
 
 
@@ -71,14 +71,14 @@ def repeat_under_another_id(seen):
         (reword(" CEST deadline", " CET deadline"), "wrong time of a deadline"),
         (reword("missed its 01:", "missed its 02:"), "wrong time of a slot"),
         (reword("missed its", "overslept its"), "unexplained time"),
-        (send_utc_to_people, "time in the wrong zone"),
+        (send_utc_in_email, "time in the wrong zone"),
         (count_the_deadline_from_the_start, "wrong time of a deadline"),
         (count_a_further_run, "summary differs from the report"),
         (repeat_under_another_id, "second summary of a period"),
         (lambda seen: seen.summaries.clear(), "summary not sent"),
     ],
 )
-def test_the_judge_finds_it(story, cheat, symptom):
+def test_judge_detects_wrong_times_and_summaries(story, tamper, symptom):
     company, seen = copy.deepcopy(story)
-    cheat(seen)
+    tamper(seen)
     assert symptom in {one.symptom for one in Judge(company, seen).violations()}

@@ -22,7 +22,7 @@ def now_s(teams):
     return teams.site.wall_ns() // SECOND
 
 
-def next_slot(teams):
+def wait_for_next_slot(teams):
     slot_s = now_s(teams) // 300 * 300 + 300
     teams.site.wait(slot_s - now_s(teams))
     return slot_s
@@ -65,13 +65,13 @@ def night(teams):
     teams.apply("acme", "backup", expect=EVERY_5_MINUTES, deadline="2m", owner="databases")
     slots = []
     for phase, host in (("SUCCEEDED", "db1"), ("FAILED", "db2")):
-        slots.append(next_slot(teams))
+        slots.append(wait_for_next_slot(teams))
         teams.site.wait(30)
         send(teams, event("backup", phase, phase, slots[-1] + 10, slots[-1] + 25, labels={"host": host}))
-    slots.append(next_slot(teams))
+    slots.append(wait_for_next_slot(teams))
     teams.site.wait(150)
     teams.command("series", "pause", "backup", "--for", "5m")
-    paused = next_slot(teams)
+    paused = wait_for_next_slot(teams)
     teams.site.wait(280)
     teams.site.begin_fault(fault := Fault("stop", "api", 0, 0))
     teams.site.wait(120)

@@ -10,9 +10,9 @@ from typing import NamedTuple
 from urllib.parse import quote
 
 from promises.model import iso
-from promises.receivers import MISSES
+from promises.receivers import MISS_OUTCOMES
 
-TROUBLED = ("failing", "late")
+UNHEALTHY_STATUSES = ("failing", "late")
 
 
 class ReportRow(NamedTuple):
@@ -43,7 +43,7 @@ class Views(NamedTuple):
 
     def firing(self, tenant, name):
         """The open alerts that still call a series failing."""
-        alerts = [alert for alert in self.alerts if alert["cause"] in MISSES and not alert["recovered"]]
+        alerts = [alert for alert in self.alerts if alert["cause"] in MISS_OUTCOMES and not alert["recovered"]]
         return [alert for alert in alerts if alert["tenant"] == tenant and name in alert["affected"]]
 
     def keys_of(self, key):
@@ -69,7 +69,7 @@ def read_views(get, since, now):
         explanations={},
     )
     for series in views.series:
-        if series["status"] in TROUBLED and not views.firing(series["tenant"], series["name"]):
+        if series["status"] in UNHEALTHY_STATUSES and not views.firing(series["tenant"], series["name"]):
             key = status_run(series)["key"]
             answers = [json.loads(get(f"jobs/{quote(own)}/notifications")) for own in views.keys_of(key)]
             views.receipts[key] = [receipt for answer in answers for receipt in answer["notifications"]]
@@ -89,4 +89,4 @@ def _verdict(cells):
         return cells["counts_as"]
     if cells["outcome"] == "SATISFIED":
         return "met"
-    return "missed" if cells["outcome"] in MISSES and "got SKIPPED" not in cells["unmet"] else "neither"
+    return "missed" if cells["outcome"] in MISS_OUTCOMES and "got SKIPPED" not in cells["unmet"] else "neither"

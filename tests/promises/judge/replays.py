@@ -11,7 +11,7 @@ from typing import NamedTuple
 from promises.judge.output_topic import verdict_of
 from promises.judge.results import is_placeholder
 from promises.model import TENANTS
-from promises.views import TROUBLED
+from promises.views import UNHEALTHY_STATUSES
 
 _OUTCOME = ("last outcome", "neither")
 
@@ -26,26 +26,30 @@ class Difference(NamedTuple):
     other: str
 
 
-def order_changes_nothing(views):
+def order_differences(views):
     """The first tenant got the reports in order, and the second one got the same reports in disorder."""
     in_order, disordered = TENANTS
-    return _differences(_answers(views, in_order), _answers(views, disordered), "the order", disordered)
+    return _differences(_final_state(views, in_order), _final_state(views, disordered), "the order", disordered)
 
 
-def restart_changes_nothing(views, restarted, kind):
+def restart_differences(views, restarted, kind):
     found = []
     for tenant in TENANTS:
-        found += _differences(_answers(views, tenant), _answers(restarted, tenant), f"a {kind}", tenant)
+        found += _differences(_final_state(views, tenant), _final_state(restarted, tenant), f"a {kind}", tenant)
     return found
 
 
-def _answers(views, tenant):
+def _final_state(views, tenant):
     """The verdict of each run, and what stands in each series. A slot and its late run are known by the run's key."""
     rows = [row for row in views.report if row.tenant == tenant and row.verdict != "neither"]
     verdicts = {}
     for row in rows:
         verdicts.setdefault(_subject(row.keys[-1]), []).append(row.verdict)
-    names = {series["name"] for series in views.series if series["tenant"] == tenant and series["status"] in TROUBLED}
+    names = {
+        series["name"]
+        for series in views.series
+        if series["tenant"] == tenant and series["status"] in UNHEALTHY_STATUSES
+    }
     alerts = {name: views.firing(tenant, name) for alert in views.alerts for name in alert["affected"]}
     published = [entry for key, entry in (views.outcomes or {}).items() if key.startswith(f"{tenant}/")]
     own = [entry for entry in published if not is_placeholder(entry["job"]) and verdict_of(entry) != "neither"]
@@ -53,7 +57,7 @@ def _answers(views, tenant):
         "last outcome": {entry["job"].partition("/")[2]: verdict_of(entry) for entry in own},
         "verdict": {key: " and ".join(sorted(own)) for key, own in verdicts.items()},
         "status": {name.removeprefix(f"{tenant}/"): "failing or late" for name in names},
-        "alert": {name: _standing(own) for name, own in alerts.items() if own},
+        "alert": {name: _alert_state(own) for name, own in alerts.items() if own},
     }
 
 
@@ -63,7 +67,7 @@ def _subject(key):
     return re.sub(r"(T\d\d:\d\d):\d\dZ", r"\1Z", subject) if is_placeholder(key) else subject
 
 
-def _standing(alerts):
+def _alert_state(alerts):
     """An incident counts the misses of several series together, and what joins it depends on the order of arrival."""
     is_alone = all(alert["series"] and alert["affected_count"] == 1 for alert in alerts)
     return f"firing for {sum(alert['jobs'] for alert in alerts)} runs" if is_alone else "firing"

@@ -2,23 +2,23 @@
 
 from __future__ import annotations
 
-from promises.judge.case import MINUTE, Violation
+from promises.judge.evidence import MINUTE, Violation
 
 _CATCH_UP_S = 3 * MINUTE  # After a long stop, up to seven summaries follow each other.
 
 
-def each_period_is_summarized(case):
+def each_period_is_summarized(judge):
     """Only after a stop of more than a week may one summary cover several periods."""
-    company = case.company
+    company = judge.company
     if company.summary is None:
         return
-    due = company.summary.periods(company.begin, case.seen.until)
-    sent = {summary.period for summary in case.seen.summaries}
+    due = company.summary.periods(company.begin, judge.seen.until)
+    sent = {summary.period for summary in judge.seen.summaries}
     for since, until in due:
         is_covered = any(first <= since and until <= last for first, last in sent)
-        if not is_covered and case.after(until, _CATCH_UP_S) < case.seen.until:
+        if not is_covered and judge.deadline_after(until, _CATCH_UP_S) < judge.seen.until:
             yield Violation(8, "summary not sent", None, until)
-    for summary in case.seen.summaries:
+    for summary in judge.seen.summaries:
         since, until = summary.period
         own = [period for period in due if since <= period[0] and period[1] <= until]
         is_whole = bool(own) and (own[0][0], own[-1][1]) == summary.period and until <= summary.at
@@ -27,22 +27,24 @@ def each_period_is_summarized(case):
             yield Violation(8, "summary of a wrong period", None, summary.at, summary.data["summary"])
 
 
-def repeats_keep_their_id(case):
+def repeats_keep_their_id(judge):
     """A summary is repeated only after a fault."""
     first = {}
-    for summary in case.seen.summaries:
+    for summary in judge.seen.summaries:
         earlier = first.setdefault(summary.period[1], summary)
-        if earlier is not summary and (earlier.id != summary.id or not case.faults(earlier.at - MINUTE, summary.at)):
+        if earlier is not summary and (
+            earlier.id != summary.id or not judge.faults_between(earlier.at - MINUTE, summary.at)
+        ):
             yield Violation(4, "second summary of a period", None, summary.at, summary.id)
     if len({summary.id for summary in first.values()}) < len(first):
-        yield Violation(4, "two summaries with one ID", None, case.seen.until)
+        yield Violation(4, "two summaries with one ID", None, judge.seen.until)
 
 
-def counts_equal_the_report(case):
-    for summary in case.seen.summaries:
+def counts_equal_the_report(judge):
+    for summary in judge.seen.summaries:
         counts = summary.data["runs"] | {"without_contract": summary.data["without_contract"]}
         counts = {name: count for name, count in counts.items() if count}
-        readings = case.seen.report_counts.get(summary.period, [])
+        readings = judge.seen.report_counts.get(summary.period, [])
         if readings and counts not in readings:
             yield Violation(9, "summary differs from the report", None, summary.at, f"{counts}, not {readings[-1]}")
 

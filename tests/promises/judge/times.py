@@ -11,36 +11,36 @@ from math import inf
 from zoneinfo import ZoneInfo
 
 from promises.configuration import APPROVAL_EXPIRES
-from promises.judge.case import MINUTE, SKEW_S, Violation
+from promises.judge.evidence import MINUTE, SKEW_S, Violation
 from promises.judge.messages import subject_of
 from promises.terms import seconds
 
 _TIME = re.compile(r"(?:(\d{4}-\d\d-\d\d) )?(?<![\d:T])(\d\d:\d\d(?::\d\d)?) ([A-Z]{3,4})\b")
-_PROGRAMS = ("pagerduty", "alertmanager")
+_MACHINE_RECEIVERS = ("pagerduty", "alertmanager")
 _CONTEXT = 40  # characters before a time
 
 
-def times_are_true(case):
+def times_are_correct(judge):
     """A job's texts are judged against its own run, and a title against the runs that its message names."""
-    for message in case.seen.notifications:
+    for message in judge.seen.notifications:
         if message.data["cause"] == "SYSTEM":
             continue
-        subject = subject_of(case, message)
+        subject = subject_of(judge, message)
         is_notice = message.data["cause"] == "NOT_JUDGED"
-        runs = case.company.runs if is_notice or subject is None else [subject, *case.named(message)]
-        yield from _judge(case, message.data["summary"], runs, message.at, False)
+        runs = judge.company.runs if is_notice or subject is None else [subject, *judge.runs_named_in(message)]
+        yield from _check_times(judge, message.data["summary"], runs, message.at, False)
         for job in message.jobs:
-            if run := case.run_of(job["job"], message.time_of(job)):  # Promise 5 reports an invented run.
+            if run := judge.run_of(job["job"], message.time_of(job)):  # Promise 5 reports an invented run.
                 text = "\n".join(job.get(name, "") for name in ("what", "miss", "text"))
-                yield from _judge(case, text, [run], message.at, False)
-    kinds = {receiver.name: receiver.kind for receiver in case.company.receivers}
-    for message in case.seen.messages:
-        runs = [run for run in case.company.runs if run.series.name in message.text or not run.series.is_named]
-        is_for_people = kinds[message.receiver] not in _PROGRAMS
-        yield from _judge(case, message.text, runs or case.company.runs, message.at, is_for_people)
+                yield from _check_times(judge, text, [run], message.at, False)
+    kinds = {receiver.name: receiver.kind for receiver in judge.company.receivers}
+    for message in judge.seen.messages:
+        runs = [run for run in judge.company.runs if run.series.name in message.text or not run.series.is_named]
+        is_human_readable = kinds[message.receiver] not in _MACHINE_RECEIVERS
+        yield from _check_times(judge, message.text, runs or judge.company.runs, message.at, is_human_readable)
 
 
-def _judge(case, text, runs, sent, is_for_people):
+def _check_times(judge, text, runs, sent, is_human_readable):
     for found in _TIME.finditer(text):
         before = text[max(0, found.start() - _CONTEXT) : found.start()]
         meaning = next((row for row in _MEANINGS if re.search(f"(?:{row[0]}) $", before)), None)
@@ -51,16 +51,20 @@ def _judge(case, text, runs, sent, is_for_people):
         rounding_s = MINUTE if is_to_minute and found[2].count(":") == 1 else 1
         zones = []
         for run in runs:
-            expected = _zones(case, run) if is_for_people else {"UTC"}
-            for since, until in periods_of(case, run, sent):
-                shown = {zone for zone in {"UTC", *_zones(case, run)} if _is_in(found, zone, since - rounding_s, until)}
+            expected = _zones(judge, run) if is_human_readable else {"UTC"}
+            for since, until in periods_of(judge, run, sent):
+                shown = {
+                    zone
+                    for zone in {"UTC", *_zones(judge, run)}
+                    if _matches_period(found, zone, since - rounding_s, until)
+                }
                 zones += [zone in expected for zone in shown]
         if not any(zones):
             symptom = "time in the wrong zone" if zones else f"wrong time of {name}"
             yield Violation(4, symptom, runs[0] if len(set(runs)) == 1 else None, sent, before + found[0])
 
 
-def _is_in(found, zone_name, since, until):
+def _matches_period(found, zone_name, since, until):
     """Whether the clocks of a zone showed this time, under this abbreviation, at some moment of a period."""
     if until < since:
         return False
@@ -72,27 +76,30 @@ def _is_in(found, zone_name, since, until):
     return any(one.tzname() == abbreviation and since < one.timestamp() <= until for one in readings)
 
 
-def _versions(case, run):
-    return [run.terms, *(terms for _, terms, _ in case.company.changes if terms.place == run.terms.place)]
+def _versions(judge, run):
+    return [
+        run.terms,
+        *(terms for _, terms, _ in judge.company.contract_changes if terms.contract_key == run.terms.contract_key),
+    ]
 
 
-def _zones(case, run):
+def _zones(judge, run):
     """An edit of the contract may come between the run and its message."""
-    return {terms.spec.get("expect", {}).get("zone", "UTC") for terms in _versions(case, run)}
+    return {terms.spec.get("expect", {}).get("zone", "UTC") for terms in _versions(judge, run)}
 
 
-def _slot(case, run, sent):
+def _slot_periods(judge, run, sent):
     """An interval counts from the reports of the run before, so the company knows its end only roughly."""
     drift_s = run.terms.period if run.terms.is_rolling else 0
     return [(run.due - drift_s, min(run.due + drift_s, sent))] if run.has_slot else []
 
 
-def _end_of_grace(case, run, sent):
-    slots = _slot(case, run, sent)
+def _grace_end_periods(judge, run, sent):
+    slots = _slot_periods(judge, run, sent)
     return [(since + run.terms.grace, min(until + run.terms.grace, sent)) for since, until in slots]
 
 
-def _deadline(case, run, sent):
+def _deadline_periods(judge, run, sent):
     """A ping has no time of its own, and a run counts from its start while no validator can name its slot."""
     times = []
     for number, attempt in enumerate(run.attempts):
@@ -104,51 +111,57 @@ def _deadline(case, run, sent):
             times.append((run.due if is_slotted else first.at) + run.terms.deadline)
         if run.series.channel == "ping" and not is_slotted:
             times.append(first.arrived + run.terms.deadline)
-        if run.doubt or run.trigger == "late" or any(one.stops_site for one in case.faults(run.due, attempt.end)):
+        if (
+            run.exemption
+            or run.trigger == "late"
+            or any(one.stops_site for one in judge.faults_between(run.due, attempt.end))
+        ):
             times += [origin + run.terms.deadline for origin in (run.due, first.at, first.arrived)]
     return [(at, at + 0.5) for at in times if at < inf]
 
 
-def _passed_deadline(case, run, sent):
-    return [(since, min(until, sent)) for since, until in _deadline(case, run, sent)]
+def _passed_deadline_periods(judge, run, sent):
+    return [(since, min(until, sent)) for since, until in _deadline_periods(judge, run, sent)]
 
 
-def _problem(case, run, sent):
+def _problem_periods(judge, run, sent):
     """A problem dates from its run, and never from after the message. An interval's slot may come early."""
-    began = min([run.due, *(attempt.start for attempt in run.attempts)])
-    return [(began - SKEW_S - (run.terms.period if run.terms.is_rolling else 0), sent + SKEW_S)]
+    started_at = min([run.due, *(attempt.start for attempt in run.attempts)])
+    return [(started_at - SKEW_S - (run.terms.period if run.terms.is_rolling else 0), sent + SKEW_S)]
 
 
-def _miss(case, run, sent):
+def _miss_periods(judge, run, sent):
     """Only a run that has missed can be said to have done so, and not before it did."""
-    misses = [miss.at for miss in case.misses_of[run] if miss.reason and not run.terms.is_rolling]
-    return [(min(misses) - SKEW_S, sent + SKEW_S)] if misses and not run.doubt else _problem(case, run, sent)
+    misses = [miss.at for miss in judge.misses_of[run] if miss.reason and not run.terms.is_rolling]
+    return (
+        [(min(misses) - SKEW_S, sent + SKEW_S)] if misses and not run.exemption else _problem_periods(judge, run, sent)
+    )
 
 
-def _outage(case, run, sent):
-    faults = [fault for fault in case.company.faults if fault.stops_site]
+def _outage_periods(judge, run, sent):
+    faults = [fault for fault in judge.company.faults if fault.stops_site]
     return [(fault.begin - MINUTE, min(fault.end + MINUTE, sent)) for fault in faults]
 
 
-def _expiry(case, run, sent):
+def _expiry_periods(judge, run, sent):
     return [(run.due, sent + seconds(APPROVAL_EXPIRES))]
 
 
-def _forecast(case, run, sent):
-    return [(since, until + 86_400) for since, until in _deadline(case, run, sent)]
+def _forecast_periods(judge, run, sent):
+    return [(since, until + 86_400) for since, until in _deadline_periods(judge, run, sent)]
 
 
 # The words before a time, what it is, the periods in which it may be, and whether it may be rounded to the minute.
 _MEANINGS = (
-    (r"missed its|scheduled for", "a slot", _slot, False),
-    (r"no run had \w+ by", "a grace period's end", _end_of_grace, False),
-    (r"had not ended by(?: its)?", "a deadline", _passed_deadline, False),
-    (r"likely to miss its|, after its", "a deadline", _deadline, True),
-    (r"after its", "a deadline", _passed_deadline, True),
-    (r"likely to end at", "a forecast", _forecast, True),
-    (r"; at|happened at", "a miss", _miss, True),
-    (r"since|Time:", "a problem", _problem, True),
-    (r"receive reports from|[A-Z]{3} to", "an outage", _outage, False),
-    (r"needs approval by", "an expiry", _expiry, True),
+    (r"missed its|scheduled for", "a slot", _slot_periods, False),
+    (r"no run had \w+ by", "a grace period's end", _grace_end_periods, False),
+    (r"had not ended by(?: its)?", "a deadline", _passed_deadline_periods, False),
+    (r"likely to miss its|, after its", "a deadline", _deadline_periods, True),
+    (r"after its", "a deadline", _passed_deadline_periods, True),
+    (r"likely to end at", "a forecast", _forecast_periods, True),
+    (r"; at|happened at", "a miss", _miss_periods, True),
+    (r"since|Time:", "a problem", _problem_periods, True),
+    (r"receive reports from|[A-Z]{3} to", "an outage", _outage_periods, False),
+    (r"needs approval by", "an expiry", _expiry_periods, True),
 )
-CHECKS = (times_are_true,)
+CHECKS = (times_are_correct,)

@@ -35,9 +35,9 @@ class Mutation(NamedTuple):
 
 def mutations_of(file):
     found = []
-    for place, node in enumerate(ast.walk(ast.parse(Path(file).read_text("utf-8")))):
+    for position, node in enumerate(ast.walk(ast.parse(Path(file).read_text("utf-8")))):
         if (changed := _changed(node)) is not None:
-            found.append(Mutation(file, node.lineno, place, ast.unparse(node), ast.unparse(changed)))
+            found.append(Mutation(file, node.lineno, position, ast.unparse(node), ast.unparse(changed)))
     return found
 
 

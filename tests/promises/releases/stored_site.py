@@ -35,7 +35,7 @@ class StoredSite(Teams):
     def __init__(self, folder, settings):
         self._file = folder / "site.pickle"
         self.memo = {}
-        self.unanswered = set()
+        self.lost_response_receivers = set()
         setup = Setup([*usual_receivers(), system_receiver()], skips_idle_time=True, **settings)
         if self._file.exists():
             self._resume(folder, setup, pickle.loads(self._file.read_bytes()))
@@ -107,11 +107,11 @@ class StoredSite(Teams):
             group.committed = committed
 
     def _serve(self, url, headers, body):
-        status, answer = super()._serve(url, headers, body)
+        status, response = super()._serve(url, headers, body)
         name = url.rpartition("/")[2]
         if message_id := {key.lower(): value for key, value in headers.items()}.get("webhook-id"):
             self.posts[-1] = (name, json.dumps(json.loads(body) | {"id": message_id}))
-        return 0 if name in self.unanswered else status, answer
+        return 0 if name in self.lost_response_receivers else status, response
 
 
 def _main(module, function, folder, root):

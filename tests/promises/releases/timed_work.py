@@ -28,7 +28,7 @@ _ENTRY_S = 10
 _HISTORY_S = 600  # The alert rules have read the imported entries after this long.
 
 
-class _Clock:
+class _CpuTimer:
     """Sums the CPU time of the method `step` of some objects or classes, which must not call each other."""
 
     def __init__(self, owners):
@@ -43,9 +43,9 @@ class _Clock:
 
     def _timed(self, step):
         def timed_step(*arguments):
-            began = time.process_time()
+            started_at = time.process_time()
             result = step(*arguments)
-            self._seconds += time.process_time() - began
+            self._seconds += time.process_time() - started_at
             return result
 
         return timed_step
@@ -56,7 +56,7 @@ def compare(site):
     sizes = _sizes(site)
     names = [f"load-{number}" for number in range(sizes["series"])]
     _apply(site, names)
-    clock = _Clock(_services(site))
+    clock = _CpuTimer(_services(site))
     with _timed_services_held(site):
         _certify(site, _history(site, names, sizes["imported"], every_s=86_400))
     total = len(names) * sizes["imported"]
@@ -89,7 +89,7 @@ def grow(site):
         _certify(site, _history(site, short_names, sizes["short"], every_s=60))
     _wait_for_index(site, sizes["long"] + len(short_names) * sizes["short"])
     site.site.wait(_HISTORY_S)
-    clock = _Clock((JobIndex, Problems, Alerting))
+    clock = _CpuTimer((JobIndex, Problems, Alerting))
     costs = {"long": [], "short": []}
     gc.collect()
     gc.disable()
@@ -195,10 +195,10 @@ def _overview_s(site, series, number):
     """A new run comes first, so that no cache has the whole answer."""
     _produce(site, [_event(series, f"seen-{number}", site.now, is_failed=False)])
     site.site.wait(_ENTRY_S)
-    began = time.process_time()
+    started_at = time.process_time()
     for path in _OVERVIEW:
         site.ask("acme", path)
-    return time.process_time() - began
+    return time.process_time() - started_at
 
 
 def _add_entry(site, series, prefix, number):

@@ -14,7 +14,7 @@ _QUIET_S = 90
 _DAY = 86_400
 
 
-class Team(Teams):
+class SceneTeam(Teams):
     """`hour` is the next full hour, which is over a minute away when the team starts."""
 
     def __init__(self, folder, index_url):
@@ -65,7 +65,7 @@ class Team(Teams):
     def start_validator(self):
         self.site.end_fault(self._stop)
 
-    def final_answer(self):
+    def final_views(self):
         """What the views say after a quiet minute."""
         self.wait(_QUIET_S)
         views = read_views(self._get, self.hour - 30 * _DAY, self.now)

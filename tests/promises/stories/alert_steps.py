@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from math import inf
 
-from promises.model import Dismissal, Handling, Silence
-from promises.receivers import MISSES, Receiver
+from promises.model import AlertOperation, Dismissal, Silence
+from promises.receivers import MISS_OUTCOMES, Receiver
 
 _FILTERS = {
     "all": {},
     "owner": {"owner": "payments"},
     "contracts": {"team": "data"},
-    "misses": {"causes": MISSES},
+    "misses": {"causes": MISS_OUTCOMES},
     "budgets": {"causes": ("BUDGET", "APPROVAL")},
 }
 
@@ -28,14 +28,18 @@ def silence(player, contract, scope="contract", minutes=3, through="dashboard"):
         "owner": "payments",
         "alert": alert["id"],
     }
-    asked = {"tenant": contract.tenant, "reason": "Maintenance.", scope.replace("owner", "series_owner"): values[scope]}
+    request_body = {
+        "tenant": contract.tenant,
+        "reason": "Maintenance.",
+        scope.replace("owner", "series_owner"): values[scope],
+    }
     known = {one["id"] for one in (yield from player.get("silences"))}
     now = player.now
     if through == "dashboard":
-        is_added = player.try_request("POST", "silences", asked | {"minutes": minutes})
+        is_added = player.try_request("POST", "silences", request_body | {"minutes": minutes})
     else:
         times = {"begins": round(now * 1_000), "ends": round((now + 60 * minutes) * 1_000)}
-        stored = {"contract": "*", "owner": "operator", **asked, **times}
+        stored = {"contract": "*", "owner": "operator", **request_body, **times}
         is_added = player.try_request("POST", "operations/alerts/silence", {"silence": stored})
     if not is_added:
         return False
@@ -70,11 +74,11 @@ def acknowledge(player, contract, is_withdrawn=False):
         is_acknowledged = player.try_request("POST", "operations/alerts/acknowledge", {"alert": alert["id"]})
     if not is_acknowledged:
         return False
-    player.company.handlings.append(Handling(player.now, "acknowledge", alert["id"]))
+    player.company.alert_operations.append(AlertOperation(player.now, "acknowledge", alert["id"]))
     if is_withdrawn:
         yield player.now + 15
         if player.is_site_up() and player.try_request("DELETE", path):
-            player.company.handlings.append(Handling(player.now, "withdraw", alert["id"]))
+            player.company.alert_operations.append(AlertOperation(player.now, "withdraw", alert["id"]))
     return True
 
 
@@ -88,14 +92,14 @@ def close_alert(player, contract, through="dashboard"):
         is_closed = player.try_request("POST", "operations/alerts/close", {"alert": alert["id"]})
     if not is_closed:
         return False
-    player.company.handlings.append(Handling(player.now, "close", alert["id"]))
+    player.company.alert_operations.append(AlertOperation(player.now, "close", alert["id"]))
     yield player.now + 10
     sent = [one for one in player.seen.notifications if one.data["alert"] == alert["id"]]
     sent = [one for one in sent if one.type != "opened" or one.at <= player.now - 10]  # A later miss opens it again.
     named = {player.company.run_of(job["job"], job.get("series"), one.at) for one in sent for job in one.jobs}
     related = [one for one in player.contracts if one is contract or (one.role and contract.role)]
     for run in (run for one in related for job in one.jobs for run in job.runs):
-        run.dismissals.append(Dismissal(player.now - 10, "closed alert", is_certain=run in named and not run.doubt))
+        run.dismissals.append(Dismissal(player.now - 10, "closed alert", is_certain=run in named and not run.exemption))
     return True
 
 
@@ -127,7 +131,7 @@ def try_receiver(player, contract):
 def read_report(player, contract):
     """Read the report on the story so far. The judge compares it with the same report at the end."""
     yield from player.wait_for_site()
-    yield from player.observer.read_past(player.now)
+    yield from player.observer.read_past_report(player.now)
 
 
 def _open_alert(player, contract):
@@ -136,9 +140,9 @@ def _open_alert(player, contract):
     while True:
         yield from player.wait_for_site()
         alerts = yield from player.get("job-alerts", contract.tenant)
-        heard = {one.data["alert"]: one.type for one in player.seen.notifications}
-        own = [one for one in alerts if one["contract"] == contract.name and one["cause"] in MISSES]
-        found = [one for one in own if heard.get(one["id"], "resolved") != "resolved"]
+        last_types = {one.data["alert"]: one.type for one in player.seen.notifications}
+        own = [one for one in alerts if one["contract"] == contract.name and one["cause"] in MISS_OUTCOMES]
+        found = [one for one in own if last_types.get(one["id"], "resolved") != "resolved"]
         if found or player.now >= until:
             return next(iter(found), None)
         yield player.now + 10

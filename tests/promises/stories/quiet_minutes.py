@@ -8,7 +8,7 @@ from __future__ import annotations
 from math import inf
 from typing import NamedTuple
 
-from promises.model import Run
+from promises.model import SimulatedRun
 from promises.observer import HISTORY_S, POLL_S
 from promises.truth import truth_of
 from promises.views import Views, read_views
@@ -20,7 +20,7 @@ class QuietMinute(NamedTuple):
     """`routine` has the series that can be compared, by tenant and name, each with its routine runs of that minute."""
 
     views: Views
-    routine: dict[tuple[str, str], list[Run]]
+    routine: dict[tuple[str, str], list[SimulatedRun]]
 
 
 class QuietMinutes:
@@ -45,7 +45,7 @@ class QuietMinutes:
         routine = {}
         for job in player.jobs:
             recent = [run for run in self._related_runs(job) if self._last_change_of(run) > since]
-            if self._last_disturbance() <= since and all(map(_is_routine, recent)):
+            if self._last_site_change() <= since and all(map(_is_routine, recent)):
                 routine[job.series.tenant, job.series.name] = recent
         if routine:
             views = read_views(self._get, player.company.begin - HISTORY_S, player.now)
@@ -61,14 +61,14 @@ class QuietMinutes:
         return [run for contract in related for other in contract.jobs for run in other.runs]
 
     def _last_change(self, job):
-        return max([self._last_disturbance(), *map(self._last_change_of, self._related_runs(job))])
+        return max([self._last_site_change(), *map(self._last_change_of, self._related_runs(job))])
 
-    def _last_disturbance(self):
+    def _last_site_change(self):
         """When an operator last changed something, or a pause or a fault of the site ended."""
         player = self._player
         pauses = [end for job in player.jobs for _, end in job.series.pauses if end <= player.now]
         faults = [fault.end for fault in player.company.faults if fault.kind not in ("receiver-503", "lost-response")]
-        return max([player.operated_at, *pauses, *faults])
+        return max([player.last_operation_at, *pauses, *faults])
 
     def _last_change_of(self, run):
         """When a run last reported, passed a limit, or changed in the list of jobs."""

@@ -6,7 +6,7 @@ import json
 from dataclasses import MISSING, dataclass, field, fields
 from datetime import datetime
 
-from promises.stories.design import Design
+from promises.stories.design import ContractDesign
 
 # When a story can start, in UTC. In Zurich, the clocks change at 01:00 UTC on 31 March and on 27 October 2024.
 STARTS = {
@@ -33,7 +33,7 @@ class Story:
     """link: how the second contract's series relates to the first's: after, after-today, after-shared or followedBy."""
 
     seed: str
-    designs: tuple[Design, ...]
+    designs: tuple[ContractDesign, ...]
     steps: tuple[Step, ...]
     link: str = ""
     start: str = "ordinary"
@@ -54,7 +54,7 @@ class Story:
 
     @classmethod
     def of(cls, document):
-        designs = tuple(Design(**_with_tuples(design)) for design in document["designs"])
+        designs = tuple(ContractDesign(**_with_tuples(design)) for design in document["designs"])
         steps = [_with_tuples(step) for step in document["steps"]]
         steps = tuple(Step(step.pop("step"), step.pop("contract"), step) for step in steps)
         if not 1 <= len(designs) <= 3 or any(step.contract not in range(len(designs)) for step in steps):
@@ -71,9 +71,13 @@ class Story:
 
     def text(self):
         settings = {name: value for name, value in changed_fields(self).items() if name not in ("designs", "steps")}
-        lines = [f"Story: {_words(settings)}"]
-        lines += [f"  Contract {at}: {_words(changed_fields(one)) or 'plain'}" for at, one in enumerate(self.designs)]
-        lines += [f"  - {step.name} (contract {step.contract}) {_words(step.options)}".rstrip() for step in self.steps]
+        lines = [f"Story: {_format_fields(settings)}"]
+        lines += [
+            f"  Contract {at}: {_format_fields(changed_fields(one)) or 'plain'}" for at, one in enumerate(self.designs)
+        ]
+        lines += [
+            f"  - {step.name} (contract {step.contract}) {_format_fields(step.options)}".rstrip() for step in self.steps
+        ]
         return "\n".join(lines)
 
 
@@ -87,5 +91,5 @@ def _with_tuples(document):
     return {name: tuple(value) if isinstance(value, list) else value for name, value in document.items()}
 
 
-def _words(values):
+def _format_fields(values):
     return ", ".join(f"{name}={value}" for name, value in values.items())

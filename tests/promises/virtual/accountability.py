@@ -14,7 +14,7 @@ def amendments(teams, job):
     return [row["entry"] for row in teams.ask("acme", f"jobs/{job}/history") if row["kind"] == "amendment"]
 
 
-def senders(teams):
+def check_senders(teams):
     job, kafka = teams.run("acme", "load", 1, "FAILED", attempt=1), teams.site.sites["primary"].kafka
     sent = teams.site.wall_ns()
     teams.run("acme", "load", 1, attempt=2)
@@ -33,7 +33,7 @@ def senders(teams):
     return job
 
 
-def trail(teams, job):
+def check_audit_trail(teams, job):
     running = teams.run("acme", "other", "open", "RUNNING", end="")
     teams.ask("acme", "operations/jobs/quarantine", {"key": running, "wait": 0})
     teams.command("jobs", "release", running, "--wait", "0")
@@ -50,7 +50,7 @@ def trail(teams, job):
     assert [row["kind"] for row in teams.ask("beta", "operations/audit", {"limit": 50})["changes"]] == ["token"]
 
 
-def redaction(teams):
+def check_redaction(teams):
     teams.apply("acme", "mail", alerts={"remindEvery": "5m"})
     texts = {"url": "https://ci.example.com/PRIVATE", "labels": {"to": "PRIVATE"}, "word": "PRIVATE"}
     job = teams.run("acme", "mail", 2, "FAILED", message="PRIVATE at postgres://app:hunter2@db", **texts)
@@ -93,5 +93,5 @@ if __name__ == "__main__":
         site = Teams(Path(folder), [])
         site.site._inside = nullcontext  # Time must pass while a request waits for the reconciler.
         site.apply("acme", "load")
-        trail(site, senders(site))
-        redaction(site)
+        check_audit_trail(site, check_senders(site))
+        check_redaction(site)

@@ -28,16 +28,16 @@ from finality.runtime.service_log import SERVICE_LOG
 from finality.settings import load_context
 from promises.configuration import Setup, write_configuration
 from promises.day import Day
-from promises.faults import TAKEOVERS, draw_faults
+from promises.faults import SITE_SWITCHES, draw_faults
 from promises.model import iso
 from promises.plan import draw_company, end_some_hung_runs
 from promises.receivers import system_receiver
 from promises.reporters import TOPIC
-from promises.stories.player import Player, prepare
+from promises.stories.player import StoryPlayer, prepare
 from promises.stories.replay import Replay, company_of
 from promises.virtual.kafka import PARTITIONS
 from promises.virtual.lazy_routes import analyse_routes_lazily
-from promises.virtual.site import Site
+from promises.virtual.site import VirtualSite
 from promises.virtual.substitution import MissingSubstitute, load_product, substitute
 
 _EPOCH = 1_700_000_000  # The simulator's Kafka gives records this time at the start.
@@ -68,17 +68,17 @@ def play_story(story, is_verbose=False, index_url=""):
     setup.index_url = index_url
     analyse_routes_lazily()
     with _installation(company, setup, is_verbose) as installation:
-        player = Player(story, company, installation)
+        player = StoryPlayer(story, company, installation)
         installation.serve = player.serve
         installation.run(player.play())
     return player
 
 
-def play_tape(tape, restart, is_verbose=False):
+def play_recording(recording, restart, is_verbose=False):
     """Like `play_day`, for the tape of a story. `restart` may be None."""
     analyse_routes_lazily()
-    with _installation(company_of(tape), Setup(skips_idle_time=True), is_verbose) as installation:
-        replay = Replay(tape, restart, installation)
+    with _installation(company_of(recording), Setup(skips_idle_time=True), is_verbose) as installation:
+        replay = Replay(recording, restart, installation)
         installation.serve = replay.serve
         installation.run(replay.play())
     return replay
@@ -105,10 +105,10 @@ class VirtualInstallation:
         self.world, self.folder, self.hostname = World(str(company.seed)), folder, "finality"
         self.world.skip((company.begin - 120 - _EPOCH) * SECOND)
         self.running, self.deferred, self.standby = None, [], "dr"
-        self._agenda, self._order, self._errors, self._is_verbose = [], itertools.count(), [], is_verbose
-        self._round_at = self._news = 0
+        self._activity_queue, self._order, self._errors, self._is_verbose = [], itertools.count(), [], is_verbose
+        self._next_round_at = self._work_count = 0
         self._loop = asyncio.new_event_loop()
-        names = ("dr", "primary") if any(fault.kind in TAKEOVERS for fault in company.faults) else ("primary",)
+        names = ("dr", "primary") if any(fault.kind in SITE_SWITCHES for fault in company.faults) else ("primary",)
         table = '[sites.{0}]\nkafka = {{"bootstrap.servers" = "{0}:9092"}}\nredis = {{url = "redis://{0}"}}\n'
         sites = "".join(map(table.format, names))
         self._write_configuration = partial(write_configuration, folder, sites, _URL, company.quiet, self.setup)
@@ -116,7 +116,7 @@ class VirtualInstallation:
         self.context = load_context(self._config)
         substitute(self)
         SERVICE_LOG.write = self._log
-        self.sites = {name: Site(self, name) for name in reversed(names)}
+        self.sites = {name: VirtualSite(self, name) for name in reversed(names)}
         self._active = self.sites["primary"]
         self._active.is_quiet = False
         voters = tuple(Voters(1, name, ("r1",)) for name in names)
@@ -138,7 +138,7 @@ class VirtualInstallation:
         return self.wall_ns() / SECOND
 
     def spawn(self, activity):
-        heapq.heappush(self._agenda, (self.world.now, next(self._order), activity))
+        heapq.heappush(self._activity_queue, (self.world.now, next(self._order), activity))
 
     def run(self, activity):
         for time in activity:
@@ -148,16 +148,19 @@ class VirtualInstallation:
         """Let time pass. A service that would wait returns at once instead, so that the others get their turn."""
         world, until = self.world, self.world.now + ceil(seconds * SECOND)
         while self.running is None and world.now < until:
-            if self._news != (news := sum(site.kafka.news for site in self.sites.values())):
-                self._news, self._round_at = news, min(self._round_at, world.now + _BUSY_NS)
-            world.sleep(min(until, self._round_at, self._agenda[0][0] if self._agenda else until) - world.now)
-            if world.now >= self._round_at:
+            if self._work_count != (work_count := sum(site.kafka.work_count for site in self.sites.values())):
+                self._work_count, self._next_round_at = work_count, min(self._next_round_at, world.now + _BUSY_NS)
+            world.sleep(
+                min(until, self._next_round_at, self._activity_queue[0][0] if self._activity_queue else until)
+                - world.now
+            )
+            if world.now >= self._next_round_at:
                 self._step_services()
-                self._round_at = world.now + _IDLE_NS
-            while self._agenda and self._agenda[0][0] <= world.now:
-                activity = heapq.heappop(self._agenda)[2]
+                self._next_round_at = world.now + _IDLE_NS
+            while self._activity_queue and self._activity_queue[0][0] <= world.now:
+                activity = heapq.heappop(self._activity_queue)[2]
                 if (time := next(activity, None)) is not None:
-                    heapq.heappush(self._agenda, (ceil((time - _EPOCH) * SECOND), next(self._order), activity))
+                    heapq.heappush(self._activity_queue, (ceil((time - _EPOCH) * SECOND), next(self._order), activity))
 
     def request(self, method, path, token, body):
         (api,) = self._active.named("api")
@@ -166,12 +169,12 @@ class VirtualInstallation:
         with self._inside(api):
             return self._loop.run_until_complete(_call(api.app, method, path, token, body))
 
-    def command(self, *words):
+    def command(self, *arguments):
         with redirect_stdout(io.StringIO()) as output, redirect_stderr(io.StringIO()):
             try:
-                code = command_line(words[0])(["--config", self._config, *words], standalone_mode=False)
+                code = command_line(arguments[0])(["--config", self._config, *arguments], standalone_mode=False)
             except FinalityError as error:
-                self._log("warning", "command", f"{words[:2]}: {error}", {})
+                self._log("warning", "command", f"{arguments[:2]}: {error}", {})
                 return error.exit_code, str(error)
         return code or 0, output.getvalue()
 
@@ -225,7 +228,7 @@ class VirtualInstallation:
         assert not site.has_open_index, "A service would go on using the deleted file."
         for file in files:
             file.unlink()
-        self._round_at = self.world.now
+        self._next_round_at = self.world.now
 
     def begin_fault(self, fault):
         site = self._active
@@ -247,8 +250,8 @@ class VirtualInstallation:
         site.kafka.link.cut_until = site.redis_link.cut_until = 2**62 * is_lost
         for service in site.services:
             service.is_held = is_lost
-        self._round_at = self.world.now  # A stopped service would otherwise stay down beyond the fault's end.
-        if fault.kind in TAKEOVERS:
+        self._next_round_at = self.world.now  # A stopped service would otherwise stay down beyond the fault's end.
+        if fault.kind in SITE_SWITCHES:
             self.sites[self.standby].is_quiet = False
         if fault.kind == "second-validator":
             self._stop(site.services.pop())

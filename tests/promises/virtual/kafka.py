@@ -21,7 +21,7 @@ PARTITIONS = 2
 RAW = ("finality.raw.canonical", "finality.raw.openlineage")
 
 
-class Cluster(ModelCluster):
+class VirtualCluster(ModelCluster):
     """`news` counts the records that give some service work. `wait` is called by a client that would block."""
 
     def __init__(self, world, name, wait, skips_idle_time):
@@ -30,7 +30,7 @@ class Cluster(ModelCluster):
         own |= dict.fromkeys(("control", "notes", "alerts", "processes"), 1)
         super().__init__(world, own | dict.fromkeys((*RAW, TOPIC), 1))
         self.topics |= {f"finality.{topic}": self.topics[topic] for topic in own}
-        self.name, self.wait, self.news = name, wait, 0
+        self.name, self.wait, self.work_count = name, wait, 0
         self.link = NetworkLink(world, name, 100)
         self.coordinator = Coordinator(self)
         self.groups = {"raw": ModelGroup(self, RAW), "existing": ModelGroup(self, (TOPIC,))}
@@ -38,7 +38,7 @@ class Cluster(ModelCluster):
             group.places = [place._replace(topic_id=self.describe(place.topic)[0]) for place in group.places]
 
     def append(self, topic, partition, key, value, headers, author=""):
-        self.news += (KIND, TICK) not in headers and topic not in self._idle_topics
+        self.work_count += (KIND, TICK) not in headers and topic not in self._idle_topics
         return super().append(topic, partition, key, value, headers, author)
 
     def greet(self, *_):
@@ -131,9 +131,9 @@ class Appender(Client):
 
     def append(self, partition, key, value, headers, timestamp=0):
         self._ticket += 1
-        is_away = self._cluster.link.is_cut
-        offset = -1 if is_away else self._cluster.append(self._topic, partition, key, value, headers)
-        self._reports.append(Delivery(self._ticket, partition, offset, "TIMED_OUT" * is_away))
+        is_unreachable = self._cluster.link.is_cut
+        offset = -1 if is_unreachable else self._cluster.append(self._topic, partition, key, value, headers)
+        self._reports.append(Delivery(self._ticket, partition, offset, "TIMED_OUT" * is_unreachable))
         return self._ticket
 
     def poll(self):

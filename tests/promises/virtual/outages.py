@@ -23,8 +23,8 @@ def play(name):
     kind, _, target = name.partition(" ")
     begin, seen = installation._BEGIN, {"beats": [], "alerts": []}
     fault = Fault("stop" if kind == "restart" else kind, target, begin, begin)
-    takeovers = [Fault("switchover", "", 0, 0)] if name in ("switchover", "pause serve") else []
-    company = SimpleNamespace(seed=1, begin=begin, quiet="", faults=takeovers)
+    site_switches = [Fault("switchover", "", 0, 0)] if name in ("switchover", "pause serve") else []
+    company = SimpleNamespace(seed=1, begin=begin, quiet="", faults=site_switches)
     setup = Setup([system_receiver(), *usual_receivers()])
 
     def serve(url, headers, body):

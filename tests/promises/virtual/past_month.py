@@ -83,8 +83,10 @@ def play(teams):
 def check_today(teams):
     today = teams.command("report", "--since", "1h")
     rows = {row["contract"]: row for row in today["contracts"]}
-    told = rows["load"]["notifications"]
-    assert (told["misses"], told["notified"], told["median_s"] < 60) == (1, 1, True), told
+    notifications = rows["load"]["notifications"]
+    assert (notifications["misses"], notifications["notified"], notifications["median_s"] < 60) == (1, 1, True), (
+        notifications
+    )
     assert (rows["sync"]["verdict"], rows["sync"]["runs"]["not_judged"] > 1) == ("incomplete", True), json.dumps(today)
     assert verify(teams, today)[0] == 0
     assert (len(today["without_contract"]), teams.ask("acme", "report")["without_contract"]) == (1, [])

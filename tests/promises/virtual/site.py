@@ -33,7 +33,7 @@ from finality.workers.projector import Projector
 from finality.workers.reconciler import Reconciler, ReconcilerInterfaces, ReconcilerOptions
 from finality.workers.reconciler.leader import Identity
 from promises.reporters import TOPIC
-from promises.virtual.kafka import PARTITIONS, Appender, Cluster, Reader
+from promises.virtual.kafka import PARTITIONS, Appender, Reader, VirtualCluster
 
 _START = dict.fromkeys(range(PARTITIONS), 0)
 _OPTIONS = ReconcilerOptions(lease_ms=12_000, flush_ms=60_000)  # The lease must outlast the idle time that is skipped.
@@ -44,13 +44,13 @@ class Service:
 
     def __init__(self, name, build):
         self.name, self._build = name, build
-        self.loop, self.chores, self.app, self.is_held = None, [], None, False
+        self.loop, self.periodic_tasks, self.app, self.is_held = None, [], None, False
 
     def step(self):
         try:
             self.loop = self.loop or self._build()
-            for chore in self.chores:
-                chore()
+            for task in self.periodic_tasks:
+                task()
             self.loop.step()
         except DependencyError as error:
             if error.disposition is not Disposition.RETRY:
@@ -62,16 +62,16 @@ class Service:
     def stop(self):
         if self.loop is not None:
             self.loop.close()
-        self.loop, self.chores, self.app = None, [], None
+        self.loop, self.periodic_tasks, self.app = None, [], None
 
 
-class Site:
+class VirtualSite:
     """A site `is_quiet` while it has nothing to do but follow the other one."""
 
     def __init__(self, installation, name):
         world = installation.world
         self.name, self._installation, self._context = name, installation, installation.context
-        self.kafka = Cluster(world, name, installation.wait, installation.setup.skips_idle_time)
+        self.kafka = VirtualCluster(world, name, installation.wait, installation.setup.skips_idle_time)
         self.redis, self.redis_link = ModelStore(world), NetworkLink(world, f"{name}/redis", 100)
         self._shared, self.is_quiet, self._rounds = self._process(name), True, 0
         self.services = [Service("reconciler", self._reconciler), Service("projector", self._projector)]
@@ -88,8 +88,10 @@ class Site:
     def running(self):
         """The services to step in this round. At a quiet site, only replication and intake need every round."""
         self._rounds += 1
-        is_resting = self.is_quiet and self._rounds % 8
-        return [one for one in self.services if not one.is_held and (one.name in ("copier", "api") or not is_resting)]
+        is_skipped_round = self.is_quiet and self._rounds % 8
+        return [
+            one for one in self.services if not one.is_held and (one.name in ("copier", "api") or not is_skipped_round)
+        ]
 
     def ingest_from(self, origin):
         self.services[:0] = [Service("ingest", partial(build, origin)) for build in (self._ingest, self._topics)]

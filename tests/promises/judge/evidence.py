@@ -9,14 +9,14 @@ from typing import NamedTuple
 
 from promises.exemptions import exempt
 from promises.judge.hosts import are_separate
-from promises.model import Run
-from promises.receivers import MISSES
-from promises.truth import Miss, note_undated_upstream_failures, truth_of, undecided
+from promises.model import SimulatedRun
+from promises.receivers import MISS_OUTCOMES
+from promises.truth import Miss, exempt_undated_upstream_failures, truth_of, undecided
 
 MINUTE = 60
 SKEW_S = 5  # The times of the company and of Finality may differ by this much for one event.
-_ANSWER_S = 15  # for a request's backoff and the executor's answer
-_SHORTEST_GAP_S = 5
+_EXECUTOR_RESPONSE_S = 15  # for a request's backoff and the executor's answer
+_MIN_GAP_S = 5
 _SENDERS_WAIT_S = 10  # After a gap, timers wait this long for senders to retry.
 _POSTPONED_S = 5  # A timer that has to wait is tried again after this long.
 _ROUNDING_S = 0.002
@@ -25,39 +25,44 @@ _ROUNDING_S = 0.002
 class Violation(NamedTuple):
     promise: int
     symptom: str
-    run: Run | None
+    run: SimulatedRun | None
     at: float
     detail: str = ""
 
 
-class Case:
+class Evidence:
     """`misses` are the misses that Finality must report, and `possible` adds those that it may report or did report."""
 
     def __init__(self, company, seen):
         self.company = company
         self.seen = seen
-        note_undated_upstream_failures(company.runs)
-        self.truth = {run: self._with_executor(self._under_its_version(run, truth_of(run))) for run in company.runs}
+        exempt_undated_upstream_failures(company.runs)
+        self.truth = {
+            run: self._adjust_for_executor_outage(self._adjust_for_fold_version(run, truth_of(run)))
+            for run in company.runs
+        }
         self._runs = {}
         keys = [key for run in company.runs for key in {attempt.key for attempt in run.attempts}]
         self._reused_keys = {key for key in keys if key and keys.count(key) > 1}
         self._histories = self._histories_by_run()
-        self.reported = self._first_reports()
-        self.misses_of = {run: truth.misses or self._wrongly_reported(run) for run, truth in self.truth.items()}
-        self.possible = sorted((miss for own in self.misses_of.values() for miss in own), key=lambda miss: miss.at)
-        self.misses = [miss for miss in self.possible if miss.is_certain]
-        self.runs_at = defaultdict(list)
+        self.first_reported_at = self._first_report_times()
+        self.misses_of = {run: truth.misses or self._false_misses(run) for run, truth in self.truth.items()}
+        self.possible_misses = sorted(
+            (miss for own in self.misses_of.values() for miss in own), key=lambda miss: miss.at
+        )
+        self.misses = [miss for miss in self.possible_misses if miss.is_certain]
+        self.runs_by_series = defaultdict(list)
         for run in company.runs:
-            self.runs_at[run.place].append(run)
+            self.runs_by_series[run.series_key].append(run)
 
     def run_of(self, key, at=inf):
         """The run that a key stood for at this time, or None if the company never had one."""
-        place = (key, at if key in self._reused_keys else inf)
-        if place not in self._runs:
-            self._runs[place] = self.company.run_of(key, self.seen.series.get(key), at)
-        return self._runs[place]
+        cache_key = (key, at if key in self._reused_keys else inf)
+        if cache_key not in self._runs:
+            self._runs[cache_key] = self.company.run_of(key, self.seen.series.get(key), at)
+        return self._runs[cache_key]
 
-    def named(self, notification):
+    def runs_named_in(self, notification):
         runs = (self.run_of(job["job"], notification.time_of(job)) for job in notification.jobs)
         return [run for run in runs if run is not None]
 
@@ -69,7 +74,7 @@ class Case:
         """The same histories, by the keys of their jobs."""
         return self._histories[run]
 
-    def shown(self, run):
+    def snapshots_of(self, run):
         return sorted(shown for history in self.histories(run) for shown in history)
 
     def misses_until(self, run, at):
@@ -77,23 +82,23 @@ class Case:
         own = self.misses_of[run]
         return [miss for miss in own if miss.at <= at + SKEW_S] or list(own[:1])
 
-    def root(self, run):
+    def root_of(self, run):
         """The run from whose miss this one follows."""
         upstream = run.upstream
         is_visible = upstream is not None and upstream.series.tenant == run.series.tenant
-        return self.root(upstream) if is_visible and self.truth[upstream].verdict == "missed" else run
+        return self.root_of(upstream) if is_visible and self.truth[upstream].verdict == "missed" else run
 
-    def faults(self, since, until):
+    def faults_between(self, since, until):
         return [fault for fault in self.company.faults if fault.begin <= until and since <= fault.end]
 
-    def gaps(self, since, until):
+    def gaps_between(self, since, until):
         """The faults in this period during which no report could arrive."""
-        return [fault for fault in self.faults(since, until) if fault.stops_intake]
+        return [fault for fault in self.faults_between(since, until) if fault.stops_intake]
 
-    def due(self, miss, seconds, receiver=None):
-        return self.after(miss.known, miss.wait + seconds, miss, receiver)
+    def deadline_for(self, miss, seconds, receiver=None):
+        return self.deadline_after(miss.known, miss.wait + seconds, miss, receiver)
 
-    def after(self, start, seconds, miss=None, receiver=None):
+    def deadline_after(self, start, seconds, miss=None, receiver=None):
         """Time pauses while the site, the source of the miss or the receiver is down."""
         due = start + seconds
         for fault in self.company.faults:
@@ -108,52 +113,58 @@ class Case:
         terms = run.terms
         if run.started_by("scheduler") or not run.has_slot:
             return False
-        periods = [row[2:] for row in self.seen.not_judged if row[:2] == terms.place]
+        periods = [row[2:] for row in self.seen.unjudged_periods if row[:2] == terms.contract_key]
         is_listed = any(first - MINUTE < run.due < last + MINUTE for first, last in periods)
         closed = run.due + terms.grace + SKEW_S  # A gap begins at the last sign of life, a little before its fault.
-        gaps = self.gaps(run.due - (terms.period if terms.is_rolling else 0), closed)
+        gaps = self.gaps_between(run.due - (terms.period if terms.is_rolling else 0), closed)
         return exempt("unjudged-slot", is_listed and bool(gaps))
 
-    def dismissals(self, miss):
+    def dismissals_of(self, miss):
         """What operators did that ends the need for attention. It does not cover an attempt that started later."""
-        began = miss.attempt.start if miss.attempt and miss.number else -inf
-        return [dismissal for dismissal in miss.run.dismissals if dismissal.at >= began]
+        started_at = miss.attempt.start if miss.attempt and miss.number else -inf
+        return [dismissal for dismissal in miss.run.dismissals if dismissal.at >= started_at]
 
     def is_dismissed(self, miss, at):
-        return any(dismissal.at <= at for dismissal in self.dismissals(miss))
+        return any(dismissal.at <= at for dismissal in self.dismissals_of(miss))
 
     def is_failing(self, miss, at):
         """A recovery is a successful rerun, or a good run of the same member of the series that started later."""
         if miss.repair is not None and miss.repair.end <= at:
             return False
         is_known = miss.known < at and not at - SKEW_S <= miss.failed_again <= at
-        was_miss = self.reported.get(miss.run, inf) < miss.failed_again  # A failed rerun does not move such a miss.
+        was_miss = (
+            self.first_reported_at.get(miss.run, inf) < miss.failed_again
+        )  # A failed rerun does not move such a miss.
         missed = max(miss.at, miss.failed_again) if is_known and not was_miss else miss.at
-        for other in self.runs_at[miss.run.place]:
+        for other in self.runs_by_series[miss.run.series_key]:
             if other.shares_member(miss.run) and other.can_recover(miss.run):
-                if are_separate(self.company, self.runs_at[miss.run.place], miss.run, other):
+                if are_separate(self.company, self.runs_by_series[miss.run.series_key], miss.run, other):
                     continue
-                bad = [one.attempt for one in self.misses_of[other] if one.is_certain and not _looked_good(one)]
+                bad = [one.attempt for one in self.misses_of[other] if one.is_certain and not _appeared_successful(one)]
                 good = [one for one in other.attempts if one.ending in other.terms.good_endings and one not in bad]
                 starts = [max(one.start, one.reports[0].at) for one in good if one.end <= at]
                 if any(missed <= start + _ROUNDING_S for start in starts):
                     return False
         return True
 
-    def _under_its_version(self, run, truth):
+    def _adjust_for_fold_version(self, run, truth):
         """Version 4 can overlook an overrun once a run has left RUNNING, and dates a failure by its last rerun."""
-        if not self.company.is_before_switch(run):
+        if not self.company.predates_fold_switch(run):
             return truth._replace(misses=tuple(replace(miss, failed_again=-inf) for miss in truth.misses))
         if any(self._has_left_running_first(miss) for miss in truth.misses):
             return undecided(truth, "older-fold-version")
         return truth
 
-    def _with_executor(self, truth):
+    def _adjust_for_executor_outage(self, truth):
         """Only the executor knows that an action starts no rerun. While it is stopped, the contract's wait applies."""
         misses = []
         for miss in truth.misses:
             terms = miss.run.terms
-            faults = self.faults(miss.known, miss.known + _ANSWER_S * terms.budget) if terms.action == "ticket" else ()
+            faults = (
+                self.faults_between(miss.known, miss.known + _EXECUTOR_RESPONSE_S * terms.budget)
+                if terms.action == "ticket"
+                else ()
+            )
             is_stopped = exempt("action-wait", miss.run.actions and any(one.target == "executor" for one in faults))
             misses.append(replace(miss, wait=miss.wait + terms.action_wait) if is_stopped else miss)
         return truth._replace(misses=tuple(misses))
@@ -163,10 +174,10 @@ class Case:
         if attempt is None or attempt.ending != "hung" or not miss.run.terms.run_time < miss.run.terms.deadline == inf:
             return False
         last = attempt.reports[-1]
-        gaps = self.gaps(miss.known - _SENDERS_WAIT_S, miss.known + SKEW_S)
-        waits = [gap.end + _SENDERS_WAIT_S + _POSTPONED_S for gap in gaps if gap.end - gap.begin > _SHORTEST_GAP_S]
+        gaps = self.gaps_between(miss.known - _SENDERS_WAIT_S, miss.known + SKEW_S)
+        waits = [gap.end + _SENDERS_WAIT_S + _POSTPONED_S for gap in gaps if gap.end - gap.begin > _MIN_GAP_S]
         fires = max([miss.known, *waits])
-        return last.kind not in ("RUNNING", "start") and last.arrived < self.after(fires, SKEW_S, miss)
+        return last.kind not in ("RUNNING", "start") and last.arrived < self.deadline_after(fires, SKEW_S, miss)
 
     def _histories_by_run(self):
         found = defaultdict(dict)
@@ -177,24 +188,24 @@ class Case:
                     found[run].setdefault(key, []).append(shown)
         return found
 
-    def _first_reports(self):
+    def _first_report_times(self):
         """When each run was first shown as a miss, or named in a notification about misses."""
         times = defaultdict(list)
         for run in self.company.runs:
-            times[run] += [shown.at for shown in self.shown(run) if shown.is_miss]
+            times[run] += [shown.at for shown in self.snapshots_of(run) if shown.is_miss]
         for notification in self.seen.notifications:
-            for run in self.named(notification) if notification.data["cause"] in MISSES else ():
+            for run in self.runs_named_in(notification) if notification.data["cause"] in MISS_OUTCOMES else ():
                 times[run].append(notification.at)
         return {run: min(own) for run, own in times.items() if own}
 
-    def _wrongly_reported(self, run):
+    def _false_misses(self, run):
         """Promise 5 judges the report. The other promises then let the run hold its alert open like any miss."""
-        if run not in self.reported:
+        if run not in self.first_reported_at:
             return ()
-        return (Miss(run, "", run.due, self.reported[run], is_certain=False),)
+        return (Miss(run, "", run.due, self.first_reported_at[run], is_certain=False),)
 
 
-def _looked_good(miss):
+def _appeared_successful(miss):
     """Only its start shows that it missed its deadline, and that came after its successful end had settled."""
     attempt = miss.attempt
     if not miss.reason.startswith("ended beyond") or miss.run.terms.deadline == inf:

@@ -13,14 +13,14 @@ from promises.judge import Judge
 from promises.kinds import kind_of
 from promises.narrative import describe, describe_all
 from promises.replaying import replay, replays_of
+from promises.stories.recording import record_story
 from promises.stories.shrink import shrink
 from promises.stories.story import Story
-from promises.stories.tape import record
 from promises.virtual.installation import play_day, play_story
 from promises.virtual.substitution import load_product
 
 
-class Stage:
+class CaseRunner:
     """`measure` is called in each process before it plays. It returns a function that adds fields to the result."""
 
     def __init__(self, processes, profile="faults", is_verbose=False, measure=None, index_url="", replays="none"):
@@ -29,10 +29,10 @@ class Stage:
         play = partial(_play, profile=profile, is_verbose=is_verbose, measure=measure, index_url=index_url)
         self._check = partial(_check, play=play, replays=replays, is_verbose=is_verbose)
 
-    def results(self, cases, tells_all=False):
+    def results(self, cases, with_timeline=False):
         """The result of each case, which is a story or the seed of a day, in order."""
         with multiprocessing.get_context("fork").Pool(self._processes, maxtasksperchild=1) as pool:
-            yield from pool.imap(partial(self._check, tells_all=tells_all), cases)
+            yield from pool.imap(partial(self._check, with_timeline=with_timeline), cases)
 
     def shrink(self, story, kind):
         """The smallest form of a story that still has a violation of this kind."""
@@ -55,16 +55,16 @@ def kinds_in(result):
     return list(dict.fromkeys(violation["kind"] for violation in result["violations"]))
 
 
-def _check(case, play, replays, is_verbose, tells_all):
+def _check(case, play, replays, is_verbose, with_timeline):
     """A story that is replayed plays in a further process, so that this one can still start the replays."""
     is_story = isinstance(case, Story)
     checks = replays_of(case, replays) if is_story else ()
     name = {"seed": case.seed if is_story else case}
     limit_cpu_time()
     try:
-        result, company = in_new_process(play, case, tells_all) if checks else play(case, tells_all)
+        result, company = in_new_process(play, case, with_timeline) if checks else play(case, with_timeline)
         if checks:
-            violations, cpu_s = replay(record(company), checks, is_verbose)
+            violations, cpu_s = replay(record_story(company), checks, is_verbose)
             result["violations"] += violations
             result["cpu_s"] += cpu_s
     except RuntimeError as error:
@@ -75,9 +75,9 @@ def _check(case, play, replays, is_verbose, tells_all):
     return name | result | {"replays": list(checks)}
 
 
-def _play(case, tells_all, profile, is_verbose, measure, index_url):
+def _play(case, with_timeline, profile, is_verbose, measure, index_url):
     """Return the result, and the company as it is afterwards."""
-    began = time.process_time()
+    started_at = time.process_time()
     measured = measure() if measure else dict
     if isinstance(case, Story):
         day = play_story(case, is_verbose, index_url)
@@ -90,19 +90,19 @@ def _play(case, tells_all, profile, is_verbose, measure, index_url):
     result["notifications"] = len(day.seen.notifications)
     result["violations"] = [{"kind": kind_of(judge, one), "story": describe(judge, one)} for one in judge.violations()]
     result["quiet_minutes"] = len(day.seen.quiet_minutes)
-    result["used"] = _used(day)
-    if tells_all:
+    result["used"] = _used_features(day)
+    if with_timeline:
         result["timeline"] = describe_all(judge)
-    return result | {"cpu_s": time.process_time() - began}, day.company
+    return result | {"cpu_s": time.process_time() - started_at}, day.company
 
 
-def _used(day):
+def _used_features(day):
     """What the company has really made use of."""
     company = day.company
     versions = {run.terms for run in company.runs if run.terms.name}
     reached = {message.receiver for message in (*day.seen.notifications, *day.seen.messages)}
     return {
-        "fields": sorted({path for terms in versions for path in _paths(terms.document())}),
+        "fields": sorted({path for terms in versions for path in _field_paths(terms.document())}),
         "phases": sorted(day.phases),
         "requests": sorted(" ".join(request) for request in day.requests),
         "receivers": sorted({receiver.kind for receiver in company.receivers if receiver.name in reached}),
@@ -110,11 +110,11 @@ def _used(day):
     }
 
 
-def _paths(value, prefix=""):
+def _field_paths(value, prefix=""):
     if isinstance(value, list):
         for item in value:
-            yield from _paths(item, prefix)
+            yield from _field_paths(item, prefix)
     elif isinstance(value, dict):
         for name, item in value.items():
             yield prefix + name
-            yield from _paths(item, f"{prefix}{name}.")
+            yield from _field_paths(item, f"{prefix}{name}.")
