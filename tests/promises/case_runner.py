@@ -1,4 +1,4 @@
-"""Plays and judges days and stories. Each needs a process of its own, which is forked from one that has the product."""
+"""Plays and judges days and stories, each in its own process, which is forked after the product is imported."""
 
 from __future__ import annotations
 
@@ -21,7 +21,10 @@ from promises.virtual.substitution import load_product
 
 
 class CaseRunner:
-    """`measure` is called in each process before it plays. It returns a function that adds fields to the result."""
+    """Runs cases in a process pool.
+
+    Each process calls `measure` before it plays. That returns a function, which returns further fields for the result.
+    """
 
     def __init__(self, processes, profile="faults", is_verbose=False, measure=None, index_url="", replays="none"):
         load_product()
@@ -30,12 +33,12 @@ class CaseRunner:
         self._check = partial(_check, play=play, replays=replays, is_verbose=is_verbose)
 
     def results(self, cases, with_timeline=False):
-        """The result of each case, which is a story or the seed of a day, in order."""
+        """Yield the result of each case in order. A case is a story or the seed of a day."""
         with multiprocessing.get_context("fork").Pool(self._processes, maxtasksperchild=1) as pool:
             yield from pool.imap(partial(self._check, with_timeline=with_timeline), cases)
 
     def shrink(self, story, kind):
-        """The smallest form of a story that still has a violation of this kind."""
+        """Return the smallest form of a story that still has a violation of this kind."""
         is_failing = {}
 
         def first_failing(candidates):
@@ -56,7 +59,7 @@ def kinds_in(result):
 
 
 def _check(case, play, replays, is_verbose, with_timeline):
-    """A story that is replayed plays in a further process, so that this one can still start the replays."""
+    """Play and judge a case. A story with replays plays in a child process, so that this one can still fork them."""
     is_story = isinstance(case, Story)
     checks = replays_of(case, replays) if is_story else ()
     name = {"seed": case.seed if is_story else case}
@@ -76,7 +79,7 @@ def _check(case, play, replays, is_verbose, with_timeline):
 
 
 def _play(case, with_timeline, profile, is_verbose, measure, index_url):
-    """Return the result, and the company as it is afterwards."""
+    """Return the result, and the final state of the company."""
     started_at = time.process_time()
     measured = measure() if measure else dict
     if isinstance(case, Story):
@@ -97,7 +100,7 @@ def _play(case, with_timeline, profile, is_verbose, measure, index_url):
 
 
 def _used_features(day):
-    """What the company has really made use of."""
+    """Return the contract fields, phases, requests, receiver kinds and steps that the company used."""
     company = day.company
     versions = {run.terms for run in company.runs if run.terms.name}
     reached = {message.receiver for message in (*day.seen.notifications, *day.seen.messages)}

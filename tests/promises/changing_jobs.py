@@ -1,6 +1,6 @@
 """A team's jobs are renamed, paused, moved and deleted, on the real services in virtual time.
 
-Each story needs a process of its own. After each operation a job fails, and the team's channel must hear of it.
+Each story needs its own process. After each operation a job fails, and the team's channel must be notified.
 """
 
 import json
@@ -152,7 +152,7 @@ def rename_out_of_a_pattern(teams):
 
 
 def host_keeps_the_old_name(teams):
-    """The pager selects failures by their owner, which one series has from its contract and one from its settings."""
+    """Each alert keeps its owner, which comes from a contract for one series and from a setting for the other."""
     teams.apply("acme", "send", owner="ops", splitBy=["host"], targetState={"metrics": {"rows": ">= 1"}})
     for host in ("a", "b"):
         run(teams, "send", labels={"host": host}, metrics={"rows": "5"})
@@ -205,7 +205,7 @@ def contract_in_a_rollout(teams):
 
 
 def no_one_to_notify(teams):
-    # The receiver `analytics` takes only its own contracts, so this route leaves only the team's channel.
+    # The receiver `analytics` selects only its own contracts, so this route leaves only the team's channel.
     teams.apply("acme", "load", expect={"cron": "0 3 1 7 *"}, alerts={"routes": [{"receivers": ["analytics"]}]})
     assert [row["notifies_no_one"] for row in teams.ask("acme", "series")["awaited"]] == [True]
     job = run(teams, "load", "FAILED")

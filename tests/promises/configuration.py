@@ -18,7 +18,7 @@ APPROVAL_EXPIRES = "50s"
 
 @dataclass
 class Setup:
-    """The settings in which installations differ. The last ones, from `fold` on, are for the virtual one."""
+    """The settings that vary between installations. Those from `fold` onwards apply only to the virtual one."""
 
     receivers: list[Receiver] = field(default_factory=usual_receivers)
     actions: tuple[str, ...] = ("rerun", "ticket")  # "approved" is a rerun that needs approval.
@@ -33,7 +33,10 @@ class Setup:
 
 
 def write_configuration(folder, sites, url, quiet, setup=None):
-    """`sites` is the configuration of the servers, and `url` the address at which `Day.serve` answers."""
+    """Write the configuration and return its path.
+
+    `sites` is the TOML for the servers, and `url` is the base URL of `Day.serve`.
+    """
     setup = setup or Setup()
     text = sites + f'[sources.openlineage]\ntenant = "acme"\n[topics.allow]\nbeta = ["{TOPIC}"]\n'
     text += f'[topics.registries.default]\nurl = "{url}/registry"\n[actions]\ncommands = ["{sys.executable}"]\n'

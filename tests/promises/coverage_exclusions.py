@@ -1,6 +1,6 @@
-"""What the simulated company does not use, with the reason. A test fails for anything else that it never uses.
+"""The features that the simulated company does not use, each with a reason. Any other unused feature fails a test.
 
-A name also stands for everything below it.
+The name of a field also covers its nested fields.
 """
 
 FIELDS = {
@@ -8,9 +8,9 @@ FIELDS = {
     "spec.pingId": "It only gives a ping its name before the event is stored.",
     "spec.agent": "The node agent acts on processes, which the company does not have. The suite `agent` covers it.",
     "spec.cascade": "It needs a source that keeps each family of jobs in one partition, and the company has none.",
-    "spec.follow": "With `latest`, an edit changes the terms of an open run, so no run could be built for one term.",
+    "spec.follow": "With `latest`, an edit changes the terms of an open run, so a run cannot target one term.",
     "spec.jobLease": "It needs workers that hold leases. The company's jobs report without them.",
-    "spec.livenessProbe": "A probe never affects an outcome, and its alert is about no run's miss.",
+    "spec.livenessProbe": "A probe never affects an outcome, and its alert is not about a miss.",
     "spec.ordering": "It needs events with revisions. The company's reports are ordered by their times.",
 }
 PHASES = {}

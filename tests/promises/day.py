@@ -1,7 +1,7 @@
 """Plays one day of a company against an installation of Finality.
 
-Whatever takes time is a generator that yields the time at which it wants to continue. The virtual installation runs
-these generators from a queue, and the real one gives each a thread.
+Every activity that takes time is a generator, which yields the time at which it resumes. The virtual installation runs
+these generators from a queue, and the real one runs each in a thread.
 """
 
 from __future__ import annotations
@@ -29,10 +29,10 @@ class Installation(Protocol):
     standby: str
 
     def now(self):
-        """The time in seconds since the Unix epoch."""
+        """Return the time in seconds since the Unix epoch."""
 
     def spawn(self, activity):
-        """Run a generator beside the others."""
+        """Run a generator concurrently with the others."""
 
     def request(self, method, path, token, body):
         """Call the API of the active site. Return the status, which is 0 without a response, and the body."""
@@ -44,23 +44,23 @@ class Installation(Protocol):
         """Write a record to the company's own topic, and return whether Kafka acknowledged it."""
 
     def published_outcomes(self):
-        """The values on the active site's topic of outcomes, in the order of each partition."""
+        """Return the values on the active site's output topic, in the order of each partition."""
 
     def run_script(self, run, attempt, token):
-        """A generator that runs an attempt under `finality exec`."""
+        """Return a generator that runs an attempt under `finality exec`."""
 
     def begin_fault(self, fault):
-        """Break something. A failover begins when replication stops."""
+        """Inject a fault. For a failover, stop replication."""
 
     def end_fault(self, fault):
-        """Repair it. For a failover, destroy the active site instead."""
+        """End a fault. For a failover, destroy the active site."""
 
     def use_standby(self):
-        """Direct all traffic to the site that has just taken over."""
+        """Direct all traffic to the site that has just become active."""
 
 
 class Day:
-    """`play` fills `seen`, and adds to `company` what Finality made happen there."""
+    """Drives one day. `play` records observations in `seen`, and adds the reruns that Finality starts to `company`."""
 
     def __init__(self, company, finality: Installation, folder):
         self.company = company
@@ -72,14 +72,14 @@ class Day:
         self.current_fault = None
         self.requests = set()  # the method and path of each write that the API accepted
         self.last_operation_at = -inf  # the time of the last write that was not a job's report
-        self.phases = set()  # those of the canonical events
+        self.phases = set()  # the phases of the canonical events that were sent
 
     def connect(self):
-        """The first step, which does not need the company yet."""
+        """Create the tokens and the Source. This step runs first, and does not need the company."""
         return operators.connect(self)
 
     def play(self, tail_s):
-        """The whole day. The last look is `tail_s` after the last period."""
+        """Play the whole day. The final observation is `tail_s` after the last period."""
         yield from operators.apply_contracts(self)
         for activity in (self.observer.watch(), faults.inject_faults(self), *operators.activities(self)):
             self.finality.spawn(activity)
@@ -94,11 +94,11 @@ class Day:
 
     @property
     def schema_id(self):
-        """The producer starts to use a new schema just as the registry fails, which pauses the Source."""
+        """The producer's schema ID. It changes just as the registry fails, which pauses the Source."""
         return 1 + sum(fault.kind == "source" and fault.begin <= self.finality.now() for fault in self.company.faults)
 
     def request(self, method, path, tenant, document=None):
-        """The response's body, or None while the API is unavailable."""
+        """Send one request. Return the response body, or None while the API is unavailable."""
         body = document if isinstance(document, bytes) else b"" if document is None else json.dumps(document).encode()
         status, response = self.finality.request(method, f"/api/v1/{path}", self.tokens[tenant], body)
         if method != "GET" and 200 <= status < 300:
@@ -110,7 +110,7 @@ class Day:
         return response if 200 <= status < 300 else None
 
     def call(self, *request):
-        """Repeat a request until it succeeds."""
+        """Retry a request until it succeeds, and return the response body."""
         for _ in range(_TIMEOUT_S // _RETRY_S):
             if (response := self.request(*request)) is not None:
                 return response
@@ -118,7 +118,7 @@ class Day:
         raise AssertionError(f"The API never answered {request[:2]}.")
 
     def command(self, *arguments, may_fail=False):
-        """Repeat a command until it succeeds. Routine work waits until an outage is over."""
+        """Retry a command until it succeeds. Commands other than `site` wait until an outage is over."""
         for _ in range(_TIMEOUT_S // _RETRY_S):
             if arguments[0] == "site" or not (self.current_fault and self.current_fault.stops_site):
                 code, output = self.try_command(*arguments)
@@ -129,7 +129,7 @@ class Day:
         raise AssertionError(f"finality {' '.join(arguments)} never succeeded: {output}")
 
     def try_command(self, *arguments):
-        """A command calls the same operation as the route with its name does."""
+        """Run a command once. A success is recorded as a write to the API operation with the same name."""
         code, output = self.finality.command(*arguments)
         if code == 0:
             self.record_write("POST", f"operations/{arguments[0]}/{arguments[1]}")
@@ -145,7 +145,7 @@ class Day:
         return str(self._folder / name)
 
     def plan_rerun(self, run, started_by, ending):
-        """The attempt that an action starts."""
+        """Return the attempt that an action starts."""
         attempt = Attempt(self.finality.now() + 1, 5 * self.company.unit, ending, {}, started_by)
         if ending == "succeeded":
             attempt.metrics = GOOD_METRICS
@@ -153,7 +153,7 @@ class Day:
         return attempt
 
     def serve(self, url, headers, body):
-        """The company's own endpoints. Return the status, or 0 to drop the connection, and the body."""
+        """Handle a request to the company's endpoints. Return the status (0 drops the connection) and the body."""
         path = urlsplit(url).path
         fault = self.current_fault
         _, endpoint, *rest = path.split("/")

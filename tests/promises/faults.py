@@ -1,4 +1,4 @@
-"""Draws the faults of a day, and makes them happen."""
+"""Generates the random faults of a day, and injects them."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ _UNREPLICATED_S = 6  # A report that arrived this shortly before replication sto
 
 
 def draw_faults(company):
-    """Up to three faults, one after the other. A day has at most one takeover."""
+    """Return up to three consecutive faults, of which at most one is a switchover or a failover."""
     rng, faults = Random(f"{company.seed}/faults"), []
     share = (company.end - company.begin - company.period) / 3
     kinds = [*rng.choices(("stop", *KINDS), k=2), rng.choice((*SITE_SWITCHES, "failover", "source", None))]
@@ -29,7 +29,7 @@ def draw_faults(company):
 
 
 def inject_faults(day):
-    """Play the faults. Each one gets the times at which it really began and ended."""
+    """Inject the day's faults, and update each with its actual start and end times."""
     finality = day.finality
     for fault in day.company.faults:
         yield fault.begin

@@ -1,4 +1,4 @@
-"""Calls a function in a copy of this process, because the product cannot be used again after it has played."""
+"""Calls a function in a forked process, because a process cannot use the product again after a simulation."""
 
 import os
 import pickle

@@ -1,7 +1,7 @@
-"""Sorts violations into kinds. Nothing here decides whether a promise was broken.
+"""Groups violations into kinds. Nothing here decides whether a promise was broken.
 
-A kind is the promise, the symptom, and a circumstance that may explain it. The circumstance is a fault of the site or
-a late report, and only helps to group the violations.
+A kind is the promise, the symptom, and a circumstance that may explain it. The circumstance is a fault of the site or a
+late report, and only helps to group the violations.
 """
 
 from __future__ import annotations

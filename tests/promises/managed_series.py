@@ -14,6 +14,8 @@ from promises.virtual.substitution import load_product
 
 
 class Teams:
+    """The tenants acme and beta on a virtual site. `posts` has every request that the site sent out."""
+
     def __init__(self, folder, faults, setup=None, quiet=""):
         company = SimpleNamespace(seed=1, begin=installation._BEGIN, quiet=quiet, faults=faults)
         self.site = installation.VirtualInstallation(company, folder, False, setup)
@@ -28,6 +30,7 @@ class Teams:
         return 200, b""
 
     def sent(self, to):
+        """Return the JSON bodies that a receiver or an action has received."""
         return [json.loads(body) for name, body in self.posts if name == to]
 
     def command(self, *arguments):
@@ -36,6 +39,7 @@ class Teams:
         return json.loads(output)
 
     def ask(self, tenant, path, body=None, method="POST"):
+        """Call the API with a tenant's token, and return the JSON response. Without a body, the method is GET."""
         content = json.dumps(body).encode() if body else b""
         status, response = self.site.request(method if body else "GET", f"/api/v1/{path}", self.tokens[tenant], content)
         assert status < 300, (path, response)
@@ -52,6 +56,7 @@ class Teams:
         return json.dumps(response)
 
     def run(self, tenant, series, ident, phase="SUCCEEDED", **fields):
+        """Report one run, wait until the site has processed it, and return its job key."""
         job, now = f"{tenant}/canonical/prod/run/{ident}", self.site.wall_ns()
         self.site.wait(2)
         times = {"start": str(now + 10**9), "end": str(now + 2 * 10**9)}

@@ -1,4 +1,4 @@
-"""Describes a violation: what happened, and what Finality made of it, in the order of time."""
+"""Describes a violation as a timeline of what happened and how Finality responded."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ def describe(judge, violation):
 
 
 def describe_all(judge):
-    """Everything that happened, which suits a story that has been shrunk."""
+    """Return the timeline of all events. This is useful for a story that has been shrunk."""
     runs = [run for run in judge.company.runs if run.trigger != "import"]
     events = [(at, f"{run.id} {text}") for run in runs for at, text in run_events(judge, run, has_messages=False)]
     events += company_events(judge)
@@ -41,7 +41,7 @@ def describe_all(judge):
 
 
 def timeline(events):
-    """The date is shown only if the events span several days."""
+    """Format events in time order. The date is included only if they span at least half a day."""
     events = sorted(events, key=lambda event: event[0])
     first = 11 if not events or events[-1][0] - events[0][0] < 86_400 / 2 else 5
     return [f"  {iso(at)[first:19].replace('T', ' ')} {text.strip()}" for at, text in events]

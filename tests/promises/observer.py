@@ -1,4 +1,4 @@
-"""Records what a user can observe: the API's answers, the reports, and what the receivers got."""
+"""Records what a user can observe: API responses, reports, and the messages that receivers got."""
 
 from __future__ import annotations
 
@@ -19,20 +19,20 @@ _TENANT_LISTS = {"jobs?limit=1000": "jobs", "series": "series", "job-alerts": ""
 
 
 class JobSnapshot(NamedTuple):
-    """How the list of jobs showed a job from the time `at` on."""
+    """The state of a job in the job list, from the time `at` onwards."""
 
     at: float
     outcome: str
     state: str
     phase: str
     marks: tuple
-    started_at: str = ""  # It tells the runs of a key apart, if the key is used again.
+    started_at: str = ""  # It distinguishes the runs of a reused key.
 
     @property
     def is_miss(self):
-        """An open run can be shown as late.
+        """Whether the list shows a miss, which includes an open run that is overdue.
 
-        A cancelled or skipped run that is no miss has the state `cancelled`, or that of an earlier success.
+        A cancelled or skipped run that is not a miss has the state `cancelled`, or the state of an earlier success.
         """
         if not self.outcome:
             return "OVERDUE" in self.marks or (self.state, self.phase) == ("overdue", "RUNNING")
@@ -40,12 +40,12 @@ class JobSnapshot(NamedTuple):
 
     @property
     def has_failed(self):
-        """A slot that waits for an action is shown as missed, and any other run as failed."""
+        """Whether the list shows a failure. While an action is pending, a slot is `missed` and a run is `failed`."""
         return self.state in ("failed", "missed")
 
 
 class CountedRun(NamedTuple):
-    """A run in a report. counts_as: met, missed, not_judged, without_contract or neither."""
+    """A run in a report. `counts_as` is met, missed, not_judged, without_contract or neither."""
 
     job: str
     at: float
@@ -55,7 +55,7 @@ class CountedRun(NamedTuple):
 
 @dataclass
 class Observations:
-    """All observations."""
+    """Everything that the company observed during a day or a story."""
 
     jobs: dict[str, list[JobSnapshot]] = field(default_factory=dict)
     series: dict[str, str] = field(default_factory=dict)  # of each job
@@ -73,7 +73,7 @@ class Observations:
     past_runs_reread: list[CountedRun] = field(default_factory=list)
     counted_runs: list[CountedRun] = field(default_factory=list)
     contract_totals: list[dict] = field(default_factory=list)  # the last report's row for each contract
-    receipts: dict[str, list[dict]] = field(default_factory=dict)  # of each job that was last shown as a miss
+    receipts: dict[str, list[dict]] = field(default_factory=dict)  # for each job that was last shown as a miss
     outcomes: dict[str, dict] = field(default_factory=dict)  # each job's last record on the output topic
     quiet_minutes: list = field(default_factory=list)  # Only a story has them.
     summaries: list = field(default_factory=list)
@@ -82,12 +82,14 @@ class Observations:
 
 
 def last_outcomes(finality):
-    """The last outcome or amendment of each job on the output topic."""
+    """Return the last outcome or amendment of each job on the output topic."""
     entries = (json.loads(value) for value in finality.published_outcomes())
     return {entry["job"]: entry for entry in entries if "outcome" in entry}
 
 
 class Observer:
+    """Polls the API, and records the responses in the day's `Observations`."""
+
     def __init__(self, day):
         self._day = day
         self._seen = day.seen
@@ -100,7 +102,7 @@ class Observer:
             self.poll()
 
     def poll(self):
-        """Read the jobs that changed last, in longer lists until one reaches jobs that are unchanged."""
+        """Read the most recently changed jobs, with a growing limit until the page includes unchanged jobs."""
         any(self._poll_page(f"jobs?limit={limit}") for limit in (4, 12, 40, 1_000))
 
     def read_past_report(self, until):
@@ -109,7 +111,7 @@ class Observer:
         self._seen.past_until = until
 
     def finish(self):
-        """Take the last look at everything."""
+        """Read the final state of the jobs, the reports, the output topic and the receipts."""
         seen = self._seen
         seen.until = self._day.finality.now()
         yield from self._read_all_jobs()
@@ -162,7 +164,7 @@ class Observer:
         return json.loads((yield from self._day.call("GET", path, tenant)))
 
     def _poll_page(self, path):
-        """Return False if further jobs may have changed beyond this page."""
+        """Record one page of jobs. Return False if jobs beyond this page may have changed too."""
         response = self._day.request("GET", path, "*")
         jobs = json.loads(response)["jobs"] if response else []
         self._record(jobs)
@@ -176,7 +178,7 @@ class Observer:
         return is_complete
 
     def _may_become_overdue(self, job):
-        """The list keeps showing a success while a person's further attempt is open."""
+        """Whether a retry is open. The list still shows a success while a person's retry is open."""
         if (job.get("attempts") or 1) == 1 or job["state"] not in ("running", "succeeded"):
             return False
         run = self._day.company.run_of(job["key"])

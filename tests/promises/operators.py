@@ -34,7 +34,7 @@ def apply_contracts(day):
 
 
 def activities(day):
-    """Everything that the operators do during the day."""
+    """Return a generator for each thing that the operators do during the day."""
     company, rng = day.company, Random(f"{day.company.seed}/operators")
     if company.is_calm:
         return []
@@ -58,7 +58,7 @@ def _apply(day, terms, **changes):
 
 
 def _adopt_suggestion(day, series):
-    """The suggestion is applied as it is, except that no run is expected after the day."""
+    """Apply the suggested contract, with pauses so that no run is expected outside the day."""
     company, found = day.company, []
     history = [run for run in company.runs if run.predates_contract]
     yield from import_history(day, history)
@@ -101,7 +101,7 @@ def _edit(day, at, terms):
 
 
 def _roll_out(day, at, terms, has_typo):
-    """A harmless change runs through all its steps. One with a typo is never promoted, so it must decide nothing."""
+    """Start a rollout. A harmless change is promoted. One with a typo is not, so it must affect no outcome."""
     yield at
     file = day.write("rollout.yaml", terms.document(targetState={"metrics": {"rows": f">= {10 if has_typo else 120}"}}))
     pace = ("--step-time", "1d") if has_typo else ("--step-runs", "2")

@@ -35,7 +35,7 @@ def damaged_index(folder):
 
 
 def slow_clock(folder):
-    """A host's clock is two hours behind. Another host's clock is right, but its report has waited in the spool."""
+    """One host's clock is two hours behind. Another host's clock is correct, but its report waited in the spool."""
     teams = Teams(folder, [], Setup(usual_receivers()))
     teams.apply("acme", "all", selector={"series": "*"}, deadline="30m", alerts={"groupBy": "series"})
 

@@ -1,7 +1,8 @@
-"""Draws a company from a seed: its series and contracts, and the fate of each run.
+"""Generates a random company from a seed: its series and contracts, and a scenario for each run.
 
-A calm company has independent series that are grouped by series, no overlaps and a success between two failures. Its
-runs go wrong only in plain ways and report promptly. It is the control that shows that the judge can be satisfied.
+A calm company has independent series with alerts grouped by series, no overlapping runs, and a success between any two
+failures. Its runs fail only in simple ways and report promptly. It is the control, which shows that the product can
+satisfy the judge.
 """
 
 from __future__ import annotations
@@ -40,7 +41,7 @@ _SUPPORTING_CHANNELS = {  # the channels that can express a fate
 
 
 def draw_company(seed, begin, period, rounds, is_calm=False):
-    """`begin` is a multiple of `period`, which is a whole number of minutes that divides an hour."""
+    """Generate a company. `period` is a whole number of minutes that divides an hour. `begin` is a multiple of it."""
     generator = _CompanyGenerator(Company(seed, begin, begin + rounds * period, period, is_calm))
     generator.add_independent_series()
     if not is_calm:
@@ -54,7 +55,7 @@ def draw_company(seed, begin, period, rounds, is_calm=False):
 
 
 def fail_with_error(company, run, attempt):
-    """Give a failed attempt an error of its own. The records in the company's topic have no field for one."""
+    """Give a failed attempt a unique error, unless it reports through the topic, whose records have no such field."""
     if attempt.ending == "failed" and run.series.channel != "topic":
         company.error_count += 1
         attempt.error = f"KeyError: 'E{company.error_count}'"
@@ -62,7 +63,7 @@ def fail_with_error(company, run, attempt):
 
 
 def end_some_hung_runs(company):
-    """A third of the hung runs end after all, up to three periods later."""
+    """Make a third of the hung runs finish after all, up to three periods later."""
     rng = Random(f"{company.seed}/hung")
     for run in company.runs:
         if run.attempts and run.attempts[-1].ending == "hung" and rng.random() < 1 / 3:
@@ -81,7 +82,7 @@ class _CompanyGenerator:
         company.quiet = self.rng.choice(("", f"{company.period}s"))
 
     def add_independent_series(self):
-        """Both tenants use the same names."""
+        """Add a series for each channel. Both tenants use the same names."""
         channels = [*CHANNELS, "exec", "canonical"] * (3 if self.company.is_calm else 1)
         for number, channel in enumerate(channels):
             tenant = {"openlineage": "acme", "topic": "beta"}.get(channel, ("acme", "beta")[number % 2])
@@ -100,7 +101,7 @@ class _CompanyGenerator:
                 self.add_run(series, self.random_time(), self.draw_scenario(series), trigger="backfill")
 
     def add_dependency_graph(self):
-        """Another team's jobs depend on one import. When that goes wrong, they fail, are skipped or run anyway."""
+        """Add jobs that depend on another team's import. If it misses, they fail, are skipped or run anyway."""
         upstream = {}
         graph = {"data.orders": "", "analytics.sales": "data.orders", "analytics.stock": "data.orders"}
         graph["analytics.report"] = self.rng.choice(("analytics.sales", "data.orders"))
@@ -113,7 +114,7 @@ class _CompanyGenerator:
             upstream[name] = self.add_runs(series, offset, upstream=upstream.get(parent))
 
     def add_shared_contract(self):
-        """One contract with a pattern selects three series. In half of the companies, each owes a run in each slot."""
+        """Add a contract that selects three series. In half of the companies, each must run in every slot."""
         spec = self.limits("canonical")
         if self.rng.random() < 0.5:
             spec |= self.schedule(0, per="series")
@@ -126,13 +127,13 @@ class _CompanyGenerator:
                 self.add_unscheduled_runs(series, 15 * number)
 
     def add_end_only_series(self):
-        """A system that reports no starts runs a job that may be skipped."""
+        """Add a job that reports no starts and may be skipped."""
         spec = {"deadline": self.duration_text(40), "targetState": {"phase": ["SUCCEEDED", "SKIPPED"]}}
         terms = self.terms("beta", "lake.compact", spec | self.schedule(0, reports="end"))
         self.add_runs(self.add_series("lake.compact", "canonical", terms), 0, usual_units=25)
 
     def add_multi_instance_series(self):
-        """One series runs in staging beside production, and one script runs on two hosts at overlapping times."""
+        """Add a series that runs in staging and production, and a script whose runs overlap on two hosts."""
         spec = self.limits("canonical")
         if self.rng.random() < 0.5:
             spec |= self.schedule(12) | {"selector": {"series": "web.deploy", "instance": "prod"}}
@@ -190,7 +191,7 @@ class _CompanyGenerator:
         return {"compensations": [{"when": outcome, **action, "expires": "1m"}]}
 
     def terms(self, tenant, pattern, spec):
-        """Half of the contracts leave the grouping of alerts, or the settle time, at its default."""
+        """Build a contract. Half of the contracts use the default alert grouping, and half the default settle time."""
         if self.company.is_calm or self.rng.random() < 0.5:
             spec |= {"alerts": {"groupBy": "series"}}
         if self.rng.random() < 0.5:
@@ -204,7 +205,7 @@ class _CompanyGenerator:
         return self.company.series[-1]
 
     def add_unscheduled_runs(self, series, offset):
-        """A series without a schedule is recurring once it has run on three days."""
+        """Add runs with two days of history, because an unscheduled series is recurring after runs on three days."""
         self.add_imports(series, [self.company.begin - days * _DAY for days in (1, 2)])
         self.add_runs(series, offset)
 
@@ -219,7 +220,7 @@ class _CompanyGenerator:
             if number == 0 and "per" in series.terms.spec.get("expect", ()):
                 scenario = "healthy"  # Finality cannot expect a series that it has never seen.
             if number == 0 and series.name == SUGGESTED_SERIES and scenario == "never started":
-                scenario = "healthy"  # An interval only begins with the day, so it cannot expect a run at that moment.
+                scenario = "healthy"  # The first interval starts with the day, so no run is due yet.
             parent = upstream[number] if upstream else None
             if parent and not (parent.attempts and parent.attempts[-1].ending == "succeeded"):
                 scenario = self.rng.choice(
@@ -274,7 +275,7 @@ class _CompanyGenerator:
         ]
 
     def disturb_reports(self, run):
-        """Repeat some reports. Hold back others until the run has ended, and send them in any order."""
+        """Duplicate some reports. Delay others until the run has finished, and send those in random order."""
         reports = [report for attempt in run.attempts for report in attempt.reports]
         for report in reports:
             report.copies = 2 if self.rng.random() < 0.1 else 1

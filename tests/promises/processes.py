@@ -1,4 +1,4 @@
-"""Starts the check in another process for a test, because the product cannot be used after a day or a story."""
+"""Runs simulations in a subprocess, because a process cannot use the product again after a day or a story."""
 
 import json
 import os
@@ -16,7 +16,7 @@ def python(*arguments):
 
 
 def play(folder, *arguments):
-    """The results of `make promises` with these options."""
+    """Return the results of `make promises` with these options."""
     file = folder / "results.json"
     file.unlink(missing_ok=True)
     done = python("-m", "promises.run", "--shrink", 0, "--json", file, *arguments)
@@ -28,7 +28,7 @@ def play(folder, *arguments):
 
 
 def play_scenes(*arguments):
-    """For each case of `promises.scenes`, what its views have said wrongly."""
+    """Return the incorrect views of each case in `promises.scenes`."""
     done = python("-m", "promises.scenes", *arguments)
     assert done.stdout, done.stderr.decode()
     return json.loads(done.stdout)

@@ -1,4 +1,4 @@
-"""Replays the tape of a story in disorder and with a restart, and describes each answer that differs."""
+"""Replays the recording of a story out of order and with a restart, and describes each result that differs."""
 
 from __future__ import annotations
 
@@ -15,9 +15,10 @@ _REPLAY_ONE_IN = 8  # Its two replays triple the cost of a story.
 
 
 def replays_of(story, choice):
-    """The checks that a story gets. choice: some, all, order, restart or none.
+    """Return the replay checks for a story. `choice` is some, all, order, restart or none.
 
-    On the day of a clock change, a schedule for every minute makes a replay several times as costly.
+    `some` skips stories at a daylight saving change, where a schedule for every minute makes a replay several times as
+    costly.
     """
     if choice == "some":
         is_drawn = crc32(story.seed.encode()) % _REPLAY_ONE_IN == 0 and not story.start.startswith("as ")
@@ -60,7 +61,7 @@ def _violation(recording, restart, difference):
 
 
 def _related_requests(subject, requests):
-    """The requests for the contract whose run or series this is, or all if that is unclear."""
+    """Return the requests for the contract of this run or series, or all requests if the contract is unknown."""
 
     def team(request):
         document = request.document

@@ -1,7 +1,7 @@
-"""The company's jobs, and the five ways in which they report to Finality.
+"""The company's jobs, and the five channels through which they report to Finality.
 
-Producers of events retry until they are acknowledged. A ping is tried three times, as with `curl --retry`. What
-`finality exec` does during an outage is up to the product.
+Event producers retry until Finality acknowledges the event. A ping is tried three times, as with `curl --retry`.
+`finality exec` uses the product's own retry logic.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ _EVENT_PHASES = _PHASES | {"inconclusive": "INCONCLUSIVE", "continued": "CONTINU
 _LINEAGE = {"start": "START", "succeeded": "COMPLETE", "failed": "FAIL", "killed": "ABORT"}
 _ORDER = "finality.dev/order"
 _RETRY_S = 5
-_MAX_RERUNS = 6  # The company's scheduler refuses more, so that a runaway ends.
+_MAX_RERUNS = 6  # The company's scheduler rejects more, which stops an endless loop.
 SOURCE = {
     "apiVersion": "finality.dev/v1alpha1",
     "kind": "Source",
@@ -46,7 +46,7 @@ SOURCE = {
 
 
 def start(day, run, attempt):
-    """Make an attempt happen at its time."""
+    """Schedule an attempt and its reports."""
     if run.series.channel == "exec":
         day.finality.spawn(day.finality.run_script(run, attempt, day.tokens[run.series.tenant]))
         return
@@ -56,7 +56,10 @@ def start(day, run, attempt):
 
 
 def _series_of(day, key):
-    """An action can come before the observer has seen its job. A missed slot's key ends with a hash of its series."""
+    """Return the series of a job key, even if the observer has not seen the job yet.
+
+    The key of a missed slot ends with a hash of its series.
+    """
     for run in day.company.runs:
         for labels in ([], [["host", run.host]]):
             owner = json.dumps([run.series.name, labels], separators=(",", ":"))
@@ -66,7 +69,7 @@ def _series_of(day, key):
 
 
 def handle_action(day, action, variables):
-    """The executor has run the command of an action with these environment variables."""
+    """Record an action that the executor ran with these environment variables, and start its rerun if it has one."""
     now = day.finality.now()
     key = variables["FINALITY_JOB"]
     run = day.company.run_of(key, variables.get("FINALITY_RERUN_OF") or _series_of(day, key))
@@ -109,7 +112,7 @@ def repeat_topic_report(day):
 
 
 def record_script_reports(day, tenant, reports, is_accepted):
-    """`finality exec` chooses the IDs of its runs, so the company reads them from the requests that pass its proxy."""
+    """Record the reports that pass the company's proxy, to learn the run IDs that `finality exec` chose."""
     for sent in reports:
         key = f"{tenant}/script/default/run/{sent['name']}@{sent['id']}"
         runs = [run for run in day.company.runs if (run.series.tenant, run.series.name) == (tenant, sent["name"])]
@@ -123,7 +126,7 @@ def record_script_reports(day, tenant, reports, is_accepted):
 
 
 def _run_id(run, attempt):
-    """A retry keeps the ID of its run, and a rerun gets a new one."""
+    """Return the run ID that an attempt reports. A retry keeps the ID of its run, and a rerun gets a new one."""
     is_rerun = attempt.started_by in ("action", "operator")
     ident = f"{run.id}-{run.attempts.index(attempt)}" if is_rerun else run.id
     return str(uuid.uuid5(uuid.NAMESPACE_OID, ident)) if run.series.channel == "openlineage" else ident
@@ -193,12 +196,12 @@ def canonical_event(run, attempt, report):
         event |= {"metrics": attempt.metrics} | ({} if attempt.ending == "retrying" else {"end": iso(attempt.end)})
         event |= {"message": attempt.output} if attempt.output else {}
     elif attempt.metrics == UNREADABLE_METRICS:
-        event["metrics"] = GOOD_METRICS  # An earlier value must not stand in for the last one.
+        event["metrics"] = GOOD_METRICS  # An earlier value must not replace the final one.
     return event
 
 
 def _add_trigger(event, run, attempt):
-    """Say what started the run. A system that reports only endings does not know the slot."""
+    """Add the trigger and the slot to an event. A system that reports only endings does not know the slot."""
     if run.trigger == "backfill":
         event["slot"] = iso(run.due // 3_600 * 3_600 - 40 * 86_400)
         event["labels"]["trigger"] = "backfill"

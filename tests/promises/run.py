@@ -1,6 +1,6 @@
 """Plays days and stories of the simulated company in virtual time, and judges the nine promises.
 
-This is `make promises`. Each seed stands for one day and twenty stories.
+This is `make promises`. Each seed generates one day and twenty stories.
 """
 
 from __future__ import annotations
@@ -65,7 +65,7 @@ def stories_of(seed, profile="faults"):
 
 
 def cases_of(options):
-    """The stories to play, and the seeds of the days."""
+    """Return the stories to play, and the seeds of the days."""
     if options.story:
         return options.story
     first = (options.seed or [1])[0]

@@ -1,4 +1,4 @@
-"""Recorded runs of real Spark on the real services in virtual time."""
+"""Replays runs that were recorded from real Spark, on the real services in virtual time."""
 
 import sys
 import tempfile

@@ -15,18 +15,18 @@ _ZONE = "Europe/Zurich"
 
 
 class SummaryPlan(NamedTuple):
-    """The summary of `tenant` is due each day at the local time of `first`."""
+    """A daily summary for `tenant`, which is due at the local time of `first`."""
 
     tenant: str
     first: float
 
     def table(self, url):
-        """Its receiver's part of the configuration file."""
+        """Return the TOML table of the summary's receiver."""
         table = Receiver("manager", self.tenant, causes=("SUMMARY",)).table(url)
         return f'{table}summary = "{self._local():%H:%M}"\nsummary_zone = "{_ZONE}"\n'
 
     def periods(self, since, until):
-        """The periods that end between two times. Of an hour that the clocks repeat, the first counts."""
+        """Return the periods that end between two times. A repeated local hour counts at its first occurrence."""
         days = range(-2, int(until - self.first) // 86_400 + 2)
         ends = [(self._local() + timedelta(days=day)).replace(fold=0).timestamp() for day in days]
         return [period for period in pairwise(ends) if since < period[1] <= until]
@@ -36,7 +36,7 @@ class SummaryPlan(NamedTuple):
 
 
 class ReceivedSummary(NamedTuple):
-    """A summary that the manager's webhook took. `data` is the payload's."""
+    """A summary that the manager's webhook accepted. `data` is from the payload."""
 
     at: float
     id: str
@@ -48,9 +48,9 @@ class ReceivedSummary(NamedTuple):
 
 
 def read_reports(day):
-    """Read the report on a period while its summary is awaited, and when that has come.
+    """Read the report for a period repeatedly while its summary is due, and once more when it arrives.
 
-    Runs go on ending meanwhile, so the summary has to equal one of these readings.
+    Runs continue to finish meanwhile, so the summary must equal any one of these readings.
     """
     plan = day.company.summary
     seen = day.seen
@@ -67,7 +67,7 @@ def read_reports(day):
 
 
 def _read(day, period):
-    """Return whether the API has answered."""
+    """Record the report's counts for a period. Return False if the API is unavailable."""
     query = f"tenant={day.company.summary.tenant}&since={iso(period[0])}&until={iso(period[1])}"
     if (response := day.request("GET", f"report?{query}", "*")) is None:
         return False

@@ -22,7 +22,7 @@ PERIOD = "2023-11-14 10:04 CET to 2023-11-15 10:04 CET"
 
 
 class SummaryTeams(Teams):
-    """While `loses_responses` is set, the manager's webhook takes a request and does not answer."""
+    """While `loses_responses` is set, the manager's webhook accepts requests but does not respond."""
 
     def __init__(self, folder):
         self.slack = SlackWorkspace(lambda: self.site.wall_ns() // 10**6, "#data", "#calm")
@@ -134,7 +134,7 @@ def play(teams):
     assert len({ident for ident, _ in teams.summaries}) == 1
     assert (teams.posted("#data"), teams.posted("#calm")) == ([team], [quiet])
 
-    # Each day of a stop gets its summary.
+    # Each day of an outage gets its summary.
     assert site.command("summaries", "remove", "#data", "--tenant", "acme")[0] == 0
     site.wait(10)
     site.jump(2 * DAY)
@@ -144,7 +144,7 @@ def play(teams):
 
 
 def preview_open_slots_and_alerts(teams):
-    """A slot within its grace period, and a flapping job whose alert stays open."""
+    """The preview mentions a slot within its grace period, and a flapping job whose alert stays open."""
     site = teams.site
     schedule = {"cron": "* * * * *", "grace": "10m"}
     teams.apply("acme", "ghost", selector={"series": "ghost"}, expect=schedule)

@@ -1,4 +1,4 @@
-"""An auditor sees who changed a result, and nobody sees the text of a redacted job."""
+"""The audit trail shows who changed a result, and no view shows the text of a redacted job."""
 
 import os
 import subprocess

@@ -1,4 +1,4 @@
-"""The judge finds each way in which the views of a series can disagree, and only after a quiet minute."""
+"""The judge detects each kind of disagreement between views, and compares them only after a quiet minute."""
 
 import copy
 import pickle

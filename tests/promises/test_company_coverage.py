@@ -1,4 +1,4 @@
-"""Everything that a user can configure or do is either used in CI's days and stories, or left out for a reason."""
+"""Every feature that a user can configure or call is used in CI's days and stories, or excluded with a reason."""
 
 import json
 import re
@@ -15,7 +15,7 @@ from support.tree import ROOT
 
 @pytest.fixture(scope="module")
 def used(days, stories, regressions):
-    """What the company really did. A step that was drawn but did not apply does not count."""
+    """The features that the company used. A step that was generated but did not apply does not count."""
     results = [result["used"] for result in (*days, *stories, *regressions)]
     return {name: {item for result in results for item in result[name]} for name in results[0]}
 
@@ -38,7 +38,7 @@ def contract_fields():
 
 
 def write_operations():
-    """A route for readers changes nothing, whatever its method is."""
+    """Return the API's write operations. A route that requires only the reader role is not one, whatever its method."""
     paths = json.loads((ROOT / "schemas" / "openapi.json").read_text("utf-8"))["paths"]
     routes = [(method.upper(), path, route) for path, methods in paths.items() for method, route in methods.items()]
     writes = [
@@ -48,7 +48,7 @@ def write_operations():
 
 
 def coverage_gaps(offered, used, reasons, separator=""):
-    """What is neither used nor listed, and what is listed although it is used or does not exist."""
+    """Return the names that are neither used nor excluded, and the exclusions that are used or do not exist."""
 
     def is_used(name):
         pattern = re.sub(r"\\\{key\\\}|\\\*", ".+", re.escape(name))

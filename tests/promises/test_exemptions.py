@@ -1,4 +1,4 @@
-"""The judge uses exactly the listed exemptions, each has a ground, and the manual shows the present list."""
+"""The judge uses exactly the listed exemptions, each has a justification, and the manual shows the current list."""
 
 import ast
 from pathlib import Path
@@ -8,12 +8,12 @@ import pytest
 from promises.exemption_tables import PAGE, with_tables
 from promises.exemptions import EXEMPTIONS, exempt
 
-# For each function that takes the name of an exemption, the place of that argument.
+# For each function that takes the name of an exemption, the position of that argument.
 _NAME_ARGUMENT_INDEX = {"exempt": 0, "_exempt_result": 1, "undecided": 1}
 
 
 def names_in(source):
-    """The names that the code passes to one of those functions, or assigns to a run's `exemption`."""
+    """Return the names that the code passes to one of those functions, or assigns to a run's `exemption`."""
     values = []
     for node in ast.walk(ast.parse(source)):
         if isinstance(node, ast.Call) and getattr(node.func, "id", "") in _NAME_ARGUMENT_INDEX:

@@ -1,4 +1,4 @@
-"""The first token lists the series that it cuts off, and their missed slots say why their reports are missing."""
+"""Adding the first token lists the series that it locks out, and their missed slots mention the rejected reports."""
 
 import os
 import subprocess

@@ -1,4 +1,4 @@
-"""The judge finds a product that cheats or has a planted bug, and accepts "not judged" only where nothing is known."""
+"""The judge detects tampered observations and planted bugs, and accepts "not judged" only for unknowable results."""
 
 import copy
 import pickle
@@ -57,7 +57,7 @@ class Dependency:
         self.attempt.reports.append(Report(kind, at, delivered=at))
 
     def accepted(self):
-        """The ways in which the report may count the dependant."""
+        """Return the verdicts that the judge accepts for the dependant."""
         return [verdict for verdict in ("met", "missed", "not_judged", "neither") if self._is_accepted(verdict)]
 
     def _is_accepted(self, counts_as):
@@ -174,7 +174,7 @@ def end_at_once(why):
 
 
 def never_end(company, seen):
-    """Each receiver hears only of the first miss of each series."""
+    """Keep only each receiver's first opening for each series."""
     first = {(one.receiver, one.data["series"]): one for one in reversed(seen.notifications) if one.type == "opened"}
     seen.notifications = sorted(first.values())
 
@@ -372,6 +372,6 @@ def test_judge_detects_tampered_observations(calm_day, tamper, promise, symptom)
     ],
 )
 def test_judge_detects_planted_bug(bug, symptom, seed):
-    """A story's seed is where the search starts, so that it is short."""
+    """The search starts at the given seed, which keeps it short."""
     done = python("-m", "promises.virtual.planted", bug, symptom, seed)
     assert done.returncode == 0, done.stdout.decode() + done.stderr.decode()

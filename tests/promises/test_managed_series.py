@@ -1,6 +1,6 @@
-"""Sharing reveals only a status, switched-off series get no reruns, and pauses and retirements survive a failover.
+"""Sharing reveals only a status, inactive series get no reruns, and pauses and retirements survive a failover.
 
-A healthy run under `finishBy` is left alone although the validator is down when it ends.
+A healthy run under `finishBy` causes no alert or rerun, although the validator is down when it finishes.
 """
 
 import os

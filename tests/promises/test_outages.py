@@ -1,4 +1,4 @@
-"""Finality reports its own outages once, and stays quiet through routine work."""
+"""Finality reports each of its own outages once, and sends no alert during routine operations."""
 
 import json
 import os

@@ -1,4 +1,4 @@
-"""The days and stories that have once broken a promise now keep them all."""
+"""The days and stories that once exposed a bug have no violations."""
 
 
 def test_regression_cases_have_no_violations(regressions):

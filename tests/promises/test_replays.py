@@ -1,4 +1,4 @@
-"""A tape gives both tenants the same reports, and the judge finds a site whose answers depend on order or a restart."""
+"""A recording gives both tenants the same reports, and the judge detects results that depend on order or a restart."""
 
 import json
 from collections import Counter
@@ -52,7 +52,7 @@ def recording():
 
 
 def reports(recording, tenant):
-    """The times at which each report arrives, in the order of first arrival."""
+    """Return the arrival times of each report, in the order of first arrival."""
     found = {}
     for request in recording.requests:
         if request.tenant == tenant and "job" in request.document:
@@ -79,7 +79,7 @@ def test_recording_contains_only_what_promise_9_covers(recording):
 
 
 def views(verdict="missed", status="failing", jobs=1, late_run=True):
-    """Both tenants have a slot whose late run has failed. The arguments change the second tenant's answers."""
+    """Both tenants have a slot whose late run has failed. The arguments change the second tenant's results."""
     found = Views(0, [], [], [], [], {}, {})
     for tenant, own in ((IN_ORDER, ("missed", "failing", 1, False)), (DISORDERED, (verdict, status, jobs, late_run))):
         keys = (f"{tenant}/slot", f"{tenant}/run") if own[3] else (f"{tenant}/run",)

@@ -1,4 +1,4 @@
-"""The status, the alert, the success rate, the budget and the report give the decided answer in each short case."""
+"""The status, the alert, the success rate, the budget and the report show the expected result in each short case."""
 
 import pytest
 

@@ -1,4 +1,4 @@
-"""Stories as data: they can be saved and read again, and a failing one shrinks to what its violation needs."""
+"""A story can be saved and loaded, and a failing story shrinks to the steps that its violation needs."""
 
 import json
 from dataclasses import replace

@@ -1,4 +1,4 @@
-"""Summaries cover what notifies their recipient, and come once for each period across a restart and a failover."""
+"""A summary covers the series that notify its recipient, and is sent once per period despite restarts and failovers."""
 
 from promises.processes import python
 

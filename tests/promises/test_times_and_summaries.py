@@ -1,4 +1,4 @@
-"""The judge finds a false time, a wrong zone and a wrong summary in a story that crosses a change of the clocks."""
+"""The judge detects a wrong time, zone or summary in a story that crosses a daylight saving change."""
 
 import copy
 import pickle

@@ -1,4 +1,4 @@
-"""What the timeline's routes say about a night, on the real services in virtual time. Each story needs a process."""
+"""Checks the timeline routes on the real services in virtual time. Each story needs its own process."""
 
 import sys
 import tempfile
@@ -60,7 +60,7 @@ def links(teams, ident):
 
 
 def night(teams):
-    """A backup succeeds, fails, skips a run, is paused, meets an outage, and gets another schedule."""
+    """A backup succeeds, fails, skips a run, is paused, is due during an outage, and gets a new schedule."""
     begin_s = now_s(teams)
     teams.apply("acme", "backup", expect=EVERY_5_MINUTES, deadline="2m", owner="databases")
     slots = []
@@ -137,7 +137,7 @@ def busy_series(teams):
 
 
 def pipeline(teams):
-    """A failed import holds up the report and, through it, the mail. A later success holds up nothing."""
+    """A failed import blocks the report and, through it, the mail. A later success blocks nothing."""
     teams.apply("acme", "report", after=[{"series": "import", "within": "6h"}])
     teams.apply("acme", "mail", after=[{"series": "report", "within": "6h"}])
 

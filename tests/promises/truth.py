@@ -1,6 +1,6 @@
-"""Decides from the company's own records whether a run missed its contract, and when Finality could know.
+"""Decides from the company's own records whether a run missed its contract, and when Finality could know that.
 
-A story says what it built each attempt to do. The few terms of a day's contracts are evaluated here.
+An attempt in a story carries its intended result. For a day, this module evaluates the few terms of its contracts.
 """
 
 from __future__ import annotations
@@ -15,15 +15,15 @@ from promises.model import Attempt, SimulatedRun
 _LOG_LAG_S = 10  # A run that an operator closes has no end, and misses at log time, which is this far behind at most.
 _OVERDUE_START_S = 60  # A start that is already overdue on arrival waits this long for its ending.
 _SILENT_S = 30 * 86_400  # An open run that reports nothing for this long is closed.
-_ABOUT_OTHER_RUNS = ("sharing-changes", "other-run-in-gap")  # These doubts do not excuse what the run itself did.
+_ABOUT_OTHER_RUNS = ("sharing-changes", "other-run-in-gap")  # These exemptions do not cover the run's own miss.
 
 
 @dataclass(eq=False)
 class Miss:
     """A period in which a run is failing. It starts `at` the run's end, or at the slot or limit that it missed.
 
-    Finality has the evidence at `known`, and the contract lets it `wait` after that. A miss that is not certain may
-    be reported but does not have to be, such as a failure that a rerun repaired at once.
+    Finality has the evidence at the time `known`, and the contract lets it `wait` after that. Reporting an uncertain
+    miss is optional. An example is a failure that a rerun repaired immediately.
     """
 
     run: SimulatedRun
@@ -41,12 +41,15 @@ class Miss:
 
     @property
     def is_from_absence(self):
-        """Whether Finality concludes it from a report that did not come."""
+        """Whether Finality infers the miss from a missing report."""
         return self.attempt is None or self.attempt.arrival("end") > self.known or self.reason == "upstream"
 
 
 class GroundTruth(NamedTuple):
-    """verdict: healthy, met (but repaired or reported late), missed, neither, or undecided if several are right."""
+    """The true result of a run.
+
+    `verdict` is healthy, met (but repaired or reported late), missed, neither, or undecided if several are acceptable.
+    """
 
     verdict: str
     misses: tuple[Miss, ...] = ()
@@ -61,13 +64,13 @@ def is_delivered(attempts):
 
 
 def is_punctual(run):
-    """A run whose own system reports late is not healthy, and neither is one that depends on it."""
+    """Whether neither the run nor an upstream run delays a report. Only such a run can be healthy."""
     is_prompt = not any(report.delay for attempt in run.attempts for report in attempt.reports)
     return is_prompt and (run.upstream is None or is_punctual(run.upstream))
 
 
 def exempt_undated_upstream_failures(runs):
-    """A failed run whose start was lost may be newer than the upstream run that started before its end."""
+    """Exempt the dependants of a failed run whose start was lost, since it may be their latest upstream run."""
     for failed in runs:
         last = failed.attempts[-1] if failed.attempts else None
         if last is None or last.ending != "failed" or is_delivered([last]) or last.arrival("end") == inf:
@@ -85,7 +88,7 @@ def exempt_undated_upstream_failures(runs):
 
 
 def truth_of(run):
-    """The result of a run after all of its attempts. Only a success undoes a failure."""
+    """Return the result of a run after all of its attempts. Only a success repairs a failure."""
     own = _own_result(run)
     truth = _with_compensations(run, own)
     if own.verdict == "met" and truth.verdict == "missed" and _is_reported_after_grace(run):
@@ -99,7 +102,7 @@ def truth_of(run):
 
 
 def undecided(truth, exemption):
-    """The misses may be reported, but do not have to be."""
+    """Return a result in which reporting the misses is optional."""
     return GroundTruth("undecided", tuple(replace(miss, is_certain=not exempt(exemption)) for miss in truth.misses))
 
 
@@ -109,7 +112,7 @@ def _is_reported_after_grace(run):
 
 
 def _exempt_result(run, exemption, verdict="undecided", repair=None):
-    """The run may be reported as a miss from the time at which it was due."""
+    """Return a result that allows, but does not require, a miss from the time at which the run was due."""
     ends = [attempt.end for attempt in run.attempts if attempt.ending != "hung"]
     known = max([run.due + (run.terms.grace or 0), *ends])
     wait = run.terms.settle + run.terms.action_wait
@@ -132,7 +135,7 @@ def _own_result(run):
 
 
 def _result_from_upstream(run, attempt):
-    """The result of a run that is good in itself, or None if its upstream run has succeeded in time."""
+    """Return the result of an otherwise healthy run, or None if its upstream run succeeded in time."""
     upstream = truth_of(run.upstream)
     last = run.upstream.attempts[-1] if run.upstream.attempts else None
     was_open = last is not None and (last.ending == "hung" or attempt.start <= last.end)
@@ -151,7 +154,7 @@ def _result_from_upstream(run, attempt):
 
 
 def _with_compensations(run, truth):
-    """Finality may wait for the actions of a compensation, but not for one that starts no rerun."""
+    """Apply the automatic reruns. Finality may wait for these, but not for an action that starts no rerun."""
     terms = run.terms
     reruns = run.started_by("action") if truth.misses else []  # A healthy run stays so, even if it is started again.
     for rerun in reruns[: terms.budget]:
@@ -183,7 +186,7 @@ def _with_compensations(run, truth):
 
 
 def _with_further_attempt(run, truth, attempt):
-    """An attempt after the outcome. It is no miss until it ends badly or exceeds a limit."""
+    """Apply an attempt that started after the outcome. It is a miss only once it fails or exceeds a limit."""
     result = _result(run, attempt, attempt.start)
     unresolved = [miss for miss in truth.misses if miss.repair is None]
     is_left_open = attempt.ending == "hung" and (result.verdict != "missed" or attempt.started_by == "operator")
@@ -205,21 +208,24 @@ def _with_further_attempt(run, truth, attempt):
 
 
 def _repaired_by(miss, attempt):
-    """A failure that is reported only after its retry has started need not be shown if the success follows closely."""
+    """Mark a miss as repaired.
+
+    It is optional if it was reported after its retry started, and just before the success.
+    """
     is_overtaken = miss.attempt is not None and attempt.start < miss.attempt.arrival("end") < inf
     is_hidden = exempt("late-report", is_overtaken and attempt.arrival("end") < miss.known + miss.wait + _LOG_LAG_S)
     return replace(miss, repair=miss.repair or attempt, is_certain=miss.is_certain and not is_hidden)
 
 
 def _limit(run, attempt, origin):
-    """When an attempt exceeds its time limit, and the name of that limit."""
+    """Return when an attempt exceeds its time limit, and the name of that limit."""
     if attempt.intent is not None:
         return attempt.intent.limit, "its time limit"
     return min((origin + run.terms.deadline, "deadline"), (attempt.start + run.terms.run_time, "runTime"))
 
 
 def _result(run, attempt, origin):
-    """The result of one attempt. A miss is certain if the reports that Finality has can show it."""
+    """Return the result of one attempt. A miss is certain if the delivered reports prove it."""
     terms = run.terms
     limit, name = _limit(run, attempt, origin)
     started = attempt.arrival("start")
@@ -257,7 +263,7 @@ def _result(run, attempt, origin):
 
 
 def _open_result(run, attempt):
-    """The result of an attempt that hangs, and for which no timer runs."""
+    """Return the result of a hung attempt for which no timer runs."""
     if not is_delivered([attempt]):
         return _exempt_result(run, "lost-report")
     if not is_punctual(run):

@@ -1,7 +1,7 @@
-"""Compares the company's truth with what a user observed. It imports no product code.
+"""Compares the company's ground truth with what a user observed. It imports no product code.
 
-`case.py` relates the observations to the runs, and `alerts.py` says when each alert must end. Each other module has
-the checks for one or two promises.
+`evidence.py` matches the observations to the runs, and `alerts.py` computes when each alert must end. Each other module
+has the checks for one or two promises. The number that starts a check's docstring is its promise.
 """
 
 from __future__ import annotations

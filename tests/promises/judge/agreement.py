@@ -1,4 +1,4 @@
-"""Promise 9: after a quiet minute, all views give one answer.
+"""Promise 9: after a quiet minute, all views are consistent.
 
 These checks compare the views with each other. They never decide what a run's verdict should be.
 """
@@ -14,12 +14,12 @@ from promises.terms import seconds
 from promises.views import UNHEALTHY_STATUSES, status_run
 
 _LISTED_RUNS = 30
-_EDGE_S = 600  # A budget and a report may date one run this differently, so at the window's start it may be in either.
+_EDGE_S = 600  # A budget and a report may date a run this far apart, so near the window's start either may omit it.
 _REASONS = ("silenced", "below_threshold", "history", "failed", "no_receiver")
 
 
 def _deduplicated(check):
-    """A disagreement that lasts for several quiet minutes is one violation."""
+    """Report a disagreement that lasts for several quiet minutes as one violation."""
 
     @wraps(check)
     def first_of_each(judge):
@@ -33,7 +33,7 @@ def _deduplicated(check):
 
 @_deduplicated
 def status_agrees_with_alerts(judge):
-    """A series is failing or late while an alert calls it failing, and otherwise only for a stated reason."""
+    """A series is failing or late while it has a firing alert, and otherwise only for a stated reason."""
     for views, series in _quiet_series(judge):
         status = series["status"]
         run = judge.run_of(status_run(series)["key"], views.at)
@@ -82,7 +82,7 @@ def budget_agrees_with_report(judge):
 
 
 def _quiet_series(judge):
-    """A routine run can recover a miss, so the status is compared only in a minute without any run."""
+    """Yield the series that had no run in a quiet minute, because even a routine run can recover a miss."""
     for views, routine in judge.seen.quiet_minutes:
         for series in views.series:
             if routine.get((series["tenant"], series["name"])) == []:
@@ -107,7 +107,7 @@ def _is_recurring(run):
 
 
 def _is_waiting(job, run):
-    """Whether it is a failure that has no outcome yet, because a retry or an action may follow."""
+    """Whether the job is a failure without an outcome yet, because a retry or an action may follow."""
     has_action = run is not None and bool(run.terms.action)
     is_failure = job["state"] == "failed" or (job["state"] == "missed" and has_action)
     return exempt("waiting-failure", not job["outcome"] and is_failure)

@@ -1,4 +1,4 @@
-"""Sorts each receiver's notifications into alerts, and says from the truth until when each alert may stay open."""
+"""Groups each receiver's notifications into alerts, and computes from the ground truth when each alert must end."""
 
 from __future__ import annotations
 
@@ -18,10 +18,10 @@ _DEPENDANTS_S = 120  # An incident stays open this long after an upstream job ha
 
 @dataclass(eq=False)
 class Alert:
-    """One alert at one receiver, from its opening to its ending. Repeats of a message are left out.
+    """One alert at one receiver, from its opening to its ending, without duplicate messages.
 
-    `members` are the misses that may hold it open, `last` is the one that does so longest, and `due` is the time by
-    which the receiver must have its ending.
+    `members` are the misses that may keep it open, and `last_miss` is the one that does so longest. The receiver must
+    have the ending by the time `due`.
     """
 
     receiver: str
@@ -93,7 +93,7 @@ class Alerts:
         if needed == 1:
             return True
         peers = [other for other in judge.runs_by_series[run.series_key] if other.shares_member(run)]
-        for time_of in (_due_time, _first_start, _last_start):  # It is open which of them puts the runs in a row.
+        for time_of in (_due_time, _first_start, _last_start):  # The promises allow any of these orders.
             streak = sorted((other for other in peers if time_of(other) <= time_of(run)), key=time_of)
             streak = [other for other in streak if other is not run][1 - needed :]
             if len(streak) < needed - 1 or not all(self._was_missed_before(other, miss) for other in streak):
@@ -110,7 +110,7 @@ class Alerts:
         return is_alike and is_kept and not run.dismissals and judge.deadline_for(first, SKEW_S) < later.known
 
     def _is_routed(self, receiver, miss):
-        """If none of a route's receivers is configured, all receivers are used."""
+        """Whether the contract routes the miss to the receiver. A route with no configured receiver selects all."""
         labels = miss.run.labels
         routes = [one for one in miss.run.terms.alerts.get("routes", ()) if one["labels"].items() <= labels.items()]
         if not routes or receiver.name in routes[0]["receivers"]:
@@ -120,7 +120,7 @@ class Alerts:
         return not any(one.since <= due and miss.at <= one.until for one in named)
 
     def _resolved_by(self, miss):
-        """The time by which Finality must know that the miss has recovered or was dismissed, or infinity."""
+        """Return the time by which Finality must know that the miss recovered or was dismissed, or infinity."""
         judge = self._judge
         times = [dismissal.at for dismissal in judge.dismissals_of(miss) if dismissal.is_certain]
         if miss.repair is not None:
@@ -142,13 +142,11 @@ class Alerts:
         if miss.attempt is not None and miss.attempt.started_by == "operator":
             earlier = [one for one in judge.misses_of[miss.run] if one.number == miss.number and one.at < miss.at]
             if earlier and self.resolved_by(earlier[0]) < miss.at:
-                return self.resolved_by(
-                    earlier[0]
-                )  # A rerun that fails after the recovery does not make the miss stand.
+                return self.resolved_by(earlier[0])  # A rerun that fails after the recovery does not reopen the miss.
         return max(min(times, default=inf), judge.deadline_for(miss, 0))
 
     def _expires_after_quiet_period(self, miss):
-        """A one-off series holds its contract's alert only for the quiet period, from when its miss could be sent."""
+        """Whether the miss is of a one-off series, which keeps its contract's alert open only for the quiet period."""
         company = self._judge.company
         run = miss.run
         versions = [
@@ -161,7 +159,7 @@ class Alerts:
         return miss.is_certain and run.series.is_named and is_one_off and is_grouped
 
     def _suppression_end_times(self, miss):
-        """When each silence and each change of a receiver that may have kept the miss from somebody was over."""
+        """Return the end of each silence, and the time of each receiver change, that may have delayed the miss."""
         judge = self._judge
         times = []
         due = judge.deadline_for(miss, 2 * MINUTE)
@@ -177,7 +175,7 @@ class Alerts:
         return is_healthy and run.trigger not in ("backfill", "import") and is_delivered(run.attempts)
 
     def _recovers(self, run, attempt, miss):
-        """A success must start after the miss's time. That is the limit that it missed, or else its end (ADR 75)."""
+        """Whether a success started after the miss's time, which is the missed limit or else its end (ADR 75)."""
         start = attempt.reports[0].at
         if miss.attempt is None:
             return start > (miss.at if miss.is_certain else miss.known) + 1
@@ -196,7 +194,7 @@ class Alerts:
         return self._judge.deadline_after(arrived, wait, miss)
 
     def _collect_members(self, alert):
-        """Add the misses in the order of time, for as long as the earlier ones keep the alert open."""
+        """Add misses to the alert in time order, for as long as the earlier ones keep it open."""
         judge = self._judge
         named_at = {}
         for message in reversed(alert.messages):
@@ -257,7 +255,7 @@ class Alerts:
         alert.due = judge.deadline_after(max(over, alert.opening.at), MINUTE, alert.last_miss, alert.receiver)
 
     def _may_flap(self, alert):
-        """An alert that has returned within the quiet period stays open for another one."""
+        """Whether the alert may have reopened within the quiet period. It then stays open for another such period."""
         current = [one.at for one in alert.members if self.resolved_by(one) >= alert.opening.at - 3 * MINUTE]
         since = min([alert.opening.at, *current]) - self._quiet - MINUTE
         if any(one.id == alert.id and one is not alert and since < one.ended <= alert.opening.at for one in self.all):
@@ -265,7 +263,7 @@ class Alerts:
         return self._has_reopened_while_receiver_down(alert) or self._has_reopened_while_suppressed(alert, since)
 
     def _has_reopened_while_suppressed(self, alert, since):
-        """Whether a miss of its group that was kept from this receiver was over before another one opened it."""
+        """Whether a miss in its group was withheld from this receiver, and was resolved before the opening's miss."""
         judge = self._judge
         returns = [judge.deadline_for(one, SKEW_S) for one in alert.members if one.at < alert.opening.at]
         settings = [one for one in judge.company.receivers if one.name == alert.receiver]
@@ -289,7 +287,7 @@ class Alerts:
         return miss.is_certain and judge.is_failing(miss, at) and not judge.is_dismissed(miss, at)
 
     def _has_reopened_while_receiver_down(self, alert):
-        """Whether all its misses recovered and a new one came while the receiver was down and could get no ending."""
+        """Whether all its misses recovered and a new one occurred while the receiver was down."""
         judge = self._judge
         for miss in alert.members:
             known = judge.deadline_for(miss, SKEW_S)
@@ -332,7 +330,7 @@ def _group_into_alerts(notifications):
 
 
 def _linked_series(company):
-    """For each series that has dependants or depends on another, all series of its graph."""
+    """Map each series that has a dependency or a dependant to all series in its dependency graph."""
     graphs = {}
     dependants = [(run.series_key, run.terms) for run in company.runs]
     for _, terms, _ in company.contract_changes:  # The wait also applies before a dependant's first run.

@@ -1,4 +1,4 @@
-"""Promises 3 and 4: every miss reaches a person, and its alert opens once and ends at the right time."""
+"""Promises 3 and 4: every miss reaches a person, and its alert opens once and ends at the correct time."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ _AGING_S = 7 * _DAY_S
 
 
 def misses_reach_receivers(judge):
-    """3. Every miss reaches each matching receiver a minute after it is shown, unless there is a true reason."""
+    """3. Every miss reaches each matching receiver within a minute after it is shown, unless it is exempt."""
     for miss in judge.misses:
         is_below = exempt("below-threshold", not judge.alerts.reaches_threshold(miss))
         if miss.run.trigger == "import" or judge.is_not_judged(miss.run) or is_below:
@@ -34,7 +34,7 @@ def misses_reach_receivers(judge):
 
 
 def unjudged_slots_are_announced(judge):
-    """3. The slots of a gap give their receivers a notice, and there is no such notice without a gap."""
+    """3. Receivers get a notice about the slots in a gap, and no such notice is sent without a gap."""
     notices = [one for one in judge.seen.notifications if one.data["cause"] == "NOT_JUDGED" and one.type == "opened"]
     for notice in notices:
         if not judge.gaps_between(-inf, notice.at):
@@ -122,7 +122,7 @@ def unjudged_notices_end(judge):
 
 
 def alerts_do_not_end_early(judge):
-    """4. No recovery is sent while an affected recurring series is still failing, and no other ending is invented."""
+    """4. No recovery is sent while an affected recurring series is failing, and no other ending lacks a cause."""
     for alert in judge.alerts.about_misses:
         failing = (
             [miss for miss in _affected_misses(judge, alert) if judge.is_failing(miss, alert.ended)]
@@ -143,7 +143,7 @@ def alerts_do_not_end_early(judge):
 
 
 def _has_only_slot_recovered(judge, miss, alert):
-    """The alert was about a missed slot that has recovered, before a failure of its late run could be judged."""
+    """Whether the alert was about a missed slot that recovered before its late run's failure could be judged."""
     keys = {key for message in alert.messages for key in message.keys}
     is_undecided = alert.ended < judge.deadline_after(miss.known, miss.run.terms.settle)
     is_named = any(attempt.key in keys for attempt in miss.run.started_by("scheduler"))
@@ -154,7 +154,7 @@ def _has_only_slot_recovered(judge, miss, alert):
 
 
 def _has_own_alert(judge, miss, closed):
-    """Whether the receiver still has the miss in another alert. Unlike a recovery, a closing then misleads no one."""
+    """Whether the receiver still has the miss in another open alert, so that closing this one is harmless."""
     others = [one for one in judge.alerts.about_misses if one.receiver == closed.receiver and one is not closed]
     still_open = [one for one in others if one.opening.at < closed.ended <= one.ended]
     return exempt("closed-beside-alert", any(miss in one.members for one in still_open))
@@ -167,7 +167,10 @@ def _is_still_unannounced(judge, miss, closed):
 
 
 def _notification_deadline(judge, miss, receiver):
-    """A new receiver, and one whose silence has ended, hears only of what is still failing."""
+    """Return when the receiver must be notified of the miss, or infinity if it need not be.
+
+    A new receiver, or one whose silence has ended, is notified only of misses that have not recovered.
+    """
     due = judge.deadline_for(miss, 2 * MINUTE, receiver.name)
     first_due = due
     if receiver.since > miss.at - SKEW_S:
@@ -183,7 +186,7 @@ def _notification_deadline(judge, miss, receiver):
 
 
 def _notified_at(judge, miss, receiver):
-    """When the receiver heard of the miss, of its root, or of its series in an alert that was rightly still open."""
+    """Return when the receiver was notified of the miss, of its root, or of its series in a validly open alert."""
     incident = (miss.run, judge.root_of(miss.run))
     if (upstream := miss.run.upstream) in judge.first_reported_at:
         has_failed = bool(upstream.attempts) and upstream.attempts[-1].ending == "failed"
@@ -211,7 +214,7 @@ def _notified_at(judge, miss, receiver):
 
 
 def _counts_unnamed_runs(judge, message):
-    """A message also names the roots of its runs, but does not count those that have recovered."""
+    """Whether a message counts more runs than it lists. It lists recovered roots, but does not count them."""
     named = judge.runs_named_in(message)
     roots = {judge.root_of(run) for run in named if judge.root_of(run) is not run}.intersection(named)
     recovered = [
@@ -221,7 +224,7 @@ def _counts_unnamed_runs(judge, message):
 
 
 def _is_lost(judge, opening, run, at):
-    """A failover has lost both the opening and a report behind it, so the new site cannot derive its ID."""
+    """Whether a failover lost both the opening and a report that caused it, so the new site cannot derive its ID."""
     lost = [report.delivered for attempt in run.attempts for report in attempt.reports if report.is_lost]
     failovers = [fault for fault in judge.faults_between(opening.at, opening.at) if fault.kind == "failover"]
     is_lost = any(time < opening.at for time in lost) and any(fault.end <= at for fault in failovers)
@@ -229,7 +232,7 @@ def _is_lost(judge, opening, run, at):
 
 
 def _follows_warning(judge, first, second):
-    """A receiver that could hear only of a burning budget needs an alert of its own for a later failure (ADR 64)."""
+    """Whether the receiver got only a budget alert, and so needs a separate alert for a later failure (ADR 64)."""
     roots = judge.runs_named_in(first)
     if first.data["cause"] != "BUDGET" or second.data["cause"] == "BUDGET" or not roots:
         return False
@@ -243,18 +246,18 @@ def _follows_warning(judge, first, second):
 
 
 def _cause_of(judge, run, notification):
-    """A dependant that misses after an operator has dismissed its root starts an incident of its own."""
+    """Return the key of an opening's cause. A dependant that misses after its root was dismissed is a new cause."""
     root = judge.root_of(run)
     if any(dismissal.at < notification.at for dismissal in root.dismissals):
         root = run
     misses = judge.misses_until(root, notification.at)
     removals = [one for one in root.dismissals if one.kind == "removal" and one.at < notification.at]
-    is_new_budget = notification.data["cause"] == "BUDGET" and removals  # It belongs to the contract's return.
+    is_new_budget = notification.data["cause"] == "BUDGET" and removals  # The contract was reapplied.
     return notification.receiver, root, misses[-1].number if misses else 0, len(removals) if is_new_budget else 0
 
 
 def _is_recurring(judge, miss):
-    """Whether Finality can know it: the series has a schedule, or its index has runs of three different days."""
+    """Whether Finality can know that the series recurs: it has a schedule, or indexed runs on three days."""
     runs = [
         run
         for run in judge.runs_by_series[miss.run.series_key]
@@ -272,7 +275,7 @@ def _is_configured(settings, since, until):
 
 
 def _affected_misses(judge, alert):
-    """The misses that the alert named, and those that must have joined it by its ending."""
+    """Return the misses that the alert listed, and those that must have joined it before it ended."""
     first = alert.opening
     named = [(run, message.at) for message in alert.messages for run in judge.runs_named_in(message)]
     found = [miss for run, at in named for miss in judge.misses_until(run, at)[-1:] if miss.is_certain]

@@ -1,4 +1,4 @@
-"""Relates what was observed to the company's runs, and says by when something was due."""
+"""Matches the observations to the company's runs, and computes the deadlines that Finality must meet."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from promises.truth import Miss, exempt_undated_upstream_failures, truth_of, und
 
 MINUTE = 60
 SKEW_S = 5  # The times of the company and of Finality may differ by this much for one event.
-_EXECUTOR_RESPONSE_S = 15  # for a request's backoff and the executor's answer
+_EXECUTOR_RESPONSE_S = 15  # for a request's backoff and the executor's response
 _MIN_GAP_S = 5
 _SENDERS_WAIT_S = 10  # After a gap, timers wait this long for senders to retry.
 _POSTPONED_S = 5  # A timer that has to wait is tried again after this long.
@@ -31,7 +31,10 @@ class Violation(NamedTuple):
 
 
 class Evidence:
-    """`misses` are the misses that Finality must report, and `possible` adds those that it may report or did report."""
+    """The ground truth and the observations, indexed for the checks.
+
+    `misses` are the misses that Finality must report. `possible_misses` adds those that it may report or did report.
+    """
 
     def __init__(self, company, seen):
         self.company = company
@@ -56,7 +59,7 @@ class Evidence:
             self.runs_by_series[run.series_key].append(run)
 
     def run_of(self, key, at=inf):
-        """The run that a key stood for at this time, or None if the company never had one."""
+        """Return the run that a key referred to at this time, or None if the company has no such run."""
         cache_key = (key, at if key in self._reused_keys else inf)
         if cache_key not in self._runs:
             self._runs[cache_key] = self.company.run_of(key, self.seen.series.get(key), at)
@@ -67,23 +70,23 @@ class Evidence:
         return [run for run in runs if run is not None]
 
     def histories(self, run):
-        """How the run's own job and its missed slot were shown. The jobs of its reruns are left out."""
+        """Return the snapshots of the run's own job and of its missed slot, without the jobs of its reruns."""
         return list(self._histories[run].values())
 
     def jobs_of(self, run):
-        """The same histories, by the keys of their jobs."""
+        """Return the same histories by job key."""
         return self._histories[run]
 
     def snapshots_of(self, run):
         return sorted(shown for history in self.histories(run) for shown in history)
 
     def misses_until(self, run, at):
-        """The run's misses that had begun by this time, or else its first one."""
+        """Return the run's misses that had started by this time, or else its first one."""
         own = self.misses_of[run]
         return [miss for miss in own if miss.at <= at + SKEW_S] or list(own[:1])
 
     def root_of(self, run):
-        """The run from whose miss this one follows."""
+        """Return the run whose miss is the root cause of this run's miss."""
         upstream = run.upstream
         is_visible = upstream is not None and upstream.series.tenant == run.series.tenant
         return self.root_of(upstream) if is_visible and self.truth[upstream].verdict == "missed" else run
@@ -92,14 +95,15 @@ class Evidence:
         return [fault for fault in self.company.faults if fault.begin <= until and since <= fault.end]
 
     def gaps_between(self, since, until):
-        """The faults in this period during which no report could arrive."""
+        """Return the faults in this period during which no report could arrive."""
         return [fault for fault in self.faults_between(since, until) if fault.stops_intake]
 
     def deadline_for(self, miss, seconds, receiver=None):
+        """Return the deadline that is `seconds` after Finality knew of a miss and the contract's wait ended."""
         return self.deadline_after(miss.known, miss.wait + seconds, miss, receiver)
 
     def deadline_after(self, start, seconds, miss=None, receiver=None):
-        """Time pauses while the site, the source of the miss or the receiver is down."""
+        """Return `start` plus `seconds`, excluding time in which the site, the source or the receiver is down."""
         due = start + seconds
         for fault in self.company.faults:
             is_source = fault.kind == "source" and miss is not None and _waits_for_source(miss)
@@ -109,18 +113,18 @@ class Evidence:
         return due
 
     def is_not_judged(self, run):
-        """An empty slot may be listed as not judged, but only if no report could arrive in its grace period."""
+        """Whether an empty slot is listed as not judged, and rightly so because of a gap in its grace period."""
         terms = run.terms
         if run.started_by("scheduler") or not run.has_slot:
             return False
         periods = [row[2:] for row in self.seen.unjudged_periods if row[:2] == terms.contract_key]
         is_listed = any(first - MINUTE < run.due < last + MINUTE for first, last in periods)
-        closed = run.due + terms.grace + SKEW_S  # A gap begins at the last sign of life, a little before its fault.
+        closed = run.due + terms.grace + SKEW_S  # A gap starts at the last heartbeat, just before its fault.
         gaps = self.gaps_between(run.due - (terms.period if terms.is_rolling else 0), closed)
         return exempt("unjudged-slot", is_listed and bool(gaps))
 
     def dismissals_of(self, miss):
-        """What operators did that ends the need for attention. It does not cover an attempt that started later."""
+        """Return the dismissals that apply to a miss. A dismissal does not cover an attempt that started later."""
         started_at = miss.attempt.start if miss.attempt and miss.number else -inf
         return [dismissal for dismissal in miss.run.dismissals if dismissal.at >= started_at]
 
@@ -128,7 +132,7 @@ class Evidence:
         return any(dismissal.at <= at for dismissal in self.dismissals_of(miss))
 
     def is_failing(self, miss, at):
-        """A recovery is a successful rerun, or a good run of the same member of the series that started later."""
+        """Whether a miss has not yet recovered through a successful rerun, or a later good run of the same member."""
         if miss.repair is not None and miss.repair.end <= at:
             return False
         is_known = miss.known < at and not at - SKEW_S <= miss.failed_again <= at
@@ -148,7 +152,7 @@ class Evidence:
         return True
 
     def _adjust_for_fold_version(self, run, truth):
-        """Version 4 can overlook an overrun once a run has left RUNNING, and dates a failure by its last rerun."""
+        """Allow for version 4, which can overlook an overrun after RUNNING and dates a failure by its last rerun."""
         if not self.company.predates_fold_switch(run):
             return truth._replace(misses=tuple(replace(miss, failed_again=-inf) for miss in truth.misses))
         if any(self._has_left_running_first(miss) for miss in truth.misses):
@@ -156,7 +160,7 @@ class Evidence:
         return truth
 
     def _adjust_for_executor_outage(self, truth):
-        """Only the executor knows that an action starts no rerun. While it is stopped, the contract's wait applies."""
+        """Add the contract's wait while the executor is down, because only it knows that an action starts no rerun."""
         misses = []
         for miss in truth.misses:
             terms = miss.run.terms
@@ -189,7 +193,7 @@ class Evidence:
         return found
 
     def _first_report_times(self):
-        """When each run was first shown as a miss, or named in a notification about misses."""
+        """Return when each run was first shown as a miss, or listed in a notification about misses."""
         times = defaultdict(list)
         for run in self.company.runs:
             times[run] += [shown.at for shown in self.snapshots_of(run) if shown.is_miss]
@@ -199,14 +203,14 @@ class Evidence:
         return {run: min(own) for run, own in times.items() if own}
 
     def _false_misses(self, run):
-        """Promise 5 judges the report. The other promises then let the run hold its alert open like any miss."""
+        """Return an optional miss for a wrongly reported run, so that only promise 5 reports the error."""
         if run not in self.first_reported_at:
             return ()
         return (Miss(run, "", run.due, self.first_reported_at[run], is_certain=False),)
 
 
 def _appeared_successful(miss):
-    """Only its start shows that it missed its deadline, and that came after its successful end had settled."""
+    """Whether only the start report reveals the missed deadline, and it arrived after the success had settled."""
     attempt = miss.attempt
     if not miss.reason.startswith("ended beyond") or miss.run.terms.deadline == inf:
         return False
@@ -215,7 +219,10 @@ def _appeared_successful(miss):
 
 
 def _waits_for_source(miss):
-    """A Source that is behind holds its own jobs, and conclusions from absence for contracts that can select them."""
+    """Whether a lagging Source delays the miss.
+
+    It delays its own jobs, and misses inferred from absence under contracts that can select those jobs.
+    """
     run = miss.run
     can_select = run.series.tenant == "beta" and "source" not in run.terms.spec.get("selector", ())
     return run.series.channel == "topic" or (can_select and miss.reason in ("never started", "upstream"))

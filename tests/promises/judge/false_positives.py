@@ -1,4 +1,4 @@
-"""Promise 5: healthy jobs are left alone, and Finality starts no action and sends no warning without a reason."""
+"""Promise 5: Finality does not report healthy jobs, and starts no action and sends no warning without a reason."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ _BUDGET_SLACK_S = 120
 
 
 def healthy_runs_are_not_reported(judge):
-    """A run is not reported before it has missed, an import notifies no one, and no run is invented."""
+    """A run is not reported before it has missed, an import sends no notification, and every reported run exists."""
     alerted = {
         run
         for one in judge.seen.notifications
@@ -44,7 +44,7 @@ def healthy_runs_are_not_reported(judge):
 
 
 def actions_have_a_reason(judge):
-    """An action is for a miss that still needs it, and keeps to its budget, its approval and any pause."""
+    """An action runs only for a miss that still needs it, and respects its budget, its approval and any pause."""
     for at, key in judge.seen.stray_actions:
         yield Violation(5, "action for an invented run", None, at, key)
     for run in judge.company.runs:
@@ -53,7 +53,7 @@ def actions_have_a_reason(judge):
 
 
 def warnings_have_a_reason(judge):
-    """DRIFT and AT_RISK are not sent for a healthy run, unless its contract asks for forecasts and it may be late."""
+    """DRIFT and AT_RISK are not sent for a healthy run, unless its contract enables forecasts and it may be late."""
     for alert in judge.alerts.all:
         for message in alert.messages if alert.cause in ("DRIFT", "AT_RISK") else ():
             for run in judge.runs_named_in(message):
@@ -66,7 +66,7 @@ def warnings_have_a_reason(judge):
 
 
 def budget_alerts_have_a_reason(judge):
-    """A budget alert needs a share of a budget that is sized for a whole window."""
+    """A budget alert requires misses that burn enough of the budget for the objective's whole window."""
     mentioned = {}
     for one in judge.seen.notifications:
         names = [one.data["contract"]] if one.data["cause"] == "BUDGET" else one.data.get("budgets", ())
@@ -84,7 +84,7 @@ def budget_alerts_have_a_reason(judge):
 
 
 def _counts_towards_budget(judge, miss, at):
-    """A run that reports late can rightly be taken for a miss before its true one."""
+    """Whether a miss counts at this time. A run that reports late may count before its true miss."""
     return miss.at <= at or exempt(
         "late-report", not is_punctual(miss.run) and judge.first_reported_at.get(miss.run, inf) <= at
     )
@@ -104,7 +104,7 @@ def _burns_budget(terms, misses):
 
 
 def _action_symptom(judge, run, number, at):
-    """Why Finality should not have started the run's nth action at this time, or ""."""
+    """Return why Finality should not have started the run's nth action at this time, or an empty string."""
     terms = run.terms
     truth = judge.truth[run]
     if run.trigger == "import":
@@ -131,7 +131,7 @@ def _action_symptom(judge, run, number, at):
 
 
 def _versions_since(judge, run):
-    """The job of a missed slot appears only after the grace period, so a later version may select it."""
+    """Return the contract versions that may apply. A missed slot's job appears late, so later ones may select it."""
     changes = judge.company.contract_changes if not run.started_by("scheduler") else ()
     return [
         run.terms,
@@ -174,7 +174,7 @@ def _has_forecasts_enabled(judge, run):
 
 
 def _may_be_late(judge, run, at):
-    """The run has used half of its time, an earlier run took longer than that time, or a related run has missed."""
+    """Whether the run has used half its limit, an earlier run exceeded that limit, or a related run has missed."""
     limits = [(attempt.start, attempt.intent.limit) for attempt in run.attempts if attempt.intent]
     is_slow = any(at - run.due > (limit - run.due) / 2 for _, limit in limits)
     others = [other for other in (*judge.runs_by_series[run.series_key], run.upstream) if other and other.due < at]
@@ -190,7 +190,7 @@ def _is_marked_after_gap(judge, run):
 
 
 def _has_expired_in_gap(judge, run):
-    """A run that was open while no report could arrive, or whose report a failover lost, may expire if marked."""
+    """Whether the run expired with the gap mark, after it was open during a gap or a failover lost its report."""
     wrong = [shown for shown in judge.snapshots_of(run) if shown.is_miss]
     marks = [shown.outcome in ("", "EXPIRED") and "GAP_IN_REPORTS" in shown.marks for shown in wrong]
     if not wrong:  # It was amended between two polls, so only the notification shows the mark.
@@ -203,7 +203,7 @@ def _has_expired_in_gap(judge, run):
 
 
 def _is_unproven_until_its_start(judge, run):
-    """Its start came only after its ending had settled, so promise 1 required UNPROVEN until then."""
+    """Whether the start arrived after the ending had settled, so that promise 1 required UNPROVEN until then."""
     if not any(one.arrival("end") + run.terms.settle < one.arrival("start") < inf for one in run.attempts):
         return False
     sent = [job for one in judge.seen.notifications for job in one.jobs if judge.run_of(job["job"], one.at) is run]
@@ -213,7 +213,7 @@ def _is_unproven_until_its_start(judge, run):
 
 
 def _is_unproven_by_loss(judge, run):
-    """Promise 1 forbids SATISFIED if a required report was lost. The outcome must then carry the mark (ADR 45)."""
+    """Whether the run is UNPROVEN with the gap mark because a required report was lost (promise 1, ADR 45)."""
     wrong = [shown for shown in judge.snapshots_of(run) if shown.is_miss]
     is_marked = wrong and all(shown.outcome == "UNPROVEN" and "GAP_IN_REPORTS" in shown.marks for shown in wrong)
     while run is not None and is_delivered(run.attempts):

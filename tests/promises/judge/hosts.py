@@ -1,4 +1,4 @@
-"""Says from the truth whether two runs were on hosts that each run the job, so that neither recovers the other."""
+"""Decides whether two runs were on hosts that each run the job independently, so that neither recovers the other."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ def may_be_separate(runs, failed, other):
 
 
 def are_separate(company, runs, failed, other):
-    """Whether that was so shortly before the failure, under one schedule and on fold version 5."""
+    """Whether the hosts shared two slots shortly before the failure, under one schedule and on fold version 5."""
     if (
         not may_be_separate(runs, failed, other)
         or company.predates_fold_switch(failed)

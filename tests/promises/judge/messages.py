@@ -1,4 +1,4 @@
-"""Promise 4: a message has the right series, owner and error, an update has news, and silences and filters hold."""
+"""Promise 4: messages have the correct series, owner and error, add information, and respect silences and filters."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ _PROPAGATION_S = 10  # A silence, an acknowledgement or a redaction takes effect
 
 
 def series_are_correct(judge):
-    """Each run has its own series, and a message names only series that have missed."""
+    """Each run is listed under its own series, and a message lists only series that have missed."""
     for message in judge.seen.notifications:
         for job in _described_jobs(message):
             run = judge.run_of(job["job"], message.time_of(job))
@@ -39,7 +39,7 @@ def series_are_correct(judge):
 
 
 def _series_names(judge, run):
-    """A slot may be listed under its job's name if no report had linked that name to a series by then."""
+    """Return the accepted series names. A slot may use its job's name until a report links that to a series."""
     name = run.terms.spec.get("selector", {}).get("job")
     if not name or not run.has_slot:
         return {run.series.name}
@@ -83,7 +83,7 @@ def _runbooks(judge, run):
 
 
 def _runs_of_series(judge, alert):
-    """The runs that any message of the alert names, and the other runs of the series that it names."""
+    """Return the runs that any message of the alert lists, and all other runs of the series that it lists."""
     runs = [run for message in alert.messages for run in judge.runs_named_in(message)]
     for message in alert.messages:
         names = [*message.data.get("affected", ()), message.data.get("root", {}).get("series")]
@@ -116,7 +116,7 @@ def errors_are_correct(judge):
 
 
 def root_recoveries_are_correct(judge):
-    """A title says that the root is OK again only if a miss of its series has recovered."""
+    """A title reports the root as OK again only if a miss of its series has recovered."""
     for alert in judge.alerts.about_misses:
         for message in alert.messages:
             root = subject_of(judge, message)
@@ -128,7 +128,7 @@ def root_recoveries_are_correct(judge):
 
 
 def updates_add_information(judge):
-    """A message between the opening and the ending has news, or is a reminder that a contract asked for."""
+    """A message between the opening and the ending has new information, or is a reminder that a contract requested."""
     for message in judge.seen.notifications:
         if message.type != "resolved" and not message.data["count"]:
             yield Violation(4, "message about no run", None, message.at, message.data["summary"])
@@ -146,13 +146,13 @@ def updates_add_information(judge):
             is_reminder = message.type == "reminder" and not message.data.get("update")
             if is_reminder and not _is_requested(judge, alert, before, message):
                 yield Violation(4, "reminder without a request", run, message.at, alert.receiver)
-            if message.type == "opened":  # The alert has ended and returned while the receiver was down.
+            if message.type == "opened":  # The alert has ended and reopened while the receiver was down.
                 known = set()
             known |= _facts(judge, message)
 
 
 def silences_are_respected(judge):
-    """No opening or update is sent if a silence covers all that it is about. For a budget, that is all its misses."""
+    """No opening or update is sent if silences cover all of its runs. For a budget, these are all of its misses."""
     for alert in judge.alerts.all:
         for message in alert.messages:
             active = [
@@ -185,14 +185,17 @@ def filters_are_respected(judge):
 
 
 def _selects(receiver, data):
-    """A webhook gets system alerts and requests for approval only if it lists them."""
+    """Whether the receiver's filters match.
+
+    A webhook gets system alerts and approval requests only if it lists them.
+    """
     is_listed = data["cause"] in receiver.causes if receiver.causes else data["cause"] not in ("SYSTEM", "APPROVAL")
     is_shared = data["cause"] in ("SYSTEM", "NOT_JUDGED") or data["contract"] == "*"
     return is_listed and (is_shared or data["contract"].startswith(receiver.team))
 
 
 def subject_of(judge, message):
-    """The run that the title is about, or None if there is no such run."""
+    """Return the run that the title is about, or None."""
     jobs = _described_jobs(message)
     return judge.run_of(jobs[0]["job"], message.time_of(jobs[0])) if jobs and jobs[0]["job"] else None
 
@@ -203,7 +206,7 @@ def _described_jobs(message):
 
 
 def _quoted_jobs(message):
-    """The title quotes the error of the first of these. Once the root has recovered, it turns to another series."""
+    """Return the jobs of which the title quotes the first. Once the root has recovered, its series is excluded."""
     jobs = _described_jobs(message)
     if ROOT_IS_OK in message.data["summary"]:
         return [job for job in jobs if job.get("series") != jobs[0].get("series")]
@@ -228,7 +231,7 @@ def _error_symptom(judge, run, key, text, at):
 
 
 def _is_make_up(run, attempt, key):
-    """A rerun that began before the run's own job had reported is an attempt of its missed slot, not of that job."""
+    """Whether a rerun started before the run's own job reported. It then belongs to the missed slot, not that job."""
     own = [one for one in run.started_by("scheduler") if one.key == key]
     return bool(own) and attempt.started_by == "action" and attempt.start < min(one.arrived for one in own[0].reports)
 
@@ -244,14 +247,14 @@ def _facts(judge, message):
 
 
 def _was_opening_unconfirmed(judge, alert):
-    """The receiver may have stored an earlier copy with fewer runs, and then drops the repeat by its ID (ADR 64)."""
+    """Whether the receiver may have stored an earlier copy with fewer runs, and dropped the duplicate ID (ADR 64)."""
     since = min((miss.at for miss in alert.members), default=alert.opening.at)
     faults = [fault for fault in judge.faults_between(since, alert.opening.at) if fault.target == alert.receiver]
     return any(miss.known > fault.begin for miss in alert.members for fault in faults) and len(alert.members) > 1
 
 
 def _renewed_budgets(judge, alert, message):
-    """A budget is news again a whole window after its last mention, because the misses that burned it have left."""
+    """Return the budgets last mentioned over a window ago. They count as new, since their old misses have expired."""
     objectives = {
         terms.name: terms.spec["objective"]
         for _, terms, _ in judge.company.contract_changes

@@ -22,7 +22,7 @@ def openings_are_mirrored(judge):
             if run is None or alert.is_burst_summary or until > judge.seen.until or is_webhook_down:
                 continue
             if exempt("dismissed-miss", any(since <= one.at <= opening.at + SKEW_S for one in run.dismissals)):
-                continue  # An operator dismissed the miss while the openings were on their way.
+                continue  # An operator dismissed the miss while the openings were being sent.
             missed = min((miss.at for miss in judge.misses_until(run, opening.at)[-1:]), default=since)
             if _is_webhook_down(judge, receiver, missed, until):  # A silence then held back the webhook's opening.
                 since = min(since, missed)
@@ -37,7 +37,7 @@ def openings_are_mirrored(judge):
 
 
 def _owner_and_runbook(judge, opening, receiver):
-    """Once an incident's root has recovered, people get those of the run that is still failing."""
+    """Return the expected owner and runbook. Once the root has recovered, people get those of the failing run."""
     if receiver.kind in _MACHINE_RECEIVERS or ROOT_IS_OK not in opening.data["summary"]:
         return [opening.data.get(name, "") for name in ("owner", "runbook")]
     root = subject_of(judge, opening)
@@ -47,7 +47,7 @@ def _owner_and_runbook(judge, opening, receiver):
 
 
 def endings_are_mirrored(judge):
-    """People get a message for each ending, and a program has as many open alerts as the webhook."""
+    """People get a message for each ending. PagerDuty and Alertmanager have as many open alerts as the webhook."""
     for receiver, messages, alerts in _mirrors(judge):
         for alert in alerts:
             since, until = _window_around(judge, alert.ended, receiver)
@@ -94,7 +94,7 @@ def _mirrors(judge):
 
 
 def _window_around(judge, at, receiver):
-    """A minute before and after a time. Both minutes leave out the periods in which the site is down."""
+    """Return the times a minute before and a minute after `at`, not counting periods in which the site is down."""
     since = at - MINUTE
     for fault in sorted(judge.company.faults, key=lambda fault: -fault.begin):
         if fault.stops_site and fault.begin < at and since < fault.end:
@@ -103,7 +103,7 @@ def _window_around(judge, at, receiver):
 
 
 def _is_webhook_down(judge, receiver, since, until):
-    """While the webhook itself is down, it is no measure for the other receiver."""
+    """Whether the mirrored webhook was down in this period, so that it cannot serve as the reference."""
     return exempt("webhook-down", any(fault.target == receiver.mirrors for fault in judge.faults_between(since, until)))
 
 

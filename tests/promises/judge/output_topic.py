@@ -9,7 +9,7 @@ from promises.receivers import MISS_OUTCOMES
 
 
 def verdict_of(entry):
-    """How a consumer counts an outcome, by the definition of a miss in the specification."""
+    """Return how a consumer counts an outcome, according to the specification's definition of a miss."""
     outcome = entry["outcome"]
     is_skipped = entry["phase"] == "SKIPPED" and not entry["contract"][1]
     is_miss = (outcome in MISS_OUTCOMES and not is_skipped) or "CUT_SHORT" in entry.get("marks", ())
@@ -17,7 +17,7 @@ def verdict_of(entry):
 
 
 def last_outcome_agrees_with_report(judge):
-    """The placeholder of a slot keeps its outcome although a late run has filled that slot."""
+    """Each job's last outcome matches the report, except for the placeholder of a slot that a late run filled."""
     rows = {row.job: row for row in sorted(judge.seen.counted_runs, key=lambda row: row.at)}
     for key, row in rows.items():
         run = judge.run_of(key, row.at + SKEW_S)

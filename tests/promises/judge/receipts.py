@@ -1,4 +1,4 @@
-"""Promise 3: the reason that Finality records for notifying a receiver of a miss, or for not doing so, is true."""
+"""Promise 3: each receipt gives the correct reason why a receiver was or was not notified of a miss."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
-"""Promise 9: neither the order of the reports nor a restart changes the final verdicts or the standing misses.
+"""Promise 9: neither the order of the reports nor a restart changes the final verdicts or the unresolved misses.
 
-These checks compare two plays of one tape. They never decide which of two answers is right.
+These checks compare two replays of one recording. They never decide which of two results is correct.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ class Difference(NamedTuple):
 
 
 def order_differences(views):
-    """The first tenant got the reports in order, and the second one got the same reports in disorder."""
+    """Compare the first tenant, which got the reports in order, with the second, which got them out of order."""
     in_order, disordered = TENANTS
     return _differences(_final_state(views, in_order), _final_state(views, disordered), "the order", disordered)
 
@@ -40,7 +40,7 @@ def restart_differences(views, restarted, kind):
 
 
 def _final_state(views, tenant):
-    """The verdict of each run, and what stands in each series. A slot and its late run are known by the run's key."""
+    """Return each run's verdict and each series' state. A slot and its late run are both filed under the run's key."""
     rows = [row for row in views.report if row.tenant == tenant and row.verdict != "neither"]
     verdicts = {}
     for row in rows:
@@ -62,19 +62,19 @@ def _final_state(views, tenant):
 
 
 def _subject(key):
-    """A slot that a late report has revealed has seconds in its key. It is the same slot as without them."""
+    """Normalize a key. A slot that a late report revealed has seconds in its key, but is the same slot without them."""
     subject = key.partition("/")[2]
     return re.sub(r"(T\d\d:\d\d):\d\dZ", r"\1Z", subject) if is_placeholder(key) else subject
 
 
 def _alert_state(alerts):
-    """An incident counts the misses of several series together, and what joins it depends on the order of arrival."""
+    """Describe the firing alerts. An incident's count is omitted, because it depends on the order of arrival."""
     is_alone = all(alert["series"] and alert["affected_count"] == 1 for alert in alerts)
     return f"firing for {sum(alert['jobs'] for alert in alerts)} runs" if is_alone else "firing"
 
 
 def _differences(usual, other, cause, tenant):
-    """A different verdict explains a different status or alert, so only the first kind of difference is returned."""
+    """Return the differences in the first view that has any, since a different verdict explains the other views."""
     for view, absent in (("verdict", "neither"), ("status", "not failing"), ("alert", "not firing"), _OUTCOME):
         found = []
         for subject in sorted(usual[view].keys() | other[view].keys()):

@@ -1,4 +1,4 @@
-"""Promises 1, 2 and 8: what the list of jobs and the report say about each run."""
+"""Promises 1, 2 and 8: the job list and the report show the correct result for each run."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from promises.observer import POLL_S
 from promises.receivers import MISS_OUTCOMES
 from promises.truth import is_delivered
 
-_CLOSING_S = 90  # A run that ended this shortly before the last look need not be in the report yet.
+_CLOSING_S = 90  # A run that ended this shortly before the final poll need not be in the report yet.
 
 
 def misses_are_never_satisfied(judge):
@@ -30,7 +30,7 @@ def is_slot_of(key, run):
 
 
 def is_placeholder(key):
-    """The marker is in the key's instance or, if the contract selects an instance, in its ID."""
+    """Whether a key is a missed slot's. The marker is in its instance, or in its ID if the contract selects one."""
     return "/expected/" in key or "/expected:" in key
 
 
@@ -48,7 +48,7 @@ def misses_are_shown(judge):
 
 
 def with_isolation_violation(judge, violation):
-    """The violation, and one of promise 7 if another tenant's Source can explain the delay."""
+    """Yield the violation, and one of promise 7 if another tenant's Source can explain the delay."""
     yield violation
     is_source_down = any(fault.kind == "source" for fault in judge.faults_between(violation.at, violation.at))
     if violation.symptom.endswith("late") and is_source_down and violation.run.series.tenant != "beta":
@@ -79,7 +79,7 @@ def past_misses_stay_in_their_period(judge):
 
 
 def totals_match_the_runs(judge):
-    """8. The figures are the sums of the runs, and the verdict is not `met` while they fall short."""
+    """8. The totals are the sums of the runs, and each contract's verdict agrees with its objective."""
     seen = judge.seen
     rows = Counter(row.counts_as for row in seen.counted_runs)
     totals = {name: sum(row[name] for row in seen.contract_totals) for name in ("met", "missed")}
@@ -131,7 +131,7 @@ def _rows_by_run(judge, rows):
 
 
 def counts_as(row):
-    """A run without a contract is listed with its outcome only."""
+    """Return how a row counts. A run without a contract is listed with its outcome only."""
     if row.counts_as != "without_contract":
         return row.counts_as
     if row.outcome == "SATISFIED":
@@ -145,9 +145,7 @@ def _accepted_counts(judge, run):
     word = ("missed" if verdict == "missed" else "met") + ("" if has_contract else " without a contract")
     accepted = [[]] if verdict == "neither" else [[word]]
     if verdict == "neither" and run.attempts and run.attempts[-1].ending == "skipped":
-        accepted = [
-            ["missed without a contract"]
-        ]  # It is no miss, but it is listed with its outcome, which is VIOLATED.
+        accepted = [["missed without a contract"]]  # It is not a miss, but is listed as VIOLATED.
     if run.trigger == "late" and run.names_slot:  # It counts as part of the slot that it missed, if that is counted.
         slots = [other for other in judge.runs_by_series[run.series_key] if other.has_slot and other.due == run.due]
         is_counted = any(judge.run_of(row.job) in slots for row in judge.seen.counted_runs)
@@ -171,7 +169,7 @@ def _is_upstream_unknowable(judge, run):
 
 
 def _is_silent_since_gap(judge, upstream, dependant):
-    """A run that hangs through a gap looks like one whose ending was lost, until a later report tells them apart."""
+    """Whether the upstream run hung through a gap. Until it reports again, its ending could have been lost."""
     if not upstream.attempts or not dependant.attempts:
         return False
     attempt = upstream.attempts[-1]

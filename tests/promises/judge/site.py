@@ -1,4 +1,4 @@
-"""Promises 6 and 7: Finality reports its own failure, and keeps its tenants apart."""
+"""Promises 6 and 7: Finality reports its own failures, and isolates its tenants."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ _GROUPS = {
 
 
 def own_failures_are_reported(judge):
-    """6. After five minutes without service, a receiver has heard what is broken, or the heartbeat has stopped."""
+    """6. Within five minutes of an outage, a receiver is notified of the cause or the heartbeat stops."""
     for fault in judge.company.faults:
         due = fault.begin + 5 * MINUTE
         is_reported = _has_heartbeat_stopped(judge, fault, due) or _is_announced(judge, fault, due)
@@ -39,7 +39,11 @@ def tenants_are_isolated(judge):
 
 
 def _breaks_promises(judge, fault, due):
-    """A site works until a failover destroys it. A receiver that is down matters once there is something to send."""
+    """Whether Finality must report a fault.
+
+    A failover is excluded, because the site works until it is destroyed. A receiver outage counts only once there is
+    something to send.
+    """
     if fault.kind == "receiver-503":
         requests = [
             at for at, name in judge.seen.rejected_requests if name == fault.target and fault.begin <= at < due - MINUTE
@@ -49,7 +53,7 @@ def _breaks_promises(judge, fault, due):
 
 
 def _has_heartbeat_stopped(judge, fault, due):
-    """A heartbeat that had already stopped without a reason reports nothing."""
+    """Whether the heartbeat stopped because of this fault, and had not already stopped for no reason."""
     beats = [at for at in judge.seen.heartbeats if at < min(fault.end, due + 10 * MINUTE)]
     if not beats or beats[-1] >= due:
         return False

@@ -1,4 +1,4 @@
-"""Promises 8 and 9 for summaries: each period gets one, with the report's counts, and a repeat has the same ID."""
+"""Promises 8 and 9 for summaries: each period gets one, with the report's counts, and a duplicate has the same ID."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ _CATCH_UP_S = 3 * MINUTE  # After a long stop, up to seven summaries follow each
 
 
 def each_period_is_summarized(judge):
-    """Only after a stop of more than a week may one summary cover several periods."""
+    """Each period gets a summary. One may cover several periods only after an outage of more than a week."""
     company = judge.company
     if company.summary is None:
         return
@@ -28,7 +28,7 @@ def each_period_is_summarized(judge):
 
 
 def repeats_keep_their_id(judge):
-    """A summary is repeated only after a fault."""
+    """A summary is sent again only after a fault, and then with the same ID."""
     first = {}
     for summary in judge.seen.summaries:
         earlier = first.setdefault(summary.period[1], summary)

@@ -1,6 +1,6 @@
-"""Promise 4: each time in a message is true. People get it in the zone of the schedule, and programs in UTC.
+"""Promise 4: each time in a message is correct. People get it in the schedule's zone, and programs get it in UTC.
 
-The words around a time say what it is. A time without known words is a violation too, so that none goes unchecked.
+The words before a time identify its meaning. A time after unknown words is a violation too, so every time is checked.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ _CONTEXT = 40  # characters before a time
 
 
 def times_are_correct(judge):
-    """A job's texts are judged against its own run, and a title against the runs that its message names."""
+    """Check a job's texts against its own run, and a title against the runs that its message lists."""
     for message in judge.seen.notifications:
         if message.data["cause"] == "SYSTEM":
             continue
@@ -84,12 +84,12 @@ def _versions(judge, run):
 
 
 def _zones(judge, run):
-    """An edit of the contract may come between the run and its message."""
+    """Return the zones of all contract versions, because an edit may come between the run and its message."""
     return {terms.spec.get("expect", {}).get("zone", "UTC") for terms in _versions(judge, run)}
 
 
 def _slot_periods(judge, run, sent):
-    """An interval counts from the reports of the run before, so the company knows its end only roughly."""
+    """Return when the slot may be. An interval counts from the previous run's reports, so it is only approximate."""
     drift_s = run.terms.period if run.terms.is_rolling else 0
     return [(run.due - drift_s, min(run.due + drift_s, sent))] if run.has_slot else []
 
@@ -100,7 +100,10 @@ def _grace_end_periods(judge, run, sent):
 
 
 def _deadline_periods(judge, run, sent):
-    """A ping has no time of its own, and a run counts from its start while no validator can name its slot."""
+    """Return when the deadline may be.
+
+    A ping carries no time. A run's deadline counts from its start while no validator can assign its slot.
+    """
     times = []
     for number, attempt in enumerate(run.attempts):
         first = attempt.reports[0]
@@ -125,13 +128,13 @@ def _passed_deadline_periods(judge, run, sent):
 
 
 def _problem_periods(judge, run, sent):
-    """A problem dates from its run, and never from after the message. An interval's slot may come early."""
+    """Return when a problem may have started: between its run and the message. An interval's slot may be early."""
     started_at = min([run.due, *(attempt.start for attempt in run.attempts)])
     return [(started_at - SKEW_S - (run.terms.period if run.terms.is_rolling else 0), sent + SKEW_S)]
 
 
 def _miss_periods(judge, run, sent):
-    """Only a run that has missed can be said to have done so, and not before it did."""
+    """Return when a miss may be dated: from the true miss, if its time is known, until the message."""
     misses = [miss.at for miss in judge.misses_of[run] if miss.reason and not run.terms.is_rolling]
     return (
         [(min(misses) - SKEW_S, sent + SKEW_S)] if misses and not run.exemption else _problem_periods(judge, run, sent)

@@ -50,7 +50,10 @@ def count_lines():
 
 
 def executed_lines(options):
-    """For each story, its lines. A story with a violation that is not known would find every mutant."""
+    """Return the lines that each story executes.
+
+    A story that already fails is omitted: it would detect every mutant.
+    """
     if options.lines and options.lines.exists():
         return json.loads(options.lines.read_text())
     from promises.case_runner import CaseRunner, kinds_in
@@ -69,7 +72,7 @@ def executed_lines(options):
 
 
 def draw_mutants(lines, options):
-    """Each mutant with the seeds of its stories. Every line that can be mutated has the same chance."""
+    """Return each mutant with the seeds of its stories. Every mutable line is equally likely."""
     counts = defaultdict(Counter)
     for seed, executed in lines.items():
         for file, line, count in executed:
@@ -87,7 +90,7 @@ def draw_mutants(lines, options):
 
 
 def try_mutant(mutation, seeds):
-    """What the first story that finds it reports, or "". The product is imported again, in another process."""
+    """Return the finding of the first story that detects the mutant, or an empty string. This uses a new process."""
     words = [sys.executable, "-m", "promises.mutants", "--try", json.dumps([mutation, seeds])]
     return subprocess.run(words, capture_output=True, text=True, check=True).stdout.strip()
 

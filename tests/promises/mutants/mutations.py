@@ -24,7 +24,7 @@ _FUNCTIONS = {"min": "max", "max": "min", "any": "all", "all": "any"}
 
 
 class Mutation(NamedTuple):
-    """`node` is the changed node's place in the order of `ast.walk`."""
+    """One change to a file. `node` is the index of the changed node in the order of `ast.walk`."""
 
     file: str
     line: int
@@ -64,7 +64,7 @@ class _Replacer(ast.NodeTransformer):
 
 
 def _changed(node):
-    """The node with its meaning reversed or its effect removed, or None."""
+    """Return the node with its meaning reversed or its effect removed, or None."""
     match node:
         case ast.Compare(ops=[first, *rest]):
             return ast.Compare(node.left, [_COMPARISONS[type(first)](), *rest], node.comparators)

@@ -15,7 +15,7 @@ _FIRING = {"open", "doubtful", "merged-a", "merged-b", "upstream", "dependant", 
 
 
 def before_upgrade(site):
-    """The previous release leaves open, silenced, doubtful and merged alerts, and misses that need none."""
+    """The previous release leaves open, silenced, unconfirmed and merged alerts, and misses that need no alert."""
     site.memo |= {"since": iso(site.site.now()), "runs": {}}
     for name in ("open", "doubtful", "silenced", "upstream", "cancelled-next", "recovered", "closed", "excused"):
         site.apply("acme", name, alerts=_BY_SERIES)
@@ -72,7 +72,7 @@ def after_second_upgrade(site):
 
 
 def _check_restart(site, firing):
-    """Nothing opens and nothing ends, and every run of the earlier turns is listed and counted."""
+    """Check that no alert opens or ends, and that every run of the earlier turns is listed and counted."""
     before = _openings(site)
     site.site.wait(_WATCH_S)
     assert _series_of_new_openings(site, before) == []
@@ -94,7 +94,7 @@ def _check_restart(site, firing):
 
 
 def _replace_failing_series(site, recovering, failing):
-    """An alert of the other version ends under its own ID, and a new failure opens one."""
+    """Check that an alert of the other version ends under its own ID, and that a new failure opens an alert."""
     before = _openings(site)
     alert = _alert_of(site, recovering)
     site.apply("acme", failing, alerts=_BY_SERIES)
@@ -122,7 +122,7 @@ def _receipt(site, job):
 
 
 def _openings(site):
-    """By message ID. An opening whose response was lost may be repeated under its ID."""
+    """Return the openings by message ID. An opening whose response was lost may be sent again with its ID."""
     return {one["id"]: one["data"] for one in site.sent("acme") if one["type"] == "finality.alert.opened"}
 
 
@@ -135,7 +135,7 @@ def _alert_of(site, series):
 
 
 def _firing(site):
-    """The series in the alerts that the receiver has as open."""
+    """Return the series in the alerts that are open at the receiver."""
     series = {}
     for one in site.sent("acme"):
         alert = one["data"]["alert"]

@@ -1,4 +1,4 @@
-"""Release 1.1 saves reports about runs that are hard to count, and today's code verifies them."""
+"""Release 1.1 saves reports about runs that are hard to count, and the current code verifies them."""
 
 from __future__ import annotations
 
@@ -46,7 +46,7 @@ _COUNTS = {
 
 
 def save(site):
-    """The turn of release 1.1."""
+    """Play the runs and save the reports. Release 1.1 runs this turn."""
     since = site.now
     for name in (*_PLAIN, *_RERUN_SERIES):
         terms = {"compensations": _RERUN} if name in _RERUN_SERIES else {}
@@ -64,7 +64,7 @@ def save(site):
 
 
 def verify(site):
-    """The turn of today's code. A report is rejected if one of its misses was turned into a met run."""
+    """Verify the saved reports, and reject one in which a miss was changed to met. The current code runs this turn."""
     for name in ("first", "second"):
         path = site.site.folder / f"{name}.json"
         code, text = site.site.command("verify", "--report", str(path), "--json")

@@ -27,9 +27,10 @@ _STOPPED_S = 20
 
 
 class StoredSite(Teams):
-    """`settings` are fields of `Setup`, which a module of turns may give as `SETTINGS`.
+    """A virtual site that is saved between turns.
 
-    `memo` is kept from one turn to the next. The receivers in `unanswered` take requests but lose the responses.
+    `settings` are fields of `Setup`, which a module of turns may define as `SETTINGS`. `memo` is kept from one turn to
+    the next. The `lost_response_receivers` accept requests but do not respond.
     """
 
     def __init__(self, folder, settings):

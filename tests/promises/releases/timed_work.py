@@ -52,7 +52,7 @@ class _CpuTimer:
 
 
 def compare(site):
-    """An import, a backlog with failures, and the overview. There is one contract for each series."""
+    """Time an import, a backlog with failures, and the overview. Each series has its own contract."""
     sizes = _sizes(site)
     names = [f"load-{number}" for number in range(sizes["series"])]
     _apply(site, names)
@@ -76,7 +76,7 @@ def compare(site):
 
 
 def grow(site):
-    """The cost of an entry in the index, the alert rules and the outbox, above that of the idle site.
+    """Measure the cost of an entry in the index, the alert rules and the outbox, relative to an idle site.
 
     Each round has a short series of its own. The two series and the idle site take turns, so that a busy machine slows
     them all. The periodic tasks are not timed, because their variation is greater than the cost of an entry.
@@ -126,7 +126,7 @@ def _timed_services_held(site):
 
 
 def _apply(site, names):
-    """No slot of the schedule comes during the benchmark."""
+    """Apply a contract for each series. None of their slots falls within the benchmark."""
     spec = {"settle": "none", "expect": {"cron": "0 3 1 6 *"}, "objective": {"met": "50%"}}
     head = {"apiVersion": "finality.dev/v1alpha1", "kind": "StatefulJob"}
     documents = [
@@ -146,7 +146,7 @@ def _event(series, ident, end_ns, is_failed):
 
 
 def _history(site, names, runs, every_s):
-    """Every thirtieth run has failed, but not the last one."""
+    """Yield historical events. Every thirtieth run fails, but not the last one."""
     for age in range(runs, 0, -1):
         for name in names:
             yield _event(name, f"old-{age}", site.now - age * every_s * SECOND, age % 30 == 0) | {"history": True}
@@ -192,7 +192,7 @@ def _wait_for(site, is_ready):
 
 
 def _overview_s(site, series, number):
-    """A new run comes first, so that no cache has the whole answer."""
+    """Time the overview after a new run, so that no cache holds the whole response."""
     _produce(site, [_event(series, f"seen-{number}", site.now, is_failed=False)])
     site.site.wait(_ENTRY_S)
     started_at = time.process_time()
@@ -202,6 +202,6 @@ def _overview_s(site, series, number):
 
 
 def _add_entry(site, series, prefix, number):
-    """Every fourth run fails, and the next one recovers it."""
+    """Add one run. Every fourth run fails, and the next one recovers it."""
     _produce(site, [_event(series, f"{prefix}-{number}", site.now, number % 4 == 0)])
     site.site.wait(_ENTRY_S)

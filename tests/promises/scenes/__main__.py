@@ -1,4 +1,4 @@
-"""Plays cases, and prints as JSON what each view has said wrongly in each. Without names, it plays all of them."""
+"""Plays the given cases, or all of them, and prints the incorrect views of each as JSON."""
 
 import argparse
 import json

@@ -1,4 +1,4 @@
-"""Each case plays its reports, and returns the answer that "One answer" in the specification requires."""
+"""Each case plays its reports, and returns the views that the specification's section "One answer" requires."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ _WEEK = 7 * 86_400
 
 
 def expected_views(status, met=0, missed=0, neither=0):
-    """All views follow from the status and the verdicts. In these cases, either all misses stand or none does."""
+    """Derive all views from the status and the verdicts. In these cases, the misses are all resolved or all firing."""
     is_firing = status != "ok"
     return {
         "status": status,
@@ -101,7 +101,7 @@ def failure_whose_start_is_reported_late(team):
 
 
 def start_that_empties_a_slot(team, is_in_order):
-    """The ending seems to fill the slot, but the run began long before it."""
+    """The ending appears to fill the slot, but the run started long before it."""
     team.apply_contract(expect=_HOURLY, deadline="20m")
     reports = [("RUNNING", {"start": team.hour - 40}), ("SUCCEEDED", {"end": team.hour + 10})]
     team.wait_until(team.hour + 10)

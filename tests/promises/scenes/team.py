@@ -1,4 +1,4 @@
-"""A team with one series on the virtual site, and what each view says about that series."""
+"""A team with one series on the virtual site, and what each view shows for that series."""
 
 from __future__ import annotations
 
@@ -66,7 +66,7 @@ class SceneTeam(Teams):
         self.site.end_fault(self._stop)
 
     def final_views(self):
-        """What the views say after a quiet minute."""
+        """Return what the views show after a quiet minute."""
         self.wait(_QUIET_S)
         views = read_views(self._get, self.hour - 30 * _DAY, self.now)
         (series,) = views.series

@@ -17,7 +17,7 @@ _FILTERS = {
 
 
 def silence(player, contract, scope="contract", minutes=3, through="dashboard"):
-    """scope: contract, series, owner or alert."""
+    """Add a silence. `scope` is contract, series, owner or alert."""
     yield from player.wait_for_site()
     alert = (yield from _open_alert(player, contract)) if scope == "alert" else {"id": ""}
     if alert is None or (scope == "series" and not contract.jobs[0].series.is_named):
@@ -83,7 +83,7 @@ def acknowledge(player, contract, is_withdrawn=False):
 
 
 def close_alert(player, contract, through="dashboard"):
-    """The company cannot tell which misses have joined the alert, so it may dismiss any of the related ones."""
+    """Close an alert. The company cannot know which misses joined it, so any related miss may be dismissed."""
     if (alert := (yield from _open_alert(player, contract))) is None:
         return False
     if through == "dashboard":
@@ -104,7 +104,7 @@ def close_alert(player, contract, through="dashboard"):
 
 
 def set_receiver(player, contract, wants="all"):
-    """Add the receiver `team`, change its filters, or remove it if it `wants` nothing."""
+    """Add the receiver `team` or change its filters. Remove it if `wants` is "nothing"."""
     yield from player.wait_for_site()
     receivers = player.company.receivers
     current = [receiver for receiver in receivers if receiver.name == "team" and receiver.until == inf]
@@ -120,7 +120,7 @@ def set_receiver(player, contract, wants="all"):
 
 
 def try_receiver(player, contract):
-    """The test alert is not about the company's jobs, so the judge does not get it."""
+    """Send a test alert. It is not about the company's jobs, so it is hidden from the judge."""
     yield from player.wait_for_site()
     known = len(player.seen.notifications)
     is_sent = player.try_request("POST", "receivers/test", {"receiver": contract.tenant})
@@ -135,7 +135,7 @@ def read_report(player, contract):
 
 
 def _open_alert(player, contract):
-    """An alert on the contract's misses that a receiver has heard of, within a minute."""
+    """Wait up to a minute for an open, delivered alert about the contract's misses. Return it, or None."""
     until = player.now + (60 if any(job.runs for job in contract.jobs) else 0)
     while True:
         yield from player.wait_for_site()

@@ -11,7 +11,7 @@ from promises.stories.jobs import PROPAGATION_S
 
 # The rest of a design describes the jobs, or decides how long a run that is already due may take.
 _UNEDITABLE_FIELDS = ("channel", "selector", "has_twins", "is_split", "action", "reports_end", "names_slot")
-_REMOVAL_S = 90  # An alert need not end if its contract returns within this time.
+_REMOVAL_S = 90  # An alert need not end if its contract is reapplied within this time.
 
 
 def apply(player, contract, through="dashboard"):
@@ -47,7 +47,7 @@ def edit(player, contract, through="dashboard", **changes):
 
 
 def remove(player, contract):
-    """Runs without a name keep their contract, because they would share the built-in one with other series."""
+    """Remove a contract, unless its runs are unnamed. Those would share the built-in contract with other series."""
     if contract.terms is None or contract.design.selector == "label":
         return False
     yield from wait_between_runs(player, contract)
@@ -98,7 +98,7 @@ class NoSafeMomentError(Exception):
 
 
 def wait_between_runs(player, contract, schedule=None):
-    """Wait for a moment at which a change cannot be simultaneous with the start of a run or with a slot."""
+    """Wait for a moment at which a change cannot coincide with the start of a run or with a slot."""
 
     def is_between():
         now = player.now
@@ -160,7 +160,7 @@ def _times_of(terms):
 
 
 def _wait_for_propagation(player):
-    """The next step must not start a run before the change has reached every partition."""
+    """Wait until the change has reached every partition, so that the next step starts no run before then."""
     yield player.now + PROPAGATION_S
 
 

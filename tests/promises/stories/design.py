@@ -34,7 +34,7 @@ def job_name(series):
 
 @dataclass(frozen=True)
 class ContractDesign:
-    """Any combination is valid, because `fitted` drops the choices that do not go together."""
+    """The choices for one contract. Any combination is valid, because `normalized` drops incompatible choices."""
 
     tenant: str = "acme"
     channel: str = "canonical"  # or exec, or ping
@@ -89,7 +89,7 @@ class ContractDesign:
         return self.limit_s
 
     def normalized(self, role, is_at_clock_change):
-        """role: "", upstream, dependant, leader or follower."""
+        """Return a copy without incompatible choices. `role` is empty, upstream, dependant, leader or follower."""
         design = self
         if role:
             schedule = design.schedule if role == "leader" and design.schedule in FIXED_SCHEDULES else ""
@@ -102,7 +102,7 @@ class ContractDesign:
         return replace(design, action="ticket") if design.action and is_rerun_refused else design
 
     def spec(self, series, expect):
-        """series: the name or pattern that it selects. expect: the fields of its schedule."""
+        """Return the contract's spec. `series` is the name or pattern to select, and `expect` is the schedule."""
         parts = [_TERMS[term] for term in self.terms]
         parts.append({"selector": self._selector(series), "settle": f"{self.settle_s}s" if self.settle_s else "none"})
         parts.append({"description": f"Revision {self.revision}.", "runbook": "https://wiki.example.com/jobs"})
@@ -162,7 +162,7 @@ class ContractDesign:
             design = replace(design, is_new=True)
         if design.limit == "finishBy" and design.schedule != "daily":
             design = replace(design, limit="deadline")
-        if design.has_long_grace and design.limit == "deadline":  # Finality refuses a grace period beyond the deadline.
+        if design.has_long_grace and design.limit == "deadline":  # The grace period may not exceed the deadline.
             design = replace(design, limit="runTime")
         if design.schedule != "cron":
             design = replace(design, dialect="")

@@ -1,9 +1,9 @@
-"""Draws a story from a seed.
+"""Generates a random story from a seed.
 
-Each story uses only some groups of steps. A rare sequence is then likely in a few stories, and one bug does not
-hide other bugs in all of them. A third of the stories also focus on one combination of features, which would otherwise
-be rare, and a further fifth focus on how runs fill slots. A person usually reacts to the latest miss, so such steps
-tend to follow one.
+Each story uses only some groups of steps. A rare sequence is then likely in a few stories, and one bug does not hide
+other bugs in all of them. A third of the stories also focus on one combination of features, which would otherwise be
+rare, and a further fifth focus on how runs fill slots. A person usually reacts to the latest miss, so such steps tend
+to follow one.
 """
 
 from __future__ import annotations
@@ -50,7 +50,7 @@ _FAULT_GROUPS = {"restarts", "receiver outages", "jumps"}
 
 
 class _Focus(NamedTuple):
-    """Choices for the first contract, and the groups of steps and the fates that are then more frequent.
+    """Choices for the first contract, and the groups of steps and the scenarios that become more frequent.
 
     `step` is one of `slot_steps.py`, which then follows many runs of that contract.
     """
@@ -87,7 +87,7 @@ _SLOT_FOCUSES = (
 
 
 def draw_story(seed, profile="faults"):
-    """A calm story has independent series without objectives, and no step that is known to break a promise."""
+    """Generate a story. A calm one has independent series without objectives, and only the simpler steps."""
     return _StoryGenerator(seed, profile).story()
 
 
@@ -97,7 +97,7 @@ class _StoryGenerator:
         self._rng = Random(f"{seed}/story")
         self._is_calm = profile == "calm"
         self._focus = self._rng.choice(_FOCUSES) if self._chance(0.35) and not self._is_calm else _NO_FOCUS
-        slot_rng = Random(f"{seed}/slots")  # Dice of its own leave the other stories as they are if this list grows.
+        slot_rng = Random(f"{seed}/slots")  # A separate generator keeps other stories stable if this list grows.
         if slot_rng.random() < 0.2 and not self._is_calm:
             self._focus = slot_rng.choice(_SLOT_FOCUSES)
         self._groups = {name for name, share in _GROUPS.items() if self._chance(share)} | {*self._focus.groups}
@@ -127,8 +127,8 @@ class _StoryGenerator:
         return Story(self._seed, designs, tuple(self._steps), self._link, start, quiet, self._chance(0.7), mirror)
 
     def _add_version_5_steps(self):
-        """Let retries overtake some endings, and perhaps switch the fold version just after a run has started."""
-        rng = Random(f"{self._seed}/attempts")  # Dice of their own leave the rest of the story as it is.
+        """Make retries overtake some endings, and perhaps switch the fold version just after a run has started."""
+        rng = Random(f"{self._seed}/attempts")  # A separate generator keeps the rest of the story stable.
         runs = [at for at, step in enumerate(self._steps) if step.name == "run"]
         if self._is_calm or not runs:
             return
@@ -149,13 +149,13 @@ class _StoryGenerator:
 
     def _add_second_host(self):
         """Let a second host join a scheduled job for some slots."""
-        rng = Random(f"{self._seed}/hosts")  # Dice of their own leave the rest of the story as it is.
+        rng = Random(f"{self._seed}/hosts")  # A separate generator keeps the rest of the story stable.
         if self._is_scheduled(0) and not self._is_calm and rng.random() < 0.4:
             endings = tuple(rng.choice(("succeeded", "failed")) for _ in range(rng.randint(2, 4)))
             self._steps.insert(rng.randrange(len(self._steps) + 1), Step("second_host", 0, {"endings": endings}))
 
     def _start(self):
-        """A story that starts near a holiday or a change of the clocks has a schedule in that time zone."""
+        """Choose the start time. A story near a holiday or a daylight saving change gets a schedule in that zone."""
         if not self._chance(0.35):
             return "ordinary"
         starts = [name for name in STARTS if "jumps" in self._groups or not name.startswith("the day")]
@@ -210,14 +210,14 @@ class _StoryGenerator:
         return {"schedule": rng.choice(_SCHEDULES), "period_minutes": minutes, "grace_s": rng.choice((20, 25))}
 
     def _add(self, name, contract, cost_s=5, **options):
-        """Options that have a false value are left out."""
+        """Add a step, omitting the options that have a false value."""
         self._steps.append(Step(name, contract, {key: value for key, value in options.items() if value}))
         self._seconds += cost_s
 
     def _add_episode(self, contract):
-        """A run, what people do about it, and perhaps something unrelated."""
+        """Add a run, the operators' reaction to it, and perhaps an unrelated step."""
         is_miss = self._add_run(contract)
-        if is_miss and self._chance(0.25):  # A success elsewhere must not pass for a recovery.
+        if is_miss and self._chance(0.25):  # A success elsewhere must not count as a recovery.
             self._add("wait", contract, 12, seconds=12)
             self._add_run(contract, member="host" if self._designs[contract].is_split else "staging")
         if self._chance(0.7 if is_miss or "edits" in self._focus.groups else 0.3):
@@ -247,7 +247,7 @@ class _StoryGenerator:
         return self._designs[contract].schedule not in ("", "daily") and not is_linked
 
     def _add_run(self, contract, **chosen):
-        """Return whether it is meant to miss."""
+        """Add a run, and return whether it is meant to miss."""
         rng = self._rng
         design = self._designs[contract]
         options = chosen or self._draw_scenario(contract)

@@ -40,7 +40,7 @@ class StoryContract:
         return design.normalized(self.role, self.player.story.start.startswith("as "))
 
     def version(self, design, schedule_chosen_at):
-        """The terms and the schedule that a design stands for."""
+        """Return the terms and the schedule for a design."""
         schedule = Schedule(design, schedule_chosen_at) if design.schedule else None
         pattern = self.series_name + ("-*" if design.has_twins else "")
         spec = design.spec(pattern, schedule.expect() if schedule else {}) | self._link()
@@ -61,7 +61,7 @@ class StoryContract:
 
 
 class StoryJob:
-    """A series. Its scheduled runs are healthy, except for those whose `fates` a step has chosen."""
+    """A series and its scheduler. Scheduled runs are healthy, unless a step has queued `scenarios` for them."""
 
     def __init__(self, contract, name):
         design = contract.design
@@ -75,7 +75,7 @@ class StoryJob:
         self.owner = ""  # from `series set`
         self.paused_until = -inf
         self.is_retired = False
-        self._healthy_until = -inf  # It is open whether a slot before this time is expected, so a run fills it.
+        self._healthy_until = -inf  # A slot before this time may or may not be expected, so a run fills it.
         self._has_run_under_contract = False
 
     @property
@@ -87,7 +87,7 @@ class StoryJob:
         self.series.owners.append((self.player.now, self.owner or (terms.owner if terms else "")))
 
     def reschedule(self):
-        """Continue after a change of the schedule, or after a time in which no run was expected."""
+        """Find the next slot after a schedule change, or after a period in which no run was expected."""
         schedule = self.contract.schedule
         now = self.player.now
         self._healthy_until = now + PROPAGATION_S
@@ -98,7 +98,7 @@ class StoryJob:
             self._healthy_until = -inf
             self.next_slot = floor(now) + schedule.period
             self.scenarios.append(RunScenario("failed"))
-        elif schedule.is_rolling:  # A run at once makes the interval's start certain.
+        elif schedule.is_rolling:  # An immediate run makes the interval's start certain.
             self.next_slot = self._healthy_until = now + PROPAGATION_S + _ROLLING_LEAD_S
         else:
             self.next_slot = schedule.next_slot(now)
@@ -130,7 +130,7 @@ class StoryJob:
         self._fill(slot, scenario, max(created, self.player.now))
 
     def start_now(self, scenario, **details):
-        """Start a run that fills no slot. It brings a retired series back."""
+        """Start a run that fills no slot. This reactivates a retired series."""
         if self.is_retired:
             self.is_retired = False
             self.reschedule()
@@ -195,7 +195,7 @@ class StoryJob:
         return len(usual) >= 2 and set(rows) == {USUAL_METRICS["rows"]}
 
     def _offset(self, scenario):
-        """How long after its slot a run appears."""
+        """Return how long after its slot a run is created."""
         design = self.contract.design
         if scenario.term == "grace":
             return design.grace_s + (EDGE_S if scenario.is_outside else -EDGE_S)

@@ -28,13 +28,13 @@ STEPS = {
     for step in module.STEPS
 }
 _DAY = 86_400
-_TAIL_S = 220  # The last run can miss a minute after its step, and its receivers then have two minutes to hear of it.
+_TAIL_S = 220  # The last run can miss a minute after its step, and its notification may take two more minutes.
 _SUMMARY_S = 360  # The first summary is due this long after the start.
 _ROLES = {"": ("", ""), "followedBy": ("leader", "follower")}
 
 
 def prepare(story):
-    """The company before the story starts, and the settings of its installation."""
+    """Return the company's state before the story starts, and the settings of its installation."""
     receivers = [*usual_receivers(), system_receiver()]
     tenant = story.designs[0].tenant
     if story.mirror:
@@ -58,7 +58,7 @@ def prepare(story):
 
 
 class StoryPlayer(Day):
-    """`designs` has the design that each run started under. `played` has the names of the steps that did something."""
+    """Plays a story. `designs` has the design that each run started under, and `played` the steps that applied."""
 
     def __init__(self, story, company, finality):
         super().__init__(company, finality, finality.folder)
@@ -107,7 +107,7 @@ class StoryPlayer(Day):
         )
 
     def follow_up(self, run, scenario):
-        """Start a run of the second series, just inside or outside the term if that is the one that the run is for."""
+        """Start a run of the second series, just inside or outside the limit if the scenario targets that term."""
         run.labels["request"] = run.id
         attempt = run.attempts[-1]
         delay = WITHIN_S + (EDGE_S if scenario.is_outside else -EDGE_S) if scenario.term == "follow-up" else 3
@@ -122,7 +122,7 @@ class StoryPlayer(Day):
         return json.loads((yield from self.call("POST", path, tenant, document)) or "null")
 
     def try_request(self, method, path, document=None):
-        """Return whether Finality accepted a request that it may refuse, for example because an alert has ended."""
+        """Return whether Finality accepted a request that it may reject, for example because an alert has ended."""
         body = b"" if document is None else json.dumps(document).encode()
         status, response = self.finality.request(method, f"/api/v1/{path}", self.tokens["*"], body)
         assert status < 500 or status == 503, f"{method} {path} returned {status}: {response}"
@@ -131,7 +131,7 @@ class StoryPlayer(Day):
         return 200 <= status < 300
 
     def wait_for(self, is_ready, timeout_s, every_s=1):
-        """Return whether it became true in time."""
+        """Wait until `is_ready` returns true, and return whether it did so before the timeout."""
         until = self.now + timeout_s
         while not is_ready():
             if self.now >= until:
@@ -140,7 +140,7 @@ class StoryPlayer(Day):
         return True
 
     def is_site_up(self):
-        """Operators wait until an outage is over and the site has caught up."""
+        """Whether every outage of the site is over, and the site has had time to catch up."""
         return not any(fault.end + 15 > self.now for fault in self.company.faults if not fault.kind.startswith("rec"))
 
     def wait_for_site(self):
@@ -153,14 +153,14 @@ class StoryPlayer(Day):
         return max(last, self._follow_ups_due) + PROPAGATION_S < self.now
 
     def key_of(self, run):
-        """The key of the run's own job, or of its missed slot once that has been seen."""
+        """Return the key of the run's own job, or of its missed slot once that has been observed."""
         if own := run.started_by("scheduler"):
             return own[0].key
         slots = (key for key in self.seen.jobs if "@" in key and "expected" in key)
         return next((key for key in slots if self.company.run_of(key, self.seen.series[key]) is run), "")
 
     def latest_snapshot(self, run):
-        """How the list of jobs showed the run at the last look, or None."""
+        """Return the run's state in the job list at the last poll, or None."""
         history = self.seen.jobs.get(self.key_of(run))
         is_current = (
             history and history[-1].at >= run.due and self.company.run_of(self.key_of(run), run.series.name) is run
@@ -172,7 +172,7 @@ class StoryPlayer(Day):
         return shown is not None and shown.is_miss
 
     def wait_until_shown(self, run, is_wanted, timeout_s=150):
-        """Return whether the list of jobs shows the run as wanted, at a time when the site is up."""
+        """Wait until the site is up and the run's snapshot satisfies `is_wanted`. Return False on a timeout."""
 
         def is_ready():
             self.observer.poll()
@@ -198,7 +198,7 @@ class StoryPlayer(Day):
             yield from contract_steps.apply(self, contract)
 
     def _import_history(self):
-        """A series without a schedule is recurring once it has run on three days."""
+        """Import two days of runs, because an unscheduled series is recurring after runs on three days."""
         for job in self.jobs:
             series = replace(job.series, channel="canonical")
             for days in (3, 2) if series.is_recurring else ():
@@ -222,7 +222,7 @@ class StoryPlayer(Day):
         self.contracts[1].jobs[0].start_now(RunScenario(), labels={"request": run.id})
 
     def _assign_exemptions(self):
-        """Some circumstances that are known only afterwards allow several answers."""
+        """Exempt the runs for which circumstances that are known only afterwards allow several results."""
         zone = ZoneInfo(ZONE)
         for run in (run for run in self.company.runs if run.attempts and run.trigger != "import"):
             reports = [report for attempt in run.attempts for report in attempt.reports]

@@ -1,8 +1,8 @@
-"""The contracts and reports of a story that has been played, as a list that no longer reacts to Finality.
+"""Records the contracts and reports of a played story as a fixed list of requests.
 
-A tape keeps what promise 9 covers. It has no actions, no `strict`, no faults and no operators apart from changes of
-contracts, and it ends before the company first closes. Every report is a canonical event with its own ID, attempt and
-times. Each tenant gets all of it: one as it happened, and the other shuffled, repeated and delayed.
+A recording keeps only what promise 9 covers. It has no actions, no `strict`, no faults and no operator steps apart from
+contract changes, and it ends before the company first shuts down. Every report is a canonical event with its own ID,
+attempt and times. Both tenants get all reports: one in order, and the other shuffled, duplicated and delayed.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ from promises.truth import truth_of
 IN_ORDER, DISORDERED = TENANTS
 _MAX_DELAY_S = 150
 _MAX_LIMIT_S = 300
-_PAUSE_S = 1_200  # It outlasts the tape.
+_PAUSE_S = 1_200  # It outlasts the recording.
 _WAIT_S = 150  # A run can wait a minute for evidence and half a minute to settle, and then a quiet minute follows.
 
 
@@ -37,7 +37,7 @@ class Request(NamedTuple):
 
 
 class Recording(NamedTuple):
-    """The requests are in the order of time. At `end`, all runs have been quiet for a minute."""
+    """The requests in time order. At `end`, all runs have been quiet for a minute."""
 
     seed: str
     begin: float
@@ -46,7 +46,7 @@ class Recording(NamedTuple):
 
 
 def record_story(company):
-    """Return the tape of a company that has played a story."""
+    """Return the recording of a company that has played a story."""
     rng = Random(f"{company.seed}/tape")
     runs = [run for run in company.runs if run.trigger != "import"]
     shutdown_at = min((fault.begin for fault in company.faults if fault.kind == "jump"), default=inf)
@@ -67,7 +67,7 @@ def record_story(company):
 
 
 def _last_slot(company, runs, rng):
-    """The tape stops soon after a miss, because the healthy runs that end a story would recover all of them."""
+    """Choose a time soon after a miss, because the healthy runs at the end of a story would recover every miss."""
     missed = [run.due for run in runs if truth_of(run).verdict == "missed"]
     due = rng.choice(missed[len(missed) // 2 :] or [max((run.due for run in runs), default=company.begin)])
     return (due + rng.choice((0, 30))) // 60 * 60 + 59
@@ -82,14 +82,14 @@ def _change(tenant, at, terms, kind, last_slot):
         spec.pop(name, None)
     for term in spec.get("after", ()):
         term.pop("tenant", None)
-    spec["alerts"] = {"groupBy": "series"}  # Each alert then counts the standing misses of its series.
+    spec["alerts"] = {"groupBy": "series"}  # Each alert then counts the unresolved misses of its series.
     if "expect" in spec:
         _pause_after(spec["expect"], last_slot)
     return Request(at, tenant, "PUT", "contracts", ContractTerms(tenant, terms.name, spec).document())
 
 
 def _pause_after(expect, last_slot):
-    """A time in an hour that is repeated means the first such hour, so the pause is then an hour longer."""
+    """Pause the schedule after the last slot. In a repeated hour, local times mean the first, so add an hour."""
     since = datetime.fromtimestamp(last_slot + 1, ZoneInfo(expect["zone"]) if "zone" in expect else UTC)
     until = since + timedelta(hours=since.fold, seconds=_PAUSE_S)
     pause = {"from": f"{since:%Y-%m-%dT%H:%M}", "until": f"{until:%Y-%m-%dT%H:%M}"}
@@ -97,7 +97,7 @@ def _pause_after(expect, last_slot):
 
 
 def _events(run, shutdown_at):
-    """Each report of the run's own system with its time. A second ending is only there to break `strict`."""
+    """Return the time and event of each report of the run's own system, except a second ending that breaks `strict`."""
     own = replace(run, attempts=run.started_by("scheduler", "person"))
     reports = [(attempt, report) for attempt in own.attempts for report in attempt.reports if report.kind != "FAILED"]
     return [
@@ -106,7 +106,7 @@ def _events(run, shutdown_at):
 
 
 def _disordered(events, changes, rng):
-    """No report is moved across a change of a contract."""
+    """Delay, shuffle or duplicate the events, but move none across a contract change."""
     common = rng.uniform(20, _MAX_DELAY_S)
     delays = {
         "punctual": lambda: [0],

@@ -1,4 +1,4 @@
-"""Plays a tape against an installation, perhaps with a restart, and reads the final answers."""
+"""Plays a recording against an installation, optionally with a restart, and reads the final views."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ _REBUILD_BEFORE_END_S = 60
 
 
 class Restart(NamedTuple):
-    """kind: "stopped validator" or "rebuilt index". The validator is stopped from `begin` to `end`."""
+    """An interruption from `begin` to `end`. `kind` is "stopped validator" or "rebuilt index"."""
 
     kind: str
     begin: float
@@ -23,7 +23,7 @@ class Restart(NamedTuple):
 
 
 def draw_restart(recording):
-    """The validator is back by the last report, or soon after it."""
+    """Choose a random restart. The validator is running again by the last report, or soon after it."""
     rng = Random(f"{recording.seed}/restart")
     first = recording.requests[0].at
     last = recording.requests[-1].at + 30
@@ -33,7 +33,7 @@ def draw_restart(recording):
 
 
 class Replay(Day):
-    """`play` fills `views`."""
+    """A replay of a recording. `play` stores the final state in `views`."""
 
     def __init__(self, recording, restart, finality):
         super().__init__(company_of(recording), finality, finality.folder)
@@ -58,7 +58,7 @@ class Replay(Day):
         return self.request("GET", path, "*")
 
     def _interrupt(self, restart):
-        """An index is rebuilt twice: while the reports arrive, and when all of them have their verdicts."""
+        """Stop the validator, or rebuild the index twice: while reports arrive, and after all have their verdicts."""
         stop = Fault("stop", "validator", restart.begin, restart.end)
         yield restart.begin
         if restart.kind == "stopped validator":

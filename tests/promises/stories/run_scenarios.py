@@ -29,10 +29,10 @@ _TRACEBACK = 'Traceback (most recent call last):\n  File "job.py", line 7, in lo
 
 @dataclass(frozen=True)
 class RunScenario:
-    """term: the one that it just meets or, if `is_outside`, just breaks.
+    """How one run behaves. It narrowly meets `term` or, if `is_outside` is set, narrowly breaks it.
 
-    It is time, grace, early, behind, stages, retries, strict, follow-up, or one of the keys of `_METRICS`. A run that
-    is behind starts within its grace period, but after the run of the next slot.
+    `term` is time, grace, early, behind, stages, retries, strict, follow-up, or a key of `_METRICS`. A run that is
+    behind starts within its grace period, but after the run of the next slot.
     """
 
     ending: str = "succeeded"  # as in `Attempt`, or absent for a run that never starts
@@ -49,7 +49,7 @@ class RunScenario:
     overtaken_by: str = "killed"  # how that retry ends. Unless it is cancelled, it starts after `settle`.
 
     def normalized(self, design):
-        """Without the choices that this contract or channel cannot express."""
+        """Return a copy without the choices that this contract or channel cannot express."""
         scenario = self
         if scenario.ending != "succeeded" and scenario.term != "time":
             scenario = replace(scenario, term="")
@@ -82,14 +82,14 @@ class RunScenario:
 
 
 def _start_terms(design):
-    """At the edge of a long grace period, a run is nearer to another slot."""
+    """Return the possible start terms. At the edge of a long grace period, a run is closer to another slot."""
     if not design.has_long_grace:
         return ("grace", "early")
     return ("behind",) if design.grace_s > 60 * design.period_minutes + BEHIND_S else ()
 
 
 def build_attempts(company, run, design, scenario, created, slot):
-    """Give the run its own attempts. It appears at `created`. `slot` is the fixed time that it is for, or None."""
+    """Add the scheduler's attempts to a run that is created at `created`. `slot` is its fixed slot, or None."""
     if scenario.ending == "absent":
         return
     start = created + (4 if scenario.is_queued and scenario.term not in START_TERMS else 0)
@@ -114,7 +114,7 @@ def build_attempts(company, run, design, scenario, created, slot):
 
 
 def build_further_attempt(company, run, design, scenario, start, started_by):
-    """An attempt after the first ones, whose limit counts from its own start."""
+    """Return a retry or a rerun, whose time limit counts from its own start."""
     limit = start + design.allowed_s if design.limit else inf
     attempt = _attempt(company, run, design, scenario, start, limit)
     attempt.started_by = started_by
@@ -153,7 +153,7 @@ def _details(run, design, scenario):
 
 
 def _add_phases(attempt, scenario, design):
-    """`runTime` applies to an open run only while it is RUNNING, so a run that hangs returns to that phase."""
+    """Add the phase reports. A hung run returns to RUNNING, because `runTime` applies only in that phase."""
     phases = [*scenario.phases, "RUNNING"] if scenario.phases and scenario.ending == "hung" else scenario.phases
     attempt.reports[1:1] = [Report(phase, attempt.start + at) for at, phase in enumerate(phases, 1)]
     if attempt.ending == "hung" and scenario.afterwards:

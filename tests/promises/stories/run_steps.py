@@ -1,4 +1,4 @@
-"""Steps that start runs, and steps in which a person does something with the latest run."""
+"""Steps that start runs, and steps in which a person acts on the latest run."""
 
 from __future__ import annotations
 
@@ -23,11 +23,11 @@ _MEMBERS = {"": {}, "host": {"host": "worker-2"}, "staging": {"instance": "stagi
 
 
 def run(player, contract, is_twin=False, member="", upstream="succeeded", has_gap=False, is_push=False, **choices):
-    """Choose the fate of the next scheduled run and wait for its slot, or else start a run now.
+    """Choose the scenario of the next scheduled run and wait for its slot, or else start a run now.
 
-    member: host or staging. upstream: how the run ends that a dependant needs, or a key of `_UPSTREAM_FATES`.
-    has_gap: intake is down while that run is open. is_push: a push starts the run, in a series that has runs marked
-    `scheduled`. The other choices are those of `Fate`.
+    `member` is host or staging. `upstream` is the ending of the run that a dependant needs, or a key of
+    `_UPSTREAM_SCENARIOS`. With `has_gap`, intake is down while that run is open. With `is_push`, a push starts the run,
+    in a series that has runs marked `scheduled`. The other choices are fields of `RunScenario`.
     """
     job = contract.jobs[-1 if is_twin else 0]
     scenario = RunScenario(**choices)
@@ -45,7 +45,7 @@ def run(player, contract, is_twin=False, member="", upstream="succeeded", has_ga
     if scenario.ending == "absent" or not can_start_by_hand(job):
         return False
     if job.is_retired and contract.schedule and contract.schedule.next_slot(player.now - 1) == player.now:
-        yield player.now + 1  # A series that returns exactly at a slot would owe that slot, which was just skipped.
+        yield player.now + 1  # A series that resumes exactly at a slot would miss it, as it was just skipped.
     closed = max((one.due + one.terms.grace for one in job.runs if one.has_slot and not one.attempts), default=0)
     if job.series.channel != "canonical" and player.now <= closed:
         yield closed + EDGE_S  # The script would fill the last slot of a schedule that was just removed.
@@ -83,7 +83,7 @@ def rerun(player, contract, ending="succeeded"):
         return False
     if len(found.rerun_requests) > len(found.started_by("operator")):
         return False
-    yield max([player.now, *(at + 62 for at in (*found.actions, *found.rerun_requests))])  # Finality refuses it sooner.
+    yield max([player.now, *(at + 62 for at in (*found.actions, *found.rerun_requests))])  # An earlier one is rejected.
     yield from player.wait_for_site()
     done = len(found.started_by("action", "operator"))
     ending = RunScenario(reruns=(ending,)).normalized(player.designs[found]).reruns[0]
@@ -135,7 +135,7 @@ def excuse(player, contract):
 
 
 def withdraw_excuse(player, contract):
-    """This does not reopen an alert."""
+    """Withdraw the latest excuse. This does not reopen an alert."""
     found = _latest(player, contract, lambda run: any(one.kind == "excuse" for one in run.dismissals))
     if found is None:
         return False
@@ -188,7 +188,7 @@ def redact(player, contract, is_undone=False):
 
 
 def can_start_by_hand(job):
-    """A script cannot say that it was started by hand, and under `successEvery` every success counts."""
+    """Whether a manual run fills no slot. A script cannot mark one, and `successEvery` counts every success."""
     design = job.contract.design
     return not design.schedule or (design.channel == "canonical" and design.schedule != "successEvery")
 
@@ -218,7 +218,7 @@ def _run_after_upstream(player, job, scenario, upstream, has_gap):
 
 
 def _latest(player, contract, is_wanted):
-    """The contract's latest run that is wanted, and that the site has not forgotten."""
+    """Return the contract's latest run that satisfies `is_wanted` and that the site has not forgotten."""
     runs = [run for job in contract.jobs for run in job.runs if run.due > player.jumped_at]
     return max(filter(is_wanted, runs), key=lambda run: run.due, default=None)
 
@@ -244,7 +244,7 @@ def _has_ended_badly(run):
 
 
 def _is_repeatable(player, contract, run):
-    """A further attempt of a run that others depend on, or that was switched off, has no certain result."""
+    """Whether a further attempt has a certain result. It has none if the run is linked, inactive or dismissed."""
     is_dismissed = any(dismissal.kind != "excuse" for dismissal in run.dismissals)
     is_inactive = any(job.is_inactive for job in contract.jobs) or run.closed_at < inf or run.trigger == "late"
     is_repeatable = player.designs[run].is_repeatable and contract.design.schedule != "successEvery"

@@ -65,7 +65,7 @@ def resume(player, contract):
 
 
 def share(player, contract):
-    """Sharing amends the recent runs that were UNPROVEN without it."""
+    """Share the upstream series. This amends the recent runs that were UNPROVEN without it."""
     if player.story.link != "after-shared" or len(player.contracts) < 2 or player.is_shared:
         return False
     yield from player.wait_for_site()
@@ -130,7 +130,7 @@ def _resume_actions(player, at):
 
 
 def _change(player, job, verb, **fields):
-    """Return False if Finality does not know the series, because it has neither a run nor a contract."""
+    """Change a series. Return False if Finality does not know it, because it has neither a run nor a contract."""
     if not job.series.is_named:
         return False
     yield from player.wait_for_site()
@@ -146,7 +146,7 @@ def _end_pause(player, job):
 
 
 def _withdraw_slots(player, job, kind):
-    """A slot whose grace period is still running is not missed, and the alerts about earlier ones close."""
+    """Drop a slot that is still within its grace period, and dismiss the earlier missed slots."""
     player.observer.poll()
     for run in [run for run in job.runs if not run.started_by("scheduler")]:
         left = run.due + run.terms.grace - player.now

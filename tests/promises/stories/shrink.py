@@ -6,7 +6,7 @@ from dataclasses import MISSING, fields, replace
 
 
 def shrink(story, first_failing):
-    """`first_failing` takes an iterable of stories, and returns the first that still fails, or None."""
+    """Return the smallest failing story. `first_failing` returns the first of some stories that fails, or None."""
     while True:
         before = story
         story = _drop_steps(story, first_failing)
@@ -22,7 +22,7 @@ def _drop_steps(story, first_failing):
 
 
 def _drop_choices(story, first_failing):
-    """A choice is a field or an option that does not have its default."""
+    """Reset as many fields and options as possible to their defaults."""
     choices = [("story", 0, name) for name in _changed_field_names(story)]
     choices += [
         ("design", at, name) for at, design in enumerate(story.designs) for name in _changed_field_names(design)
@@ -41,7 +41,7 @@ def _drop_choices(story, first_failing):
 
 
 def _minimize(parts, story_of, first_failing):
-    """Drop ever smaller runs of parts, from the end, as delta debugging does."""
+    """Drop ever smaller chunks of parts, starting from the end, as delta debugging does."""
     parts = list(parts)
     size = max(1, len(parts) // 2)
     while size:

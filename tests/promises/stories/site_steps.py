@@ -15,11 +15,11 @@ FIRST_HOURS_S = 2 * 3_600
 _MAX_JUMPS = 2
 _JUMP_LEAD_S = 90  # A jump ends this long before the time of day at which a daily job runs.
 _WARM_UP_S = 20
-_MAX_JUMP_S = 31 * _DAY - 60  # After a longer jump, the reconciler distrusts the clock.
+_MAX_JUMP_S = 31 * _DAY - 60  # After a longer jump, the reconciler rejects the clock's time.
 
 
 def outage(player, contract, kind="stop", target="validator", seconds=5):
-    """The story continues meanwhile. A receiver's outage is that of the contract's tenant."""
+    """Start a fault while the story continues. A receiver outage affects the receiver of the contract's tenant."""
     yield from player.wait_for(lambda: player.current_fault is None, inf)
     if kind in ("receiver-503", "lost-response"):
         target = contract.tenant
@@ -32,7 +32,7 @@ def outage(player, contract, kind="stop", target="validator", seconds=5):
 
 
 def jump(player, contract, days=1):
-    """The whole company closes for some days. Meanwhile its contracts keep only their daily schedules."""
+    """Shut down the whole company for some days. Meanwhile, its contracts keep only their daily schedules."""
     if sum(fault.kind == "jump" for fault in player.company.faults) >= _MAX_JUMPS:
         return False
     for job in player.jobs:
@@ -49,14 +49,14 @@ def jump(player, contract, days=1):
 
 
 def switch_fold(player, contract):
-    """A story with this step starts on fold version 4. Whatever is open stays so during the switch."""
+    """Switch to fold version 5 while runs and alerts stay open. A story with this step starts on version 4."""
     yield from player.wait_for_site()
     yield from player.command("site", "fold", "5", "--wait", "0")
     player.company.fold_switched_at = player.now + PROPAGATION_S
 
 
 def _is_ready_to_jump(player):
-    """No run is open or about to start, and nothing is broken or paused."""
+    """Whether no run is open or about to start, and nothing is broken or paused."""
     is_idle = all(job.next_slot > player.now + 60 for job in player.jobs) and player.is_idle()
     awaiting = (run for run in player.company.runs if len(run.rerun_requests) > len(run.started_by("operator")))
     if any(player.now < run.rerun_requests[-1] + 60 for run in awaiting):

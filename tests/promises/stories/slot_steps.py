@@ -1,4 +1,4 @@
-"""Steps that depend on where the present time lies between two slots."""
+"""Steps that depend on the current time's position between two slots."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from promises.stories.run_scenarios import RunScenario
 
 _TIMEOUT_S = 260  # A daily job's slot and its finish time pass within this time.
 _RESTART_LEADS_S = (50, 10)
-_CHOICE_LEAD_S = 30  # The fate of an interval's run must be chosen before that run would start.
+_CHOICE_LEAD_S = 30  # The scenario of an interval's run must be chosen before that run would start.
 
 
 def extra_run(player, contract, ending="succeeded", host="worker-1"):
@@ -43,7 +43,7 @@ def second_host(player, contract, endings=("succeeded", "failed", "failed")):
 def restart_in_interval(player, contract):
     """The validator restarts twice near the end of an interval in which no run starts.
 
-    After the first restart it stores its position, so the second one no longer reads the run that began the interval.
+    After the first restart it stores its position, so the second one no longer reads the run that started the interval.
     """
     job = contract.jobs[0]
     if contract.schedule is None or not contract.schedule.is_rolling or job.is_inactive:
@@ -65,7 +65,7 @@ def restart_in_interval(player, contract):
 
 
 def _fills_no_slot(player, job):
-    """Every slot whose grace period is running has its run, and it is too early for the next one."""
+    """Whether every slot within its grace period has a run, and it is too early for the next slot."""
     now = player.now
     contract = job.contract
     slotted = [run for run in job.runs if run.has_slot]

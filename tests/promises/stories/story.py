@@ -30,7 +30,10 @@ class Step:
 
 @dataclass(frozen=True)
 class Story:
-    """link: how the second contract's series relates to the first's: after, after-today, after-shared or followedBy."""
+    """The contracts, steps and settings of one story.
+
+    `link` relates the second contract's series to the first's: after, after-today, after-shared or followedBy.
+    """
 
     seed: str
     designs: tuple[ContractDesign, ...]
@@ -48,7 +51,7 @@ class Story:
         return int(datetime.fromisoformat(STARTS[self.start]).timestamp())
 
     def document(self):
-        """Its JSON form, which leaves out the defaults."""
+        """Return the story's JSON form, without the defaults."""
         steps = [{"step": step.name, "contract": step.contract, **step.options} for step in self.steps]
         return changed_fields(self) | {"designs": list(map(changed_fields, self.designs)), "steps": steps}
 
@@ -62,7 +65,7 @@ class Story:
         return cls(**document | {"designs": designs, "steps": steps})
 
     def file_text(self):
-        """Its JSON form with one line for the description, for the settings, and for each design and step."""
+        """Return the JSON text, with one line each for the description, the settings, and every design and step."""
         document = self.document()
         lists = {name: ",\n  ".join(map(json.dumps, document.pop(name))) for name in ("designs", "steps")}
         lines = [f'"description": {json.dumps(document.pop("description", ""))}', json.dumps(document)[1:-1]]
@@ -82,7 +85,7 @@ class Story:
 
 
 def changed_fields(record):
-    """The fields of a dataclass that do not have their default."""
+    """Return the fields of a dataclass that differ from their defaults."""
     values = {one: getattr(record, one.name) for one in fields(record)}
     return {one.name: value for one, value in values.items() if one.default is MISSING or value != one.default}
 

@@ -1,4 +1,4 @@
-"""Senders, the audit trail and secrets on the real services in virtual time. It needs a process of its own."""
+"""Checks senders, the audit trail and redaction on the real services in virtual time. It needs its own process."""
 
 import json
 import tempfile

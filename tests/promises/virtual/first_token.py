@@ -1,4 +1,4 @@
-"""A team's first token on the real services in virtual time. It needs a process of its own."""
+"""A team adds its first token, on the real services in virtual time. This needs its own process."""
 
 import json
 import os
@@ -20,7 +20,7 @@ PERIOD_S = 600
 
 
 class TokenlessTeam(Teams):
-    """It has no token yet. Its validator shares only Kafka with its API."""
+    """A team that has no token yet. Its validator shares only Kafka with its API."""
 
     def __init__(self, folder):
         company = SimpleNamespace(seed=1, begin=installation._BEGIN, quiet="", faults=[])

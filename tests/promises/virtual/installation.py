@@ -98,7 +98,10 @@ def _installation(company, setup, is_verbose):
 
 
 class VirtualInstallation:
-    """It has a second site only on a day with a takeover. `running` is the service whose code is being executed."""
+    """The product's services in virtual time. `running` is the service whose code is being executed.
+
+    The installation has a second site only if the company's faults include a switchover or a failover.
+    """
 
     def __init__(self, company, folder, is_verbose, setup=None):
         self.setup = setup or Setup()
@@ -145,7 +148,7 @@ class VirtualInstallation:
             self.wait(time - self.now())
 
     def wait(self, seconds):
-        """Let time pass. A service that would wait returns at once instead, so that the others get their turn."""
+        """Advance the time. If a service calls this, it returns immediately, so that the other services can run."""
         world, until = self.world, self.world.now + ceil(seconds * SECOND)
         while self.running is None and world.now < until:
             if self._work_count != (work_count := sum(site.kafka.work_count for site in self.sites.values())):
@@ -186,7 +189,10 @@ class VirtualInstallation:
         return [record.value for partition in self._active.kafka.topics["outcomes"] for record in partition.held()]
 
     def run_script(self, run, attempt, token):
-        """Only the child process is simulated. The product decides what to report, and keeps its spool on disk."""
+        """Run an attempt under `finality exec`.
+
+        Only the child process is simulated; reporting and spooling are real.
+        """
         spool = self.folder / "spools" / run.host / run.series.name
         variables = {**attempt.variables, "FINALITY_URL": _URL, "FINALITY_TOKEN": token, "FINALITY_SPOOL": str(spool)}
         yield attempt.start
@@ -204,7 +210,7 @@ class VirtualInstallation:
             script_command._report(script, ended, attempt.output, "", {}, "")
 
     def reload(self, receivers):
-        """Take the new settings of these receivers as `finality serve` does, which rebuilds the validator."""
+        """Reload the settings of these receivers as `finality serve` does, which rebuilds the validator."""
         self._write_configuration()
         self.context = load_context(self._config)
         for site in self.sites.values():
@@ -290,7 +296,7 @@ class VirtualInstallation:
 
 
 async def _call(app, method, target, token, body):
-    """One request to an ASGI application."""
+    """Send one request to an ASGI application, and return the status and the body."""
     path, _, query = target.partition("?")
     headers = {"host": "127.0.0.1:8080", "authorization": f"Bearer {token}", "content-type": "application/json"}
     scope = {"type": "http", "http_version": "1.1", "method": method, "scheme": "http", "root_path": "", "state": {}}

@@ -1,6 +1,7 @@
-"""The product's Kafka clients on the simulator's clusters.
+"""Substitutes for the product's Kafka clients, on the simulator's clusters.
 
-One thread runs all services, so no client waits: a call succeeds at once, or fails at once while its cluster is away.
+One thread runs all services, so no client blocks. A call succeeds immediately, or fails immediately while its cluster
+is unreachable.
 """
 
 from __future__ import annotations
@@ -22,7 +23,7 @@ RAW = ("finality.raw.canonical", "finality.raw.openlineage")
 
 
 class VirtualCluster(ModelCluster):
-    """`news` counts the records that give some service work. `wait` is called by a client that would block."""
+    """A simulated cluster. `work_count` counts the records that need processing. A blocking client calls `wait`."""
 
     def __init__(self, world, name, wait, skips_idle_time):
         self._idle_topics = ("finality.processes",) if skips_idle_time else ()

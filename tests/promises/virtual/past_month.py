@@ -1,4 +1,4 @@
-"""Makes and verifies the report of a past month on the real services, while everything around it changes."""
+"""Creates and verifies the report of a past month on the real services, while runs, contracts and sites change."""
 
 import json
 import tempfile
@@ -16,7 +16,7 @@ MONTH = ("report", "--month", "2023-10", "--contract", "load")
 
 
 def verify(teams, report, is_forged=False):
-    """A forger also computes a new checksum."""
+    """Run `verify --report`. A forged report gets a matching checksum first."""
     checksum = checksum_of(msgspec.convert(report, ComplianceReport)) if is_forged else report["checksum"]
     return teams.site.command("verify", "--report", teams.day.write("report.json", report | {"checksum": checksum}))
 

@@ -1,4 +1,4 @@
-"""Plants a bug in the product, plays until the judge finds a kind of violation that is not known, and prints it."""
+"""Plants a bug in the product, plays until the judge reports a given symptom, and prints that violation."""
 
 import sys
 

@@ -40,7 +40,7 @@ _OPTIONS = ReconcilerOptions(lease_ms=12_000, flush_ms=60_000)  # The lease must
 
 
 class Service:
-    """A component that is built again after a stop. `chores` is the work of its threads, and `app` what it serves."""
+    """A component that is rebuilt after a stop. `periodic_tasks` replace its threads, and `app` is its ASGI app."""
 
     def __init__(self, name, build):
         self.name, self._build = name, build
@@ -66,7 +66,7 @@ class Service:
 
 
 class VirtualSite:
-    """A site `is_quiet` while it has nothing to do but follow the other one."""
+    """One site's services. `is_quiet` is set while the site only follows the active one."""
 
     def __init__(self, installation, name):
         world = installation.world
@@ -86,7 +86,10 @@ class VirtualSite:
         return [service for service in self.services if name in (service.name, "serve")]
 
     def running(self):
-        """The services to step in this round. At a quiet site, only replication and intake need every round."""
+        """Return the services to step in this round.
+
+        At a quiet site, only the copier and the API run in every round.
+        """
         self._rounds += 1
         is_skipped_round = self.is_quiet and self._rounds % 8
         return [
@@ -97,7 +100,7 @@ class VirtualSite:
         self.services[:0] = [Service("ingest", partial(build, origin)) for build in (self._ingest, self._topics)]
 
     def copy_from(self, source):
-        """The copier keeps its position in memory, so it can be held but not stopped."""
+        """Add the copier. It keeps its position in memory, so it can be paused but not stopped."""
         self.services.insert(0, Service("copier", partial(self._copier, source)))
 
     def adopt(self, context, receivers):

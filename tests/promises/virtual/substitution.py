@@ -1,7 +1,7 @@
-"""Replaces what connects the product to the outside: clocks, randomness, threads, Kafka, Redis, HTTP and programs.
+"""Replaces the product's outside interfaces: clocks, randomness, threads, Kafka, Redis, HTTP and subprocesses.
 
-No rule of the product is replaced. The substitution cannot be undone, so each day has a process of its own. There, an
-attempt to open a real connection or to start a thread fails, which reveals a boundary that this table lacks.
+No product logic is replaced. The substitution cannot be undone, so each day has its own process. In that process,
+opening a real connection or starting a thread fails, which reveals a missing substitute.
 """
 
 from __future__ import annotations
@@ -74,7 +74,9 @@ def substitute(installation):
         if id(value) in replaced:
             setattr(module, name, replaced[id(value)])
     sys.modules["finality.api.intake.kafka_producer"]._LOOK_S = 0
-    sys.modules["finality.kafka.intake_heartbeat"].BEAT_S = 0.9  # A skipped beat and an idle round must be no gap.
+    sys.modules[
+        "finality.kafka.intake_heartbeat"
+    ].BEAT_S = 0.9  # A skipped beat and an idle round must not count as a gap.
     os.urandom = random._urandom = installation.world.dice("urandom").randbytes
     litestar.concurrency._run_sync_asyncio = _call_now
     subprocess.Popen = partial(_run_action, installation)
@@ -83,7 +85,7 @@ def substitute(installation):
 
 
 class MissingSubstitute(BaseException):
-    """The product's error handling must not hide this."""
+    """The product reached outside the simulation. It is a `BaseException`, so that the product cannot swallow it."""
 
 
 def _raise_missing_substitute(*arguments, **_):
@@ -198,7 +200,7 @@ def _open_url(installation, request, timeout):
 
 
 def _run_action(installation, words, env, **_):
-    """Do what `action_command.py` does."""
+    """Post an action's variables to the company, as `action_command.py` does."""
     installation.serve(words[-1], {}, json.dumps({name: env[name] for name in env if name.startswith("FINALITY_")}))
     return SimpleNamespace(returncode=0, communicate=lambda timeout: (b"", None))
 
