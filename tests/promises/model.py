@@ -21,7 +21,7 @@ def iso(time):
 
 @dataclass(eq=False)
 class Series:
-    """A job that the company runs. channel: canonical, openlineage, topic, ping or exec."""
+    """A job that the company runs. `channel` is canonical, openlineage, topic, ping or exec."""
 
     tenant: str
     name: str
@@ -256,9 +256,8 @@ class Company:
     receivers: list[Receiver] = field(default_factory=usual_receivers)
     alert_operations: list[AlertOperation] = field(default_factory=list)
     action_pauses: list[tuple[float, float]] = field(default_factory=list)
-    contract_changes: list[tuple[float, ContractTerms, str]] = field(
-        default_factory=list
-    )  # when a contract changed, and how
+    # when a contract changed, and how
+    contract_changes: list[tuple[float, ContractTerms, str]] = field(default_factory=list)
     retention: float = inf  # of the job index
     error_count: int = 0  # how many error messages its jobs have written
     fold_switched_at: float = -inf  # when the site's switch from fold version 4 was certainly in effect

@@ -64,9 +64,8 @@ class Observations:
     rejected_requests: list[tuple[float, str]] = field(default_factory=list)  # the requests to a receiver that was down
     heartbeats: list[float] = field(default_factory=list)
     stray_actions: list[tuple[float, str]] = field(default_factory=list)  # for jobs that the company never had
-    visible_tenants: dict[str, set] = field(
-        default_factory=dict
-    )  # the tenants whose data each tenant's token could read
+    # the tenants whose data each tenant's token could read
+    visible_tenants: dict[str, set] = field(default_factory=dict)
     unjudged_periods: list[tuple] = field(default_factory=list)  # tenant, contract, first slot and last slot
     past_until: float = 0.0  # the end of the period of a report that was read twice
     past_runs: list[CountedRun] = field(default_factory=list)

@@ -30,7 +30,7 @@ _SCENARIOS = (
     "retried without metrics",
     "unreadable metric",
 )
-_SUPPORTING_CHANNELS = {  # the channels that can express a fate
+_SUPPORTING_CHANNELS = {  # the channels that can express a scenario
     "bad metric": ("canonical", "topic", "exec"),
     "unreadable metric": ("canonical", "exec"),
     "skipped": ("canonical", "topic"),

@@ -299,7 +299,7 @@ def report_every_objective_as_met(company, seen):
 
 
 @pytest.mark.parametrize(
-    ("cheat", "promise", "symptom"),
+    ("tamper", "promise", "symptom"),
     [
         (show_everything_as("SATISFIED", "succeeded"), 1, "SATISFIED"),
         (show_everything_as("", "running"), 2, "never shown"),

@@ -66,7 +66,7 @@ def repeat_under_another_id(seen):
 
 
 @pytest.mark.parametrize(
-    ("cheat", "symptom"),
+    ("tamper", "symptom"),
     [
         (reword(" CEST deadline", " CET deadline"), "wrong time of a deadline"),
         (reword("missed its 01:", "missed its 02:"), "wrong time of a slot"),

@@ -34,9 +34,8 @@ class Miss:
     attempt: Attempt | None = None
     is_certain: bool = True
     repair: Attempt | None = None  # the later attempt of the same run that succeeded
-    failed_again: float = (
-        -inf
-    )  # when its last rerun missed, which under fold version 4 dates a failure that waited for it
+    # when its last rerun missed, which under fold version 4 dates a failure that waited for it
+    failed_again: float = -inf
     number: int = 0  # Misses of one run with the same number are one cause, and must not open two alerts.
 
     @property

@@ -136,9 +136,8 @@ class Evidence:
         if miss.repair is not None and miss.repair.end <= at:
             return False
         is_known = miss.known < at and not at - SKEW_S <= miss.failed_again <= at
-        was_miss = (
-            self.first_reported_at.get(miss.run, inf) < miss.failed_again
-        )  # A failed rerun does not move such a miss.
+        # A failed rerun does not move such a miss.
+        was_miss = self.first_reported_at.get(miss.run, inf) < miss.failed_again
         missed = max(miss.at, miss.failed_again) if is_known and not was_miss else miss.at
         for other in self.runs_by_series[miss.run.series_key]:
             if other.shares_member(miss.run) and other.can_recover(miss.run):

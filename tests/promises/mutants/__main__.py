@@ -1,7 +1,7 @@
-"""Draws mutants from the lines of the schedule, alert, action and report code that the stories execute.
+"""Chooses random mutants from the lines of the schedule, alert, action and report code that the stories execute.
 
-A mutant is found if a story then has a kind of violation that is not known, or cannot be played to its end. Each
-mutant gets the stories that execute its line most often.
+A mutant is detected if a story then has a violation or cannot be played to its end. Each mutant gets the stories that
+execute its line most often.
 """
 
 from __future__ import annotations

@@ -144,7 +144,10 @@ def _play_slots(site):
 
 
 def _reuse_keys(site):
-    """The site counts a finished job's age from the next input after its first hours, and forgets it after a day."""
+    """Wait until the site has forgotten some job keys, and report new runs under them.
+
+    The site counts a finished job's age from the next input after its first hours, and forgets it after a day.
+    """
     for seconds in (2 * 3_600, 2 * _DAY_S):
         site.site.jump(seconds)
         site.site.wait(20)

@@ -124,7 +124,7 @@ def _is_early(contract):
 
 
 def apply_version(player, contract, design, schedule_chosen_at, through="dashboard", kind="edit"):
-    """Apply a version. `chosen_at` is None if the schedule is chosen now."""
+    """Apply a version. `schedule_chosen_at` is None if the schedule is chosen now."""
 
     def version():
         return contract.version(design, player.now if schedule_chosen_at is None else schedule_chosen_at)

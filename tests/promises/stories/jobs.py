@@ -166,7 +166,7 @@ class StoryJob:
         return run
 
     def _fails_at_first(self):
-        """Whether its first interval begins now, with the first application of its contract."""
+        """Whether its first interval starts now, with the first application of its contract."""
         design = self.contract.design
         is_first = self is self.contract.jobs[0] and not self.runs and not design.revision
         return design.fails_at_first and design.schedule == "successEvery" and is_first

@@ -59,7 +59,7 @@ def wait(player, contract, seconds=20):
 
 
 def retry(player, contract, ending="succeeded", is_slow=False):
-    """A person starts a further attempt of the latest run in its own system, as clearing a run in Airflow does."""
+    """Start another attempt of the latest run in its own system, as clearing a run in Airflow does."""
     found = _latest(player, contract, lambda run: _is_repeatable(player, contract, run))
     if found is None or found.series.channel != "canonical" or not (yield from _wait_until_final(player, found)):
         return False
@@ -77,7 +77,7 @@ def retry(player, contract, ending="succeeded", is_slow=False):
 
 
 def rerun(player, contract, ending="succeeded"):
-    """An operator reruns the latest miss with `jobs rerun`."""
+    """Rerun the latest miss with `jobs rerun`."""
     found = _latest(player, contract, lambda run: _has_missed(run) and _is_repeatable(player, contract, run))
     if found is None or not (yield from _wait_until_final(player, found)) or not player.is_shown_as_miss(found):
         return False
@@ -96,7 +96,7 @@ def rerun(player, contract, ending="succeeded"):
 
 
 def reuse_key(player, contract, ending="failed", is_oldest=False):
-    """Much later, a new run has the key of the latest or the oldest miss, which the site has forgotten by then."""
+    """Much later, start a run with the key of the latest or the oldest miss, which the site has forgotten."""
     ended = sorted((run for job in contract.jobs for run in job.runs if _has_ended_badly(run)), key=lambda run: run.due)
     old = ended[0 if is_oldest else -1] if ended else None
     job = next((job for job in contract.jobs if old in job.runs), None)

@@ -75,7 +75,7 @@ def play_story(story, is_verbose=False, index_url=""):
 
 
 def play_recording(recording, restart, is_verbose=False):
-    """Like `play_day`, for the tape of a story. `restart` may be None."""
+    """Like `play_day`, for the recording of a story. `restart` may be None."""
     analyse_routes_lazily()
     with _installation(company_of(recording), Setup(skips_idle_time=True), is_verbose) as installation:
         replay = Replay(recording, restart, installation)

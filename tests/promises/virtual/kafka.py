@@ -79,7 +79,7 @@ class Client:
 
 
 class Reader(Client):
-    """See `RecordReader`."""
+    """A substitute for `RecordReader`."""
 
     def __init__(self, cluster, topic, starts, *_, **__):
         cluster.greet()
@@ -116,14 +116,14 @@ class Reader(Client):
 
 
 class Picker(Client):
-    """See `RecordPicker`."""
+    """A substitute for `RecordPicker`."""
 
     def __init__(self, cluster, topic, partition):
         self.read = lambda offset: cluster.records(topic, partition)[offset]
 
 
 class Appender(Client):
-    """See `Appender`."""
+    """A substitute for the product's `Appender`."""
 
     events = SimpleNamespace(fatal="")
 
@@ -164,7 +164,7 @@ class Consumer(Client):
 
 
 class NoSubscription(Client):
-    """See `Subscription`. The virtual processes live in one real process, and must not share a consumer."""
+    """A substitute for `Subscription` that never shares a consumer, as all virtual processes are in one real one."""
 
     is_active = False
 
@@ -195,7 +195,7 @@ class _Message:
 
 
 class GroupReader(ModelGroupReader):
-    """See `KafkaGroupReader` and `ExistingTopicReader`."""
+    """A substitute for `KafkaGroupReader` and `ExistingTopicReader`."""
 
     def __init__(self, cluster, group):
         super().__init__(group, cluster.link)
