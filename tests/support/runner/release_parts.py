@@ -19,7 +19,7 @@ SIMULATOR_SEEDS, PROMISE_SEEDS = (5, 1_000), (10, 30)  # the number of parts, an
 PLANTED_PARTS = 4
 _SIMULATOR_BUG = "tests/simulation/test_simulation.py::test_every_slip_is_noticed"
 _OTHER_BUGS = (
-    "tests/promises/test_judge.py::test_the_judge_finds_a_bug_that_is_planted_in_the_product",
+    "tests/promises/test_judge.py::test_judge_detects_planted_bug",
     "tests/stack/redis/test_ledger_model.py::test_a_wrong_script_is_noticed",
 )
 _NEMESIS = "tests/systems/nemesis/test_nemesis.py"
