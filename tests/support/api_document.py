@@ -1,6 +1,6 @@
-"""The OpenAPI document of the API, made from its structs and addresses: `schemas/openapi.json`.
+"""Generates `schemas/openapi.json` from the API's structs and routes.
 
-Run as a program it writes it again.
+Run this module as a program to rewrite the file.
 """
 
 from __future__ import annotations
@@ -28,8 +28,8 @@ DOCUMENT = Path(__file__).parents[2] / "schemas" / "openapi.json"
 
 
 def api_document() -> dict[str, Any]:
-    """What the running API says at `/api/v1/openapi.json`."""
-    nobody: Any = None  # is asked nothing
+    """The document that the running API serves at `/api/v1/openapi.json`."""
+    nobody: Any = None  # The routes are only described, so their dependencies are never called.
     with TemporaryDirectory() as folder:
         more = [
             session_routes(nobody),

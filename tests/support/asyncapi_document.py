@@ -1,7 +1,6 @@
-"""The AsyncAPI document of the topics that other programs read and write: `schemas/asyncapi.json`. It is made from the
-structs by which we read and write them.
+"""Generates `schemas/asyncapi.json`, which describes the topics that other programs read and write.
 
-Run as a program it writes it again.
+The document is built from the structs that Finality uses for those topics. Run this module as a program to rewrite it.
 """
 
 from __future__ import annotations
@@ -46,7 +45,7 @@ _NAMED_JOB = {
     "additionalProperties": False,
 }
 _ANY_JOB = {"anyOf": [_KEY, _NAMED_JOB]}
-_OURS = {  # of what Finality writes, by field
+_OURS = {  # schemas for the fields that Finality writes
     **dict.fromkeys(("time", "created", "start", "end", "slot", "expires_after", "horizon"), _TIME),
     "job": _KEY,
     "parent": _KEY,
@@ -65,7 +64,7 @@ _OURS = {  # of what Finality writes, by field
     "outcome": {"enum": list(OUTCOMES)},
     "class": {"enum": ["pending", "due", "outcome", "evidence"]},
 }
-_ATTEMPT = {  # of an item of attempt_history, by field
+_ATTEMPT = {  # schemas for the fields of an item of attempt_history
     **dict.fromkeys(("start", "end", "missed"), _TIME),
     "number": {"type": "integer", "minimum": 0, "description": "0 for a missed slot."},
     "phase": _OURS["phase"],
@@ -75,7 +74,7 @@ _ATTEMPT = {  # of an item of attempt_history, by field
     "message": {"type": "string", "maxLength": MAX_MESSAGE},
     "rerun": _KEY,
 }
-_YOURS = {  # of an event, as programs may write it
+_YOURS = {  # schemas for the fields of an event that another program writes
     **dict.fromkeys(("at", "created", "start", "end", "slot"), _MOMENT),
     **dict.fromkeys(("job", "parent", "root"), _ANY_JOB),
     "phase": {"enum": ["", *PHASES, *[phase.lower() for phase in PHASES]]},
@@ -97,7 +96,7 @@ _CLOUD = {
         "description": "Increases with each change of the active site.",
     },
 }
-_ENTRIES = {  # kind of an entry: its struct, and what it is
+_ENTRIES = {  # the struct and the description of each kind of entry
     "outcome": (OutcomeEntry, "How a job ended."),
     "amendment": (OutcomeEntry, "A correction of an outcome. 'amends' is the fn-index of the earlier entry."),
     "delta": (DeltaEntry, "The requirements that an open job has not met."),
@@ -117,7 +116,7 @@ _TOPICS = {
 
 
 def asyncapi_document() -> dict[str, Any]:
-    """See the module's head. Topics have their names of the usual namespace."""
+    """Build the document. The topic names are those of the default namespace."""
     structs = {struct for struct, _ in (*_ENTRIES.values(), *_LETTERS.values())}
     _, schemas = msgspec.json.schema_components([*structs, Event], ref_template=f"{_SCHEMAS}{{name}}")
     messages = {kind: _entry_message(kind, struct, said) for kind, (struct, said) in _ENTRIES.items()}
@@ -177,7 +176,7 @@ def _headers(kind: str, media: str, more: Mapping[str, Any] = {}, needs: Iterabl
 
 def _entry_message(kind: str, struct: type, said: str) -> dict[str, Any]:
     payload: dict[str, Any] = {"$ref": f"{_SCHEMAS}{struct.__name__}"}
-    if struct is OutcomeEntry:  # one struct for both
+    if struct is OutcomeEntry:  # Outcomes and amendments share a struct.
         needs = ["amends"] if kind == "amendment" else []
         payload = {"allOf": [payload, {"properties": {"kind": {"const": kind}}, "required": needs}]}
     media = "application/json"
@@ -225,7 +224,7 @@ def _native_message() -> dict[str, Any]:
 
 
 def _schema(schema: dict[str, Any], fields: Mapping[str, Any]) -> dict[str, Any]:
-    """As AsyncAPI takes it, with what types alone do not say."""
+    """Convert a schema for AsyncAPI, and add the constraints that the types do not express."""
     made = {**schema, "properties": {name: fields.get(name, said) for name, said in schema["properties"].items()}}
     if fields is _YOURS:
         made["required"] = ["job"]

@@ -1,4 +1,4 @@
-"""A file of `schemas/` as the compiler of Protocol Buffers makes it."""
+"""Compiles a Protocol Buffers file in `schemas/` with protoc."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ __all__ = ["compiled"]
 
 @cache
 def compiled(name: str) -> bytes:
-    """Its descriptors."""
+    """The file's serialized descriptor set."""
     with TemporaryDirectory() as folder:
         out = Path(folder) / "out"
         words = ["-m", "grpc_tools.protoc", f"-I{ROOT / 'schemas'}", f"--descriptor_set_out={out}", name]

@@ -1,6 +1,6 @@
-"""Draws what `docs/reference/EVIDENCE.md` compares: missed contracts over worker hours, by rule and day.
+"""Draws the scaling comparison of `docs/reference/EVIDENCE.md`: missed contracts over worker hours, by rule and day.
 
-Run as a program it draws the picture again from the page's table.
+Run this module as a program to redraw the picture from the page's table.
 """
 
 from __future__ import annotations
@@ -13,12 +13,12 @@ __all__ = ["PICTURE", "drawn"]
 
 PICTURE = ROOT / "docs/images/scaling.svg"
 _WIDE, _HIGH, _LEFT, _TOP, _APART = 340, 260, 50, 50, 60
-_HOURS, _MOST = (1_300, 3_000), 2.0  # percent; their roots are drawn, so that small shares can be told apart
+_HOURS, _MOST = (1_300, 3_000), 2.0  # The percent axis has a square-root scale, which separates small values.
 _BESIDE = {
     "met contracts": "end",
     "1 job a worker": "start",
     "0.7 jobs a worker": "start",
-}  # the others' names stand above
+}  # The other labels go above their points.
 _STYLE = """
 text { font: 13px system-ui, sans-serif; fill: #1b2026 }
 .grid { stroke: #c9cfd6 }
@@ -44,7 +44,7 @@ def _text(x: float, y: float, text: str, anchor: str = "middle") -> str:
 
 
 def drawn(table: Mapping[str, Sequence[str]]) -> str:
-    """table: by rule, what a day came to: `0.05 %, 2185`."""
+    """table: for each rule, the result of each day, such as `0.05 %, 2185`."""
     size = f"{_LEFT + 2 * (_WIDE + _APART)} {_TOP + _HIGH + 60}"
     parts = [
         f'<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 {size}" role="img">',

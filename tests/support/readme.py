@@ -39,7 +39,7 @@ def blocks() -> list[Block]:
 
 
 def block_with(words: str) -> Block:
-    """The only block in which a line holds these words."""
+    """The only block that has a line containing this text."""
     (found,) = [block for block in blocks() if any(words in line for line in block.lines)]
     return found
 
@@ -51,7 +51,7 @@ def cron_command(folder: Path, url: str, saved: str = "docs") -> str:
 
 
 def checkout(folder: Path) -> Path:
-    """A folder that looks like a clone after `make setup`, so that what commands leave behind stays out of ours."""
+    """Make the folder look like a clone after `make setup`, so that commands leave no files in the real checkout."""
     for name in (".venv", "deploy", "services", "tests"):
         (folder / name).symlink_to(ROOT / name)
     shutil.copytree(ROOT / "docs", folder / "docs")  # The README's backup would hold only the link.

@@ -13,7 +13,7 @@ SECONDS = 300
 
 
 class Shell:
-    """One shell that is told lines, as a person would type them."""
+    """One shell that receives lines as a user would type them."""
 
     def __init__(self, folder: Path) -> None:
         self.folder = folder
@@ -26,7 +26,7 @@ class Shell:
         self._told = 0
 
     def tell(self, line: str) -> int:
-        """Type a line; the exit code once the shell is ready for the next."""
+        """Run a line, and return its exit code once the shell is ready for the next one."""
         self._told += 1
         mark = self.folder / f"line-{self._told}"
         assert self._process.stdin is not None
@@ -40,11 +40,11 @@ class Shell:
         return int(mark.read_text())
 
     def said(self) -> str:
-        """All that was printed so far."""
+        """The shell's output so far."""
         return self._log.read_text(errors="replace")
 
     def close(self) -> None:
-        """End it with everything that it started in the background."""
+        """Stop the shell and everything that it started in the background."""
         with suppress(ProcessLookupError):
             os.killpg(self._process.pid, signal.SIGTERM)
         try:

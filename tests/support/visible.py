@@ -1,4 +1,4 @@
-"""What programs and people can rely on, as one document: commands, JSON, routes, settings, Python names and so on.
+"""The public interface as one document: commands, JSON, routes, settings, Python names and so on.
 
 `tests/unit/released/` holds such a document for each release, and tests compare the present with them. To record one,
 run this in a checkout of the release: PYTHONPATH=services:tests python -m support.visible > COMMIT.json
@@ -31,10 +31,10 @@ __all__ = ["PARTS", "broken_calls", "missing", "parameters_of", "signature", "vi
 
 Parameters = dict[str, dict[str, Any]]
 SUPPORTED = ("finality.client", "finality.client.celery_relay", "finality.plugins", "finality.testing")
-GUESTS = ("finality.client.airflow",)  # run in a foreign program, whose packages are not here
+GUESTS = ("finality.client.airflow",)  # These run inside another program, whose packages are not installed here.
 MODELS = PACKAGE / "data"
 _NAMES = Names("finality", 2)
-# Commands that need no server, on data of our own whose answers are known.
+# Commands that need no server, on sample data with known results.
 OFFLINE = {
     "sources list": ("sources", "list", "--json"),
     "sources check": ("sources", "check", "models.ndjson", "--json"),
@@ -47,18 +47,18 @@ OFFLINE = {
 
 
 class Arguments(int):
-    """How many arguments a command takes. least: how many it needs; one more that may be left out is no break."""
+    """The maximum number of a command's arguments. least: the minimum. A new optional argument is compatible."""
 
     least = 0
 
 
 def visible() -> dict[str, Any]:
-    """All of it, at this commit."""
+    """The public interface at this commit."""
     return {name: part() for name, part in PARTS.items()} | {"modules": dict(_modules()), "signatures": _signatures()}
 
 
 def missing(was: Any, now: Any, at: str = "") -> Iterator[str]:
-    """Places at which something that was there is gone or another; new members are no difference."""
+    """Describe everything that was removed or changed. Additions are not reported."""
     if isinstance(was, dict) and isinstance(now, dict):
         for name, value in was.items():
             if name not in now:
@@ -260,7 +260,7 @@ def _modules() -> Iterator[tuple[str, list[str]]]:
         yield name, sorted(importlib.import_module(name).__all__)
 
 
-# The parts that `missing` compares. Module names and signatures are checked by importing what a release recorded.
+# `breaking_changes` compares these parts. Modules and signatures are checked by importing what a release recorded.
 PARTS: dict[str, Callable[[], Any]] = {
     "commands": lambda: {words: rest for words, *rest in _commands(_command_tree())},
     "services": _services,

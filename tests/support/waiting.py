@@ -1,4 +1,4 @@
-"""Waiting for what must come, in tests: for a generous time, and not one that the machine slept through."""
+"""Polls for a condition, with a generous timeout that excludes the time for which the machine was suspended."""
 
 from __future__ import annotations
 
@@ -17,9 +17,10 @@ def until(
     meanwhile: Callable[[], object] | None = None,
     patience_s: float = PATIENCE_S,
 ) -> T:
-    """The first true value of `condition`. meanwhile: done between two questions. Fails when the time is over.
+    """Return the first truthy value of `condition`, or fail at the timeout. meanwhile: called between two polls.
 
-    A round counts for two seconds at most: while the whole machine stands still, nothing under test could go on either.
+    Each poll counts as at most two seconds, because the code under test makes no progress while the machine is
+    suspended.
     """
     spent_s, asked_at = 0.0, time.monotonic()
     while True:
@@ -29,7 +30,7 @@ def until(
             return value
         if spent_s >= patience_s:
             raise AssertionError(f"waited {patience_s:g} s for {what() if callable(what) else what}")
-        if meanwhile is None:  # a costly question, such as a command, leaves the processor to what it waits for
+        if meanwhile is None:  # Sleep longer after an expensive poll, to leave CPU time for the code under test.
             time.sleep(0.02 + min(2 * (time.monotonic() - began), 1.5))
         else:
             meanwhile()

@@ -1,4 +1,4 @@
-"""Generated histories of a pipeline whose contracts have terms across runs, and what a dry run makes of them."""
+"""Generated histories of a pipeline whose contracts have terms across runs, and their dry-run results."""
 
 from __future__ import annotations
 

@@ -20,7 +20,10 @@ from support.histories.small_partition import Partition
 
 
 class IndexedSite:
-    """It is also the sender's `Link` and clock. log: every input record. error: Kafka's answer to evidence."""
+    """The site also acts as the sender's `Link` and clock.
+
+    log: every input record. error: the error that Kafka returns for evidence.
+    """
 
     has_ticks = True
 

@@ -1,4 +1,4 @@
-"""What the alerts, the status and the report of a `WatchedSite` say about the series `db`."""
+"""The alerts, the status and the report that a `WatchedSite` produces for the series `db`."""
 
 from types import SimpleNamespace
 from unittest.mock import patch

@@ -35,7 +35,7 @@ class WatchedSite(IndexedSite):
         super().__init__(folder / "index", contracts, 1, fold=fold)
         self.kafka, self.names, self.genesis = None, Names(), SimpleNamespace(partitions=1)
         self.case, self._count = AlertCase("webhook"), 0
-        self.removed_at = 0  # when alerting takes all contracts to have been removed
+        self.removed_at = 0  # the time at which alerting considers all contracts removed
         self._stored = []  # the time of each input record
         self.tick(MIDNIGHT)
         sender = SimpleNamespace(send=self.send_events, close=list)
@@ -113,7 +113,7 @@ class WatchedSite(IndexedSite):
             self.problems.step()
 
     def sent(self):
-        """The cause of each opening and the reason of each ending since the last call."""
+        """The cause of each opened alert and the reason for each closed one since the last call."""
         self.budgets.watch(self._contracts)
         self.budgets.step()
         self.case.run(5_000, 1_000)

@@ -90,7 +90,7 @@ class ReportedSite:
         return [one for record in records if part in record.job for one in record.decisions]
 
     def actions(self, part: str) -> list[str]:
-        """The same, as words."""
+        """The same decisions as short texts."""
         return [f"{'would ' * one.advised}{one.action}" for one in self.decisions(part)]
 
     async def send(self, source, records) -> None:

@@ -1,4 +1,4 @@
-"""Answers about causes for the stand-in dashboard server, computed by the real analysis from made-up jobs."""
+"""Root-cause responses for the stub dashboard server, computed by the real analysis from made-up jobs."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Small requests that cost the API much, and functions that a worker process can import."""
+"""Small requests that are expensive for the API, and functions that a worker process can import."""
 
 import json
 import os

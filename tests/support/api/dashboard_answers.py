@@ -1,4 +1,4 @@
-"""Answers of the HTTP API, made up for the tests of the dashboard: by path below /api/v1."""
+"""Made-up API responses for the dashboard's tests, keyed by their path below /api/v1."""
 
 from __future__ import annotations
 
@@ -261,7 +261,7 @@ LETTERS = [
 
 
 def _by_path(jobs: list[Job], **other: Any) -> Mapping[str, Any]:
-    def at(key: str) -> str:  # a part .. is written otherwise in addresses
+    def at(key: str) -> str:  # URLs escape the path segments "." and "..".
         return "/jobs/" + "/".join(part.replace(".", "%2E") if part in (".", "..") else part for part in key.split("/"))
 
     return {
@@ -298,7 +298,7 @@ def _receipts_of(row):
 
 
 def _state_of(row: Job) -> ContractState:
-    """That of the ranking job for it; what others lack, they lack in their own words."""
+    """The contract state of a job. The ranking job has a fixed one, and the others show their own texts."""
     if row.key == RANKING:
         return msgspec.structs.replace(STATE, display_name="ranking", group="ranking", state="failed")
     owed = dict.fromkeys(row.delta, row.group or "yes") or OWED

@@ -1,4 +1,4 @@
-"""Answers of the HTTP API on fleets and met contracts, made up for the tests of the dashboard."""
+"""Made-up API responses about fleets and met contracts, for the dashboard's tests."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ FLEETS = [FleetRow(name="primary/etl", workers=9, mode="RECOVERING", since=_NIGH
 
 
 def decision(minute: int, before: int, after: int, why: str = "99.70 % met", **other: Any) -> DecisionRow:
-    """More jobs than workers; or nothing seen at all."""
+    """A scaling decision for a fleet that has more jobs than workers. other: overrides for its fields."""
     rules = [
         RuleRow(name="load", says="yes", why="the fleet is DISTURB_DETECTED"),
         RuleRow(name="contracts", says="-", why=why),

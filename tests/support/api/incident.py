@@ -44,7 +44,10 @@ def key_of(ident: str, tenant: str = "acme") -> str:
 def run_events(
     key: str, times: tuple[float, ...], phase: str = "SUCCEEDED", zero: int = START + 1_000, **fields: Any
 ) -> list[Event]:
-    """A run that is created, starts and ends so many seconds after `zero`. With fewer times it stays open."""
+    """The events of a run.
+
+    times: its creation, start and end, in seconds after `zero`. With fewer times, the run stays open.
+    """
     ending = {name: fields.pop(name) for name in ("reason", "message") if name in fields}
     at = [str(zero + round(seconds * SECOND)) for seconds in times]
     steps = [("PENDING", "created", {}), ("RUNNING", "start", {}), (phase, "end", ending)]
@@ -94,7 +97,7 @@ def incident_case(folder: Path, events: list[Event], **what: Any) -> ApiCase:
 
 @contextmanager
 def served_incident(folder: Path, kind: str = "midway") -> Iterator[str]:
-    """The address of an API whose incident ended an hour ago."""
+    """The URL of an API whose incident ended an hour ago."""
     with closing(incident_case(folder, incident_events(time.time_ns() - 11 * 3_600 * SECOND, kind))) as case:
         case.app.register(alert_routes(case, Listing()))
         case.app.register(session_routes(GateCase(is_local=True).gate))

@@ -31,7 +31,7 @@ __all__ = ["IntakeCase"]
 
 
 class IntakeCase:
-    """events: what ingest would make of the stored records. is_down: Kafka accepts no events."""
+    """events: the events that ingest would produce from the stored records. is_down: Kafka accepts no events."""
 
     def __init__(self, is_local: bool = False, rules: RuleSettings | None = None) -> None:
         self._rules = rules

@@ -1,8 +1,8 @@
-"""A fleet of workers in a model, with jobs as they really came: a day of the Borg cell, scaled by one rule or another.
+"""A model of a worker fleet that runs one day of real Borg jobs under a given scaling rule.
 
-Each worker does one job at a time and needs a minute to begin. A job waits in line until one is free, and takes as long
-as it did in the trace. It meets its contract when it ends at most `slack` seconds later than without waiting. A worker
-that is one too many ends after its job. What a fleet costs are the hours of all workers, those that begin included.
+Each worker runs one job at a time and needs a minute to start. A job is queued until a worker is free, and takes as
+long as it did in the trace. It meets its contract if it finishes at most `slack` seconds later than it would without
+queueing. A surplus worker exits after its job. A fleet's cost is its worker hours, including startup time.
 
 Google cluster-usage traces clusterdata-2011-2, John Wilkes and Charles Reiss, Google Inc., CC-BY 4.0.
 """
@@ -24,14 +24,14 @@ from finality.lab.demo import packaged
 __all__ = ["DAY_S", "Day", "Result", "by_contracts", "by_cpu", "by_lag", "day_of_jobs", "played"]
 
 DAY_S = 86_400
-BEGIN_S = 60  # of a worker
+BEGIN_S = 60  # the time that a worker needs to start
 MOST = 400
-LONGEST_S = 7_200  # longer ones are services, not jobs
+LONGEST_S = 7_200  # Anything longer is a service rather than a job.
 _SUBMIT, _SCHEDULE, _ENDS = 0, 1, (3, 4)
 
 
 class Now(NamedTuple):
-    """What a rule sees, each second. there: workers; coming: those that begin."""
+    """A scaling rule's input for one second. there: running workers. coming: workers that are starting."""
 
     second: int
     busy: int
@@ -43,11 +43,11 @@ class Now(NamedTuple):
 
 
 Rule = Callable[[Now], int | None]
-Day = list[tuple[int, int]]  # when a job came, and how long it takes; seconds
+Day = list[tuple[int, int]]  # each job's arrival time and duration, in seconds
 
 
 class Result(NamedTuple):
-    """missed: percent of the contracts. hours: of workers. sizes: how many there were, each minute."""
+    """missed: the percentage of missed contracts. hours: worker hours. sizes: the number of workers in each minute."""
 
     missed: float
     hours: float
@@ -73,7 +73,7 @@ def day_of_jobs(number: int) -> Day:
 
 
 def played(day: Day, rule: Rule, slack: int) -> Result:
-    """A day with one rule."""
+    """Simulate one day under one scaling rule."""
     there, coming, running = 1, deque[int](), list[tuple[int, int, int]]()
     line, ended, sizes = deque[tuple[int, int]](), deque[tuple[int, bool]](), []
     met = missed = spent = 0
@@ -110,7 +110,7 @@ def played(day: Day, rule: Rule, slack: int) -> Result:
 
 
 def by_contracts() -> Rule:
-    """Ours, with the settings that it has by default."""
+    """Finality's scaling rule with its default settings."""
     governor = Governor(Limits(most=MOST, comes_s=BEGIN_S), 1)
 
     def rule(now: Now) -> int | None:
@@ -122,7 +122,7 @@ def by_contracts() -> Rule:
 
 
 def _autoscaler(wanted: Callable[[Now], float]) -> Rule:
-    """As Kubernetes' does it by default: every 15 s, not for a tenth, and smaller only after five minutes."""
+    """Kubernetes' default autoscaler: it runs every 15 s, tolerates 10%, and scales down after five minutes."""
     lately: deque[tuple[int, int]] = deque()
 
     def rule(now: Now) -> int | None:
@@ -141,10 +141,10 @@ def _autoscaler(wanted: Callable[[Now], float]) -> Rule:
 
 
 def by_cpu(share: float) -> Rule:
-    """So busy should workers be; those that begin are busy as the others."""
+    """Scale to a target utilization of `share`. Starting workers count as being as busy as the others."""
     return _autoscaler(lambda now: (now.there + now.coming) * min(1.0, now.busy / max(now.there, 1)) / share)
 
 
 def by_lag(each: float) -> Rule:
-    """So many jobs that are not done should there be for each worker."""
+    """Scale to a target of `each` unfinished jobs per worker."""
     return _autoscaler(lambda now: (now.busy + now.waiting) / each)

@@ -49,7 +49,7 @@ def _notify(jobs, gate):
 
 @contextmanager
 def served_open_incident(folder):
-    """The address of the API, whose caller is an administrator."""
+    """The URL of the API, whose caller is an administrator."""
     gate = GateCase(is_local=True)
     gate.now = time.time_ns()
     routes = [session_routes(gate.gate), alert_routes(gate.gate, gate.gate.noted.listing, gate.gate)]

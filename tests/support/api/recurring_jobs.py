@@ -54,7 +54,7 @@ SITE |= {name: [] for name in ("voters", "partitions", "alerts", "debts", "unrea
 
 
 def current_fold() -> AbstractContextManager[object]:
-    """Within this, `attested_log` uses the newest fold version, whose entries describe their jobs."""
+    """In this context, `certified_log` uses the newest fold version, whose entries describe their jobs."""
     current = encode_genesis(msgspec.structs.replace(decode_genesis(genesis()), fold_version=FOLD_VERSION))
     return patch.object(log_history, "genesis", lambda: current)
 
@@ -70,7 +70,7 @@ def _open_alerts(gate: GateCase) -> None:
 
 @contextmanager
 def served_series(folder: Path, port: int = 0) -> Iterator[str]:
-    """The address of an API with twenty series, whose caller is an administrator."""
+    """The URL of an API with twenty series, whose caller is an administrator."""
     gate = GateCase(is_local=True)
     gate.now = time.time_ns()
     _open_alerts(gate)

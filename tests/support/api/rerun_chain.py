@@ -75,13 +75,13 @@ class RerunChain:
         return ident
 
     def answers(self) -> dict[str, Any]:
-        """The API's answers for both job pages, for the stand-in dashboard server."""
+        """The API's responses for both job pages, for the stub dashboard server."""
         parts = ("contract-state", "dependencies", "history", "orders", "reruns", "explanation", "notifications")
         paths = ["/actions", "/approvals", *[f"/jobs/{job}/{part}" for job in (CHAIN, WAITING) for part in parts]]
         with self.case.client() as client:
             return {path: client.get(f"/api/v1{path}").json() for path in paths}
 
     def close(self) -> None:
-        """Free the index."""
+        """Close the index."""
         self.case.close()
         self.gate.gate.close()

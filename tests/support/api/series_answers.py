@@ -1,4 +1,4 @@
-"""Made-up jobs for the dashboard's tests, and the API's answers about their series."""
+"""Made-up jobs for the dashboard's tests, and the API's responses about their series."""
 
 from __future__ import annotations
 
@@ -63,7 +63,7 @@ def _series(runs: Sequence[Job]) -> Series:
 
 
 def series_answers(jobs: Sequence[Job]) -> dict[str, Any]:
-    """By path below /api/v1. The detail is always that of the first series."""
+    """The responses by path below /api/v1. The detail is always that of the first series."""
     names = dict.fromkeys(row.group for row in jobs if row.group)
     rows = [_series([row for row in jobs if row.group == name]) for name in names]
     counts: dict[str, int] = {status: sum(row.status == status for row in rows) for status in STATUSES}

@@ -1,6 +1,6 @@
-"""The API of `api_case` behind its real server, for whoever asks over a network: it can be away, and a site can lead.
+"""The API of `api_case` behind its real HTTP server. A test can stop it, and can make its site active or standby.
 
-`beside` runs a call of a client while the test goes on.
+`run_in_background` runs a client's call while the test continues.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ TOKEN = "finality_0123456789ab_" + "c" * 64
 
 
 class ServedApi(ApiCase):
-    """Only `TOKEN` is let in. epoch: of its site while that leads, 0 = it does not. port: 0 = any that is free."""
+    """An API that accepts only `TOKEN`. epoch: the site's epoch, or 0 for a standby. port: 0 picks a free one."""
 
     def __init__(
         self,
@@ -38,9 +38,9 @@ class ServedApi(ApiCase):
         contract: object = CONTRACT,
     ) -> None:
         self.epoch = epoch
-        self.asked: list[str] = []  # whatever was shown as a token
+        self.asked: list[str] = []  # the Authorization header of each request
         super().__init__(folder, events, 1, contract=contract, site=site, sites=lambda patience_s: [self._status(site)])
-        self.port = port or choose_ports(1)[0]  # none that an outgoing connection may take while it is away
+        self.port = port or choose_ports(1)[0]  # No outgoing connection can take this port while the server is stopped.
         self._server: Server | None = None
         self.start()
 
@@ -51,23 +51,23 @@ class ServedApi(ApiCase):
 
     @property
     def url(self) -> str:
-        """The same after each start."""
+        """The base URL, which stays the same after a restart."""
         return f"http://127.0.0.1:{self.port}"
 
     def start(self) -> None:
-        """Answer from now on."""
+        """Start the server."""
         self.changes.ended = False
         self._server = Server(self.app, Address("127.0.0.1", self.port))
 
     def stop(self) -> None:
-        """Be away."""
+        """Stop the server, so that connections fail."""
         if self._server is not None:
             self.changes.end()
             self._server.close()
             self._server = None
 
     def close(self) -> None:
-        """Stop, and free the files."""
+        """Stop the server and close the index."""
         self.stop()
         super().close()
 
@@ -86,7 +86,7 @@ class ServedApi(ApiCase):
 
 
 class Elsewhere(ThreadingHTTPServer):
-    """A server that is not Finality's: it gives each request the same answer, and keeps what was sent."""
+    """A server other than Finality's. It sends the same response to every request, and records the requests."""
 
     daemon_threads = True
 
@@ -98,7 +98,7 @@ class Elsewhere(ThreadingHTTPServer):
 
     @property
     def url(self) -> str:
-        """Where it answers."""
+        """The base URL."""
         return f"http://127.0.0.1:{self.server_port}"
 
     def __exit__(self, *_: object) -> None:
@@ -116,7 +116,7 @@ class _Handler(BaseHTTPRequestHandler):
         self._take()
 
     def log_message(self, *_: object) -> None:
-        """Says nothing."""
+        """Suppress the request log."""
 
     def _take(self) -> None:
         body = self.rfile.read(int(self.headers.get("content-length", 0)))
@@ -130,7 +130,7 @@ class _Handler(BaseHTTPRequestHandler):
 
 
 def beside(call: Callable[[], T]) -> Future[T]:
-    """Run it on a thread of its own, which holds up nobody's end."""
+    """Run the call on a daemon thread, which does not keep the process from exiting."""
     answer: Future[T] = Future()
 
     def run() -> None:

@@ -22,7 +22,7 @@ T0 = 1_772_409_600 * 10**9  # 2026-03-02T00:00:00Z
 
 
 def run_entry(ident: str, hour: float, outcome: str = "SATISFIED", tenant: str = "acme", **more: Any) -> dict[str, Any]:
-    """The latest entry of a run that starts so many hours after `T0` and takes a minute. Outcome "" is open."""
+    """The latest entry of a one-minute run that starts `hour` hours after `T0`. The outcome "" means open."""
     start = T0 + round(hour * HOUR)
     entry = {"job": f"{tenant}/airflow/prod/run/{ident}", "contract": ["nightly", "v1"], "start": str(start)}
     if not outcome:
@@ -65,7 +65,7 @@ def index_runs(
 
 
 def back_to_form_4(path: Path, more: str = "") -> None:
-    """Give a file the tables of form 4, and then run a script on it."""
+    """Downgrade an index file to schema version 4, and then run the SQL in `more`."""
     with closing(connect(path)) as base:
         base.create_function("unpack", 1, lambda entry: unpack(base, entry))
         base.executescript(

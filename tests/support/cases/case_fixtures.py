@@ -1,4 +1,4 @@
-"""Cases for fixtures: made on demand, each with a folder of its own, ended and removed when the test is over."""
+"""Case factories for fixtures. Each case gets its own folder and is closed after the test."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ C = TypeVar("C", bound=Case)
 
 
 def cases(folder: Path, begin: Callable[..., C]) -> Iterator[Callable[..., C]]:
-    """Gives a maker of cases; what it is called with goes to `begin`, behind the case's folder."""
+    """Yield a factory that calls `begin` with a new folder and the factory's own keyword arguments."""
     made: list[C] = []
 
     def make(**options: Any) -> C:
@@ -31,13 +31,13 @@ def cases(folder: Path, begin: Callable[..., C]) -> Iterator[Callable[..., C]]:
 
 
 def cases_on(stack: Stack, folder: Path) -> Iterator[Callable[..., Case]]:
-    """A maker of cases on the first site of a stack."""
+    """Yield a factory for cases on the primary site of a stack."""
     return cases(folder, lambda own, **options: Case(own, stack.primary.bootstrap, stack.redis_url, **options))
 
 
 @contextmanager
 def case_on_brokers_that_return(stack: Stack, folder: Path, **options: Any) -> Iterator[Case]:
-    """A case whose brokers may be killed: all of them run again when it is over."""
+    """Yield a case whose brokers may be killed. All brokers are restarted afterwards."""
     here = Case(folder, stack.primary.bootstrap, stack.redis_url, **options)
     try:
         yield here

@@ -1,4 +1,4 @@
-"""What a stranger does with the folder of a drill's report: he computes it again, and finds whatever was changed."""
+"""Checks that a third party can verify a drill's report from its folder, and that tampering is detected."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ __all__ = ["a_changed_byte_is_found", "is_proved"]
 
 
 def is_proved(folder: Path, key: str, around: Path) -> None:
-    """`drills verify` accepts a copy, where nothing else of the drill is."""
+    """Assert that `drills verify` accepts a copy of the folder without any other file of the drill."""
     away = around / "away"
     shutil.copytree(folder, away / "copy")
     done = finality("drills", "verify", away / "copy", "--key", key, "--json", folder=away, seconds=900)
@@ -21,7 +21,7 @@ def is_proved(folder: Path, key: str, around: Path) -> None:
 
 
 def a_changed_byte_is_found(folder: Path, key: str, around: Path) -> None:
-    """One byte of a raw record is changed: its file is named, exit 4."""
+    """Change one byte of a raw record, and assert that `drills verify` lists the file and exits with 4."""
     raw = folder / "raw" / "dr" / "log.ndjson.gz"
     packed = raw.read_bytes()
     rows = gzip.decompress(packed)

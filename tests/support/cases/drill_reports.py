@@ -1,4 +1,4 @@
-"""Reports of drills as `schemas/drill-report.json` has them, made up for the tests of their page."""
+"""Made-up drill reports that follow `schemas/drill-report.json`, for the tests of the report page."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ _FORCED = {"kind": "forced", "from": "east", "to": "west"}
 
 
 def takeover(number: int = 1, after_ms: int = 20_000, partitions: int = 8, **other: Any) -> dict[str, Any]:
-    """A takeover in which each partition is a little later than the one before. other: values in place of these."""
+    """A failover in which each partition recovers a little later than the previous one. other: field overrides."""
     rows = [
         {"partition": row, "led_ms": 300 + 37 * row % 400, "certified_ms": 700 + 61 * row % 900}
         for row in range(partitions)
@@ -36,7 +36,7 @@ def takeover(number: int = 1, after_ms: int = 20_000, partitions: int = 8, **oth
 
 
 def report(length_s: int = 60, takeovers: Sequence[Mapping[str, Any]] | None = None, **other: Any) -> dict[str, Any]:
-    """A drill that met its goals. other: values in place of these."""
+    """The report of a drill that met its goals. other: field overrides."""
     commands = [takeover()] if takeovers is None else list(takeovers)
     sites = ("east", "west")
     rates: dict[str, dict[str, list[int]]] = {site: {"events": [], "certified": []} for site in sites}
@@ -92,7 +92,7 @@ def report(length_s: int = 60, takeovers: Sequence[Mapping[str, Any]] | None = N
 
 
 def goal(figure: str, wanted: int, found: int | None) -> dict[str, Any]:
-    """A goal, met as `docs/internals/DRILL-REPORT.md` says."""
+    """A goal, evaluated as `docs/internals/DRILL-REPORT.md` specifies."""
     return {"figure": figure, "wanted": wanted, "found": found, "met": found is not None and found <= wanted}
 
 
@@ -144,7 +144,7 @@ def _hostile() -> dict[str, Any]:
 
 
 def _real(**ground: Any) -> dict[str, Any]:
-    """The real namespace: nobody knows how its jobs must end."""
+    """A drill in the production namespace, where the expected outcomes are unknown."""
     goals = [goal(name, 0, 0) for name in ("lost", "doubled", "equal", "untouched", "clean")]
     made = report(events=[], goals=goals, wrong=None, load={"records": 118_240, "jobs": 0})
     made["ground"] |= {"real": True, "killed": "services", "namespace": "finality", **ground}

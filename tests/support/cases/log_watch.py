@@ -1,4 +1,4 @@
-"""The attested log as a test follows it."""
+"""Follows the certified log during a test."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ def last_attempt(entry: bytes, said: tuple[str, str]) -> tuple[str, str]:
 
 
 class Watch:
-    """The attested log, followed by acceptance: the latest word on every job, and who leads each partition."""
+    """Reads the accepted records of the certified log, and tracks each job's outcome and each partition's leader."""
 
     def __init__(self, site: OpenSite) -> None:
         partitions = range(site.genesis.partitions)
@@ -32,13 +32,13 @@ class Watch:
         starts = dict.fromkeys(partitions, 0)
         self._reader = KafkaReader(site.kafka, site.names.topic("log"), starts, SystemClock(), dense=True)
         self.said: dict[str, tuple[str, str]] = {}
-        self.last_attempts: dict[str, tuple[str, str]] = {}  # as `said`, but of each job's last attempt
+        self.last_attempts: dict[str, tuple[str, str]] = {}  # the same for each job's last attempt
         self.blocks = 0
         self.heard_at = time.monotonic()
         self.longest_silence_s = 0.0
 
     def read(self) -> None:
-        """Take what has come."""
+        """Process the records that have arrived."""
         for record in self._reader.poll(2_000, 0.05):
             entries = self.views[record.partition].read(record)
             if entries:
@@ -53,14 +53,14 @@ class Watch:
 
     @property
     def terms(self) -> int:
-        """Accepted terms of all partitions."""
+        """The number of accepted terms in all partitions."""
         return sum(view.tip.term for view in self.views.values())
 
     @property
     def ignored(self) -> Counter[str]:
-        """Log records that do not count, by reason."""
+        """The number of ignored log records, by reason."""
         return sum((view.ignored for view in self.views.values()), Counter())
 
     def close(self) -> None:
-        """Free the connection."""
+        """Close the connection."""
         self._reader.close()

@@ -1,6 +1,6 @@
-"""A foreign consumer of the plain topics: `read_committed`, and no code of ours.
+"""A third-party consumer of the output topics, which uses `read_committed` and none of Finality's code.
 
-It knows only what a person who subscribes would know: topic names, and that a header gives the index.
+It knows only what any subscriber would know: the topic names, and the header that holds the index.
 """
 
 from __future__ import annotations
@@ -13,7 +13,7 @@ __all__ = ["PlainRecord", "read_plain"]
 
 
 class PlainRecord(NamedTuple):
-    """One record as a foreign consumer sees it."""
+    """One record as a third-party consumer sees it."""
 
     index: int
     type: str

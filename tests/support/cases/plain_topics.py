@@ -1,4 +1,4 @@
-"""What the plain topics must hold, from the certified log, and where they hold something else."""
+"""Compares the output topics with the content that the certified log implies for them."""
 
 from __future__ import annotations
 
@@ -20,12 +20,12 @@ _TOPICS = {
 
 
 def plain(case: Case, partition: int) -> dict[str, list[PlainRecord]]:
-    """Each plain topic's partition, as a foreign consumer reads it."""
+    """One partition of each output topic, as a third-party consumer reads it."""
     return {topic: read_plain(case.kafka.servers, case.site.names.topic(topic), partition) for topic in _TOPICS}
 
 
 def differences(case: Case) -> list[str]:
-    """Where the plain topics are not the projection of the log, as lines."""
+    """One line for each output partition that differs from the projection of the log."""
     found = []
     for partition in range(case.site.genesis.partitions):
         wanted, there = expected(case, partition), plain(case, partition)
@@ -37,12 +37,12 @@ def differences(case: Case) -> list[str]:
 
 
 def await_plain(case: Case) -> None:
-    """Wait until the plain topics are exactly the projection: nothing lost, nothing twice, in order."""
+    """Wait until the output topics equal the projection: in order, without losses or duplicates."""
     until(lambda: not differences(case), lambda: "; ".join(differences(case)))
 
 
 def expected(case: Case, partition: int) -> dict[str, list[tuple[int, str, bytes]]]:
-    """(index, type, entry) of each plain topic, from the certified log."""
+    """The expected (index, type, entry) rows of each output topic, derived from the certified log."""
     view = LogView(case.site.genesis_value, partition, case.site.home)
     rows: dict[str, list[tuple[int, str, bytes]]] = {topic: [] for topic in _TOPICS}
     for record in case.records("log", partition):

@@ -1,15 +1,15 @@
-"""Faults planted into one replica: between the loop and its drivers, or into its fold. The product knows none of them.
+"""Faults that are injected into one replica's drivers or its fold. The product has no code for any of them.
 
 | name | the replica |
 | --- | --- |
-| `fold:P` | says something else of the first record from position P on that makes an entry |
-| `input:P` | reads other bytes in the first event from position P on |
-| `contracts` | takes the older of two contract versions for the newest |
+| `fold:P` | alters the first entry that it produces at or after position P |
+| `input:P` | reads altered bytes for the first event at or after position P |
+| `contracts` | treats the older of two contract versions as the newest |
 | `clock:S` | has a clock that is S seconds ahead |
 | `stuck:P` | reads no input from position P on |
 | `slow:P` | reads two input records a second from position P on |
-| `forger` | as leader, appends blocks that are wrong, without quorum or with repeated voters, never a sound one |
-| `liar` | as leader, appends blocks that say something else, recompute, and name every voter |
+| `forger` | as leader, appends blocks that are wrong, without quorum or with repeated voters, never a valid one |
+| `liar` | as leader, appends blocks with altered entries and a consistent hash chain that list every voter |
 """
 
 from __future__ import annotations
@@ -39,7 +39,7 @@ FORGERIES = ("CHAIN forged", "CHAIN torn", "QUORUM one", "QUORUM twice", "QUORUM
 
 
 class Around:
-    """Everything of a driver but what a subclass does otherwise."""
+    """Delegates to a driver everything that a subclass does not override."""
 
     def __init__(self, inner: Any) -> None:
         self._inner = inner
@@ -49,7 +49,7 @@ class Around:
 
 
 class Tampered(Around):
-    """A reader that hands out one event with other bytes in each partition."""
+    """A reader that alters one event in each partition."""
 
     def __init__(self, inner: RecordReader, position: int) -> None:
         super().__init__(inner)
@@ -69,7 +69,7 @@ class Tampered(Around):
 
 
 class Slow(Around):
-    """A reader that hands out little, or nothing, from a position on. Its position says how far it has handed out."""
+    """A reader that delivers slowly, or not at all, from a given position. `position` counts only delivered records."""
 
     def __init__(self, inner: RecordReader, position: int, pause_s: float) -> None:
         super().__init__(inner)
@@ -107,7 +107,7 @@ class Fast(Around):
 
 
 class Forger(Around):
-    """An appender that never appends a sound block."""
+    """An appender that corrupts every block."""
 
     def __init__(self, inner: Appender) -> None:
         super().__init__(inner)
@@ -123,7 +123,7 @@ class Forger(Around):
 
 
 class Liar(Around):
-    """An appender whose blocks are sound in every way, but that nobody computed or signed them."""
+    """An appender whose blocks are well-formed, but were not computed or signed by the voters."""
 
     def __init__(self, inner: Appender, genesis: bytes, voters: Sequence[str]) -> None:
         super().__init__(inner)
@@ -147,7 +147,7 @@ class Liar(Around):
 
 
 def adapt(plants: Sequence[str], genesis: bytes) -> Callable[[ReconcilerInterfaces], ReconcilerInterfaces]:
-    """What stands between the loop and its drivers."""
+    """A function that wraps a reconciler's drivers in the given faults."""
 
     def between(ports: ReconcilerInterfaces) -> ReconcilerInterfaces:
         for plant in plants:
@@ -169,7 +169,7 @@ def adapt(plants: Sequence[str], genesis: bytes) -> Callable[[ReconcilerInterfac
 
 
 def spoil(folds: Sequence[Fold], plants: Sequence[str]) -> None:
-    """What goes wrong within the folds of a process."""
+    """Inject the given faults into the folds of a process."""
     for plant in plants:
         name, _, value = plant.partition(":")
         for fold in folds:

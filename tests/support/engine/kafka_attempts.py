@@ -1,6 +1,6 @@
-"""Each service's Kafka user tries all that the others may do and it may not; what a broker let it do is the answer.
+"""Checks Kafka ACLs: each service's user attempts every operation that only other services are permitted.
 
-The list is made from the file of rights: every operation that it names, on every topic, group and transactional id.
+The attempts come from the permissions file: each operation in it, on each topic, group and transactional ID.
 """
 
 from __future__ import annotations
@@ -38,7 +38,7 @@ REFUSED = {
     KafkaError.TRANSACTIONAL_ID_AUTHORIZATION_FAILED,
     KafkaError.CLUSTER_AUTHORIZATION_FAILED,
 }
-BRINGS = {  # an operation that is allowed brings others
+BRINGS = {  # Permitting an operation also permits these.
     "READ": {"DESCRIBE"},
     "WRITE": {"DESCRIBE"},
     "DELETE": {"DESCRIBE"},
@@ -48,11 +48,11 @@ SECONDS = 120.0
 
 Options = dict[str, Any]
 Wanted = dict[tuple[str, str], set[str]]  # (resource, operation) → names
-Attempt = Callable[[Options, list[str]], Iterable[str]]  # gives the names that were not refused
+Attempt = Callable[[Options, list[str]], Iterable[str]]  # returns the names that were not denied
 
 
 def must_be_refused(service: str, names: Names, topics: Collection[str]) -> Wanted:
-    """All that the file of rights gives to anybody, less what it gives to this service."""
+    """The operations that the permissions file grants to any service, minus those that it grants to this one."""
     listed = [right for other in services() for right in rights_of(other, names)]
     own = rights_of(service, names)
     found: Wanted = {}
@@ -74,7 +74,7 @@ def _may(own: Iterable[Right], resource: str, operation: str, place: str) -> boo
 
 
 def granted(options: Options, wanted: Wanted) -> Iterator[str]:
-    """What was not refused. Raises when the login itself fails, which would refuse everything."""
+    """The attempts that were not denied. Raises if authentication fails, because everything would then be denied."""
     AdminClient(options).list_topics(timeout=SECONDS)
     for (resource, operation), places in sorted(wanted.items()):
         for place in ATTEMPTS[resource, operation](options, sorted(places)):
@@ -87,7 +87,7 @@ def _refused(error: BaseException | KafkaError | None) -> bool:
 
 
 def _asking(ask: Callable[[AdminClient, list[str]], dict[Any, Any]]) -> Attempt:
-    """An attempt whose answers come one by one from the admin client, which must live as long."""
+    """An attempt through the admin client, which must stay alive until all of its futures have completed."""
 
     def attempt(options: Options, places: list[str]) -> Iterator[str]:
         admin = AdminClient(options)
@@ -112,7 +112,7 @@ def _write(options: Options, places: list[str]) -> Iterable[str]:
 
 
 def _read(options: Options, places: list[str]) -> Iterable[str]:
-    """A reader asks first where a topic is, and is refused there or when it fetches."""
+    """A consumer is denied either when it requests the topic's metadata or when it fetches."""
     consumer = Consumer({**options, "group.id": "finality.attempt"})
     found = {place: consumer.list_topics(place, SECONDS).topics[place].error for place in places}
     open_ones, until = {place for place, error in found.items() if not _refused(error)}, time.monotonic() + SECONDS
@@ -126,7 +126,7 @@ def _read(options: Options, places: list[str]) -> Iterable[str]:
 
 
 def _commit(options: Options, places: list[str]) -> Iterator[str]:
-    """The refusal stands beside the partition, or in place of the whole answer."""
+    """The broker reports the denial either for the partition or for the whole request."""
     admin = AdminClient(options)
     for group in places:
         wish = ConsumerGroupTopicPartitions(group, [TopicPartition("finality.control", 0, 0)])

@@ -1,4 +1,4 @@
-"""Recorded jobs that flow into the sites piece by piece while something is done to the services."""
+"""Replays recorded jobs into the sites in batches while a test disturbs the services."""
 
 from __future__ import annotations
 
@@ -16,12 +16,12 @@ from support.engine.project import Outcomes, Project
 __all__ = ["Load"]
 
 JOBS = 6_000
-RATE = 150  # records a second: a piece flows for as long as a service takes to end and to start
+RATE = 150  # records per second, so that a batch lasts as long as the restart of a service
 SECONDS = 900
 
 
 class Load:
-    """pieces: how many there are; each flows once."""
+    """pieces: the number of batches. Each is replayed once."""
 
     def __init__(self, project: Project, folder: Path, pieces: int) -> None:
         self._project = project
@@ -38,7 +38,7 @@ class Load:
 
     @contextmanager
     def flowing(self) -> Iterator[None]:
-        """The next piece flows meanwhile; at the end it is in Kafka."""
+        """Replay the next batch during the block. When the block exits, the batch is in Kafka."""
         words = ["replay", "--source", "google-borg", "--rate", str(RATE), str(self._files.pop(0))]
         process = subprocess.Popen(
             [*self._project.engine.inside, sys.executable, "-m", "finality", "--config", self._project.config, *words],
@@ -55,7 +55,7 @@ class Load:
             process.wait()
 
     def judge(self) -> None:
-        """All pieces are through: every outcome is the known one at both sites, told once, and proved by a refold."""
+        """After the last batch, verify that both sites have the expected outcomes, each published exactly once."""
         assert not self._files
         self._project.await_published()
         self._project.await_outcomes(self.truth)

@@ -1,4 +1,4 @@
-"""The two sites of `compose.yaml` on an engine, as a person runs them, and questions to them from the host."""
+"""Runs the two sites of `compose.yaml` on an engine as a user would, and queries them from the host."""
 
 from __future__ import annotations
 
@@ -32,9 +32,10 @@ Outcomes = dict[str, tuple[str, str]]
 
 
 class Project:
-    """files: read after `compose.yaml`. config: where the host's commands find the sites. image: of the services.
+    """A Compose project.
 
-    variables: more of Compose's environment.
+    files: override files for `compose.yaml`. config: the configuration for commands on the host. image: the services'
+    image. variables: additional environment variables for Compose.
     """
 
     def __init__(
@@ -47,7 +48,7 @@ class Project:
         self._compose = f"{given} FINALITY_IMAGE={image} docker compose {names}"
 
     def compose(self, words: str) -> str:
-        """A command of Compose, which must end well; if not, it says what the containers said last."""
+        """Run a Compose command that must succeed. A failure includes the containers' last log lines."""
         done = self.engine.run(f"{self._compose} {words}")
         if done.returncode:
             said = self.engine.run(f"{self._compose} ps -a; {self._compose} logs --tail 8")
@@ -55,15 +56,15 @@ class Project:
         return done.stdout
 
     def start(self, service: str) -> None:
-        """Start a service, anew where its image or settings are others, and wait until it is well."""
+        """Start a service, or recreate it if its image or settings have changed, and wait until it is healthy."""
         self.compose(f"up --detach --wait --no-deps {service}")
 
     def ask(self, *words: object) -> Ended:
-        """A command from the host."""
+        """Run a `finality` command on the host."""
         return finality("--config", self.config, *words, folder=ROOT, through=self.engine.inside)
 
     def do(self, *words: object) -> None:
-        """A command from the host that must end well."""
+        """Run a `finality` command on the host, and assert that it succeeds."""
         done = self.ask(*words)
         assert done.code == 0, (words, done)
 
@@ -74,25 +75,25 @@ class Project:
         return {row["key"]: (row["phase"], row["outcome"]) for row in done.document["jobs"]}
 
     def await_outcomes(self, wanted: Outcomes) -> None:
-        """Wait until both sites say just this and hold the same log, and every service is well."""
+        """Wait until both sites have exactly these outcomes and the same log, and every service is healthy."""
         for site in ("primary", "dr"):
             self._await(lambda site=site: self.jobs(site) == wanted, lambda site=site: self._lacks(site, wanted))
         self._await(self._is_copied, "the copy")
         self._await(lambda: not self._ill(), lambda: f"{self._ill()}")
 
     def told_outcomes(self) -> dict[str, int]:
-        """How many records of the output topic tell the outcome of each job."""
+        """The number of outcome records for each job in the output topic."""
         program = ROOT / "tests" / "support" / "engine" / "told_outcomes.py"
         command = [*self.engine.inside, sys.executable, program, "127.0.0.1:19092"]
         environment = {**os.environ, "PYTHONPATH": str(ROOT / "tests")}
         return json.loads(subprocess.run(command, env=environment, check=True, capture_output=True, timeout=900).stdout)
 
     def await_published(self) -> None:
-        """Wait until the log of a site whose time stands still has caught up; cheaper than asking for all jobs."""
+        """Wait until the log has caught up, at a site without ticks. This is cheaper than listing all jobs."""
         self._await(self._is_published, "all that was sent")
 
     def _await(self, condition: Callable[[], bool], what: str | Callable[[], str]) -> None:
-        """A question costs processor time that the services need, so there is a pause behind each."""
+        """Poll with a pause, because each query takes CPU time from the services."""
         until(condition, what, lambda: time.sleep(2), PATIENCE_S)
 
     def _is_published(self) -> bool:
@@ -101,12 +102,12 @@ class Project:
         return bool(rows) and all(row["position"] == row["input"] for row in rows)
 
     def _ill(self) -> list[tuple[str, ...]]:
-        """Containers that are not as they should be."""
+        """The containers that are neither healthy nor finished successfully."""
         rows = [(row["Service"], row["State"], row["Health"], str(row["ExitCode"])) for row in self.states()]
         return [row for row in rows if row[1:] not in {("running", "healthy", "0"), ("exited", "", "0")}]
 
     def states(self) -> list[dict[str, Any]]:
-        """All containers, as Compose tells them."""
+        """The state of every container, as Compose reports it."""
         return [json.loads(line) for line in self.compose("ps -a --format json").splitlines()]
 
     def _is_copied(self) -> bool:
@@ -123,7 +124,7 @@ class Project:
 
 @contextmanager
 def running(project: Project) -> Iterator[Project]:
-    """Both sites, healthy; at the end nothing may be left of them."""
+    """Start both sites and wait until they are healthy. Afterwards, remove them and assert that nothing is left."""
     try:
         project.compose("up --wait")
         yield project
@@ -133,7 +134,7 @@ def running(project: Project) -> Iterator[Project]:
 
 
 def known_outcomes(borg_rows: Sequence[bytes] = ()) -> Outcomes:
-    """What the recorded jobs of the package come to, known without our code. borg_rows: only these of the sample."""
+    """The expected outcomes of the sample jobs, derived without the fold. borg_rows: a subset of the Borg sample."""
     rows = truth_of_rows(borg_rows or unpack_rows(packaged("borg-jobs.csv.gz").read_bytes()))
     table = truth_of_table(packaged("models.expected.tsv").read_text("utf-8"))
     borg = {f"default/google-borg/default/job/{ident}": row for ident, row in rows.items()}

@@ -1,7 +1,7 @@
-"""A program that runs where the published ports of the secured sites are reached: all users try what is not their own.
+"""Checks that no Kafka or Redis user of the secured sites has another user's permissions.
 
-Arguments: the folder of secrets, and one with the users of each Redis server as SITE.acl. Prints as JSON how much was
-tried and what was not refused.
+Run it in the network namespace that has the sites' published ports. Its arguments are the folder of secrets, and a
+folder with each Redis server's users as SITE.acl. It prints, as JSON, the number of attempts and those not denied.
 """
 
 from __future__ import annotations
@@ -24,12 +24,12 @@ Told = tuple[int, list[str]]
 
 
 def passwords_of(path: Path) -> dict[str, str]:
-    """Lines `USER PASSWORD`."""
+    """Parse lines of the form `USER PASSWORD`."""
     return dict(line.split() for line in path.read_text().splitlines())
 
 
 def try_kafka(context: Context, site: str, passwords: dict[str, str]) -> Iterator[Told]:
-    """A service without a user of its own is a KeyError."""
+    """Run the attempts of each service. Raises `KeyError` if a service has no user of its own."""
     topics = [row.name for row in planned_topics(context, 4)]
     for service in services():
         wanted = kafka_attempts.must_be_refused(service, Names.of(context.namespace), topics)
@@ -45,7 +45,7 @@ def try_kafka(context: Context, site: str, passwords: dict[str, str]) -> Iterato
 
 
 def try_redis(context: Context, site: str, passwords: dict[str, str], lines: str) -> Iterator[Told]:
-    """Names in the file are SITE.USER."""
+    """Run the attempts of each user. The names in the ACL file have the form SITE.USER."""
     server = context.site(site).redis
     users = redis_attempts.users_of(lines)
     assert {user.name for user in users} == {f"{site}.{name}" for name in passwords}
@@ -56,7 +56,7 @@ def try_redis(context: Context, site: str, passwords: dict[str, str], lines: str
 
 
 def main(secrets: Path, users: Path) -> None:
-    """Both sites."""
+    """Check both sites."""
     context = load_context(str(secrets / "host.toml"))
     told: list[Told] = []
     for site in context.sites:

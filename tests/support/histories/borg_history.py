@@ -1,6 +1,7 @@
-"""The Borg sample as accepted input of one partition: genesis, at most one contract, then one record an event.
+"""The Borg sample as the input of one partition: the genesis, at most one contract, and one record per event.
 
-Built as ingest builds it (kind and source coordinates in headers, the job's key as record key), without any broker.
+The records are built as ingest builds them, but without a broker: the headers hold the kind and the source coordinates,
+and the record key is the job's key.
 """
 
 from __future__ import annotations
@@ -41,14 +42,14 @@ CONTRACT = {
 
 
 class Written(NamedTuple):
-    """One event as it goes into a record: key and value."""
+    """One event as the key and value of a record."""
 
     key: bytes
     value: bytes
 
 
 class Told(NamedTuple):
-    """What a replica said of a history: its chain, its counts, and what it says of each job in the end."""
+    """A replica's result for a history: its hash chain, its counts, and the final outcome of each job."""
 
     chain: str
     entries: int
@@ -61,7 +62,7 @@ class Told(NamedTuple):
 def sample_events(revisions: bool = True, limit: int | None = None) -> list[Written]:
     """The events of the sample in file order: all of them, or the first `limit`, which is much faster.
 
-    revisions: without them, these are the very bytes that stores of format version 1 hold.
+    revisions: without them, these are exactly the bytes that stores of format version 1 hold.
     """
     source = GoogleBorg(SourceSettings())
     rows = gzip.decompress(SAMPLE.read_bytes()).splitlines()
@@ -72,12 +73,12 @@ def sample_events(revisions: bool = True, limit: int | None = None) -> list[Writ
 
 
 def written(event: Event) -> Written:
-    """An event as ingest writes it."""
+    """Encode an event as ingest does."""
     return Written(event.job.encode(), encode_event(event))
 
 
 def genesis(log_time: str = "events", fold_version: int = 1, **more: object) -> bytes:
-    """A genesis of one partition and one voter, with a memory that forgets nothing."""
+    """A genesis with one partition and one voter, under which finished jobs are never forgotten."""
     parameters = msgspec.convert({"log_time": log_time, "memory": str(3650 * 86_400 * 10**9), **more}, Parameters)
     sites = (Voters(1, "primary", ("r1",)), Voters(1, "dr", ("r1",)))
     return encode_genesis(
@@ -95,13 +96,13 @@ def genesis(log_time: str = "events", fold_version: int = 1, **more: object) -> 
 
 
 def command(number: int, document: object) -> Record:
-    """A contract command, to be numbered by the control topic."""
+    """A command that applies a contract. number: its number in the control topic."""
     value = encode({"document": document, "epoch": 1, "number": number, "op": "contract"})
     return Record(0, 0, None, value, [(KIND, COMMAND)])
 
 
 def head(first: bytes, contract: object | None = None) -> list[Record]:
-    """Genesis, and the contract where there is one."""
+    """The genesis record, followed by the contract if there is one."""
     begin = [Record(0, 0, None, first, [(KIND, GENESIS)])]
     return begin if contract is None else [*begin, command(1, contract)]
 
@@ -133,7 +134,10 @@ def pack_records(events: Sequence[Written], size: int = 500, offset: int = 0) ->
 
 
 def tell(replica: Replica, first: bytes, records: Sequence[Record]) -> Told:
-    """Feed records and say what came of it. first: the genesis that the replica was made with."""
+    """Feed the records to the replica and summarize the result.
+
+    first: the genesis that the replica was created with.
+    """
     assert replica.genesis == msgspec.json.decode(first, type=Genesis)
     for record in records:
         replica.feed(record)

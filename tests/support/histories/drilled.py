@@ -1,7 +1,7 @@
-"""A drill in memory with the figures that its report must have, worked out by hand.
+"""An in-memory drill, with expected measurements that are written out as constants.
 
-`primary` takes events 0 to 13 in; `dr` has a copy up to event 11 when it is told to lead. It takes the rest from the
-sources, and passes the lead on to the second generation at `primary`, which takes event 15.
+`primary` ingests events 0 to 13. `dr` has a copy up to event 11 at the forced failover. It ingests the rest from the
+sources, and then switches over to the second generation at `primary`, which ingests event 15.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ _FORCED_AT, _BACK_AT = BEGAN + 150, BEGAN + 400
 
 
 def drilled(path: Path) -> tuple[DrillFolder, dict[str, Any]]:
-    """The folder with its raw files, and the right figures."""
+    """Return the folder with the raw files, and the expected measurements."""
     there, back = _play()
     folder = DrillFolder(path)
     epochs = [row.value for row in back.commands]
@@ -86,7 +86,7 @@ def _control(*epochs: tuple[int, bytes, bool]) -> Iterable[Record]:
 
 
 def _a_second_later(records: Iterable[Record]) -> list[Record]:
-    """What a site wrote itself; a copy keeps its time."""
+    """Delay the records that a site wrote itself by one second. Copied records keep their timestamps."""
     return [
         record if COPY in dict(record.headers) else replace(record, timestamp=record.timestamp + 1_000)
         for record in records
@@ -94,7 +94,7 @@ def _a_second_later(records: Iterable[Record]) -> list[Record]:
 
 
 def _figures(chain: str) -> dict[str, Any]:
-    """By hand: each service writes every ten milliseconds, and logs are a second late."""
+    """The expected values, given that each service writes every ten milliseconds and the logs are a second late."""
     first = {"led_ms": 900, "certified_ms": 910}  # records 5 and 6 of the log at `dr`
     second = {"led_ms": 710, "certified_ms": 720}  # records 11 and 12 at `primary`
     zero = {"wanted": 0, "found": 0, "met": True}

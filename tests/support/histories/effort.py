@@ -1,4 +1,7 @@
-"""How long generated tests search: a fixed, quick set by default, more and random with FINALITY_EFFORT=N (N times)."""
+"""The number of examples for property tests: few and fixed by default, or N times as many and random.
+
+Set FINALITY_EFFORT=N for the longer search.
+"""
 
 from __future__ import annotations
 

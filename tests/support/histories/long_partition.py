@@ -25,7 +25,7 @@ def key(name: object, source: str = "s", tenant: str = "default") -> str:
 class LongPartition(Partition):
     """Every record also goes through the second implementation, which must produce the same entries.
 
-    In events mode, two jobs of the source `clock` tell the time, and every record is followed by a digest.
+    In events mode, two jobs of the source `clock` advance log time, and every record is followed by a digest.
     """
 
     def __init__(self, contract: dict[str, Any] | None = None, fold: int = 3, **parameters: Any) -> None:
@@ -42,7 +42,7 @@ class LongPartition(Partition):
         return self.fold.state
 
     def record(self, kind: bytes, value: bytes, headers: Any = ()) -> list[dict[str, Any]]:
-        """Fold a record both ways."""
+        """Fold a record with both implementations."""
         entries = super().record(kind, value, headers)
         assert [json.loads(row) for row in self.second.fold(self.position, kind, value, list(headers))] == entries
         return entries

@@ -1,6 +1,6 @@
-"""Folds a fixed set of generated histories and prints one hash over everything that came out.
+"""Folds a fixed set of generated histories and prints one hash of all the output.
 
-Run as a process of its own, so that a test can give it another hash seed, time zone and locale.
+It runs as a separate process, so that a test can vary the hash seed, time zone and locale.
 """
 
 from __future__ import annotations

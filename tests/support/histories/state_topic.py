@@ -1,7 +1,7 @@
-"""A partition of the topic `state` in memory, with the two things that its flushers rest on: a transaction counts as a
-whole or not at all, and whoever opens a sink later fences the one before.
+"""An in-memory partition of the topic `state`, with the two guarantees that the flushers rely on.
 
-Stands for Kafka in tests of pure code only; the same is shown on real brokers by `tests/faults`.
+Transactions are atomic, and opening a sink fences the previous one. This replaces Kafka only in tests of pure code.
+`tests/faults` checks the same behaviour on real brokers.
 """
 
 from __future__ import annotations
@@ -28,12 +28,12 @@ class StateTopic:
         return self.sink
 
     def compact(self, upto: int) -> None:
-        """Drop every record below `upto` whose key comes again later, as the log cleaner does."""
+        """Drop every record below `upto` that has a later record with the same key, as the log cleaner does."""
         last = {record.key: record.offset for record in self.records}
         self.records = [record for record in self.records if record.offset >= upto or last[record.key] == record.offset]
 
     def contents(self) -> Contents:
-        """What a reader of it all makes of it."""
+        """The state that a reader gets from the whole topic."""
         contents = Contents()
         for record in self.records:
             contents.read(record.key, record.value)
@@ -41,7 +41,7 @@ class StateTopic:
 
 
 class StateSink:
-    """A `Sink` whose transaction ends when the test says so."""
+    """A `Sink` whose transaction stays open until the test calls `end`."""
 
     def __init__(self, topic: StateTopic, tell: Callable[[Held], None]) -> None:
         self._topic = topic
@@ -69,7 +69,7 @@ class StateSink:
         """See `Sink`."""
 
     def end(self, *, written: bool = True, reported: bool = True) -> None:
-        """End the transaction: committed or aborted; an answer that is lost makes the sink begin again."""
+        """Commit or abort the transaction. If it aborts or the response is lost, the sink starts a new session."""
         if self._under_way is None:
             return
         batch, self._under_way = self._under_way, None

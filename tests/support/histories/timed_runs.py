@@ -72,7 +72,7 @@ def tick(rng, now):
 
 
 def evidence(rng, entry, number):
-    """The validator's answer to an entry of a job with terms across runs."""
+    """The validator's evidence for an entry of a job with terms across runs."""
     finding = {"actual": "x", "job": "", "verdict": rng.choice(("MET", "UNMET"))}
     return {"basis": entry["basis"], "items": {"after.import": finding}, "job": entry["job"], "number": number}
 

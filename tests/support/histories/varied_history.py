@@ -1,7 +1,8 @@
-"""A history that uses every field of an event and every rule of the fold, drawn from a seed by a generator of our own.
+"""A seeded history that uses every event field and every rule of the fold.
 
-The Borg sample is large and plain; this one is small and crooked: gaps, ties, conflicts, leases, families, stages,
-metrics, answers, ticks, repeats, records that no fold can take. It stands for nothing real and holds only bytes still.
+The Borg sample is large and regular, whereas this history is small and irregular. It has gaps, ties, conflicts, leases,
+job families, stages, metrics, action results, ticks, duplicates and invalid records. It models nothing real, and exists
+only to detect changes in the fold's output bytes.
 """
 
 from __future__ import annotations
@@ -74,7 +75,7 @@ def varied_records(seed: int, events: int) -> list[Record]:
             batch.append(Written(b"k", b'{"job":"no key","phase":"DONE"}'))
         records += event_records(batch, sent)
         if draw.one_in(10):
-            records.append(records[-1])  # a repeat of its source record
+            records.append(records[-1])  # a duplicate of the source record
         sent += len(batch)
         now += draw.below(8) * SECOND
         if draw.one_in(2):

@@ -17,8 +17,8 @@ _PLAIN = re.compile(r"[ -~]{1,128}")
 class WholeEvidence:
     """Everything that follows from a job's observations.
 
-    order: the greatest key of a claim. rivals: the different claims there, none when they agree. bounded: something
-    had to be left out.
+    order: the greatest order key of a claim. rivals: the claims at that key, or none if they agree. bounded: a limit
+    caused something to be dropped.
     """
 
     def __init__(self, seen: list[Observation]) -> None:
@@ -79,12 +79,12 @@ class WholeEvidence:
 
     @property
     def ended(self) -> bool:
-        """The job stands in an ended phase."""
+        """Whether the job is in a terminal phase."""
         return self.phase in ENDED
 
     @property
     def conflict(self) -> bool:
-        """Two different endings stand side by side."""
+        """Whether two different terminal phases have the same order key."""
         return len({claim[1] for claim in self.rivals if claim[1] in ENDED}) > 1
 
     @property
@@ -94,14 +94,14 @@ class WholeEvidence:
 
     @property
     def start(self) -> int | None:
-        """When the last attempt began."""
+        """When the last attempt started."""
         if self.numbered:
             return self.numbered[max(self.numbered)]
         return max(self.starts, default=None)
 
     @property
     def begun(self) -> int | None:
-        """From when on a deadline counts."""
+        """The time from which a deadline is measured."""
         return self.created if self.slot is None else self.slot
 
     @property
@@ -112,8 +112,10 @@ class WholeEvidence:
 
 
 def _loudest(claims: set[Claim]) -> list[Claim]:
-    """At most eight claims in order: the greatest of each phase first, so that no ending is left out for another's
-    many words."""
+    """At most eight claims, sorted.
+
+    The greatest claim of each phase is chosen first, so that many claims of one phase cannot displace another phase.
+    """
     first = {max(claim for claim in claims if claim[1] == phase) for phase in {claim[1] for claim in claims}}
     chosen = sorted(first, reverse=True)[:RIVALS]
     chosen += sorted(claims - first, reverse=True)[: RIVALS - len(chosen)]

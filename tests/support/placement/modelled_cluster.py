@@ -1,4 +1,4 @@
-"""An engine with nodes of four cores, and short ways to place jobs on them and to report their outcomes."""
+"""A placement engine with four-core nodes, and shortcuts to place jobs and to report their outcomes."""
 
 from __future__ import annotations
 

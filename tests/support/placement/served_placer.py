@@ -43,7 +43,7 @@ class KeptJournal:
 
 
 def serving(desk):
-    """The port of a desk, at a free address."""
+    """Serve a placer's routes on a free port."""
     desk.journal = KeptJournal()
     routes = routes_of(ClaimsFront(desk, lambda job: False), Extender(desk, {}, str, "default"), ["default"])
     return closing(PlacerServer(Address("127.0.0.1", 0), desk.options, routes))

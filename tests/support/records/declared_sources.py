@@ -1,4 +1,4 @@
-"""Small Source documents for tests, and the jobs that they make of some records."""
+"""Small Source documents for tests, and the jobs that they produce from records."""
 
 from __future__ import annotations
 

@@ -117,7 +117,7 @@ def _description(rng: Random, chance: float) -> dict[str, Any]:
 
 
 def _crowd(rng: Random) -> dict[str, Any]:
-    """An event that alone meets a bound."""
+    """Fields with which a single event exceeds a size limit."""
     return rng.choice(
         (
             {"metrics": {f"m{number:03}": "1" for number in range(70)}},

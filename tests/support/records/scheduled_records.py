@@ -1,4 +1,4 @@
-"""Records that say why and for when a run started, and the records of a retried GitLab pipeline."""
+"""Records that specify a run's trigger and scheduled time, and the records of a retried GitLab pipeline."""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
-"""For every source one short record by which a job ends, with places for the job's number and for how it ended.
+"""For each source, a template of a short record that finishes a job, with placeholders for its number and status.
 
-So a test can make, for any source topic, a good record, a rival that says the opposite at the same place in the order,
-and one whose word nobody knows.
+With these, a test can build three records for any source topic: a valid one, a conflicting one with the same order key,
+and one with an unknown status.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ _EVENT = '{"job":"default/made/here/job/@ID@","phase":"@WORD@","at":"1000"}'
 
 
 class Shape(NamedTuple):
-    """text: with @ID@ (five digits) and @WORD@. good, bad: words of success and failure."""
+    """text: contains @ID@ (five digits) and @WORD@. good, bad: the source's statuses for success and failure."""
 
     text: str
     good: str

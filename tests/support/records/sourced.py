@@ -1,6 +1,6 @@
-"""Records of a file through a source, as ingest would pass them: what each gave, and what was refused.
+"""Maps the records of a file through a source as ingest would, and keeps each record's events or rejection.
 
-`hold` states what every source owes for any bytes whatever.
+`assert_valid_mapping` checks what every source must guarantee for arbitrary bytes.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ from support.records.mapped_files import SEEDS
 
 
 class Given(NamedTuple):
-    """What one record gave. code: of its rejection, "" = none."""
+    """The result of mapping one record. code: the rejection code, or "" if the record was accepted."""
 
     events: tuple[Event, ...]
     unknown: tuple[str, ...] = ()
@@ -27,7 +27,7 @@ class Given(NamedTuple):
 
 
 def give(source: Source, reading: Reading) -> Given:
-    """One record mapped, a rejection kept as its code."""
+    """Map one record. A rejection is returned as its code."""
     try:
         mapped = source.map(reading.value, reading.headers)
     except Rejected as error:
@@ -36,9 +36,9 @@ def give(source: Source, reading: Reading) -> Given:
 
 
 def hold(source: Source, value: bytes, headers: Headers = ()) -> None:
-    """Map, and fail for anything but a code that is stable or events that keep the rules of canonical events.
+    """Assert that mapping gives either a well-formed rejection code or valid canonical events.
 
-    Our own events are taken as their writer means them, so that only the fold's rules hold for those.
+    Events in Finality's own format are passed through as written, so only the fold's rules apply to them.
     """
     source.looks_like(value, headers)
     given = give(source, Reading(value, tuple(headers)))
@@ -55,7 +55,7 @@ def hold(source: Source, value: bytes, headers: Headers = ()) -> None:
 
 
 def give_file(source: Source, path: Path) -> list[Given]:
-    """Every record of a file mapped, in file order."""
+    """Map every record of a file, in file order."""
     return [give(source, reading) for reading in source.read(path)]
 
 
@@ -65,7 +65,7 @@ def events_of(given: Iterable[Given]) -> list[Event]:
 
 
 def deliveries(readings: list[Reading]) -> Iterator[tuple[str, list[Reading]]]:
-    """The same records as a topic may bring them: in file order, shuffled by several seeds, each twice."""
+    """The same records in orders that a topic may deliver: as in the file, reversed, shuffled and duplicated."""
     yield "file order", readings
     yield "reversed", readings[::-1]
     for seed in SEEDS:
@@ -76,6 +76,6 @@ def deliveries(readings: list[Reading]) -> Iterator[tuple[str, list[Reading]]]:
 
 
 def table(path: Path) -> list[dict[str, str]]:
-    """Rows of a truth table."""
+    """The rows of a tab-separated table of expected results."""
     with path.open(newline="") as lines:
         return list(csv.DictReader(lines, delimiter="\t"))

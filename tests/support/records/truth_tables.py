@@ -1,7 +1,7 @@
-"""Recorded sets with the truth that was published with them, by job key: how each job of each source ended.
+"""Recorded data sets and the expected result of each job that was published with them, by job key.
 
-Jobs that a table does not list (nodes of workflows, states that webhooks carry) are judged by the rules of
-`reduce_events`, which share nothing with the fold. OPEN = not ended; CONFLICT = two endings that nothing puts in order.
+Jobs that a table does not list, such as workflow nodes and states within webhooks, are evaluated by `reduce_events`,
+which shares no code with the fold. OPEN means not finished, and CONFLICT means two results that cannot be ordered.
 """
 
 from __future__ import annotations
@@ -51,25 +51,25 @@ SETS = (
     ),
 )
 
-# What the certified log says of a job under the built-in contract: (phase, outcome) to the word of the tables.
+# The tables' status for each (phase, outcome) of the certified log under the built-in contract.
 _ENDINGS = {
     ("", ""): "OPEN",
     ("SUCCEEDED", "SATISFIED"): "SUCCEEDED",
     ("CANCELLED", "CANCELLED"): "CANCELLED",
     **{(phase, "VIOLATED"): phase for phase in ("FAILED", "SKIPPED", "INCONCLUSIVE", "CONTINUED")},
     **{(phase, "UNPROVEN"): "CONFLICT" for phase in ENDED},
-    **{(phase, "UNPROVEN"): "OPEN" for phase in OPEN},  # it had ended, and began again
+    **{(phase, "UNPROVEN"): "OPEN" for phase in OPEN},  # The job finished and then started again.
 }
 _BORG_CODES = ("OPEN", "OPEN", "FAILED", "FAILED", "SUCCEEDED", "CANCELLED", "INCONCLUSIVE")
 
 
 def ending_of(said: tuple[str, str]) -> str:
-    """The tables' word for a (phase, outcome) of the certified log; the pair itself when no table could say that."""
+    """The tables' status for a (phase, outcome) of the certified log, or the pair itself if there is none."""
     return _ENDINGS.get(said, f"{said[0]}/{said[1]}")
 
 
 def truth_of(recorded: TruthSet) -> dict[str, str]:
-    """How every job of a set ended, by key."""
+    """The expected status of every job in a data set, by key."""
     source = source_by_name(recorded.source)
     events = [event for file in recorded.files for event in map_file(source, file).events]
     truth = {job: table_word(state.wording) for job, state in reduce_events(events).items()}
@@ -79,7 +79,7 @@ def truth_of(recorded: TruthSet) -> dict[str, str]:
 
 
 def await_truth(case: Case, source: str, truth: dict[str, str]) -> None:
-    """Wait until the certified log says of exactly these jobs of a source how their last attempts ended."""
+    """Wait until the certified log has exactly these jobs of a source, with these results for their last attempts."""
     begin = f"default/{source}/"
 
     def differing() -> dict[str, tuple[str, str]]:
@@ -90,7 +90,8 @@ def await_truth(case: Case, source: str, truth: dict[str, str]) -> None:
     def is_reached() -> bool:
         before = case.watch.blocks
         case.watch.read()
-        return case.watch.blocks == before and not differing()  # while more comes, looking at all jobs is a waste
+        # Comparing all jobs is wasted work while blocks still arrive.
+        return case.watch.blocks == before and not differing()
 
     def told() -> str:
         wrong = differing()
@@ -100,7 +101,7 @@ def await_truth(case: Case, source: str, truth: dict[str, str]) -> None:
 
 
 def table_word(wording: str) -> str:
-    """A wording of `reduce_events` or of a table with all that is not ended as OPEN."""
+    """Normalize a status from `reduce_events` or a table, so that every unfinished status is OPEN."""
     return "OPEN" if wording in ("ACTIVE", "WAITING", "UNKNOWN") else wording
 
 
@@ -130,7 +131,7 @@ def _dbt() -> dict[str, str]:
 
 
 def _by_job(source: str, folder: str) -> Callable[[], dict[str, str]]:
-    """Truth of a set whose table names each job by the end of its key."""
+    """A reader for a table of expected results that identifies each job by the end of its key."""
 
     def read() -> dict[str, str]:
         rows = table(DATA / folder / "jobs.expected.tsv")

@@ -128,7 +128,7 @@ class Running:
 
 
 class Listener:
-    """Is told what happens during a run. This one ignores it."""
+    """Receives the events of a run. This base class ignores them."""
 
     def starting(self, group: Group) -> None:
         """A group or its retry is about to start."""
@@ -141,7 +141,7 @@ class Listener:
 
 
 class Run:
-    """One run of groups in the project folder `root`. It keeps its temporary files in `folder`."""
+    """Runs test groups in the project folder `root`, and keeps its temporary files in `folder`."""
 
     def __init__(self, root: Path, folder: Path, at_once: int = sys.maxsize, listener: Listener | None = None) -> None:
         self._listener = listener or Listener()

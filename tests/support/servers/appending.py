@@ -1,4 +1,4 @@
-"""Appending faster than brokers take it."""
+"""Appends records with backpressure, for tests that produce faster than the brokers accept."""
 
 from __future__ import annotations
 

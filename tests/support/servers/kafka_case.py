@@ -1,4 +1,4 @@
-"""What the tests of `kafka/` on a real broker have in common: names of their own, topics, and patience."""
+"""Shared helpers for tests of `kafka/` on a real broker: unique names, topics and generous timeouts."""
 
 from __future__ import annotations
 
@@ -46,7 +46,7 @@ class SystemClock:
 
 
 def fresh_name() -> str:
-    """A name that no other case uses, nor another run on the same broker."""
+    """A name that is unique among all cases and test runs on a broker."""
     return f"{_run()}{time.time_ns():x}.{next(_numbers)}"
 
 
@@ -62,23 +62,23 @@ def configure(admin: AdminClient, kind: ConfigResource.Type, name: str, options:
 
 
 class KafkaCase:
-    """A broker and topics of one case's own."""
+    """Creates and fills uniquely named topics on a broker."""
 
     def __init__(self, settings: KafkaSettings) -> None:
         self.settings = settings
         self.admin = open_admin(settings, "test")
         self.clock = SystemClock()
-        # one for all cases, and not an idempotent one, which takes half a second to begin
+        # All cases share this producer. It is not idempotent, which saves half a second at startup.
         self._producer = Producer(
             {**settings.options, "acks": "all", "message.timeout.ms": int(PATIENCE_S * 1000), "log_level": 0}
         )
 
     def topic(self, partitions: int = 1, **config: str) -> str:
-        """A new topic; options with `_` for `.`."""
+        """Create a topic with a unique name. Write `_` for `.` in the names of its options."""
         return self.create(fresh_name(), partitions, {name.replace("_", "."): value for name, value in config.items()})
 
     def create(self, name: str, partitions: int, config: dict[str, str]) -> str:
-        """A topic by name, once a topic of that name that is being deleted is gone."""
+        """Create a topic with this name. If one with that name is being deleted, wait until it is gone."""
         new = NewTopic(name, partitions, 1, config=config)
 
         def created() -> bool:
@@ -104,7 +104,7 @@ class KafkaCase:
         self.admin.delete_topics([topic])[topic].result(PATIENCE_S)
 
     def clean(self) -> None:
-        """Delete the topics of all cases so far: a broker with thousands of partitions is slow to come back."""
+        """Delete the topics of all cases so far, because a broker with thousands of partitions restarts slowly."""
         mine = [name for name in self.admin.list_topics(timeout=PATIENCE_S).topics if name.startswith(_run())]
         futures = self.admin.delete_topics(mine, request_timeout=PATIENCE_S) if mine else {}
         for future in futures.values():
@@ -115,14 +115,15 @@ class KafkaCase:
         delete_before(self.settings, topic, partition, before, PATIENCE_S)
 
     def appender(self, topic: str, **options: Any) -> KafkaAppender:
-        """An appender with patience, unless it is told otherwise."""
+        """An appender with a long delivery timeout, unless `options` overrides it."""
         return KafkaAppender(self.settings, topic, **{"message_timeout_s": PATIENCE_S, **options})
 
     @contextmanager
     def standing_still(self, pid: int) -> Iterator[None]:
-        """The broker is stopped, not ended; what it had taken in before may still have been answered.
+        """Suspend the broker with SIGSTOP. It may still have responded to requests that it received earlier.
 
-        At the end it serves again: its controller may have taken it for dead in between.
+        Afterwards, wait until it accepts writes again, because its controller may have declared it dead in the
+        meantime.
         """
         os.kill(pid, signal.SIGSTOP)
         try:
@@ -153,11 +154,11 @@ class KafkaCase:
 
 
 def drain(reader: KafkaReader, count: int, limit: int = 1000) -> list[Record]:
-    """The next `count` records at least."""
+    """Read at least `count` records."""
     records: list[Record] = []
     deadline = time.monotonic() + PATIENCE_S
     while len(records) < count:
         assert time.monotonic() < deadline, f"{len(records)} of {count} records came"
-        with suppress(DependencyError):  # the broker may be busy with other things; the next call goes on
+        with suppress(DependencyError):  # The broker may be busy, and the next call resumes.
             records += reader.poll(limit, 0.2)
     return records

@@ -1,4 +1,4 @@
-"""What is true of every `VoteStore`: the one over real servers and any model of it run through these very tests.
+"""Conformance tests for every `VoteStore`: the one on real servers, and any model of it.
 
 Subclass `LedgerConformance` as a test class and give it a fixture `world`.
 """
@@ -28,16 +28,16 @@ BEYOND_DOUBLES = 2**53 + 1
 
 
 class World(Protocol):
-    """A store of a test's own, empty at first."""
+    """An initially empty store that belongs to one test."""
 
     def ledger(self, replica: str, boot: str = "b1") -> VoteStore:
-        """The ledger as one process of a replica has it."""
+        """The vote store's client for one process of a replica."""
 
     def pause(self) -> None:
-        """Let a little time pass (the model's, or the real one)."""
+        """Let a little simulated or real time pass."""
 
     def forget(self) -> None:
-        """The store loses everything."""
+        """Delete all data in the store."""
 
 
 def hash_of(letter: str) -> bytes:
@@ -51,24 +51,24 @@ def vote(replica: str, index: int, chain: str = "a", boot: str = "b1", signature
 
 
 def see(ledger: VoteStore, *writes: Write, partition: int = 0) -> PartitionView:
-    """One exchange over one partition; it must be answered."""
+    """Run one exchange for one partition, and assert that the store responds."""
     views = ledger.exchange(writes, {partition: VOTERS})
     assert views is not None
     return views[partition]
 
 
 def owner(view: PartitionView) -> tuple[str, str] | None:
-    """Who holds the lease."""
+    """The replica and the boot ID that hold the lease."""
     return None if view.lease is None else (view.lease.owner, view.lease.boot)
 
 
 class LedgerConformance:
-    """The tests."""
+    """The tests that every implementation must pass."""
 
     def test_an_empty_store_shows_nothing(self, world: World) -> None:
         assert PartitionView(None, None, {}) == see(world.ledger("r1"))
 
-    def test_only_what_is_asked_for_is_read(self, world: World) -> None:
+    def test_only_the_requested_rows_are_read(self, world: World) -> None:
         ledger = world.ledger("r1")
         ledger.exchange([VoteWrite(p, (vote("r1", 1),), 5) for p in (0, 1, 2)], {})
         views = ledger.exchange((), {1: ["r1", "r2"], 2: ["r2"]})
@@ -119,7 +119,7 @@ class LedgerConformance:
             assert lease.boot == "b1"
             assert lease.remaining_ms <= 60_000
 
-    def test_a_lease_that_is_not_renewed_runs_out(self, world: World) -> None:
+    def test_a_lease_that_is_not_renewed_expires(self, world: World) -> None:
         first, second = world.ledger("r1"), world.ledger("r2")
         see(first, LeaseWrite(0, "acquire", 50))
         _until(world, lambda: see(second).lease is None)
@@ -132,7 +132,7 @@ class LedgerConformance:
         see(world.ledger("r1"), ProposeWrite(0, proposal))
         assert proposal == see(world.ledger("r2")).proposal
 
-    def test_a_proposal_gives_way_to_any_of_its_term_and_above(self, world: World) -> None:
+    def test_a_proposal_is_replaced_by_one_of_the_same_or_a_later_term(self, world: World) -> None:
         ledger = world.ledger("r1")
         for term, index, wins in (
             (9, 5, True),
@@ -159,7 +159,7 @@ class LedgerConformance:
         see(ledger, VoteWrite(0, (), 3))
         assert see(ledger).rows["r1"] == VoterState("r1", "b1", 3, (vote("r1", 1),))
 
-    def test_a_clock_that_was_set_back_is_taken(self, world: World) -> None:
+    def test_a_clock_that_was_set_back_is_accepted(self, world: World) -> None:
         ledger = world.ledger("r1")
         see(ledger, VoteWrite(0, (), 2**62))
         assert see(ledger, VoteWrite(0, (), 5)).rows["r1"].clock_ns == 5
@@ -211,7 +211,7 @@ class LedgerConformance:
 
     # loss
 
-    def test_a_store_that_lost_everything_goes_on_empty(self, world: World) -> None:
+    def test_a_store_that_lost_its_data_continues_empty(self, world: World) -> None:
         ledger = world.ledger("r1")
         writes = (
             LeaseWrite(0, "acquire", 60_000),

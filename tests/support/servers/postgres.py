@@ -60,7 +60,7 @@ class Postgres:
 
     @contextmanager
     def frozen(self):
-        """The server keeps its connections open, and answers nothing."""
+        """Suspend the server, which keeps its connections open but does not respond."""
         pids = [int((self._data / "postmaster.pid").read_text().split()[0])]
         os.kill(pids[0], signal.SIGSTOP)
         pids += map(int, Path(f"/proc/{pids[0]}/task/{pids[0]}/children").read_text().split())

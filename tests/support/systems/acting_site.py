@@ -41,7 +41,7 @@ class ActingSite:
             (folder / "actions" / f"{name}.json").write_text(_document("Action", name, spec))
 
     def start(self, serve: Starter, *words: str) -> None:
-        """Start the primary site, and wait until its API answers."""
+        """Start the primary site, and wait until its API responds."""
         self.served = serve(self.config, *words)
         until(lambda: self.served.get("jobs"), lambda: f"the API of {self.served.process}")
 

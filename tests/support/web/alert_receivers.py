@@ -1,8 +1,9 @@
-"""Receivers of alerts on this machine, each by the rules in its provider's documents: what it refuses, and what it
-counts as the same alert. The product's files of the same names say where those rules stand.
+"""Local alert receivers that follow their providers' documented rules for rejecting and deduplicating alerts.
 
-A fault that is due comes before or after the request was taken: a status, with `Retry-After` where one is named, or
-silence, which lasts until `release` is called.
+The product's modules for the same receivers cite that documentation.
+
+A queued fault applies either before or after the request is processed. It returns a status, optionally with
+`Retry-After`, or it withholds the response until `release` is called.
 """
 
 from __future__ import annotations
@@ -35,7 +36,7 @@ _LABEL = re.compile(r"[a-zA-Z_][a-zA-Z0-9_]*")
 
 
 class Fault(NamedTuple):
-    """status: 0 = no answer. taken: the request counts all the same. after: `Retry-After`, "" = without."""
+    """status: 0 withholds the response. taken: the request is still processed. after: `Retry-After`, if not empty."""
 
     status: int
     taken: bool = False
@@ -44,7 +45,7 @@ class Fault(NamedTuple):
 
 
 class Refused(Exception):
-    """status, text: the answer."""
+    """The status and the text of an error response."""
 
     def __init__(self, status: int, text: str) -> None:
         super().__init__(text)
@@ -53,7 +54,7 @@ class Refused(Exception):
 
 
 class Receiver:
-    """told: (opened or resolved, id) for each thing that a person is told. now: ms UTC, moved by the test."""
+    """told: ("opened" or "resolved", ID) for each notification that a user gets. clock: returns ms UTC."""
 
     ok = (200, "ok")
 
@@ -72,11 +73,11 @@ class Receiver:
         Thread(target=self._server.serve_forever, args=(0.02,), daemon=True).start()
 
     def take(self, body: bytes, headers: Any) -> None:
-        """What this kind of receiver does with a request. Raises `Refused`."""
+        """Process a request as this kind of receiver does. Raises `RequestRejected`."""
         raise NotImplementedError
 
     def release(self) -> None:
-        """End all silence."""
+        """Release all requests whose response is being withheld."""
         self._free.set()
 
     def close(self) -> None:
@@ -120,13 +121,13 @@ class Receiver:
                 self.wfile.write(text.encode())
 
             def log_message(self, *_: Any) -> None:
-                """Nobody reads it."""
+                """Suppress the request log."""
 
         return Handler
 
 
 class PagerDutyServer(Receiver):
-    """open: incidents by `dedup_key`. An event for an open one is noted there, and tells nobody anew."""
+    """open: the incidents by `dedup_key`. An event for an open incident is added to it without a notification."""
 
     ok = (202, '{"status": "success"}')
 
@@ -156,7 +157,7 @@ class PagerDutyServer(Receiver):
 
 
 class AlertmanagerServer(Receiver):
-    """ends: by labels, until when an alert counts as open, ms UTC."""
+    """ends: the time at which each open alert expires, in ms UTC, by labels."""
 
     def __init__(self, clock: Callable[[], int]) -> None:
         super().__init__(clock)
@@ -178,7 +179,7 @@ class AlertmanagerServer(Receiver):
         self.look()
 
     def look(self) -> None:
-        """Who was not heard of for long enough is resolved."""
+        """Resolve the alerts that have expired."""
         for key, end in list(self.ends.items()):
             if end <= self.clock():
                 del self.ends[key]
@@ -186,7 +187,7 @@ class AlertmanagerServer(Receiver):
 
 
 class SlackServer(Receiver):
-    """Takes one message a second. It knows no ids: each message is read by people. texts: as they see them."""
+    """Accepts one message per second and does not deduplicate. texts: the messages as users see them."""
 
     def __init__(self, clock: Callable[[], int]) -> None:
         super().__init__(clock)
@@ -214,7 +215,7 @@ class SlackServer(Receiver):
 
 
 class TeamsServer(Receiver):
-    """Takes one Adaptive Card of at most 28 KB. texts: what people read."""
+    """Accepts one Adaptive Card of at most 28 KB. texts: the cards as users see them."""
 
     ok = (202, "")
 
@@ -240,7 +241,7 @@ class TeamsServer(Receiver):
 
 
 class WebhookServer(Receiver):
-    """Checks signatures, and takes each id once."""
+    """Checks signatures, and deduplicates by ID."""
 
     ok = (204, "")
 

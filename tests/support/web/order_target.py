@@ -1,4 +1,4 @@
-"""A target of orders on this machine that knows idempotency keys, and notes every request."""
+"""A local target for action requests that honours idempotency keys and records every request."""
 
 from __future__ import annotations
 
@@ -21,9 +21,10 @@ class Seen(NamedTuple):
 
 
 class OrderTarget:
-    """answer: status, document and optionally headers for a request. The default is 200, and 0 hangs up.
+    """An HTTP server with configurable responses.
 
-    effects: what was done, by key, once.
+    answer: returns the status, the document and optionally the headers for a request. The default status is 200, and 0
+    closes the connection. effects: the body of the first successful request for each idempotency key.
     """
 
     def __init__(self, answer: Callable[[Seen], tuple[Any, ...]] = lambda seen: (200, {"ok": True})) -> None:
@@ -51,16 +52,16 @@ class OrderTarget:
                 self.end_headers()
                 self.wfile.write(content)
 
-            do_GET = do_POST = do_PUT = do_PATCH = respond  # noqa: N815  # the base class calls them so
+            do_GET = do_POST = do_PUT = do_PATCH = respond  # noqa: N815  # The base class requires these names.
 
             def log_message(self, *_: Any) -> None:
-                """Quietly."""
+                """Suppress the request log."""
 
         self._server = ThreadingHTTPServer(("127.0.0.1", 0), Handler)
         self.url = f"http://127.0.0.1:{self._server.server_port}"
         Thread(target=self._server.serve_forever, args=(0.02,), daemon=True).start()
 
     def close(self) -> None:
-        """Free the address."""
+        """Stop the server."""
         self._server.shutdown()
         self._server.server_close()

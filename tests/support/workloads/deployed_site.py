@@ -66,7 +66,7 @@ class DeployedSite:
         self.url, self.token, self.logs = url, token, logs
 
     def ask(self, method, path, body=None):
-        """The JSON response, or None while the API is away, is catching up or does not know the token yet."""
+        """The JSON response, or None while the API is unreachable, is catching up or does not know the token yet."""
         headers = {"Authorization": f"Bearer {self.token}"}
         with suppress(httpx.TransportError):
             url = self.url + (path if path.startswith("/") else f"/api/v1/{path}")
