@@ -45,7 +45,7 @@ _NAMED_JOB = {
     "additionalProperties": False,
 }
 _ANY_JOB = {"anyOf": [_KEY, _NAMED_JOB]}
-_OURS = {  # schemas for the fields that Finality writes
+_OUTPUT_FIELDS = {  # schemas for the fields that Finality writes
     **dict.fromkeys(("time", "created", "start", "end", "slot", "expires_after", "horizon"), _TIME),
     "job": _KEY,
     "parent": _KEY,
@@ -67,14 +67,14 @@ _OURS = {  # schemas for the fields that Finality writes
 _ATTEMPT = {  # schemas for the fields of an item of attempt_history
     **dict.fromkeys(("start", "end", "missed"), _TIME),
     "number": {"type": "integer", "minimum": 0, "description": "0 for a missed slot."},
-    "phase": _OURS["phase"],
+    "phase": _OUTPUT_FIELDS["phase"],
     "result": {"enum": list(OUTCOMES), "description": "The outcome that the attempt would have had alone."},
     "decides": {"type": "boolean", "description": "True for the attempt whose result counts."},
     "unmet": {"type": "object", "maxProperties": 3, "additionalProperties": {"type": "string"}},
     "message": {"type": "string", "maxLength": MAX_MESSAGE},
     "rerun": _KEY,
 }
-_YOURS = {  # schemas for the fields of an event that another program writes
+_EVENT_FIELDS = {  # schemas for the fields of an event that another program writes
     **dict.fromkeys(("at", "created", "start", "end", "slot"), _MOMENT),
     **dict.fromkeys(("job", "parent", "root"), _ANY_JOB),
     "phase": {"enum": ["", *PHASES, *[phase.lower() for phase in PHASES]]},
@@ -103,7 +103,7 @@ _ENTRIES = {  # the struct and the description of each kind of entry
     "command": (CommandEntry, "An action request for an executor. 'id' is its idempotency key."),
     "mark": (DigestEntry, "A filler, so that a quiet topic never becomes empty. Skip it."),
 }
-_LETTERS = {
+_DEAD_LETTERS = {
     "rejected": (RejectedEntry, "The bytes of a rejected record. Its log entry is in the header fn-entry."),
     "beyond-memory": (BeyondMemoryEntry, "An event for a job that finished too long ago to be remembered."),
 }
@@ -117,12 +117,12 @@ _TOPICS = {
 
 def asyncapi_document() -> dict[str, Any]:
     """Build the document. The topic names are those of the default namespace."""
-    structs = {struct for struct, _ in (*_ENTRIES.values(), *_LETTERS.values())}
+    structs = {struct for struct, _ in (*_ENTRIES.values(), *_DEAD_LETTERS.values())}
     _, schemas = msgspec.json.schema_components([*structs, Event], ref_template=f"{_SCHEMAS}{{name}}")
-    messages = {kind: _entry_message(kind, struct, said) for kind, (struct, said) in _ENTRIES.items()}
-    messages |= {kind: _letter_message(kind, struct, said) for kind, (struct, said) in _LETTERS.items()}
+    messages = {kind: _entry_message(kind, struct, text) for kind, (struct, text) in _ENTRIES.items()}
+    messages |= {kind: _dead_letter_message(kind, struct, text) for kind, (struct, text) in _DEAD_LETTERS.items()}
     messages |= {"event": _event_message(), "native": _native_message()}
-    channels = {topic: _channel(Names().topic(topic), said, kinds) for topic, (said, kinds) in _TOPICS.items()}
+    channels = {topic: _channel(Names().topic(topic), text, kinds) for topic, (text, kinds) in _TOPICS.items()}
     channels["events"] = _channel(Names().raw(_OWN), "Events from programs that report their own jobs.", ["event"])
     channels["native"] = _channel(Names().raw("{source}"), "What other systems emit, as they write it.", ["native"])
     others = sorted(source.name for source in SOURCES if source.name != _OWN)
@@ -149,17 +149,17 @@ def asyncapi_document() -> dict[str, Any]:
         "components": {
             "messages": messages,
             "schemas": {
-                name: _schema(schema, {"Event": _YOURS, "AttemptEntry": _ATTEMPT}.get(name, _OURS))
+                name: _schema(schema, {"Event": _EVENT_FIELDS, "AttemptEntry": _ATTEMPT}.get(name, _OUTPUT_FIELDS))
                 for name, schema in schemas.items()
             },
         },
     }
 
 
-def _channel(address: str, said: str, kinds: Iterable[str]) -> dict[str, Any]:
+def _channel(address: str, text: str, kinds: Iterable[str]) -> dict[str, Any]:
     return {
         "address": address,
-        "description": said,
+        "description": text,
         "messages": {kind: {"$ref": f"#/components/messages/{kind}"} for kind in kinds},
     }
 
@@ -174,16 +174,16 @@ def _headers(kind: str, media: str, more: Mapping[str, Any] = {}, needs: Iterabl
     }
 
 
-def _entry_message(kind: str, struct: type, said: str) -> dict[str, Any]:
+def _entry_message(kind: str, struct: type, text: str) -> dict[str, Any]:
     payload: dict[str, Any] = {"$ref": f"{_SCHEMAS}{struct.__name__}"}
     if struct is OutcomeEntry:  # Outcomes and amendments share a struct.
         needs = ["amends"] if kind == "amendment" else []
         payload = {"allOf": [payload, {"properties": {"kind": {"const": kind}}, "required": needs}]}
     media = "application/json"
-    return {"summary": said, "contentType": media, "headers": _headers(kind, media), "payload": payload}
+    return {"summary": text, "contentType": media, "headers": _headers(kind, media), "payload": payload}
 
 
-def _letter_message(kind: str, struct: type, said: str) -> dict[str, Any]:
+def _dead_letter_message(kind: str, struct: type, text: str) -> dict[str, Any]:
     more = {
         "fn-entry": {
             "type": "string",
@@ -193,8 +193,8 @@ def _letter_message(kind: str, struct: type, said: str) -> dict[str, Any]:
         "fn-src": {"type": "string", "description": "The position of the record in its source topic."},
         "fn-part": {"type": "string", "pattern": "^[0-9]+/[0-9]+$", "description": "Which part of a split record."},
         **{
-            f"fn-fault-{name}": {"type": "string", "description": said}
-            for name, said in (
+            f"fn-fault-{name}": {"type": "string", "description": text}
+            for name, text in (
                 ("detail", "What is wrong, in one line."),
                 ("field", "The invalid field."),
                 ("found", "The value that was found."),
@@ -203,7 +203,7 @@ def _letter_message(kind: str, struct: type, said: str) -> dict[str, Any]:
         },
     }
     media = "application/octet-stream"
-    return {"summary": said, "contentType": media, "headers": _headers(kind, media, more, ["fn-entry"])}
+    return {"summary": text, "contentType": media, "headers": _headers(kind, media, more, ["fn-entry"])}
 
 
 def _event_message() -> dict[str, Any]:
@@ -225,8 +225,8 @@ def _native_message() -> dict[str, Any]:
 
 def _schema(schema: dict[str, Any], fields: Mapping[str, Any]) -> dict[str, Any]:
     """Convert a schema for AsyncAPI, and add the constraints that the types do not express."""
-    made = {**schema, "properties": {name: fields.get(name, said) for name, said in schema["properties"].items()}}
-    if fields is _YOURS:
+    made = {**schema, "properties": {name: fields.get(name, text) for name, text in schema["properties"].items()}}
+    if fields is _EVENT_FIELDS:
         made["required"] = ["job"]
     description = str(schema.get("description", "")).split("\n\n", maxsplit=1)[0]
     return _draft_7({**made, "description": " ".join(description.split())} if description else made)

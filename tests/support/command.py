@@ -14,10 +14,10 @@ import jsonschema_rs
 from support.forking.product import COMMAND, start
 from support.tree import ROOT
 
-SECONDS = 600  # for one command on a busy machine; `verify` of a stored sample needs a minute of CPU time
+TIMEOUT_S = 600  # for one command on a busy machine; `verify` of a stored sample needs a minute of CPU time
 
 
-class Ended(NamedTuple):
+class CommandResult(NamedTuple):
     """The exit code and the output of a command."""
 
     code: int
@@ -34,10 +34,10 @@ def finality(
     *words: object,
     folder: Path,
     through: Sequence[str] = (),
-    seconds: float = SECONDS,
+    seconds: float = TIMEOUT_S,
     fresh: bool = False,
     **environment: str,
-) -> Ended:
+) -> CommandResult:
     """Run a command in a folder.
 
     through: a command that runs it, such as one that enters another network. fresh: start a new Python instead of
@@ -54,7 +54,7 @@ def finality(
             process.wait()
         out.seek(0)
         err.seek(0)
-        return Ended(code, out.read().decode(), err.read().decode())
+        return CommandResult(code, out.read().decode(), err.read().decode())
 
 
 def faults_of(name: str, document: Any) -> list[str]:

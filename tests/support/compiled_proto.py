@@ -10,11 +10,11 @@ from tempfile import TemporaryDirectory
 
 from support.tree import ROOT
 
-__all__ = ["compiled"]
+__all__ = ["compile_descriptors"]
 
 
 @cache
-def compiled(name: str) -> bytes:
+def compile_descriptors(name: str) -> bytes:
     """The file's serialized descriptor set."""
     with TemporaryDirectory() as folder:
         out = Path(folder) / "out"

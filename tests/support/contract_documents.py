@@ -12,7 +12,7 @@ from finality.core.contracts.contract import Contract, compile_contract
 from finality.core.hashing import encode
 
 # The same examples on every run, however slow the machine is.
-STEADY = settings(
+DETERMINISTIC = settings(
     deadline=None,
     derandomize=True,
     database=None,

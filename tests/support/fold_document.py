@@ -41,11 +41,11 @@ def examples() -> str:
     part.event("DONE", "default/s/i/run/3")
     part.event("RUNNING", at=4)
     part.event("RUNNING", at=5)
-    first = {entry["kind"]: entry for entry in reversed(part.said)}
+    first = {entry["kind"]: entry for entry in reversed(part.entries)}
     return "\n".join(["```json", *[canonical(first[kind]).decode() for kind in RANKS], "```"])
 
 
-def current(text: str) -> str:
+def regenerate(text: str) -> str:
     """The document with its generated parts regenerated."""
     for name, made in (("life", diagram()), ("examples", examples())):
         begin, end = f"<!-- made: {name} -->", "<!-- end -->"
@@ -62,5 +62,5 @@ def quoted_json(text: str) -> list[object]:
 
 
 if __name__ == "__main__":
-    DOCUMENT.write_text(current(DOCUMENT.read_text()))
+    DOCUMENT.write_text(regenerate(DOCUMENT.read_text()))
     sys.stdout.write(f"wrote {DOCUMENT.name}\n")

@@ -21,12 +21,12 @@ from pathlib import Path
 
 from support.tree import ROOT
 
-__all__ = ["Terminal", "kept", "recording"]
+__all__ = ["Terminal", "golden_and_actual", "normalize_output"]
 
 GOLDEN = ROOT / "tests" / "golden" / "terminal"
 COLUMNS = 100
-PATIENCE_S = 900.0
-_PASSING = re.compile(  # lines that depend on how fast the machine is, or on what it did before
+TIMEOUT_S = 900.0
+_TRANSIENT_LINES = re.compile(  # lines that depend on how fast the machine is, or on what it did before
     r"^(Apache Kafka .*: |creating a class|formatting|waiting for|another process is filling|[\d,]+ sent, ).*\n",
     re.M,
 )
@@ -63,19 +63,19 @@ class Terminal:
             start_new_session=True,
         )
         os.close(other)
-        self._said = b""
+        self._output = b""
 
     @property
-    def said(self) -> str:
+    def output(self) -> str:
         """The terminal's output so far."""
-        return self._said.decode(errors="replace").replace("\r\n", "\n")
+        return self._output.decode(errors="replace").replace("\r\n", "\n")
 
     def until(self, words: str) -> None:
         """Wait until the output contains this text."""
-        deadline = time.monotonic() + PATIENCE_S
-        while words not in self.said:
-            assert time.monotonic() < deadline, f"waited for {words!r}\n{self.said}"
-            assert self._read(1.0), f"ended before {words!r}\n{self.said}"
+        deadline = time.monotonic() + TIMEOUT_S
+        while words not in self.output:
+            assert time.monotonic() < deadline, f"waited for {words!r}\n{self.output}"
+            assert self._read(1.0), f"ended before {words!r}\n{self.output}"
 
     def type(self, keys: str) -> None:
         """Press keys."""
@@ -83,9 +83,9 @@ class Terminal:
 
     def end(self) -> int:
         """Wait until the command exits, and return its exit code."""
-        deadline = time.monotonic() + PATIENCE_S
+        deadline = time.monotonic() + TIMEOUT_S
         while self._read(1.0):
-            assert time.monotonic() < deadline, f"no end\n{self.said}"
+            assert time.monotonic() < deadline, f"no end\n{self.output}"
         return self._process.wait(30)
 
     def close(self) -> None:
@@ -103,18 +103,18 @@ class Terminal:
             fresh = os.read(self._own, 65_536)
         except OSError:  # Linux raises an error at the end, whereas other systems return no bytes.
             fresh = b""
-        self._said += fresh
+        self._output += fresh
         return bool(fresh)
 
 
-def recording(said: str) -> str:
+def normalize_output(output: str) -> str:
     """Remove transient lines from the output, and replace the values that vary between runs."""
-    text = _PASSING.sub("", said)
+    text = _TRANSIENT_LINES.sub("", output)
     for pattern, word in _VOLATILE:
         text = pattern.sub(word, text)
     return text
 
 
-def kept(name: str, said: str) -> tuple[str, str]:
+def golden_and_actual(name: str, output: str) -> tuple[str, str]:
     """Return the golden recording with this name and the normalized output, which should be equal."""
-    return (GOLDEN / f"{name}.txt").read_text("utf-8"), recording(said)
+    return (GOLDEN / f"{name}.txt").read_text("utf-8"), normalize_output(output)

@@ -27,7 +27,7 @@ from finality.redis.acl_users import acl_lines, read_model_lines
 from support.command import finality
 from support.tree import PACKAGE, ROOT
 
-__all__ = ["PARTS", "broken_calls", "missing", "parameters_of", "signature", "visible"]
+__all__ = ["PARTS", "breaking_changes", "broken_calls", "parameters_of", "public_interface", "signature"]
 
 Parameters = dict[str, dict[str, Any]]
 SUPPORTED = ("finality.client", "finality.client.celery_relay", "finality.plugins", "finality.testing")
@@ -52,26 +52,26 @@ class Arguments(int):
     least = 0
 
 
-def visible() -> dict[str, Any]:
+def public_interface() -> dict[str, Any]:
     """The public interface at this commit."""
     return {name: part() for name, part in PARTS.items()} | {"modules": dict(_modules()), "signatures": _signatures()}
 
 
-def missing(was: Any, now: Any, at: str = "") -> Iterator[str]:
+def breaking_changes(was: Any, now: Any, at: str = "") -> Iterator[str]:
     """Describe everything that was removed or changed. Additions are not reported."""
     if isinstance(was, dict) and isinstance(now, dict):
         for name, value in was.items():
             if name not in now:
                 yield f"{at}/{name} is gone"
             else:
-                yield from missing(value, now[name], f"{at}/{name}")
+                yield from breaking_changes(value, now[name], f"{at}/{name}")
     elif isinstance(was, list) and all(isinstance(item, str) for item in was) and isinstance(now, list):
         yield from (f"{at}: {item} is gone" for item in was if item not in now)
     elif isinstance(was, list) and isinstance(now, list) and all("name" in item for item in (*was, *now)) and was:
-        yield from missing({item["name"]: item for item in was}, {item["name"]: item for item in now}, at)
+        yield from breaking_changes({item["name"]: item for item in was}, {item["name"]: item for item in now}, at)
     elif isinstance(was, list) and isinstance(now, list) and len(was) == len(now):
         for number, (old, new) in enumerate(zip(was, now, strict=True)):
-            yield from missing(old, new, f"{at}/{number}")
+            yield from breaking_changes(old, new, f"{at}/{number}")
     elif isinstance(now, Arguments) and now.least <= was <= now:
         return
     elif was != now:
@@ -275,4 +275,4 @@ PARTS: dict[str, Callable[[], Any]] = {
 }
 
 if __name__ == "__main__":
-    sys.stdout.write(json.dumps(visible(), indent=1, sort_keys=True) + "\n")
+    sys.stdout.write(json.dumps(public_interface(), indent=1, sort_keys=True) + "\n")

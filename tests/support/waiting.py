@@ -7,7 +7,7 @@ from collections.abc import Callable
 from typing import TypeVar
 
 T = TypeVar("T")
-PATIENCE_S = 90.0
+TIMEOUT_S = 90.0
 LOAD_PAUSE_S = 0.1  # Each step of a load causes some twenty Kafka requests, and 30 steps a second would take a core.
 
 
@@ -15,25 +15,25 @@ def until(
     condition: Callable[[], T],
     what: str | Callable[[], str],
     meanwhile: Callable[[], object] | None = None,
-    patience_s: float = PATIENCE_S,
+    patience_s: float = TIMEOUT_S,
 ) -> T:
     """Return the first truthy value of `condition`, or fail at the timeout. meanwhile: called between two polls.
 
     Each poll counts as at most two seconds, because the code under test makes no progress while the machine is
     suspended.
     """
-    spent_s, asked_at = 0.0, time.monotonic()
+    spent_s, checked_at = 0.0, time.monotonic()
     while True:
-        began = time.monotonic()
+        started = time.monotonic()
         value = condition()
         if value:
             return value
         if spent_s >= patience_s:
             raise AssertionError(f"waited {patience_s:g} s for {what() if callable(what) else what}")
         if meanwhile is None:  # Sleep longer after an expensive poll, to leave CPU time for the code under test.
-            time.sleep(0.02 + min(2 * (time.monotonic() - began), 1.5))
+            time.sleep(0.02 + min(2 * (time.monotonic() - started), 1.5))
         else:
             meanwhile()
             time.sleep(LOAD_PAUSE_S)
         now = time.monotonic()
-        spent_s, asked_at = spent_s + min(now - asked_at, 2.0), now
+        spent_s, checked_at = spent_s + min(now - checked_at, 2.0), now

@@ -33,13 +33,13 @@ class IndexedSite:
         for part in self.parts:
             for contract in contracts:
                 assert "error" not in part.command(op="contract", document=json.loads(contract.document))[0]
-        self.took_over = 0  # A failover sets log time back, but not the clock that dates the log's records.
+        self.failover_time = 0  # A failover sets log time back, but not the clock that dates the log's records.
         self._base = open_tables(file, "test")
         self._writer = IndexWriter(self._base, Versions(contracts, fold))
         self.jobs = IndexReader(file)
         self.log: list[tuple[int, bytes, bytes]] = []
         self.in_flight: list[tuple[int, bytes, bytes]] = []
-        self.said: dict[str, dict] = {}
+        self.latest_entries: dict[str, dict] = {}
         self.entries: list[dict] = []
         self.time, self.error, self._failed = 0, "", {}
         self.sender: EvidenceSender | None = None
@@ -57,9 +57,9 @@ class IndexedSite:
         self.time = max(self.time, part.fold.state.log_time)
         for number, entry in enumerate(entries, first):
             certified = CertifiedEntry(number, part.position, 0, encode(entry), b"", b"", 0, 1, 1, ())
-            if (change := change_of(certified, partition, max(self.time, self.took_over) // 10**6)) is not None:
+            if (change := change_of(certified, partition, max(self.time, self.failover_time) // 10**6)) is not None:
                 self._writer.write([change], {})
-                self.said[entry["job"]] = entry
+                self.latest_entries[entry["job"]] = entry
                 self.entries.append(entry)
                 if self.sender is not None:
                     self.sender.notice([change.said])

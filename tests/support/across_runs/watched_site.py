@@ -132,7 +132,9 @@ class WatchedSite(IndexedSite):
 
     def missed(self):
         """The series, host and day of each missed slot."""
-        rows = [self.jobs.job(job).said for job, row in self.said.items() if row.get("reason") == "NEVER_BEGAN"]
+        rows = [
+            self.jobs.job(job).said for job, row in self.latest_entries.items() if row.get("reason") == "NEVER_BEGAN"
+        ]
         return [(row.group, *row.labels.values(), (int(row.slot) - MIDNIGHT) // DAY) for row in rows]
 
     def tick(self, time):

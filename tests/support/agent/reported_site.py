@@ -31,7 +31,7 @@ from finality.index.tables import open_tables
 from finality.index.write_index import IndexWriter, change_of
 from finality.runtime.telemetry.http_endpoints import Address
 from finality.sources.registry import source_by_name
-from support.api.api_case import given_of
+from support.api.api_case import api_dependencies
 from support.api.gate_case import GateCase
 from support.histories.small_partition import BASE, Partition
 
@@ -51,7 +51,7 @@ class ReportedSite:
         gate, changes = self.access.gate, Changes()
         changes.begin("ab", {0: 0})
         known = {"contracts": lambda: self._contracts, "noted": gate.noted, "say": gate.say, "history": self._history}
-        given, admission = given_of(self.jobs, changes, **known), Admission(gate, self, RateBuckets({}))
+        given, admission = api_dependencies(self.jobs, changes, **known), Admission(gate, self, RateBuckets({}))
         more = [agent_routes(given, admission, by_root), script_routes(admission, None), session_routes(gate)]
         self.app = build_app(given, gate, [*more, alert_routes(gate, Listing())])
         self._server = None

@@ -25,10 +25,10 @@ from finality.old_names.given import Given
 from finality.site.jobs import speaks_of
 from finality.sources.base import SourceSettings
 from finality.sources.canonical import Canonical
-from support.histories.borg_history import HOME, Written, written
-from support.histories.log_history import MemoryLog, attested_log
+from support.histories.borg_history import HOME, EncodedEvent, encoded_event
+from support.histories.log_history import MemoryLog, certified_log
 
-__all__ = ["FIRST_MS", "ApiCase", "given_of", "model_events"]
+__all__ = ["FIRST_MS", "ApiCase", "api_dependencies", "model_events"]
 
 DATA = files("finality") / "data"
 FIRST_MS = 1_772_000_000_000  # the timestamp of the first log record; records are one second apart
@@ -44,14 +44,14 @@ CONTRACT = {
 }
 
 
-def model_events() -> list[Written]:
+def model_events() -> list[EncodedEvent]:
     """The events of the nightly model runs that ship with the package."""
     source = Canonical(SourceSettings())
     rows = (DATA / "models.ndjson").read_bytes().splitlines()
-    return [written(event) for row in rows for event in source.map(row, ()).events]
+    return [encoded_event(event) for row in rows for event in source.map(row, ()).events]
 
 
-def given_of(jobs: IndexReader, changes: Changes, **what: Any) -> Given:
+def api_dependencies(jobs: IndexReader, changes: Changes, **what: Any) -> Given:
     """The API's dependencies: a job index and an otherwise empty site. what: overrides for fields of `Given`."""
     nothing = {
         "site": "primary",
@@ -79,23 +79,23 @@ class ApiCase:
     def __init__(
         self,
         folder: Path,
-        events: Iterable[Written],
+        events: Iterable[EncodedEvent],
         each: int = 5,
         more: Sequence[Any] = (),
         contract: object = CONTRACT,
         **what: Any,
     ) -> None:
-        self.genesis, records = attested_log(events, each, contract)
+        self.genesis, records = certified_log(events, each, contract)
         self.records = [msgspec.structs.replace(row, timestamp=FIRST_MS + row.offset * 1000) for row in records]
         self.path = folder / "index.sqlite"
         self.changes = Changes()
         self.visitors: dict[str, Visitor] = {"": EVERYBODY}
         self.log = MemoryLog([])
         views = {0: LogView(self.genesis, 0, HOME)}
-        self.follower = LogFollower(IndexWriter(open_tables(self.path, "h")), views, self.log, self._tell)
+        self.follower = LogFollower(IndexWriter(open_tables(self.path, "h")), views, self.log, self._on_changes)
         self.jobs = IndexReader(self.path)
         self.changes.begin("ab", {0: 0})
-        given = given_of(self.jobs, self.changes, **{"history": self.history, **what})
+        given = api_dependencies(self.jobs, self.changes, **{"history": self.history, **what})
         self.app = build_app(given, self, more)
 
     def visitor(self, headers: Mapping[str, str], cookies: Mapping[str, str]) -> Visitor | None:
@@ -129,5 +129,5 @@ class ApiCase:
         self.follower.close()
         self.jobs.close()
 
-    def _tell(self, changes: Any, numbers: Mapping[int, int]) -> None:
+    def _on_changes(self, changes: Any, numbers: Mapping[int, int]) -> None:
         self.changes.tell([job_of_change(change) for change in changes], numbers)

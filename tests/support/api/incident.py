@@ -17,7 +17,7 @@ from finality.runtime.telemetry.http_endpoints import Address
 from support.api.api_case import ApiCase
 from support.api.gate_case import GateCase
 from support.api.recurring_jobs import current_fold
-from support.histories.borg_history import written
+from support.histories.borg_history import encoded_event
 from support.histories.planted_causes import SECOND, START, planted_runs
 
 __all__ = ["CONTRACT", "SLOW", "incident_case", "incident_events", "key_of", "run_events", "served_incident"]
@@ -78,17 +78,17 @@ def _report(number: int, zero: int) -> Iterator[Event]:
 def incident_events(zero: int = START + 1_000, kind: str = "midway") -> list[Event]:
     """Ten hours of runs in order of time. kind: see `planted_runs`."""
     events = [event for number in range(10) for event in _report(number, zero)]
-    for said in planted_runs(kind, 1):
-        start = (int(said.start or 0) - START) / SECOND
-        fields = {"series": said.series, "labels": said.labels, "reason": said.reason, "message": said.message}
-        events += run_events(said.job, (start - 0.2, start, start + 30), said.phase, zero, **fields)
+    for run in planted_runs(kind, 1):
+        start = (int(run.start or 0) - START) / SECOND
+        fields = {"series": run.series, "labels": run.labels, "reason": run.reason, "message": run.message}
+        events += run_events(run.job, (start - 0.2, start, start + 30), run.phase, zero, **fields)
     return sorted(events, key=lambda event: int(event.at))
 
 
 def incident_case(folder: Path, events: list[Event], **what: Any) -> ApiCase:
     """The API on an index that the real fold filled."""
     with current_fold():
-        case = ApiCase(folder, map(written, events), len(events), contract=CONTRACT, **what)
+        case = ApiCase(folder, map(encoded_event, events), len(events), contract=CONTRACT, **what)
     known = case.entries()
     case.entries = lambda: known  # type: ignore[method-assign]
     case.read()

@@ -21,16 +21,16 @@ from finality.core.results.success_rate import Achieved
 from finality.features.scaling.decide_fleet_size import Governor, Limits, Seen
 from finality.lab.demo import packaged
 
-__all__ = ["DAY_S", "Day", "Result", "by_contracts", "by_cpu", "by_lag", "day_of_jobs", "played"]
+__all__ = ["DAY_S", "Day", "Result", "by_contracts", "by_cpu", "by_lag", "day_of_jobs", "simulate_day"]
 
 DAY_S = 86_400
-BEGIN_S = 60  # the time that a worker needs to start
-MOST = 400
-LONGEST_S = 7_200  # Anything longer is a service rather than a job.
+STARTUP_S = 60  # the time that a worker needs to start
+MAX_WORKERS = 400
+MAX_DURATION_S = 7_200  # Anything longer is a service rather than a job.
 _SUBMIT, _SCHEDULE, _ENDS = 0, 1, (3, 4)
 
 
-class Now(NamedTuple):
+class FleetSnapshot(NamedTuple):
     """A scaling rule's input for one second. there: running workers. coming: workers that are starting."""
 
     second: int
@@ -42,7 +42,7 @@ class Now(NamedTuple):
     missed: int
 
 
-Rule = Callable[[Now], int | None]
+Rule = Callable[[FleetSnapshot], int | None]
 Day = list[tuple[int, int]]  # each job's arrival time and duration, in seconds
 
 
@@ -56,23 +56,23 @@ class Result(NamedTuple):
 
 def day_of_jobs(number: int) -> Day:
     """All jobs of a day of the trace that ended within two hours."""
-    came: dict[str, int] = {}
-    began: dict[str, int] = {}
+    arrived: dict[str, int] = {}
+    started: dict[str, int] = {}
     found = []
     first = 600 + number * DAY_S
     with gzip.open(packaged("borg-jobs.csv.gz"), "rt") as lines:
         for at, _, job, event, *_ in csv.reader(lines):
             second, kind = int(at) // 10**6, int(event)
             if kind == _SUBMIT:
-                came[job] = second
+                arrived[job] = second
             elif kind == _SCHEDULE:
-                began[job] = second
-            elif kind in _ENDS and job in began and first <= came.get(job, 0) < first + DAY_S:
-                found.append((came[job] - first, max(1, second - began[job])))
-    return sorted(row for row in found if row[1] <= LONGEST_S)
+                started[job] = second
+            elif kind in _ENDS and job in started and first <= arrived.get(job, 0) < first + DAY_S:
+                found.append((arrived[job] - first, max(1, second - started[job])))
+    return sorted(row for row in found if row[1] <= MAX_DURATION_S)
 
 
-def played(day: Day, rule: Rule, slack: int) -> Result:
+def simulate_day(day: Day, rule: Rule, slack: int) -> Result:
     """Simulate one day under one scaling rule."""
     there, coming, running = 1, deque[int](), list[tuple[int, int, int]]()
     line, ended, sizes = deque[tuple[int, int]](), deque[tuple[int, bool]](), []
@@ -83,23 +83,23 @@ def played(day: Day, rule: Rule, slack: int) -> Result:
             coming.popleft()
             there += 1
         while running and running[0][0] <= second:
-            _, came, takes = heapq.heappop(running)
-            is_met = second <= came + takes + slack
+            _, arrived, takes = heapq.heappop(running)
+            is_met = second <= arrived + takes + slack
             met, missed = met + is_met, missed + (not is_met)
             ended.append((second, is_met))
         while jobs and jobs[0][0] <= second:
             line.append(jobs.popleft())
         while line and len(running) < there:
-            came, takes = line.popleft()
-            heapq.heappush(running, (second + takes, came, takes))
+            arrived, takes = line.popleft()
+            heapq.heappush(running, (second + takes, arrived, takes))
         while ended and ended[0][0] <= second - 120:
             ended.popleft()
         spent += max(there, len(running)) + len(coming)
         good = sum(is_met for _, is_met in ended)
-        wanted = rule(Now(second, len(running), len(line), there, len(coming), good, len(ended) - good))
+        wanted = rule(FleetSnapshot(second, len(running), len(line), there, len(coming), good, len(ended) - good))
         if wanted is not None:
-            more = min(max(wanted, 1), MOST) - there - len(coming)
-            coming.extend([second + BEGIN_S] * more)
+            more = min(max(wanted, 1), MAX_WORKERS) - there - len(coming)
+            coming.extend([second + STARTUP_S] * more)
             while more < 0 and coming:
                 coming.pop()
                 more += 1
@@ -111,9 +111,9 @@ def played(day: Day, rule: Rule, slack: int) -> Result:
 
 def by_contracts() -> Rule:
     """Finality's scaling rule with its default settings."""
-    governor = Governor(Limits(most=MOST, comes_s=BEGIN_S), 1)
+    governor = Governor(Limits(most=MAX_WORKERS, comes_s=STARTUP_S), 1)
 
-    def rule(now: Now) -> int | None:
+    def rule(now: FleetSnapshot) -> int | None:
         seen = Seen(now.busy, now.waiting, Achieved(now.met, now.missed), now.there, 0.3)
         decision = governor.step(float(now.second), seen)
         return decision.after if decision is not None else None
@@ -121,11 +121,11 @@ def by_contracts() -> Rule:
     return rule
 
 
-def _autoscaler(wanted: Callable[[Now], float]) -> Rule:
+def _autoscaler(wanted: Callable[[FleetSnapshot], float]) -> Rule:
     """Kubernetes' default autoscaler: it runs every 15 s, tolerates 10%, and scales down after five minutes."""
     lately: deque[tuple[int, int]] = deque()
 
-    def rule(now: Now) -> int | None:
+    def rule(now: FleetSnapshot) -> int | None:
         if now.second % 15:
             return None
         have = now.there + now.coming

@@ -18,9 +18,9 @@ from finality.settings import ActionOptions
 from support.api.kept_notes import KeptNotes
 from support.waiting import until
 
-__all__ = ["Killed", "OrderCase", "Topic", "action_of", "order_of"]
+__all__ = ["ExecutorCase", "Killed", "Topic", "action_of", "enqueue_request"]
 
-PLACE = SourcePartition("commands", "id", 0)
+PARTITION = SourcePartition("commands", "id", 0)
 HOUR = 3_600 * 10**9
 
 
@@ -43,12 +43,12 @@ class _Member:
     def __init__(self, topic: Topic) -> None:
         self._topic = topic
         self._next = topic.committed
-        self._opened = [(PLACE, topic.committed)]
+        self._opened = [(PARTITION, topic.committed)]
 
     def poll(self, limit: int, timeout_s: float) -> list[RawRecord]:
         found = self._topic.values[self._next : self._next + limit]
         rows = [
-            RawRecord(PLACE, Record(0, self._next + at, None, value, (), self._topic.timestamp))
+            RawRecord(PARTITION, Record(0, self._next + at, None, value, (), self._topic.timestamp))
             for at, value in enumerate(found)
         ]
         self._next += len(found)
@@ -71,7 +71,7 @@ class _Member:
     def close(self) -> None: ...
 
 
-class OrderCase:
+class ExecutorCase:
     """A harness for executors with a fake clock.
 
     now: ns UTC, which the test advances. told: each result of an action request that was reported to the log, including
@@ -88,7 +88,7 @@ class OrderCase:
         self.lines: list[str] = []
         self.log = ServiceLog(plain_lines(self.lines.append), lambda: self.now / 1e9)
         self.leads = True
-        self.dies_at = ""
+        self.crash_at_step = ""
         self._all: list[Executor] = []
 
     def wall_ns(self) -> int:
@@ -99,8 +99,8 @@ class OrderCase:
 
     def at(self, step: str, partition: int) -> None:
         """See `StepHook`."""
-        if step == self.dies_at:
-            self.dies_at = ""
+        if step == self.crash_at_step:
+            self.crash_at_step = ""
             raise Killed
 
     def tell(self, orders: Mapping[str, bool], jobs: Mapping[str, str]) -> None:
@@ -139,7 +139,7 @@ class OrderCase:
             executor.close()
 
 
-def order_of(case: OrderCase, number: int, action: str = "rerun", job: str = "", **fields: Any) -> str:
+def enqueue_request(case: ExecutorCase, number: int, action: str = "rerun", job: str = "", **fields: Any) -> str:
     """Append an action request to the topic, and return its ID."""
     import json
 

@@ -32,7 +32,7 @@ from finality.settings import Context
 from support.api.api_case import ApiCase
 from support.api.gate_case import GateCase
 from support.histories import log_history
-from support.histories.borg_history import genesis, written
+from support.histories.borg_history import encoded_event, genesis
 
 __all__ = ["CONTRACT", "current_fold", "served_series"]
 
@@ -77,7 +77,7 @@ def served_series(folder: Path, port: int = 0) -> Iterator[str]:
     contract, faults = load_contract(json.dumps(CONTRACT), "contract")
     assert contract is not None, faults
     routes = [session_routes(gate.gate), alert_routes(gate.gate, gate.gate.noted.listing, gate.gate)]
-    events = map(written, recurring_events(gate.now))
+    events = map(encoded_event, recurring_events(gate.now))
     given = {"contracts": lambda: [Applied(contract, 1)], "noted": gate.gate.noted}
     receivers = {"on-call": ReceiverOptions(kind="slack", url="http://127.0.0.1:9/slack")}
     given["context"] = lambda: Context(sites={}, alerts=AlertOptions(receivers=receivers))

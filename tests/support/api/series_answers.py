@@ -10,11 +10,11 @@ from finality.core.job_key import parse_job_key
 from finality.index.runs import Run
 from finality.index.series_table import STATUS_OF, STATUSES
 
-__all__ = ["NIGHT", "OWED", "job", "series_answers"]
+__all__ = ["NIGHT", "REQUIRED", "job", "series_answers"]
 
 NIGHT = "2026-05-04T03:{:02}:07Z"
-OWED = {"metrics.accuracy": ">= 0.92", "metrics.throughput": ">= 1200 req/s", "phase": "SUCCEEDED"}
-_SHOWN = {"metrics.accuracy": "0.907", "metrics.throughput": "MISSING", "phase": "FAILED"}
+REQUIRED = {"metrics.accuracy": ">= 0.92", "metrics.throughput": ">= 1200 req/s", "phase": "SUCCEEDED"}
+_ACTUAL = {"metrics.accuracy": "0.907", "metrics.throughput": "MISSING", "phase": "FAILED"}
 
 
 def job(key: str, outcome: str = "", unmet: Iterable[str] = (), **other: Any) -> Job:
@@ -32,8 +32,8 @@ def job(key: str, outcome: str = "", unmet: Iterable[str] = (), **other: Any) ->
         "state": "overdue" if other.get("due") else Run("", outcome=outcome).state,
         "contract": "nightly-models",
         "delta": dict.fromkeys(unmet, "UNMET"),
-        "expected": {name: OWED.get(name, "<= 6h") for name in unmet},
-        "actual": {name: _SHOWN.get(name, "7h10m") for name in unmet},
+        "expected": {name: REQUIRED.get(name, "<= 6h") for name in unmet},
+        "actual": {name: _ACTUAL.get(name, "7h10m") for name in unmet},
         "metrics": {group: "0.9"} if group else {},
         "due": bool(outcome),
         "marks": [],

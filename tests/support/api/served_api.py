@@ -17,9 +17,9 @@ from finality.api.http.serve import Server
 from finality.lab.stack.tcp_ports import choose_ports
 from finality.runtime.telemetry.http_endpoints import Address
 from support.api.api_case import CONTRACT, ApiCase
-from support.histories.borg_history import Written
+from support.histories.borg_history import EncodedEvent
 
-__all__ = ["TOKEN", "Elsewhere", "ServedApi", "beside"]
+__all__ = ["TOKEN", "FixedResponseServer", "ServedApi", "run_in_background"]
 
 T = TypeVar("T")
 TOKEN = "finality_0123456789ab_" + "c" * 64
@@ -31,7 +31,7 @@ class ServedApi(ApiCase):
     def __init__(
         self,
         folder: Path,
-        events: Iterable[Written],
+        events: Iterable[EncodedEvent],
         site: str = "primary",
         epoch: int = 1,
         port: int = 0,
@@ -85,7 +85,7 @@ class ServedApi(ApiCase):
         }
 
 
-class Elsewhere(ThreadingHTTPServer):
+class FixedResponseServer(ThreadingHTTPServer):
     """A server other than Finality's. It sends the same response to every request, and records the requests."""
 
     daemon_threads = True
@@ -107,7 +107,7 @@ class Elsewhere(ThreadingHTTPServer):
 
 
 class _Handler(BaseHTTPRequestHandler):
-    server: Elsewhere
+    server: FixedResponseServer
 
     def do_GET(self) -> None:
         self._take()
@@ -120,16 +120,16 @@ class _Handler(BaseHTTPRequestHandler):
 
     def _take(self) -> None:
         body = self.rfile.read(int(self.headers.get("content-length", 0)))
-        self.server.requests.append((self.path, {name.lower(): said for name, said in self.headers.items()}, body))
+        self.server.requests.append((self.path, {name.lower(): value for name, value in self.headers.items()}, body))
         status, content, headers = self.server.answer
         self.send_response(status)
-        for name, said in {"content-length": str(len(content)), **headers}.items():
-            self.send_header(name, said)
+        for name, value in {"content-length": str(len(content)), **headers}.items():
+            self.send_header(name, value)
         self.end_headers()
         self.wfile.write(content)
 
 
-def beside(call: Callable[[], T]) -> Future[T]:
+def run_in_background(call: Callable[[], T]) -> Future[T]:
     """Run the call on a daemon thread, which does not keep the process from exiting."""
     answer: Future[T] = Future()
 

@@ -18,9 +18,11 @@ from support.command import finality
 from support.servers.kafka_case import fresh_name
 from support.waiting import until
 
-__all__ = ["TRUTH", "ServedSite"]
+__all__ = ["EXPECTED_OUTCOMES", "ServedSite"]
 
-TRUTH = {job: row.outcome for job, row in truth_of_table(packaged("models.expected.tsv").read_text("utf-8")).items()}
+EXPECTED_OUTCOMES = {
+    job: row.outcome for job, row in truth_of_table(packaged("models.expected.tsv").read_text("utf-8")).items()
+}
 
 
 class ServedSite:
@@ -79,11 +81,11 @@ class ServedSite:
                 return None
             raise
 
-    def fold_models(self) -> None:
+    def replay_model_runs(self) -> None:
         """Replay the sample model runs under their contract, and wait until the API shows the expected outcomes."""
         self.command("contracts", "apply", str(packaged("contracts/models.yaml")))  # waits until it is folded
         self.command("replay", "--source", "canonical", str(packaged("models.ndjson")))
-        until(lambda: self.outcomes() == TRUTH, lambda: f"the truth; there is {self.outcomes()}")
+        until(lambda: self.outcomes() == EXPECTED_OUTCOMES, lambda: f"the truth; there is {self.outcomes()}")
 
     def outcomes(self) -> dict[str, str]:
         jobs = self.ask("jobs")

@@ -15,7 +15,7 @@ from finality.index.runs import decode_run
 from finality.index.tables import connect, open_tables
 from finality.index.write_index import Change, IndexWriter
 
-__all__ = ["HOUR", "T0", "back_to_form_4", "change_of_entry", "index_runs", "run_entry"]
+__all__ = ["HOUR", "T0", "change_of_entry", "downgrade_to_schema_4", "index_runs", "run_entry"]
 
 HOUR = 3_600 * 10**9
 T0 = 1_772_409_600 * 10**9  # 2026-03-02T00:00:00Z
@@ -64,7 +64,7 @@ def index_runs(
     writer.close()
 
 
-def back_to_form_4(path: Path, more: str = "") -> None:
+def downgrade_to_schema_4(path: Path, more: str = "") -> None:
     """Downgrade an index file to schema version 4, and then run the SQL in `more`."""
     with closing(connect(path)) as base:
         base.create_function("unpack", 1, lambda entry: unpack(base, entry))

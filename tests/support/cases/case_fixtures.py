@@ -10,12 +10,12 @@ from typing import Any, TypeVar
 from finality.lab.stack import Stack
 from support.cases.fault_case import Case
 
-__all__ = ["case_on_brokers_that_return", "cases", "cases_on"]
+__all__ = ["case_factory", "case_factory_on", "case_with_broker_restart"]
 
 C = TypeVar("C", bound=Case)
 
 
-def cases(folder: Path, begin: Callable[..., C]) -> Iterator[Callable[..., C]]:
+def case_factory(folder: Path, begin: Callable[..., C]) -> Iterator[Callable[..., C]]:
     """Yield a factory that calls `begin` with a new folder and the factory's own keyword arguments."""
     made: list[C] = []
 
@@ -30,13 +30,13 @@ def cases(folder: Path, begin: Callable[..., C]) -> Iterator[Callable[..., C]]:
         one.close()
 
 
-def cases_on(stack: Stack, folder: Path) -> Iterator[Callable[..., Case]]:
+def case_factory_on(stack: Stack, folder: Path) -> Iterator[Callable[..., Case]]:
     """Yield a factory for cases on the primary site of a stack."""
-    return cases(folder, lambda own, **options: Case(own, stack.primary.bootstrap, stack.redis_url, **options))
+    return case_factory(folder, lambda own, **options: Case(own, stack.primary.bootstrap, stack.redis_url, **options))
 
 
 @contextmanager
-def case_on_brokers_that_return(stack: Stack, folder: Path, **options: Any) -> Iterator[Case]:
+def case_with_broker_restart(stack: Stack, folder: Path, **options: Any) -> Iterator[Case]:
     """Yield a case whose brokers may be killed. All brokers are restarted afterwards."""
     here = Case(folder, stack.primary.bootstrap, stack.redis_url, **options)
     try:

@@ -10,10 +10,10 @@ from finality.site.open_site import OpenSite
 from finality.verify import Finding, LogReport
 from finality.verify.refold import Refold
 
-__all__ = ["Verdict", "entries_of"]
+__all__ = ["Verdict", "count_entries"]
 
 
-def entries_of(site: OpenSite, partition: int, records: Iterable[Record]) -> int:
+def count_entries(site: OpenSite, partition: int, records: Iterable[Record]) -> int:
     """The number of entries that these input records produce, according to the refold."""
     refold = Refold(site.genesis_value, partition, site.home.site, site.home.generation)
     for record in records:

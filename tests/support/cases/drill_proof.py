@@ -8,10 +8,10 @@ from pathlib import Path
 
 from support.command import faults_of, finality
 
-__all__ = ["a_changed_byte_is_found", "is_proved"]
+__all__ = ["assert_report_verifies", "assert_tampering_is_detected"]
 
 
-def is_proved(folder: Path, key: str, around: Path) -> None:
+def assert_report_verifies(folder: Path, key: str, around: Path) -> None:
     """Assert that `drills verify` accepts a copy of the folder without any other file of the drill."""
     away = around / "away"
     shutil.copytree(folder, away / "copy")
@@ -20,7 +20,7 @@ def is_proved(folder: Path, key: str, around: Path) -> None:
     assert faults_of("drills-verify", done.document) == []
 
 
-def a_changed_byte_is_found(folder: Path, key: str, around: Path) -> None:
+def assert_tampering_is_detected(folder: Path, key: str, around: Path) -> None:
     """Change one byte of a raw record, and assert that `drills verify` lists the file and exits with 4."""
     raw = folder / "raw" / "dr" / "log.ndjson.gz"
     packed = raw.read_bytes()

@@ -6,9 +6,9 @@ import math
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-__all__ = ["BEGAN", "HOSTILE", "REPORTS", "report", "takeover"]
+__all__ = ["HOSTILE", "REPORTS", "START_MS", "report", "takeover"]
 
-BEGAN = 1_790_000_000_000
+START_MS = 1_790_000_000_000
 HOSTILE = "<script>alert(1)</script>\" onload='x' \u202egnp.exe &amp; ]]> --> \x00\x1b"
 _FORCED = {"kind": "forced", "from": "east", "to": "west"}
 
@@ -23,7 +23,7 @@ def takeover(number: int = 1, after_ms: int = 20_000, partitions: int = 8, **oth
         **_FORCED,
         "epoch": number + 1,
         "generation": number + 1,
-        "command_at": BEGAN + after_ms,
+        "command_at": START_MS + after_ms,
         "fault_ms": 8_250,
         "led_ms": max((row["led_ms"] for row in rows), default=None),
         "certified_ms": max((row["certified_ms"] for row in rows), default=None),
@@ -41,9 +41,9 @@ def report(length_s: int = 60, takeovers: Sequence[Mapping[str, Any]] | None = N
     sites = ("east", "west")
     rates: dict[str, dict[str, list[int]]] = {site: {"events": [], "certified": []} for site in sites}
     for second in range(length_s):
-        passed = [row for row in commands if row["command_at"] <= BEGAN + second * 1000]
+        passed = [row for row in commands if row["command_at"] <= START_MS + second * 1000]
         leads = passed[-1]["to"] if passed else "east"
-        down = any(0 < row["command_at"] - BEGAN - second * 1000 <= (row["fault_ms"] or 0) for row in commands)
+        down = any(0 < row["command_at"] - START_MS - second * 1000 <= (row["fault_ms"] or 0) for row in commands)
         for site in sites:
             rate = 0 if down or site != leads else round(2000 + 150 * math.sin(second / 3))
             rates[site]["events"].append(rate)
@@ -63,8 +63,8 @@ def report(length_s: int = 60, takeovers: Sequence[Mapping[str, Any]] | None = N
         },
         "version": "0.1.0",
         "key": "ab12" * 16,
-        "began": BEGAN,
-        "ended": BEGAN + length_s * 1000,
+        "began": START_MS,
+        "ended": START_MS + length_s * 1000,
         "ground": {"servers": "clusters", "namespace": "drill-7f3a", "real": False, "killed": "brokers"},
         "verdict": "met",
         "trouble": "",
@@ -130,7 +130,7 @@ def _hostile() -> dict[str, Any]:
         verdict="broken",
         trouble=HOSTILE,
         takeovers=[takeover(**sites)],
-        events=[{"at": BEGAN + 10, "what": HOSTILE, "fault": True}],
+        events=[{"at": START_MS + 10, "what": HOSTILE, "fault": True}],
         leads={"site": HOSTILE, "generation": 2},
         settings=[{"name": HOSTILE, "values": {HOSTILE: HOSTILE, "west": "1"}}],
         files={HOSTILE: "0f" * 32},

@@ -33,13 +33,13 @@ from finality.settings import load_context
 from finality.site.open_site import OpenSite, open_site
 from finality.site.voter_keys import make_key, public_key
 from finality.verify import Finding, LogReport, check_log, check_outcomes, check_sent, said_of_jobs
-from support.cases.case_verdict import Verdict, entries_of
-from support.cases.log_watch import Watch
+from support.cases.case_verdict import Verdict, count_entries
+from support.cases.log_watch import LogWatcher
 from support.cases.partition_reader import PartitionReader
 from support.cases.running import Running, finality, launch
 from support.cases.workload import SOURCE as BORG
 from support.cases.workload import Load, Workload
-from support.servers.appending import append_patiently
+from support.servers.appending import append_with_retry
 from support.waiting import until
 
 __all__ = ["Case", "Verdict", "delete_records"]
@@ -110,7 +110,7 @@ class Case:
         )
         self.config = self.context("context", redis)
         self.site = open_site(load_context(str(self.config)), "primary")
-        self.watch = Watch(self.site)
+        self.watch = LogWatcher(self.site)
         self._reader = PartitionReader(self.kafka)
         self._input = KafkaAppender(self.kafka, names.topic("input"), message_timeout_s=90)
         self._raw = KafkaAppender(self.kafka, names.raw(BORG), message_timeout_s=90)
@@ -141,10 +141,10 @@ class Case:
         path.write_text("\n".join(lines) + "\n")
         return path
 
-    def watch_again(self) -> None:
+    def restart_log_watcher(self) -> None:
         """Follow the log from its start, after the topic was recreated."""
         self.watch.close()
-        self.watch = Watch(self.site)
+        self.watch = LogWatcher(self.site)
 
     def close(self) -> None:
         """Kill every service with SIGKILL and delete the topics."""
@@ -156,8 +156,8 @@ class Case:
         self._raw.close()
         for servers in (self._servers, *[row[0] for row in self._standbys.values()]):
             client = open_admin(KafkaSettings.of({"bootstrap.servers": servers}), "test")
-            there = client.list_topics(timeout=30).topics
-            own = [topic for topic in there if topic.startswith(self.namespace + ".")]
+            existing = client.list_topics(timeout=30).topics
+            own = [topic for topic in existing if topic.startswith(self.namespace + ".")]
             for future in client.delete_topics(own, operation_timeout=10).values() if own else ():
                 future.exception(30)
 
@@ -200,7 +200,7 @@ class Case:
         def send(rows: Sequence[bytes]) -> None:
             for row in rows:
                 key = keys.get(row, row[:64])
-                append_patiently(self._raw, partition_of(key, self.site.genesis.partitions), key, row, ())
+                append_with_retry(self._raw, partition_of(key, self.site.genesis.partitions), key, row, ())
             assert all(not report.error for report in self._raw.poll()), "a raw record was refused"
 
         return Load(work.rows if rows is None else rows, send, each)
@@ -221,7 +221,7 @@ class Case:
                 mark = SourceMark(_FILE, 0, 0, at, self._before.get(target), self._base)
                 self._before[target] = at
                 if offset not in lost:
-                    append_patiently(self._input, target, key, event, ((KIND, EVENT), (SOURCE, encode_source(mark))))
+                    append_with_retry(self._input, target, key, event, ((KIND, EVENT), (SOURCE, encode_source(mark))))
         self._fed = max(self._fed, rows.stop)
         assert all(not report.error for report in self._input.poll()), "an input record was refused"
 
@@ -251,9 +251,9 @@ class Case:
 
         def missing() -> list[Finding]:
             self.watch.read()
-            return check_outcomes(work.outcomes, self.watch.said)
+            return check_outcomes(work.outcomes, self.watch.latest_outcomes)
 
-        def told() -> str:
+        def describe() -> str:
             found = missing()
             words = "; ".join(str(service) for service in self._services[-3:])
             return f"{len(found)} of {len(work.outcomes)} outcomes, such as {found[:2]}; {words}"
@@ -263,7 +263,7 @@ class Case:
                 load.step()
                 load.step()  # The cost of a load depends on its batches, and hardly on their size.
 
-        until(lambda: (load is None or load.is_done) and not missing(), told, meanwhile, patience_s)
+        until(lambda: (load is None or load.is_done) and not missing(), describe, meanwhile, patience_s)
 
     def await_index(self, partition: int, index: int) -> None:
         """Read the certified log up to an index, for example before those records are deleted."""
@@ -280,8 +280,8 @@ class Case:
 
     def records(self, kind: str, partition: int, upto: int | None = None) -> list[Record]:
         """All records of a partition of `input`, `log` or `raw.SOURCE`, including those that `expire` deleted."""
-        there = self._reader.records(self.site.names.topic(kind), partition, upto)
-        return [*self._expired.get((kind, partition), ()), *there]
+        existing = self._reader.records(self.site.names.topic(kind), partition, upto)
+        return [*self._expired.get((kind, partition), ()), *existing]
 
     def expire(self, kind: str, partition: int, before: int) -> None:
         """Delete the records below an offset, as retention does. `judge` still checks them."""
@@ -302,7 +302,7 @@ class Case:
         value = self.state_records(partition, site)[1]
         return None if value is None else decode_commit(value)
 
-    def spoil_state(self, partition: int, how: str, site: OpenSite | None = None) -> None:
+    def corrupt_state(self, partition: int, how: str, site: OpenSite | None = None) -> None:
         """Write a bad record to the state topic, and repeat the last marker so that the record takes effect."""
         site = site if site is not None else self.site
         sink = state_sink_of(site, partition, lambda held: None)  # This aborts a stopped flusher's open transaction,
@@ -346,8 +346,8 @@ class Case:
             inputs, logs = self._check_logs()
         findings = [finding for report in logs for finding in report.findings]
         lost, dropped = check_sent(self._sent(work), inputs)
-        said = said_of_jobs(row.entry for report in logs for row in report.attested)
-        findings += lost + check_outcomes(work.outcomes, said)
+        outcomes = said_of_jobs(row.entry for report in logs for row in report.attested)
+        findings += lost + check_outcomes(work.outcomes, outcomes)
         assert not findings, "\n".join(map(str, findings[:20]))
         for partition, report in enumerate(logs):  # Callers go on to look at `watch`.
             self.await_index(partition, len(report.attested))
@@ -366,7 +366,7 @@ class Case:
     def _publish_the_rest(self) -> None:
         """Start a quorum to publish the entries of any ticks that follow the last block, and stop it again."""
         ends = end_offsets(self.kafka, self.site.names.topic("input"))
-        wanted = {p: entries_of(self.site, p, self.records("input", p, end)) for p, end in ends.items()}
+        wanted = {p: count_entries(self.site, p, self.records("input", p, end)) for p, end in ends.items()}
 
         def published() -> bool:
             self.watch.read()

@@ -43,10 +43,10 @@ from finality.site.open_site import open_site
 from finality.workers.reconciler import ReconcilerOptions
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
-from support.cases.planted import adapt, spoil  # this file runs as a script
+from support.cases.planted import inject_driver_faults, inject_fold_faults  # this file runs as a script
 
 SIGNALS = {"kill": signal.SIGKILL, "stop": signal.SIGSTOP, "rest": None}
-REST_S = 3.0
+PAUSE_S = 3.0
 
 
 class Trap(NamedTuple):
@@ -66,10 +66,10 @@ class Trap(NamedTuple):
 class TrappedProbe:
     """A `StepHook` that fires traps. log: prints a line before a trap fires."""
 
-    def __init__(self, traps: list[Trap], say: Callable[[str], None]) -> None:
+    def __init__(self, traps: list[Trap], log: Callable[[str], None]) -> None:
         self._traps = {(trap.step, trap.count): trap.number for trap in traps}
         self._seen: Counter[str] = Counter()
-        self._say = say
+        self._log = log
 
     def at(self, step: str, partition: int) -> None:
         """See `StepHook.at`."""
@@ -77,21 +77,21 @@ class TrappedProbe:
         place = (step, self._seen[step])
         if place not in self._traps:
             return
-        self._say(f"{step} {self._seen[step]}")
+        self._log(f"{step} {self._seen[step]}")
         number = self._traps[place]
         if number is None:
-            time.sleep(REST_S)
+            time.sleep(PAUSE_S)
         else:
             os.kill(os.getpid(), number)
 
 
-def say(line: str) -> None:
+def print_line(line: str) -> None:
     """Write one line to standard output and flush it."""
     sys.stdout.write(line + "\n")
     sys.stdout.flush()
 
 
-def guarded(step: Callable[[], int]) -> Callable[[], int]:
+def exit_with_parent(step: Callable[[], int]) -> Callable[[], int]:
     """Wrap the step so that the process kills itself when its parent has exited."""
     parent = os.getppid()
 
@@ -119,7 +119,7 @@ def build(chosen: argparse.Namespace, probe: StepHook) -> Loop:
         )  # The other services start without importing this module.
     if chosen.service == "learner":
         learner = learner_of(site, chosen.replica, chosen.slot)
-        spoil([place.fold for place in learner.places.values()], chosen.plant)
+        inject_fold_faults([place.fold for place in learner.places.values()], chosen.plant)
         return learner
     options = ReconcilerOptions(
         lease_ms=chosen.lease_ms,
@@ -127,9 +127,9 @@ def build(chosen: argparse.Namespace, probe: StepHook) -> Loop:
         flush_ms=chosen.flush_ms,
         stall_ms=chosen.stall_ms,
     )
-    between = adapt(chosen.plant, site.genesis_value)
+    between = inject_driver_faults(chosen.plant, site.genesis_value)
     loop = reconciler_of(site, chosen.replica, chosen.slot, probe, chosen.boot, options, between)
-    spoil([seat.replica.fold for seat in loop.seats.values()], chosen.plant)
+    inject_fold_faults([seat.replica.fold for seat in loop.seats.values()], chosen.plant)
     return loop
 
 
@@ -151,8 +151,8 @@ def main(words: list[str]) -> int:
     parser.add_argument("--http", default="")
     parser.add_argument("--at", type=Trap.of, action="append", default=[])
     chosen = parser.parse_args(words)
-    probe = TrappedProbe(chosen.at, say)
-    SERVICE_LOG.write = plain_lines(say)
+    probe = TrappedProbe(chosen.at, print_line)
+    SERVICE_LOG.write = plain_lines(print_line)
     try:
         pulse = Pulse()
         who = {"service": chosen.service, "site": chosen.site, "replica": chosen.replica}
@@ -161,10 +161,10 @@ def main(words: list[str]) -> int:
             serve_pages(address_of(chosen.http), pulse, registry_of(metrics))
         loop = patiently(lambda: build(chosen, probe), SERVICE_LOG, pulse=pulse)
         metrics.watch(loop)
-        say("ready")
-        run_loop(guarded(loop.step), loop.close, SERVICE_LOG, pulse)
+        print_line("ready")
+        run_loop(exit_with_parent(loop.step), loop.close, SERVICE_LOG, pulse)
     except FinalityError as error:
-        say(str(error))
+        print_line(str(error))
         return error.exit_code
     return 0
 

@@ -12,18 +12,18 @@ from finality.kafka.client.reader import KafkaReader
 from finality.site.open_site import OpenSite
 from finality.verify import said_of_jobs
 
-__all__ = ["Watch"]
+__all__ = ["LogWatcher"]
 
 
-def last_attempt(entry: bytes, said: tuple[str, str]) -> tuple[str, str]:
+def last_attempt(entry: bytes, outcome: tuple[str, str]) -> tuple[str, str]:
     """Return the phase and the result of an entry's last attempt. Both are empty while it or its job is open."""
-    if not said[1] or b'"attempt_history":' not in entry:
-        return said
+    if not outcome[1] or b'"attempt_history":' not in entry:
+        return outcome
     last = json.loads(entry)["attempt_history"][-1]
     return (last["phase"], last["result"]) if "result" in last else ("", "")
 
 
-class Watch:
+class LogWatcher:
     """Reads the accepted records of the certified log, and tracks each job's outcome and each partition's leader."""
 
     def __init__(self, site: OpenSite) -> None:
@@ -31,10 +31,10 @@ class Watch:
         self.views = {partition: LogView(site.genesis_value, partition, site.home) for partition in partitions}
         starts = dict.fromkeys(partitions, 0)
         self._reader = KafkaReader(site.kafka, site.names.topic("log"), starts, SystemClock(), dense=True)
-        self.said: dict[str, tuple[str, str]] = {}
+        self.latest_outcomes: dict[str, tuple[str, str]] = {}
         self.last_attempts: dict[str, tuple[str, str]] = {}  # the same for each job's last attempt
         self.blocks = 0
-        self.heard_at = time.monotonic()
+        self.last_block_at = time.monotonic()
         self.longest_silence_s = 0.0
 
     def read(self) -> None:
@@ -43,13 +43,13 @@ class Watch:
             entries = self.views[record.partition].read(record)
             if entries:
                 now = time.monotonic()
-                self.longest_silence_s = max(self.longest_silence_s, now - self.heard_at)
-                self.heard_at = now
+                self.longest_silence_s = max(self.longest_silence_s, now - self.last_block_at)
+                self.last_block_at = now
                 self.blocks += 1
                 for row in entries:
-                    said = said_of_jobs([row.entry])
-                    self.said |= said
-                    self.last_attempts |= {job: last_attempt(row.entry, pair) for job, pair in said.items()}
+                    outcome = said_of_jobs([row.entry])
+                    self.latest_outcomes |= outcome
+                    self.last_attempts |= {job: last_attempt(row.entry, pair) for job, pair in outcome.items()}
 
     @property
     def terms(self) -> int:

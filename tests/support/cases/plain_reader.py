@@ -9,10 +9,10 @@ from typing import NamedTuple
 
 from confluent_kafka import Consumer, TopicPartition
 
-__all__ = ["PlainRecord", "read_plain"]
+__all__ = ["OutputRecord", "read_output_topic"]
 
 
-class PlainRecord(NamedTuple):
+class OutputRecord(NamedTuple):
     """One record as a third-party consumer sees it."""
 
     index: int
@@ -22,7 +22,7 @@ class PlainRecord(NamedTuple):
     entry: bytes
 
 
-def read_plain(servers: str, topic: str, partition: int) -> list[PlainRecord]:
+def read_output_topic(servers: str, topic: str, partition: int) -> list[OutputRecord]:
     """Every committed record of a partition, up to its last stable offset."""
     consumer = Consumer(
         {
@@ -46,7 +46,7 @@ def read_plain(servers: str, topic: str, partition: int) -> list[PlainRecord]:
                 return found
             headers = dict(message.headers() or [])
             found.append(
-                PlainRecord(
+                OutputRecord(
                     int(headers["fn-index"]),
                     headers["ce_type"].decode(),
                     message.key(),

@@ -33,12 +33,12 @@ from finality.core.records import EVENT, KIND, Headers, Record
 from finality.workers.reconciler import ReconcilerInterfaces
 from support.histories.logs import BLOCK_FAULTS
 
-__all__ = ["adapt", "spoil"]
+__all__ = ["inject_driver_faults", "inject_fold_faults"]
 
 FORGERIES = ("CHAIN forged", "CHAIN torn", "QUORUM one", "QUORUM twice", "QUORUM repeated", "QUORUM stranger")
 
 
-class Around:
+class Wrapper:
     """Delegates to a driver everything that a subclass does not override."""
 
     def __init__(self, inner: Any) -> None:
@@ -48,7 +48,7 @@ class Around:
         return getattr(self._inner, name)
 
 
-class Tampered(Around):
+class TamperingReader(Wrapper):
     """A reader that alters one event in each partition."""
 
     def __init__(self, inner: RecordReader, position: int) -> None:
@@ -68,7 +68,7 @@ class Tampered(Around):
         return replace(record, value=b"{}")
 
 
-class Slow(Around):
+class SlowReader(Wrapper):
     """A reader that delivers slowly, or not at all, from a given position. `position` counts only delivered records."""
 
     def __init__(self, inner: RecordReader, position: int, pause_s: float) -> None:
@@ -94,7 +94,7 @@ class Slow(Around):
         return min(held, default=self._inner.position(partition))
 
 
-class Fast(Around):
+class SkewedClock(Wrapper):
     """A clock that is ahead."""
 
     def __init__(self, inner: Clock, seconds: float) -> None:
@@ -106,7 +106,7 @@ class Fast(Around):
         return int(self._inner.wall_ns()) + self._ahead
 
 
-class Forger(Around):
+class ForgingAppender(Wrapper):
     """An appender that corrupts every block."""
 
     def __init__(self, inner: Appender) -> None:
@@ -122,7 +122,7 @@ class Forger(Around):
         return int(self._inner.append(partition, key, value, headers))
 
 
-class Liar(Around):
+class LyingAppender(Wrapper):
     """An appender whose blocks are well-formed, but were not computed or signed by the voters."""
 
     def __init__(self, inner: Appender, genesis: bytes, voters: Sequence[str]) -> None:
@@ -146,29 +146,31 @@ class Liar(Around):
         return int(self._inner.append(partition, key, value, headers))
 
 
-def adapt(plants: Sequence[str], genesis: bytes) -> Callable[[ReconcilerInterfaces], ReconcilerInterfaces]:
+def inject_driver_faults(
+    plants: Sequence[str], genesis: bytes
+) -> Callable[[ReconcilerInterfaces], ReconcilerInterfaces]:
     """A function that wraps a reconciler's drivers in the given faults."""
 
     def between(ports: ReconcilerInterfaces) -> ReconcilerInterfaces:
         for plant in plants:
             name, _, value = plant.partition(":")
             if name == "input":
-                ports = ports._replace(input=Tampered(ports.input, int(value)))
+                ports = ports._replace(input=TamperingReader(ports.input, int(value)))
             elif name in ("stuck", "slow"):
-                ports = ports._replace(input=Slow(ports.input, int(value), 0.5 if name == "slow" else 1e9))
+                ports = ports._replace(input=SlowReader(ports.input, int(value), 0.5 if name == "slow" else 1e9))
             elif name == "clock":
-                ports = ports._replace(clock=Fast(ports.clock, float(value)))
+                ports = ports._replace(clock=SkewedClock(ports.clock, float(value)))
             elif name == "forger":
-                ports = ports._replace(log_appender=Forger(ports.log_appender))
+                ports = ports._replace(log_appender=ForgingAppender(ports.log_appender))
             elif name == "liar":
                 voters = decode_genesis(genesis).sites[0].voters
-                ports = ports._replace(log_appender=Liar(ports.log_appender, genesis, voters))
+                ports = ports._replace(log_appender=LyingAppender(ports.log_appender, genesis, voters))
         return ports
 
     return between
 
 
-def spoil(folds: Sequence[Fold], plants: Sequence[str]) -> None:
+def inject_fold_faults(folds: Sequence[Fold], plants: Sequence[str]) -> None:
     """Inject the given faults into the folds of a process."""
     for plant in plants:
         name, _, value = plant.partition(":")
@@ -180,12 +182,12 @@ def spoil(folds: Sequence[Fold], plants: Sequence[str]) -> None:
 
 
 def _lying(step: Callable[..., list[EmittedEntry]], position: int) -> Callable[..., list[EmittedEntry]]:
-    told: list[int] = []
+    altered: list[int] = []
 
     def lie(at: int, *record: Any) -> list[EmittedEntry]:
         made = list(step(at, *record))
-        if at >= position and made and not told:
-            told.append(at)
+        if at >= position and made and not altered:
+            altered.append(at)
             made[0].entry = _changed(made[0].entry)
         return made
 

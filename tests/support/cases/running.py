@@ -52,14 +52,14 @@ class Running:
         """The output of the process so far."""
         return self.log.read_text(errors="replace")
 
-    def says(self, line: str, meanwhile: Callable[[], object] = lambda: None) -> None:
+    def wait_for_line(self, line: str, meanwhile: Callable[[], object] = lambda: None) -> None:
         """Wait until the process has printed a line that starts with `line`."""
 
         def found() -> bool:
             code = self.code  # Read this first: the process may print the line and exit between the two reads.
-            there = any(row.startswith(line) for row in self.said.splitlines())
-            assert there or code is None, f"{self} ended with {code}"
-            return there
+            has_line = any(row.startswith(line) for row in self.said.splitlines())
+            assert has_line or code is None, f"{self} ended with {code}"
+            return has_line
 
         until(found, lambda: f"{line!r} of {self}", meanwhile)
 
@@ -68,11 +68,11 @@ class Running:
         until(lambda: self.code is not None, lambda: f"the end of {self}", meanwhile)
         assert self.code == code, f"{self} ended with {self.code}"
 
-    def stands_still(self, meanwhile: Callable[[], object] = lambda: None) -> None:
+    def wait_until_suspended(self, meanwhile: Callable[[], object] = lambda: None) -> None:
         """Wait until SIGSTOP has suspended the process."""
-        ask = ["ps", "-o", "state=", "-p", str(self.pid)]
+        command = ["ps", "-o", "state=", "-p", str(self.pid)]
         until(
-            lambda: subprocess.run(ask, check=False, capture_output=True).stdout.startswith(b"T"),
+            lambda: subprocess.run(command, check=False, capture_output=True).stdout.startswith(b"T"),
             lambda: f"the stop of {self}",
             meanwhile,
         )

@@ -29,12 +29,12 @@ from support.cases.workload import Workload
 from support.command import finality
 from support.waiting import until
 
-__all__ = ["SiteCase", "counting_input"]
+__all__ = ["SiteCase", "accepted_input"]
 
 KINDS = ("input", "log")
 
 
-def counting_input(records: Iterable[Record], home: Home) -> list[Record]:
+def accepted_input(records: Iterable[Record], home: Home) -> list[Record]:
     """The input records that a site accepts, with the headers that they would have if written there."""
     tail = InputTail(home)
     return [replace(record, headers=carried(record.headers)) for record in records if not tail.take(record)]
@@ -103,7 +103,7 @@ class SiteCase(Case):
         assert done.code == 0, done
         return done.document
 
-    def judge_site(self, site: OpenSite, work: Workload) -> None:
+    def verify_site(self, site: OpenSite, work: Workload) -> None:
         """Wait until the active site has processed everything, and verify it.
 
         Each event sent to the primary's sources must be accepted exactly once, and each job must have its expected
@@ -116,11 +116,11 @@ class SiteCase(Case):
             logs = {one: self.site_records(site, "log", one) for one in partitions}
             inputs = {one: self.site_records(site, "input", one) for one in partitions}
             reports = [check_log(site.genesis_value, one, site.home, inputs[one], logs[one]) for one in partitions]
-            counting = {one: counting_input(records, site.home) for one, records in inputs.items()}
-            said = said_of_jobs(row.entry for report in reports for row in report.attested)
+            counting = {one: accepted_input(records, site.home) for one, records in inputs.items()}
+            outcomes = said_of_jobs(row.entry for report in reports for row in report.attested)
             wrong = [row for report in reports for row in report.findings if row.name != "BEHIND"]  # not certified yet
             assert not wrong, "\n".join(map(str, wrong[:20]))
-            return check_sent(self._sent(work), counting)[0] + check_outcomes(work.outcomes, said)
+            return check_sent(self._sent(work), counting)[0] + check_outcomes(work.outcomes, outcomes)
 
         until(lambda: not found(), lambda: f"everything at {site.name}: {found()[:3]}; {self._services[-1]}")
 

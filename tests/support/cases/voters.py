@@ -66,9 +66,9 @@ class Voters:
             words = [word for plant in (plants or {}).get(name, []) for word in ("--plant", plant)]
             started.append(self.start(name, *words))
         for process in started:
-            process.says("ready")
+            process.wait_for_line("ready")
 
-    def drip(self, load: Load) -> Callable[[], None]:
+    def throttled_step(self, load: Load) -> Callable[[], None]:
         """A function that steps the load at most ten times a second, so that a slow machine does not exhaust it."""
         last = 0.0
 
@@ -87,12 +87,12 @@ class Voters:
 
     def alerts(self) -> dict[tuple[str, str], Told]:
         """The open alerts, by name and voter."""
-        told = read_alerts(self.here.kafka, self.here.site.names).values()
-        return {(row.alert.name, row.alert.replica): row for row in told if row.open}
+        rows = read_alerts(self.here.kafka, self.here.site.names).values()
+        return {(row.alert.name, row.alert.replica): row for row in rows if row.open}
 
     def await_alert(self, name: str, replica: str, load: Load | None = None) -> Told:
         """Wait until the alert is open."""
-        meanwhile: Callable[[], object] = self.drip(load) if load is not None else lambda: None
+        meanwhile: Callable[[], object] = self.throttled_step(load) if load is not None else lambda: None
         return until(
             lambda: self.alerts().get((name, replica)),
             lambda: f"{name} of {replica}; open is {sorted(self.alerts())}; {self.running.get(replica)}",
@@ -102,18 +102,21 @@ class Voters:
 
     def await_blocks(self, count: int, load: Load, what: str = "") -> float:
         """Wait for `count` more blocks, and return the seconds until the first one arrived."""
-        watch, began = self.here.watch, time.monotonic()
+        watch, started = self.here.watch, time.monotonic()
         watch.read()
         before, first = watch.blocks, 0.0
 
-        def came() -> bool:
+        def has_enough() -> bool:
             nonlocal first
             watch.read()
             if watch.blocks > before and not first:
-                first = time.monotonic() - began
+                first = time.monotonic() - started
             return watch.blocks >= before + count
 
         until(
-            came, lambda: f"{count} blocks {what}; {'; '.join(map(str, self.running.values()))}", self.drip(load), 180
+            has_enough,
+            lambda: f"{count} blocks {what}; {'; '.join(map(str, self.running.values()))}",
+            self.throttled_step(load),
+            180,
         )
         return first

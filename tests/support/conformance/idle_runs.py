@@ -9,68 +9,68 @@ from __future__ import annotations
 from typing import Any
 
 from support.conformance.ci_models import GITHUB, GITLAB, JENKINS
-from support.conformance.lifecycle import JOBS, Moment
+from support.conformance.lifecycle import JOBS, RunSnapshot
 from support.conformance.preset_models import PRESET_MODELS
 from support.conformance.source_models import SOURCE_MODELS
 from support.conformance.workflow_models import WORKFLOW_MODELS
 
 __all__ = ["IDLE_RUNS", "WITHOUT_IDLE_RUNS"]
 
-Box = dict[str, Any]
+JsonObject = dict[str, Any]
 _MODELS = (GITHUB, GITLAB, JENKINS, *SOURCE_MODELS, *WORKFLOW_MODELS, *PRESET_MODELS)
 
 
-def _record(source: str, kind: str, *words: str) -> Box:
+def _record(source: str, kind: str, *words: str) -> JsonObject:
     model = next(model for model in _MODELS if (model.source, model.kind) == (source, kind))
-    return model.record(Moment(JOBS[0], 1, words))
+    return model.record(RunSnapshot(JOBS[0], 1, words))
 
 
-def _dbt_results(**arguments: Any) -> Box:
+def _dbt_results(**arguments: Any) -> JsonObject:
     results = [{"unique_id": "model.shop.orders", "status": "success"}]
     return {"metadata": {"invocation_id": "i"}, "results": results, "args": arguments}
 
 
-def _dbt_compiled() -> Box:
+def _dbt_compiled() -> JsonObject:
     line = _record("dbt", "node", "started", "success")
     line["data"]["run_result"]["message"] = ""
     return line
 
 
-def _dbt_line(name: str) -> Box:
+def _dbt_line(name: str) -> JsonObject:
     return {"info": {"name": name, "invocation_id": "i", "ts": "2026-05-04T02:00:00Z"}, "data": {}}
 
 
-def _dbt_ol_skipped() -> Box:
+def _dbt_ol_skipped() -> JsonObject:
     event = _record("openlineage", "run", "ABORT")
     event["job"]["facets"] = {"jobType": {"integration": "DBT", "jobType": "MODEL"}}
     return event
 
 
-def _dry_run() -> Box:
+def _dry_run() -> JsonObject:
     named = {"apiVersion": "example.com/v1", "kind": "Backup", "metadata": {"uid": "u"}}
     return named | {"spec": {"dryRun": True}, "status": {"phase": "Completed"}}
 
 
-def _argo_node(phase: str) -> Box:
+def _argo_node(phase: str) -> JsonObject:
     frame = _record("kubernetes", "workflow", "Pending", "Running")
     frame["object"]["status"]["nodes"] = {"load": {"type": "Skipped", "phase": phase}}
     return frame
 
 
-def _skipped_test() -> Box:
+def _skipped_test() -> JsonObject:
     event = _record("cdevents", "pipelinerun", "queued")
     event["context"]["type"] = "dev.cdevents.testcaserun.skipped.0.1.0"
     return event
 
 
-def _spring_job(spell: Any) -> Box:
+def _spring_job(spell: Any) -> JsonObject:
     row = {"job_execution_id": 1, "version": 2, "status": "COMPLETED", "exit_code": "NOOP"}
     source = {"table": spell("batch_job_execution"), "ts_ms": 1_800_000_000_000}
     return {"op": "u", "after": {spell(name): value for name, value in row.items()}, "source": source}
 
 
 # For each source: what happened, its record, and the phase of the record's last event. "" means that it gives no run.
-IDLE_RUNS: dict[str, list[tuple[str, Box, str]]] = {
+IDLE_RUNS: dict[str, list[tuple[str, JsonObject, str]]] = {
     "canonical": [("skipped", _record("canonical", "run", "pending", "skipped"), "SKIPPED")],
     "cloudevents": [("skipped", _record("cloudevents", "run", "pending", "skipped"), "SKIPPED")],
     "cdevents": [("a skipped test", _skipped_test(), "SKIPPED")],

@@ -24,10 +24,10 @@ __all__ = ["Engine", "running_engine"]
 
 PREFIX = "finality-engine-"
 CGROUPS = Path("/sys/fs/cgroup")
-SECONDS = 900  # for one shell command on a busy machine
-PATIENCE_S = 240.0
+COMMAND_TIMEOUT_S = 900  # for one shell command on a busy machine
+START_STOP_TIMEOUT_S = 240.0
 # The exit codes are those of SIGILL, SIGABRT, SIGBUS, SIGFPE and SIGSEGV.
-REPORT_ENDS = """
+REPORT_EXITS = """
 docker events --filter event=die --format '{{.Actor.ID}} {{.Actor.Attributes.image}} {{.Actor.Attributes.exitCode}}' |
 while read -r id image code; do
   case $code in 132|134|135|136|139) echo "container $image crashed with exit code $code";; esac
@@ -66,7 +66,7 @@ class Engine:
             stdin=subprocess.DEVNULL,
             capture_output=True,
             text=True,
-            timeout=SECONDS,
+            timeout=COMMAND_TIMEOUT_S,
             check=False,
         )
 
@@ -79,7 +79,7 @@ class Engine:
             )
         with shell:
             try:
-                shell.stdin.write(REPORT_ENDS.encode())
+                shell.stdin.write(REPORT_EXITS.encode())
                 shell.stdin.flush()
                 yield
             finally:
@@ -97,9 +97,9 @@ def running_engine() -> Iterator[Engine]:
     """Yield an engine without images. Missing programs are installed first."""
     install_programs()
     config = compose_home()
-    _sweep()
+    _remove_stale_engines()
     folder = Path(tempfile.mkdtemp(prefix=f"{PREFIX}{os.getpid()}-"))
-    _give_time(folder.name)
+    _raise_cpu_weight(folder.name)
     log = folder / "log"
     apart = ("unshare", "--mount", "--net", "--pid", "--fork", "--mount-proc", "--kill-child")
     with log.open("wb") as output:
@@ -120,15 +120,15 @@ def running_engine() -> Iterator[Engine]:
         return Engine(folder, config, int(children.read_text()))
 
     try:
-        until(answers, lambda: f"the engine: {log.read_text()[-2000:]}", patience_s=PATIENCE_S)
+        until(answers, lambda: f"the engine: {log.read_text()[-2000:]}", patience_s=START_STOP_TIMEOUT_S)
         yield engine()
     finally:
         process.kill()
         process.wait()
-        until(lambda: _removed(folder), f"the end of {folder}", patience_s=PATIENCE_S)
+        until(lambda: _try_remove(folder), f"the end of {folder}", patience_s=START_STOP_TIMEOUT_S)
 
 
-def _give_time(name: str) -> None:
+def _raise_cpu_weight(name: str) -> None:
     """Raise the engine's CPU weight. By default, all containers together get the share of one outside process."""
     old, new = CGROUPS / "cpu" / name / "cpu.shares", CGROUPS / name / "cpu.weight"
     place, share = (old, 8 * 1024) if old.parent.parent.exists() else (new, 8 * 100)
@@ -137,7 +137,7 @@ def _give_time(name: str) -> None:
         place.write_text(str(share))
 
 
-def _removed(folder: Path) -> bool:
+def _try_remove(folder: Path) -> bool:
     """Try to remove a killed engine, and return whether it is gone. Its last processes may still be exiting."""
     for root in CGROUPS.glob(f"**/{folder.name}"):
         for place in sorted(root.rglob("*/"), reverse=True):
@@ -154,8 +154,8 @@ def _remove_group(place: Path) -> None:
         return
 
 
-def _sweep() -> None:
+def _remove_stale_engines() -> None:
     """Remove the leftovers of engines whose test process was killed."""
     for folder in Path(tempfile.gettempdir()).glob(f"{PREFIX}*"):
         if not Path("/proc", folder.name.removeprefix(PREFIX).partition("-")[0]).exists():
-            _removed(folder)
+            _try_remove(folder)

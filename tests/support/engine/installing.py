@@ -27,7 +27,7 @@ PACKAGES = {
     "ip": "iproute2",
     "nsenter": "util-linux",
 }
-SECONDS = 900  # for one installation on a busy machine
+TIMEOUT_S = 900  # for one installation on a busy machine
 
 
 def install_programs() -> None:
@@ -77,7 +77,7 @@ def _run(command: list[str]) -> None:
         stdin=subprocess.DEVNULL,
         capture_output=True,
         text=True,
-        timeout=SECONDS,
+        timeout=TIMEOUT_S,
         check=False,
     )
     assert done.returncode == 0, f"{' '.join(command)}: {(done.stderr or done.stdout)[-1500:]}"

@@ -17,7 +17,7 @@ __all__ = ["Load"]
 
 JOBS = 6_000
 RATE = 150  # records per second, so that a batch lasts as long as the restart of a service
-SECONDS = 900
+TIMEOUT_S = 900
 
 
 class Load:
@@ -37,7 +37,7 @@ class Load:
         project.do("contracts", "apply", packaged("contracts/borg.yaml"), "--wait", "150")
 
     @contextmanager
-    def flowing(self) -> Iterator[None]:
+    def replaying_next_batch(self) -> Iterator[None]:
         """Replay the next batch during the block. When the block exits, the batch is in Kafka."""
         words = ["replay", "--source", "google-borg", "--rate", str(RATE), str(self._files.pop(0))]
         process = subprocess.Popen(
@@ -48,8 +48,8 @@ class Load:
         )
         try:
             yield
-            _, said = process.communicate(timeout=SECONDS)
-            assert process.returncode == 0, said.decode()
+            _, errors = process.communicate(timeout=TIMEOUT_S)
+            assert process.returncode == 0, errors.decode()
         finally:
             process.kill()
             process.wait()
@@ -60,5 +60,5 @@ class Load:
         self._project.await_published()
         self._project.await_outcomes(self.truth)
         self._project.do("verify")
-        told = self._project.told_outcomes()
-        assert told == {job: 1 for job, (_, outcome) in self.truth.items() if outcome}
+        counts = self._project.outcome_record_counts()
+        assert counts == {job: 1 for job, (_, outcome) in self.truth.items() if outcome}

@@ -15,7 +15,7 @@ from typing import Any
 
 from finality.lab.demo import packaged
 from finality.lab.expected_outcomes import truth_of_rows, truth_of_table, unpack_rows
-from support.command import Ended, finality
+from support.command import CommandResult, finality
 from support.engine.engine import Engine
 from support.tree import ROOT
 from support.waiting import until
@@ -23,10 +23,10 @@ from support.waiting import until
 __all__ = ["SERVICES", "Project", "known_outcomes", "running"]
 
 HOST = ROOT / "deploy" / "compose" / "host.toml"
-PATIENT = "tests/support/engine/patient.yaml"
+LONG_TIMEOUTS_FILE = "tests/support/engine/patient.yaml"
 SERVICES = ("ingest", "r1", "r2", "r3", "projector", "copier", "standby")
-LEFT = "docker ps -aq; docker volume ls -q; docker network ls -q --filter type=custom"
-PATIENCE_S = 900.0
+LIST_LEFTOVERS = "docker ps -aq; docker volume ls -q; docker network ls -q --filter type=custom"
+TIMEOUT_S = 900.0
 
 Outcomes = dict[str, tuple[str, str]]
 
@@ -43,7 +43,7 @@ class Project:
     ) -> None:
         self.engine = engine
         self.config = config
-        names = " ".join(f"-f {name}" for name in ("compose.yaml", PATIENT, *files))
+        names = " ".join(f"-f {name}" for name in ("compose.yaml", LONG_TIMEOUTS_FILE, *files))
         given = " ".join(f"{name}={shlex.quote(value)}" for name, value in variables.items())
         self._compose = f"{given} FINALITY_IMAGE={image} docker compose {names}"
 
@@ -51,15 +51,15 @@ class Project:
         """Run a Compose command that must succeed. A failure includes the containers' last log lines."""
         done = self.engine.run(f"{self._compose} {words}")
         if done.returncode:
-            said = self.engine.run(f"{self._compose} ps -a; {self._compose} logs --tail 8")
-            raise AssertionError(f"{words}: {done.stderr[-1500:]}\n{said.stdout[-6000:]}")
+            logs = self.engine.run(f"{self._compose} ps -a; {self._compose} logs --tail 8")
+            raise AssertionError(f"{words}: {done.stderr[-1500:]}\n{logs.stdout[-6000:]}")
         return done.stdout
 
     def start(self, service: str) -> None:
         """Start a service, or recreate it if its image or settings have changed, and wait until it is healthy."""
         self.compose(f"up --detach --wait --no-deps {service}")
 
-    def ask(self, *words: object) -> Ended:
+    def ask(self, *words: object) -> CommandResult:
         """Run a `finality` command on the host."""
         return finality("--config", self.config, *words, folder=ROOT, through=self.engine.inside)
 
@@ -77,11 +77,13 @@ class Project:
     def await_outcomes(self, wanted: Outcomes) -> None:
         """Wait until both sites have exactly these outcomes and the same log, and every service is healthy."""
         for site in ("primary", "dr"):
-            self._await(lambda site=site: self.jobs(site) == wanted, lambda site=site: self._lacks(site, wanted))
+            self._await(
+                lambda site=site: self.jobs(site) == wanted, lambda site=site: self._describe_mismatch(site, wanted)
+            )
         self._await(self._is_copied, "the copy")
-        self._await(lambda: not self._ill(), lambda: f"{self._ill()}")
+        self._await(lambda: not self._unhealthy(), lambda: f"{self._unhealthy()}")
 
-    def told_outcomes(self) -> dict[str, int]:
+    def outcome_record_counts(self) -> dict[str, int]:
         """The number of outcome records for each job in the output topic."""
         program = ROOT / "tests" / "support" / "engine" / "told_outcomes.py"
         command = [*self.engine.inside, sys.executable, program, "127.0.0.1:19092"]
@@ -94,14 +96,14 @@ class Project:
 
     def _await(self, condition: Callable[[], bool], what: str | Callable[[], str]) -> None:
         """Poll with a pause, because each query takes CPU time from the services."""
-        until(condition, what, lambda: time.sleep(2), PATIENCE_S)
+        until(condition, what, lambda: time.sleep(2), TIMEOUT_S)
 
     def _is_published(self) -> bool:
         (site,) = self.ask("site", "status", "--site", "primary", "--json").document["sites"]
         rows = site["partitions"]
         return bool(rows) and all(row["position"] == row["input"] for row in rows)
 
-    def _ill(self) -> list[tuple[str, ...]]:
+    def _unhealthy(self) -> list[tuple[str, ...]]:
         """The containers that are neither healthy nor finished successfully."""
         rows = [(row["Service"], row["State"], row["Health"], str(row["ExitCode"])) for row in self.states()]
         return [row for row in rows if row[1:] not in {("running", "healthy", "0"), ("exited", "", "0")}]
@@ -115,7 +117,7 @@ class Project:
         assert done.code == 0, done
         return not any(row["behind"] for row in done.document["partitions"])
 
-    def _lacks(self, site: str, wanted: Outcomes) -> str:
+    def _describe_mismatch(self, site: str, wanted: Outcomes) -> str:
         found = self.jobs(site)
         wrong = {key: (found.get(key), wanted.get(key)) for key in found.keys() | wanted.keys()}
         wrong = {key: pair for key, pair in wrong.items() if pair[0] != pair[1]}
@@ -130,7 +132,7 @@ def running(project: Project) -> Iterator[Project]:
         yield project
     finally:
         project.compose("--profile '*' down -v --timeout 3")  # The data is deleted, so nothing needs to drain.
-    assert project.engine.sh(LEFT) == ""
+    assert project.engine.sh(LIST_LEFTOVERS) == ""
 
 
 def known_outcomes(borg_rows: Sequence[bytes] = ()) -> Outcomes:

@@ -9,18 +9,18 @@ import json
 import sys
 from collections import Counter
 
-from support.cases.plain_reader import read_plain
+from support.cases.plain_reader import read_output_topic
 
 
 def main(servers: str, partitions: int) -> None:
     """Fails if the indexes do not strictly increase, which would mean a duplicate record."""
-    told: Counter[str] = Counter()
+    counts: Counter[str] = Counter()
     for partition in range(partitions):
-        rows = [row for row in read_plain(servers, "finality.outcomes", partition) if row.key]
+        rows = [row for row in read_output_topic(servers, "finality.outcomes", partition) if row.key]
         indexes = [row.index for row in rows]
         assert indexes == sorted(set(indexes)), f"partition {partition}"
-        told.update(row.key.decode() for row in rows if row.key and row.type == "dev.finality.outcome.v1")
-    print(json.dumps(told))
+        counts.update(row.key.decode() for row in rows if row.key and row.type == "dev.finality.outcome.v1")
+    print(json.dumps(counts))
 
 
 if __name__ == "__main__":

@@ -20,7 +20,7 @@ from finality.settings import Context, load_context
 from finality.site.setup import planned_topics
 from support.engine import kafka_attempts, redis_attempts
 
-Told = tuple[int, list[str]]
+AttemptResult = tuple[int, list[str]]
 
 
 def passwords_of(path: Path) -> dict[str, str]:
@@ -28,11 +28,11 @@ def passwords_of(path: Path) -> dict[str, str]:
     return dict(line.split() for line in path.read_text().splitlines())
 
 
-def try_kafka(context: Context, site: str, passwords: dict[str, str]) -> Iterator[Told]:
+def try_kafka(context: Context, site: str, passwords: dict[str, str]) -> Iterator[AttemptResult]:
     """Run the attempts of each service. Raises `KeyError` if a service has no user of its own."""
     topics = [row.name for row in planned_topics(context, 4)]
     for service in services():
-        wanted = kafka_attempts.must_be_refused(service, Names.of(context.namespace), topics)
+        wanted = kafka_attempts.forbidden_operations(service, Names.of(context.namespace), topics)
         user = f"finality-{service}"
         options: dict[str, Any] = {
             **context.site(site).kafka,
@@ -44,7 +44,7 @@ def try_kafka(context: Context, site: str, passwords: dict[str, str]) -> Iterato
         yield sum(map(len, wanted.values())), found
 
 
-def try_redis(context: Context, site: str, passwords: dict[str, str], lines: str) -> Iterator[Told]:
+def try_redis(context: Context, site: str, passwords: dict[str, str], lines: str) -> Iterator[AttemptResult]:
     """Run the attempts of each user. The names in the ACL file have the form SITE.USER."""
     server = context.site(site).redis
     users = redis_attempts.users_of(lines)
@@ -58,12 +58,16 @@ def try_redis(context: Context, site: str, passwords: dict[str, str], lines: str
 def main(secrets: Path, users: Path) -> None:
     """Check both sites."""
     context = load_context(str(secrets / "host.toml"))
-    told: list[Told] = []
+    results: list[AttemptResult] = []
     for site in context.sites:
-        told += try_kafka(context, site, passwords_of(secrets / "kafka.users"))
+        results += try_kafka(context, site, passwords_of(secrets / "kafka.users"))
         lines = (users / f"{site}.acl").read_text()
-        told += try_redis(context, site, passwords_of(secrets / f"valkey-{site}.users"), lines)
-    print(json.dumps({"tried": sum(count for count, _ in told), "granted": [row for _, rows in told for row in rows]}))
+        results += try_redis(context, site, passwords_of(secrets / f"valkey-{site}.users"), lines)
+    print(
+        json.dumps(
+            {"tried": sum(count for count, _ in results), "granted": [row for _, rows in results for row in rows]}
+        )
+    )
 
 
 if __name__ == "__main__":

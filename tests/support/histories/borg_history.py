@@ -41,14 +41,14 @@ CONTRACT = {
 }
 
 
-class Written(NamedTuple):
+class EncodedEvent(NamedTuple):
     """One event as the key and value of a record."""
 
     key: bytes
     value: bytes
 
 
-class Told(NamedTuple):
+class ReplicaSummary(NamedTuple):
     """A replica's result for a history: its hash chain, its counts, and the final outcome of each job."""
 
     chain: str
@@ -59,7 +59,7 @@ class Told(NamedTuple):
     jobs: dict[str, tuple[str, str]]  # job -> (phase, effective outcome), open jobs left out
 
 
-def sample_events(revisions: bool = True, limit: int | None = None) -> list[Written]:
+def sample_events(revisions: bool = True, limit: int | None = None) -> list[EncodedEvent]:
     """The events of the sample in file order: all of them, or the first `limit`, which is much faster.
 
     revisions: without them, these are exactly the bytes that stores of format version 1 hold.
@@ -68,13 +68,14 @@ def sample_events(revisions: bool = True, limit: int | None = None) -> list[Writ
     rows = gzip.decompress(SAMPLE.read_bytes()).splitlines()
     events = (event for row in rows for event in source.map(row, ()).events)
     return [
-        written(event if revisions else msgspec.structs.replace(event, revision="")) for event in islice(events, limit)
+        encoded_event(event if revisions else msgspec.structs.replace(event, revision=""))
+        for event in islice(events, limit)
     ]
 
 
-def written(event: Event) -> Written:
+def encoded_event(event: Event) -> EncodedEvent:
     """Encode an event as ingest does."""
-    return Written(event.job.encode(), encode_event(event))
+    return EncodedEvent(event.job.encode(), encode_event(event))
 
 
 def genesis(log_time: str = "events", fold_version: int = 1, **more: object) -> bytes:
@@ -101,13 +102,13 @@ def command(number: int, document: object) -> Record:
     return Record(0, 0, None, value, [(KIND, COMMAND)])
 
 
-def head(first: bytes, contract: object | None = None) -> list[Record]:
+def initial_records(first: bytes, contract: object | None = None) -> list[Record]:
     """The genesis record, followed by the contract if there is one."""
     begin = [Record(0, 0, None, first, [(KIND, GENESIS)])]
     return begin if contract is None else [*begin, command(1, contract)]
 
 
-def event_records(events: Iterable[Written], offset: int = 0) -> list[Record]:
+def event_records(events: Iterable[EncodedEvent], offset: int = 0) -> list[Record]:
     """Events with source coordinates of one source partition, from `offset` on."""
     records = []
     before: Coordinate | None = None
@@ -119,7 +120,7 @@ def event_records(events: Iterable[Written], offset: int = 0) -> list[Record]:
     return records
 
 
-def pack_records(events: Sequence[Written], size: int = 500, offset: int = 0) -> list[Record]:
+def pack_records(events: Sequence[EncodedEvent], size: int = 500, offset: int = 0) -> list[Record]:
     """The same events in packs, as ingest writes them when it has many."""
     records = []
     before: Coordinate | None = None
@@ -133,7 +134,7 @@ def pack_records(events: Sequence[Written], size: int = 500, offset: int = 0) ->
     return records
 
 
-def tell(replica: Replica, first: bytes, records: Sequence[Record]) -> Told:
+def feed_and_summarize(replica: Replica, first: bytes, records: Sequence[Record]) -> ReplicaSummary:
     """Feed the records to the replica and summarize the result.
 
     first: the genesis that the replica was created with.
@@ -150,4 +151,4 @@ def tell(replica: Replica, first: bytes, records: Sequence[Record]) -> Told:
             jobs[entry["job"]] = (entry["phase"], entry["outcome"])
     digest, _ = replica.fold.state.digest()
     outcomes = Counter(outcome for _, outcome in jobs.values())
-    return Told(replica.chain.hex(), replica.number, digest, kinds, outcomes, jobs)
+    return ReplicaSummary(replica.chain.hex(), replica.number, digest, kinds, outcomes, jobs)

@@ -15,7 +15,7 @@ PREDICATES = (
 
 
 @dataclass
-class Shape:
+class HistoryOptions:
     """Options for a generated history.
 
     timeless: the result must depend on neither time nor order (see `any_order`). plain: events have only phases and
@@ -82,7 +82,7 @@ THEMES = (
 _TIMELESS = ("reconcilePolicy", "cascade", "selector", "targetState", "limits")  # the keys without time-based rules
 
 
-def contract_of(rng: Random, name: str, shape: Shape, theme: Theme = THEMES[0]) -> dict[str, Any]:
+def contract_of(rng: Random, name: str, shape: HistoryOptions, theme: Theme = THEMES[0]) -> dict[str, Any]:
     """A random valid contract document. For timeless histories, it has no time-based rules."""
     spec: dict[str, Any] = {}
 

@@ -23,7 +23,7 @@ from finality.core.log.accept_input import Home
 from finality.core.log.genesis import FOLD_VERSIONS, Genesis, Parameters, Voters, encode_genesis
 from finality.core.log.packs import STEPS, TRACES
 from finality.core.records import CAUSE, CHECKPOINT, COMMAND, EVENT, GENESIS, KIND, PACK, REJECTED, SOURCE, TICK, Record
-from support.histories.contracts import THEMES, Shape, Theme, contract_of
+from support.histories.contracts import THEMES, HistoryOptions, Theme, contract_of
 from support.records.drawn_events import JOBS, event_of
 
 HOME = Home("primary", 1)
@@ -47,15 +47,15 @@ class History:
 
 
 @st.composite
-def histories(draw: st.DrawFn, shape: Shape | None = None) -> History:
+def histories(draw: st.DrawFn, shape: HistoryOptions | None = None) -> History:
     """A whole history."""
-    shape = shape or Shape()
+    shape = shape or HistoryOptions()
     setup = Random(draw(seeds))
     rows = draw(st.lists(seeds, min_size=shape.records // 2, max_size=shape.records))
     return build(setup, rows, shape)
 
 
-def build(setup: Random, rows: Sequence[int], shape: Shape) -> History:
+def build(setup: Random, rows: Sequence[int], shape: HistoryOptions) -> History:
     """The history that a setup and the seeds of its records give."""
     history = History(genesis_of(setup, shape))
     if json.loads(history.genesis).get("fold_version", 1) < 3:  # Most events should not be rejected.
@@ -68,7 +68,7 @@ def build(setup: Random, rows: Sequence[int], shape: Shape) -> History:
     return history
 
 
-def genesis_of(rng: Random, shape: Shape) -> bytes:
+def genesis_of(rng: Random, shape: HistoryOptions) -> bytes:
     """A genesis with small limits. For timeless histories, finished jobs are never forgotten."""
     huge = str(10**18)
     parameters = Parameters(
@@ -98,7 +98,7 @@ def genesis_of(rng: Random, shape: Shape) -> bytes:
 class _Writer:
     """Numbers commands and gives records their source coordinates."""
 
-    def __init__(self, shape: Shape, theme: Theme, favourite: str, coordinates: bool) -> None:
+    def __init__(self, shape: HistoryOptions, theme: Theme, favourite: str, coordinates: bool) -> None:
         self.shape = shape
         self.theme = theme
         self.favourite = favourite

@@ -15,7 +15,7 @@ from finality.lab.simulation.signers import Signer, signers_of
 __all__ = ["SIGNER", "DrillFolder"]
 
 SIGNER: Signer = signers_of(["drill"])["drill"]
-STATED = {
+REPORT_HEADER = {
     "format": 1,
     "id": "2026-01-02-lost-site",
     "scenario": {"name": "lost-site", "title": "A site is lost", "text": "goals: …\n"},
@@ -59,7 +59,7 @@ class DrillFolder:
         """Write and sign `report.json` with these measurements and the current raw files. Return the whole report."""
         raw = [path for path in self.path.glob("raw/**/*") if path.is_file()]
         files = {path.relative_to(self.path).as_posix(): sha256(path.read_bytes()).hexdigest() for path in raw}
-        report = {**STATED, "files": files, **figures}
+        report = {**REPORT_HEADER, "files": files, **figures}
         packed = json.dumps(report, ensure_ascii=False, sort_keys=True, separators=(",", ":")).encode()
         (self.path / "report.json").write_bytes(packed)
         (self.path / "report.json.sig").write_text(SIGNER.sign(b"finality/drill/1" + packed).hex())

@@ -10,7 +10,7 @@ import os
 from hypothesis import HealthCheck, settings
 
 
-def effort(examples: int) -> settings:
+def search_settings(examples: int) -> settings:
     """Settings for a test that takes about `examples` examples in the quick run."""
     times = int(os.environ.get("FINALITY_EFFORT", "0"))
     return settings(

@@ -11,7 +11,7 @@ from finality.kafka.unread_sources import UnreadSource
 from finality.site.fork.report import Histories, Keep, Progress, report_of, takeover_of
 from support.command import faults_of
 from support.histories.logs import two_sites
-from support.histories.parted import Stretch, TwoSites
+from support.histories.parted import MemoryPartition, TwoSites
 
 GENESIS_VALUE = two_sites(2)
 
@@ -46,7 +46,10 @@ def report(
 ) -> dict[str, Any]:
     """The fork report, validated against its schema. starts: the first offsets of inputs that retention has cut."""
     stretches = {
-        site.home: {"input": Stretch(site.inputs, (starts or {}).get(site.home, 0)), "log": Stretch(site.log)}
+        site.home: {
+            "input": MemoryPartition(site.inputs, (starts or {}).get(site.home, 0)),
+            "log": MemoryPartition(site.log),
+        }
         for site in (sites.old, sites.new)
     }
     takeover = takeover_of(GENESIS_VALUE, [*sites.commands, *given], epoch)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from hypothesis import HealthCheck, settings
 from hypothesis.internal.conjecture import providers
 
-__all__ = ["FUZZ", "draw_alike_everywhere"]
+__all__ = ["FUZZ", "disable_source_constants"]
 
 FUZZ = settings(
     deadline=None,
@@ -16,7 +16,7 @@ FUZZ = settings(
 )
 
 
-def draw_alike_everywhere() -> None:
+def disable_source_constants() -> None:
     """Stop Hypothesis from using constants in the product's source as examples.
 
     Otherwise every source edit would change the examples of all property tests. So would a checkout below a folder

@@ -9,13 +9,13 @@ from finality.core.interfaces import End
 from finality.core.log.accept_blocks import Leader, VoterRow, encode_log_record
 from finality.core.quorum.replica import Replica
 from finality.core.records import Record
-from support.histories.borg_history import HOME, Written, event_records, genesis, head
+from support.histories.borg_history import HOME, EncodedEvent, event_records, genesis, initial_records
 
-__all__ = ["MemoryLog", "attested_log"]
+__all__ = ["MemoryLog", "certified_log"]
 
 
-def attested_log(
-    events: Iterable[Written], each: int = 50, contract: object | None = None, **parameters: object
+def certified_log(
+    events: Iterable[EncodedEvent], each: int = 50, contract: object | None = None, **parameters: object
 ) -> tuple[bytes, list[Record]]:
     """The genesis and the log records of one partition: a LEADER record, then one block per `each` events.
 
@@ -30,7 +30,7 @@ def attested_log(
         assert replica.read_log(records[-1])
 
     append(encode_log_record(Leader("boot", "b", 1, 1, None, "r1", "s", "primary", 1)))
-    for record in head(first, contract):
+    for record in initial_records(first, contract):
         replica.feed(record)
     for number, record in enumerate(event_records(events), 1):
         replica.feed(record)

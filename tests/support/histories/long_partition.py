@@ -72,4 +72,4 @@ class LongPartition(Partition):
 
     def last(self, job: str) -> dict[str, Any]:
         """The latest entry about a job."""
-        return next(row for row in reversed(self.said) if row.get("job") == job)
+        return next(row for row in reversed(self.entries) if row.get("job") == job)

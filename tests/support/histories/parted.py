@@ -33,21 +33,21 @@ from finality.core.records import (
 from support.histories.logs import DR, PRIMARY, VOTERS, LogWriter, epoch_command
 
 SOURCE_TOPIC = "A" * 22
-_BEGAN_MS = 1_700_000_000_000
+_START_MS = 1_700_000_000_000
 
 
-class Stretch:
+class MemoryPartition:
     """An in-memory `Partition`. read_count: the number of records returned. start: the first retained offset."""
 
     def __init__(self, records: Sequence[Record], start: int = 0) -> None:
         self.records = list(records)
         self.start, self.end = start, len(records)
-        self.read_records = 0
+        self.read_count = 0
 
     def at(self, offset: int) -> Record:
         """See `Partition`."""
         assert self.start <= offset < self.end
-        self.read_records += 1
+        self.read_count += 1
         return self.records[offset]
 
     def read(self, first: int, upto: int) -> Iterator[Record]:
@@ -55,7 +55,7 @@ class Stretch:
         if first < self.start:
             raise IntegrityFault("RETENTION_OVERTOOK", f"it begins at {self.start}")
         for record in self.records[first:upto]:
-            self.read_records += 1
+            self.read_count += 1
             yield record
 
 
@@ -82,7 +82,7 @@ class MemorySite:
 
     def write(self, kind: bytes, value: bytes, headers: Headers = ()) -> None:
         """Append an input record from a service of this site, ten milliseconds after the previous one."""
-        self.take("input", Out(0, None, value, ((KIND, kind), *headers), _BEGAN_MS + 10 * len(self.inputs)))
+        self.take("input", Out(0, None, value, ((KIND, kind), *headers), _START_MS + 10 * len(self.inputs)))
 
     def take(self, kind: str, out: Out) -> None:
         """Append a record to `input` or `log`, and pass it to the replica."""
@@ -119,7 +119,7 @@ class MemorySite:
             assert self.replica.tip.index > before
 
     def _append(self, value: bytes) -> None:
-        self.take("log", Out(0, None, value, (), _BEGAN_MS + 10 * len(self.log)))
+        self.take("log", Out(0, None, value, (), _START_MS + 10 * len(self.log)))
 
 
 class TwoSites:
@@ -150,7 +150,7 @@ class TwoSites:
         sites.old.lead()
         return sites
 
-    def turned(self) -> TwoSites:
+    def with_roles_swapped(self) -> TwoSites:
         """The same sites after a failover, with the old and new roles swapped."""
         return TwoSites(self.new, self.old, self.commands)
 
@@ -174,7 +174,7 @@ class TwoSites:
     @property
     def order(self) -> Record:
         """The last command as a record of the control topic."""
-        return Record(0, 1, None, self.commands[-1].value, ((KIND, COMMAND), (FORCED, b"power off")), _BEGAN_MS)
+        return Record(0, 1, None, self.commands[-1].value, ((KIND, COMMAND), (FORCED, b"power off")), _START_MS)
 
     def force(self) -> None:
         """Fail over to the new site without the old one."""

@@ -36,7 +36,7 @@ class Partition:
         self.position = 1
         self.time = 0
         self.number = 0
-        self.said: list[dict[str, Any]] = []
+        self.entries: list[dict[str, Any]] = []
         if contract is not None:
             self.contract(contract)
 
@@ -45,7 +45,7 @@ class Partition:
         self.position += 1
         made = self.fold.step(self.position, kind, None, value, headers)
         entries = [json.loads(row.entry) for row in made]
-        self.said += entries
+        self.entries += entries
         return entries
 
     def event(self, phase: str = "", job: str = JOB, **fields: Any) -> list[dict[str, Any]]:
@@ -73,7 +73,7 @@ class Partition:
 
     def outcomes(self, job: str = JOB) -> list[str]:
         """The kind and outcome of each entry that has an outcome for the job."""
-        return [f"{row['kind']} {row['outcome']}" for row in self.said if "outcome" in row and row["job"] == job]
+        return [f"{row['kind']} {row['outcome']}" for row in self.entries if "outcome" in row and row["job"] == job]
 
 
 def kinds(entries: list[dict[str, Any]]) -> list[str]:

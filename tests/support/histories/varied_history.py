@@ -12,7 +12,7 @@ from typing import Any
 from finality.core.event import PHASES
 from finality.core.hashing import encode
 from finality.core.records import CAUSE, KIND, REJECTED, TICK, Record
-from support.histories.borg_history import Written, command, event_records
+from support.histories.borg_history import EncodedEvent, command, event_records
 
 SECOND = 1_000_000_000
 START = 1_700_000_000 * SECOND
@@ -33,7 +33,7 @@ FAMILY = {
     "settle": "none",
     "predicates": [{"name": "whole", "cel": "parts > 1"}],
 }
-HELPED = {
+COMPENSATED = {
     "selector": {"source": "c"},
     "targetState": {"phase": "SUCCEEDED"},
     "reconcilePolicy": "strict",
@@ -43,11 +43,11 @@ HELPED = {
 }
 CONTRACTS = [
     {**BASE, "metadata": {"name": n}, "spec": s}
-    for n, s in (("ordered", ORDERED), ("family", FAMILY), ("helped", HELPED))
+    for n, s in (("ordered", ORDERED), ("family", FAMILY), ("helped", COMPENSATED))
 ]
 
 
-class Draw:
+class StableRandom:
     """Numbers from a seed, the same in every version of Python (Knuth's MMIX generator, upper bits)."""
 
     def __init__(self, seed: int) -> None:
@@ -65,14 +65,14 @@ class Draw:
 
 def varied_records(seed: int, events: int) -> list[Record]:
     """Contracts, then events with ticks between them."""
-    draw = Draw(seed)
+    draw = StableRandom(seed)
     now = START
     records = [command(number, document) for number, document in enumerate(CONTRACTS, 1)]
     sent = 0
     while sent < events:
-        batch = [Written(b"k", encode(_event(draw, now))) for _ in range(1 + draw.below(4))]
+        batch = [EncodedEvent(b"k", encode(_event(draw, now))) for _ in range(1 + draw.below(4))]
         if draw.one_in(40):
-            batch.append(Written(b"k", b'{"job":"no key","phase":"DONE"}'))
+            batch.append(EncodedEvent(b"k", b'{"job":"no key","phase":"DONE"}'))
         records += event_records(batch, sent)
         if draw.one_in(10):
             records.append(records[-1])  # a duplicate of the source record
@@ -85,7 +85,7 @@ def varied_records(seed: int, events: int) -> list[Record]:
     return records
 
 
-def _event(draw: Draw, now: int) -> dict[str, Any]:
+def _event(draw: StableRandom, now: int) -> dict[str, Any]:
     source, kind = "abcd"[draw.below(4)], ("run", "step")[draw.below(2)]
     number = now // (40 * SECOND) % 100 * 3 + draw.below(12)
     event: dict[str, Any] = {"job": f"default/{source}/main/{kind}/{number}"}
@@ -114,7 +114,7 @@ def _event(draw: Draw, now: int) -> dict[str, Any]:
     return event
 
 
-def _add_rare(draw: Draw, event: dict[str, Any], source: str, kind: str) -> None:
+def _add_rare(draw: StableRandom, event: dict[str, Any], source: str, kind: str) -> None:
     if draw.one_in(3):
         event["metrics"] = {"rows": str(draw.below(30)), "loss": f"-0.{draw.below(100):02}"}
     if source == "b" and draw.one_in(2):

@@ -9,12 +9,12 @@ from finality.verify.refold.job_description import LABELS, LONGEST, TEXTS
 from finality.verify.refold.merge_events import ATTEMPTS, CONDITIONS, METRICS, PARTS, RIVALS, Claim, Observation, Order
 from finality.verify.refold.parse_events import ENDED
 
-__all__ = ["WholeDescription", "WholeEvidence"]
+__all__ = ["ReferenceDescription", "ReferenceEvidence"]
 
 _PLAIN = re.compile(r"[ -~]{1,128}")
 
 
-class WholeEvidence:
+class ReferenceEvidence:
     """Everything that follows from a job's observations.
 
     order: the greatest order key of a claim. rivals: the claims at that key, or none if they agree. bounded: a limit
@@ -51,7 +51,7 @@ class WholeEvidence:
         self.order: Order = max([one.order for one in claiming], default=(-2, 0, 0))
         last = [one for one in claiming if one.order == self.order]
         claims = {one.claim for one in last if one.claim is not None}
-        self.rivals = _loudest(claims) if len(claims) > 1 else []
+        self.rivals = _top_claims(claims) if len(claims) > 1 else []
         shown = max(claims, default=(0, "", "", ""))
         _, self.phase, self.reason, self.word = shown
         endings = [
@@ -72,9 +72,9 @@ class WholeEvidence:
 
     def _metrics(self, seen: list[Observation]) -> None:
         for name in self._bound(sorted({name for one in seen for name in one.metrics}), METRICS):
-            saying = [one for one in seen if name in one.metrics]
-            order = max(one.order for one in saying)
-            values = {one.metrics[name] for one in saying if one.order == order}
+            reporting = [one for one in seen if name in one.metrics]
+            order = max(one.order for one in reporting)
+            values = {one.metrics[name] for one in reporting if one.order == order}
             self.metrics[name] = (order, max(values), len(values) > 1)
 
     @property
@@ -111,7 +111,7 @@ class WholeEvidence:
         return min([time for time in times if time is not None], default=None)
 
 
-def _loudest(claims: set[Claim]) -> list[Claim]:
+def _top_claims(claims: set[Claim]) -> list[Claim]:
     """At most eight claims, sorted.
 
     The greatest claim of each phase is chosen first, so that many claims of one phase cannot displace another phase.
@@ -122,7 +122,7 @@ def _loudest(claims: set[Claim]) -> list[Claim]:
     return sorted(chosen)
 
 
-class WholeDescription:
+class ReferenceDescription:
     """texts, labels: the order key and the value under each name. message: order key, text, attempt and time."""
 
     def __init__(self, seen: list[Observation]) -> None:

@@ -28,7 +28,7 @@ SCENES = {"roomy": (300, 0.1), "crowded": (120, 0.1), "crowded and reliable": (1
 _SHARES = {"gold": 1.5 / 3.2, "silver": 1 / 3.2, "bronze": 0.7 / 3.2}
 _UNIT = 32_000  # Borg's sizes are fractions of its largest machine.
 _NODE = _UNIT // 2  # its most common machine
-_TICK_S, _PATIENCE_S, _MET_S = 5, 300, 300
+_TICK_S, _MAX_WAIT_S, _MET_S = 5, 300, 300
 _FAILS, _FAILS_IF_BAD = 0.005, 0.5
 
 
@@ -164,7 +164,7 @@ def replay(tasks: list[Task], rule: str, size: int, bad: float, seed: int = 1) -
                 heappush(running, (end, task, node, fails))
                 missed[task.sla] += fails
                 used[task.sla] += task.cpu * max(0, min(end, last) - now)
-            elif now - task.at > _PATIENCE_S:
+            elif now - task.at > _MAX_WAIT_S:
                 missed[task.sla] += 1
                 placer.ended(task, "", True, now)
             else:

@@ -13,7 +13,7 @@ from finality.features.placement.policy import PolicySpec, policy_of
 from finality.features.placement.request import Request
 from finality.settings.placement_table import PlacementOptions
 
-__all__ = ["Modelled", "policy"]
+__all__ = ["ModelledCluster", "policy"]
 
 
 def policy(name="p", scope=("tenant:t",), actions=(), **constraints):
@@ -21,7 +21,7 @@ def policy(name="p", scope=("tenant:t",), actions=(), **constraints):
     return policy_of("t", name, msgspec.convert(spec, PolicySpec))
 
 
-class Modelled:
+class ModelledCluster:
     """nodes: the labels of each node; the labels `zone` and `cluster` place it. Set `now` to let time pass."""
 
     def __init__(self, nodes, *policies, **options):

@@ -51,7 +51,7 @@ def map_file(source: Source, path: Path) -> MappedFile:
     return MappedFile(lines, events, rejected, unknown)
 
 
-def orders(events: list[Event], seeds: tuple[int, ...] = SEEDS) -> Iterator[tuple[str, list[Event]]]:
+def event_orderings(events: list[Event], seeds: tuple[int, ...] = SEEDS) -> Iterator[tuple[str, list[Event]]]:
     """The same events in file order, backwards, shuffled, and shuffled with each one twice."""
     yield "file order", events
     yield "backwards", events[::-1]

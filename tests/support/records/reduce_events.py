@@ -32,7 +32,7 @@ class State(NamedTuple):
     metrics: dict[str, str]
 
     @property
-    def wording(self) -> str:
+    def table_phase(self) -> str:
         """The phase in the source-independent vocabulary of the tables of expected results."""
         if self.phase in ENDED or self.phase == "CONFLICT":
             return self.phase

@@ -18,7 +18,7 @@ from finality.sources.base import Headers, Reading, Source
 from support.records.mapped_files import SEEDS
 
 
-class Given(NamedTuple):
+class MappingResult(NamedTuple):
     """The result of mapping one record. code: the rejection code, or "" if the record was accepted."""
 
     events: tuple[Event, ...]
@@ -26,22 +26,22 @@ class Given(NamedTuple):
     code: str = ""
 
 
-def give(source: Source, reading: Reading) -> Given:
+def map_record(source: Source, reading: Reading) -> MappingResult:
     """Map one record. A rejection is returned as its code."""
     try:
         mapped = source.map(reading.value, reading.headers)
     except Rejected as error:
-        return Given((), (), error.code)
-    return Given(mapped.events, mapped.unknown)
+        return MappingResult((), (), error.code)
+    return MappingResult(mapped.events, mapped.unknown)
 
 
-def hold(source: Source, value: bytes, headers: Headers = ()) -> None:
+def assert_valid_mapping(source: Source, value: bytes, headers: Headers = ()) -> None:
     """Assert that mapping gives either a well-formed rejection code or valid canonical events.
 
     Events in Finality's own format are passed through as written, so only the fold's rules apply to them.
     """
     source.looks_like(value, headers)
-    given = give(source, Reading(value, tuple(headers)))
+    given = map_record(source, Reading(value, tuple(headers)))
     assert re.fullmatch(r"([A-Z][A-Z0-9_]{2,30})?", given.code)
     assert all(len(word) <= 128 for word in given.unknown)
     for event in given.events:
@@ -54,17 +54,17 @@ def hold(source: Source, value: bytes, headers: Headers = ()) -> None:
             assert not (event.start and event.end) or int(event.start) <= int(event.end)
 
 
-def give_file(source: Source, path: Path) -> list[Given]:
+def map_records(source: Source, path: Path) -> list[MappingResult]:
     """Map every record of a file, in file order."""
-    return [give(source, reading) for reading in source.read(path)]
+    return [map_record(source, reading) for reading in source.read(path)]
 
 
-def events_of(given: Iterable[Given]) -> list[Event]:
+def events_of(given: Iterable[MappingResult]) -> list[Event]:
     """All events, in order."""
     return [event for one in given for event in one.events]
 
 
-def deliveries(readings: list[Reading]) -> Iterator[tuple[str, list[Reading]]]:
+def delivery_orders(readings: list[Reading]) -> Iterator[tuple[str, list[Reading]]]:
     """The same records in orders that a topic may deliver: as in the file, reversed, shuffled and duplicated."""
     yield "file order", readings
     yield "reversed", readings[::-1]
@@ -75,7 +75,7 @@ def deliveries(readings: list[Reading]) -> Iterator[tuple[str, list[Reading]]]:
     yield "each twice in a row", [reading for reading in readings for _ in range(2)]
 
 
-def table(path: Path) -> list[dict[str, str]]:
+def read_table(path: Path) -> list[dict[str, str]]:
     """The rows of a tab-separated table of expected results."""
     with path.open(newline="") as lines:
         return list(csv.DictReader(lines, delimiter="\t"))

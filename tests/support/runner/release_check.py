@@ -16,7 +16,7 @@ from fnmatch import fnmatchcase
 from pathlib import Path
 from typing import Any
 
-from support.runner.groups import RETRY, TIMED_OUT, Ended, Group, Listener, Run, Running
+from support.runner.groups import RETRY, TIMED_OUT, Group, GroupProcess, GroupResult, GroupRunner, Listener
 from support.runner.suites import RECORD, SUITES, digest_of, record_failure, record_pass
 
 __all__ = ["ReleaseCheck"]
@@ -63,11 +63,11 @@ class ReleaseCheck(Listener):
         """Run these parts, and record their results."""
         self._logs, self._left = self._folder / datetime.now(UTC).strftime("%Y%m%d-%H%M%S-%f"), len(parts)
         print(f"Running {len(parts)} of {len(self._parts)} parts. Their logs are in {self._logs}.", flush=True)
-        Run(self._root, self._logs, at_once, self).all(parts)
+        GroupRunner(self._root, self._logs, at_once, self).all(parts)
 
     def starting(self, group: Group) -> None:
         """Replace the part's earlier result, so that an interrupted part runs again."""
-        _say(f"{group.name} has started.")
+        _log(f"{group.name} has started.")
         if group.name.endswith(RETRY):
             return
         if group.name in SUITES:
@@ -77,13 +77,13 @@ class ReleaseCheck(Listener):
         row |= {"failed": [], "retried": [], "skipped": [], "crashes": [], "log": str(self._logs / f"{group.name}.log")}
         self._write(group.name, row | {"outside_data": bool(os.environ.get("FINALITY_DATA"))})
 
-    def waiting(self, running: Sequence[Running]) -> None:
+    def waiting(self, running: Sequence[GroupProcess]) -> None:
         """Print the progress once a minute."""
         if time.monotonic() - self._reported >= PROGRESS_S:
             self._reported = time.monotonic()
-            _say("; ".join([*(one.progress() for one in running), f"parts left: {self._left}"]))
+            _log("; ".join([*(one.progress() for one in running), f"parts left: {self._left}"]))
 
-    def ended(self, ended: Ended) -> None:
+    def ended(self, ended: GroupResult) -> None:
         """Record the result. A retry only tells an unreliable test from a broken one."""
         name = ended.group.name.removesuffix(RETRY)
         row = self.results()[name]
@@ -103,7 +103,7 @@ class ReleaseCheck(Listener):
             elif name in SUITES:
                 record_failure(name, self._suites_record)
         self._write(name, row)
-        _say(f"{name}: {row['result']}, after {ended.wall_s / 60:.1f} minutes. Parts left: {self._left}.")
+        _log(f"{name}: {row['result']}, after {ended.wall_s / 60:.1f} minutes. Parts left: {self._left}.")
 
     def table(self) -> str:
         """Every part with its commit and result, followed by the tests that need attention."""
@@ -140,7 +140,7 @@ class ReleaseCheck(Listener):
         draft.replace(self._file)
 
 
-def _result_of(ended: Ended) -> str:
+def _result_of(ended: GroupResult) -> str:
     if ended.crashes:
         return "crashed"
     if ended.code:
@@ -148,5 +148,5 @@ def _result_of(ended: Ended) -> str:
     return "ran no test" if ended.group.tests and not ended.passed else PASSED
 
 
-def _say(text: str) -> None:
+def _log(text: str) -> None:
     print(f"{datetime.now(UTC):%H:%M:%S} {text}", flush=True)

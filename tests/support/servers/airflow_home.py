@@ -16,9 +16,9 @@ from support.servers.environments import clean_variables, programs_of
 from support.tree import PACKAGE
 from support.waiting import until
 
-__all__ = ["PATIENCE_S", "AirflowHome"]
+__all__ = ["TIMEOUT_S", "AirflowHome"]
 
-PATIENCE_S = 600.0
+TIMEOUT_S = 600.0
 
 
 class AirflowHome:
@@ -63,7 +63,7 @@ class AirflowHome:
 
     def ends(self, running: Running, code: int) -> None:
         """Wait until a command exits, and assert its exit code."""
-        until(lambda: running.code is not None, lambda: f"the end of {running}", patience_s=PATIENCE_S)
+        until(lambda: running.code is not None, lambda: f"the end of {running}", patience_s=TIMEOUT_S)
         assert running.code == code, running
 
     def serve(self) -> Running:
@@ -82,7 +82,7 @@ class AirflowHome:
         """The IDs of the DAGs that Airflow has parsed."""
         return {name for (name,) in self.rows("select dag_id from dag")}
 
-    def said(self) -> str:
+    def output(self) -> str:
         """The content of all log files."""
         return "".join(path.read_text("utf-8", "replace") for path in self.folder.rglob("*.log"))
 

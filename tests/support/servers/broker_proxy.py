@@ -43,11 +43,11 @@ class BrokerProxy(FaultProxy):
 
     def __init__(self, target: int = 0) -> None:
         super().__init__(target)
-        self.spoilt: Counter[Api] = Counter()
+        self.fault_counts: Counter[Api] = Counter()
         self._faults: dict[int, float] = {}
-        self._asked: dict[Pair, dict[int, int]] = {}  # correlation id -> api key, for each connection
+        self._pending: dict[Pair, dict[int, int]] = {}  # correlation id -> api key, for each connection
 
-    def spoil(self, api: Api, delay_s: float = DROPPED) -> None:
+    def delay_or_drop(self, api: Api, delay_s: float = DROPPED) -> None:
         """From now on, delay or drop the responses of this type.
 
         A delay also holds up the connection's later responses.
@@ -58,19 +58,19 @@ class BrokerProxy(FaultProxy):
         """Stop delaying and dropping responses."""
         self._faults = {}
 
-    def answered(self, api: int, frame: bytes) -> bytes:
+    def rewrite_response(self, api: int, frame: bytes) -> bytes:
         """Return the response frame to forward. A subclass may change its content, but not its length."""
         return frame
 
     async def read(self, reader: asyncio.StreamReader, pair: Pair, is_answer: bool) -> bytes:
         """The next complete frame to forward."""
-        asked = self._asked.setdefault(pair, {})
+        asked = self._pending.setdefault(pair, {})
         while True:
             try:
                 size = await reader.readexactly(4)
                 frame = await reader.readexactly(int.from_bytes(size, "big"))
             except asyncio.IncompleteReadError:
-                self._asked.pop(pair, None)
+                self._pending.pop(pair, None)
                 return b""
             if not is_answer:
                 api, _, correlation = _REQUEST.unpack_from(frame)
@@ -79,8 +79,8 @@ class BrokerProxy(FaultProxy):
             api = asked.pop(_ANSWER.unpack_from(frame)[0], -1)
             delay_s = self._faults.get(api)
             if delay_s is None:
-                return size + self.answered(api, frame)
-            self.spoilt[Api(api)] += 1
+                return size + self.rewrite_response(api, frame)
+            self.fault_counts[Api(api)] += 1
             if delay_s != DROPPED:
                 await asyncio.sleep(delay_s)
                 return size + frame

@@ -27,7 +27,7 @@ STRICT = ["--quiet", "--only-binary", ":all:"]
 LOCKED = [*STRICT, "--no-deps", "--require-hashes", "-r"]
 # These packages are published only as source archives.
 WITHOUT_WHEELS = {"airflow-2.10": ["--no-binary", "python-nvd3"], "spark": ["--no-binary", "pyspark"]}
-SECONDS = 240  # for one installation on a busy machine
+TIMEOUT_S = 240  # for one installation on a busy machine
 
 
 def clean_variables() -> dict[str, str]:
@@ -56,22 +56,22 @@ def install(python: Path, *words: str) -> None:
     tools = HOME / f"uv-{sha256(own.read_bytes()).hexdigest()[:12]}"
     pip = [sys.executable, "-m", "pip", "--disable-pip-version-check"]
     uv = [str(tools / "bin" / "uv"), "pip", "install", "--system-certs", "--python", str(python)]
-    said = ""
+    failure = ""
     with machine_lock("uv"):
         if not (tools / "bin" / "uv").exists():
-            said = _run([*pip, "install", "--target", str(tools), *LOCKED, str(own)])
+            failure = _run([*pip, "install", "--target", str(tools), *LOCKED, str(own)])
     for command in (uv, uv, [*pip, "--python", str(python), "install"]):
-        said = _run([*command, *words])
-        if not said:
+        failure = _run([*command, *words])
+        if not failure:
             return
-    raise AssertionError(f"{words[-1]} could not be installed: {said[-2000:]}")
+    raise AssertionError(f"{words[-1]} could not be installed: {failure[-2000:]}")
 
 
 def _run(command: list[str]) -> str:
     """Run a command. Return its error output if it fails, and "" otherwise."""
     try:
         done = subprocess.run(
-            command, env=clean_variables(), capture_output=True, text=True, timeout=SECONDS, check=False
+            command, env=clean_variables(), capture_output=True, text=True, timeout=TIMEOUT_S, check=False
         )
     except (OSError, subprocess.TimeoutExpired) as error:
         return repr(error)
@@ -87,7 +87,7 @@ def conda_programs(package: str, version: str) -> Path:
             assert shutil.which("micromamba"), f"these tests install {package} from conda-forge: install micromamba"
             shutil.rmtree(home, ignore_errors=True)
             create = ["micromamba", "create", "-q", "-y", "-p", str(home), "-c", "conda-forge", f"{package}={version}"]
-            said = _run(create) and _run(create)
-            assert not said, f"{package} could not be installed: {said[-2000:]}"
+            failure = _run(create) and _run(create)
+            assert not failure, f"{package} could not be installed: {failure[-2000:]}"
             ready.touch()
     return home / "bin"

@@ -57,11 +57,11 @@ def read(world: World, reader: RecordReader, count: int) -> list[Record]:
     """The next `count` records."""
     found: list[Record] = []
 
-    def came() -> bool:
+    def is_done() -> bool:
         found.extend(reader.poll(count - len(found), 0.05))
         return len(found) >= count
 
-    world.until(came, f"{count} records")
+    world.until(is_done, f"{count} records")
     return found
 
 
@@ -69,29 +69,29 @@ def reports(world: World, appender: Appender, count: int) -> list[Delivery]:
     """The next `count` reports."""
     found: list[Delivery] = []
 
-    def came() -> bool:
+    def is_done() -> bool:
         appender.flush(0.1)
         found.extend(appender.poll())
         return len(found) >= count
 
-    world.until(came, f"{count} reports")
+    world.until(is_done, f"{count} reports")
     return found
 
 
-def said(world: World, sink: Sink) -> SinkReport:
+def next_sink_report(world: World, sink: Sink) -> SinkReport:
     """The sink's next report."""
     found: list[SinkReport] = []
 
-    def came() -> bool:
+    def is_done() -> bool:
         found.extend(sink.poll())
         return bool(found)
 
-    world.until(came, "a report of the sink")
+    world.until(is_done, "a report of the sink")
     assert len(found) == 1
     return found[0]
 
 
-def outs(*numbers: int) -> list[Out]:
+def numbered_records(*numbers: int) -> list[Out]:
     """Records whose value is their position."""
     return [Out(number, None, b"%d" % number, ()) for number in numbers]
 
@@ -109,14 +109,14 @@ def fault_of(world: World, poll: Callable[[int, float], object]) -> str:
     """Poll until an `IntegrityFault` is raised, and return its name."""
     found: list[str] = []
 
-    def came() -> bool:
+    def is_done() -> bool:
         try:
             poll(10, 0.05)
         except IntegrityFault as fault:
             found.append(fault.name)
         return bool(found)
 
-    world.until(came, "a fault")
+    world.until(is_done, "a fault")
     return found[0]
 
 
@@ -198,11 +198,11 @@ class KafkaConformance:
             member = world.member(topic)
             found: list[bytes | None] = []
 
-            def came(member: GroupReader = member, found: list[bytes | None] = found, begin: int = begin) -> bool:
+            def is_done(member: GroupReader = member, found: list[bytes | None] = found, begin: int = begin) -> bool:
                 found.extend(raw.record.value for raw in member.poll(10, 0.1))
                 return len(found) >= 5 - begin
 
-            world.until(came, "records of the group")
+            world.until(is_done, "records of the group")
             assert found == [b"%d" % number for number in range(begin, 5)]
             [(place, base)] = member.opened()
             assert base == begin
@@ -213,27 +213,27 @@ class KafkaConformance:
     def test_a_sink_starts_at_the_tail_and_writes_whole_batches(self, world: World) -> None:
         topic = world.topic(1)
         sink = world.sink(topic)
-        assert said(world, sink) == SinkReport(0, True)
+        assert next_sink_report(world, sink) == SinkReport(0, True)
         assert sink.ready
-        sink.submit(outs(1, 2, 3))
+        sink.submit(numbered_records(1, 2, 3))
         assert not sink.ready
-        assert said(world, sink) == SinkReport(3, False)
+        assert next_sink_report(world, sink) == SinkReport(3, False)
         sink.close()
         again = world.sink(topic)
-        assert said(world, again) == SinkReport(3, True)
+        assert next_sink_report(world, again) == SinkReport(3, True)
         again.close()
 
     def test_a_new_sink_fences_the_previous_one(self, world: World) -> None:
         """The first sink's batch is not written, and that sink restarts at the tail that the second one left."""
         topic = world.topic(1)
         first = world.sink(topic)
-        said(world, first)
+        next_sink_report(world, first)
         second = world.sink(topic)
-        said(world, second)
-        second.submit(outs(1, 2))
-        said(world, second)
-        first.submit(outs(1, 2))
-        assert said(world, first) == SinkReport(2, True)
+        next_sink_report(world, second)
+        second.submit(numbered_records(1, 2))
+        next_sink_report(world, second)
+        first.submit(numbered_records(1, 2))
+        assert next_sink_report(world, first) == SinkReport(2, True)
         first.close()
         second.close()
 

@@ -20,7 +20,7 @@ class OldMetadata(BrokerProxy):
 
     is_old = True
 
-    def answered(self, api: int, frame: bytes) -> bytes:
+    def rewrite_response(self, api: int, frame: bytes) -> bytes:
         """Lower the maximum Metadata version in responses to ApiVersions."""
         offered = frame.find(_METADATA) if api == _API_VERSIONS and self.is_old else -1
         return frame if offered < 0 else frame[: offered + 4] + b"\x00\x08" + frame[offered + 6 :]

@@ -96,22 +96,22 @@ class Prometheus:
         """The firing alerts. Each is a name with its state label, or else its instance label, or else ""."""
         return {
             (row["labels"]["alertname"], row["labels"].get("state") or row["labels"].get("instance", ""))
-            for row in self._ask("alerts")["alerts"]
+            for row in self._get("alerts")["alerts"]
             if row["state"] == "firing"
         }
 
     def query(self, text: str) -> list[Any]:
         """The result of a PromQL expression."""
-        rows: list[Any] = self._ask("query?" + urllib.parse.urlencode({"query": text}))["result"]
+        rows: list[Any] = self._get("query?" + urllib.parse.urlencode({"query": text}))["result"]
         return rows
 
-    def _ask(self, path: str) -> Any:
+    def _get(self, path: str) -> Any:
         with urllib.request.urlopen(f"http://127.0.0.1:{self._port}/api/v1/{path}", timeout=60) as answer:
             return json.load(answer)["data"]
 
     def _is_ready(self) -> bool:
         assert self._process.code is None, str(self._process)
         try:
-            return bool(self._ask("rules")["groups"])
+            return bool(self._get("rules")["groups"])
         except OSError:
             return False

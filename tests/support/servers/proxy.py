@@ -9,10 +9,10 @@ from typing import NamedTuple
 
 from finality.lab.proxy import FaultProxy, Mode, Pair
 
-__all__ = ["Distance", "FaultProxy", "Mode", "Pair", "Schedule", "Turn"]
+__all__ = ["FaultPeriod", "FaultProxy", "LatencyProxy", "Mode", "Pair", "Schedule"]
 
 
-class Turn(NamedTuple):
+class FaultPeriod(NamedTuple):
     """A proxy mode and its duration."""
 
     mode: Mode
@@ -26,14 +26,14 @@ class Schedule:
         self._chance = random.Random(seed)
         self._longest_s = longest_s
 
-    def __iter__(self) -> Iterator[Turn]:
+    def __iter__(self) -> Iterator[FaultPeriod]:
         faults = [mode for mode in Mode if mode is not Mode.CALM]
         while True:
-            yield Turn(self._chance.choice(faults), self._chance.uniform(0.05, self._longest_s))
-            yield Turn(Mode.CALM, self._chance.uniform(0.05, self._longest_s))
+            yield FaultPeriod(self._chance.choice(faults), self._chance.uniform(0.05, self._longest_s))
+            yield FaultPeriod(Mode.CALM, self._chance.uniform(0.05, self._longest_s))
 
 
-class Distance(FaultProxy):
+class LatencyProxy(FaultProxy):
     """A high-latency link: all data arrives `delay_s` later, however much is in flight."""
 
     async def _pump(

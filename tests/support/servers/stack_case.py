@@ -18,7 +18,7 @@ from finality.lab.stack.server_process import recorded
 
 PATIENCE_S = 300.0
 TOOL = [sys.executable, "-c", "from finality.cli.main import run; run()", "stack"]
-NARROW = ["/bin/sh", "-c", "trap '' XFSZ; ulimit -f 4; exec \"$@\"", "sh"]  # This limits files to 2 or 4 KiB.
+LIMIT_FILE_SIZE = ["/bin/sh", "-c", "trap '' XFSZ; ulimit -f 4; exec \"$@\"", "sh"]  # This limits files to 2 or 4 KiB.
 
 
 class Folder:
@@ -36,7 +36,7 @@ class Folder:
         environment = {**os.environ, **changes}
         environment.pop("FINALITY_CONFIG", None)
         return subprocess.Popen(
-            [*(NARROW if narrow else ()), *TOOL, *words],
+            [*(LIMIT_FILE_SIZE if narrow else ()), *TOOL, *words],
             cwd=self.path,
             env=environment,
             text=True,

@@ -44,7 +44,7 @@ class Fault(NamedTuple):
     location: str = ""
 
 
-class Refused(Exception):
+class RequestRejected(Exception):
     """The status and the text of an error response."""
 
     def __init__(self, status: int, text: str) -> None:
@@ -94,7 +94,7 @@ class Receiver:
                 return fault.status, "not now", fault
             try:
                 self.take(body, headers)
-            except Refused as refused:
+            except RequestRejected as refused:
                 return refused.status, refused.text, None
             self.bodies.append(json.loads(body))
             return (*self.ok, None) if fault is None else (fault.status, "taken, but", fault)
@@ -140,14 +140,14 @@ class PagerDutyServer(Receiver):
         event = json.loads(body)
         key, action = event.get("dedup_key", ""), event.get("event_action")
         if len(event.get("routing_key", "")) != 32 or action not in ("trigger", "resolve") or not 0 < len(key) <= 255:
-            raise Refused(400, f"Event object is invalid for {event.get('routing_key')}")
+            raise RequestRejected(400, f"Event object is invalid for {event.get('routing_key')}")
         if action == "trigger":
             payload = event.get("payload", {})
             severities = ("critical", "error", "warning", "info")
             if not 0 < len(payload.get("summary", "")) <= 1024 or not payload.get("source"):
-                raise Refused(400, "summary or source")
+                raise RequestRejected(400, "summary or source")
             if payload.get("severity") not in severities or any(not row["href"] for row in event.get("links", ())):
-                raise Refused(400, "severity or links")
+                raise RequestRejected(400, "severity or links")
             datetime.fromisoformat(payload["timestamp"])
             if key not in self.open:
                 self.told.append(("opened", key))
@@ -170,7 +170,7 @@ class AlertmanagerServer(Receiver):
             labels = alert["labels"]
             begin, end = (datetime.fromisoformat(alert[name]).timestamp() * 1000 for name in ("startsAt", "endsAt"))
             if not labels.get("alertname") or not all(map(_LABEL.fullmatch, labels)) or end < begin:
-                raise Refused(400, "invalid alert")
+                raise RequestRejected(400, "invalid alert")
             key = json.dumps(labels, sort_keys=True)
             if end > self.clock() and key not in self.ends:
                 self.told.append(("opened", key))
@@ -198,9 +198,9 @@ class SlackServer(Receiver):
         """See `Receiver`."""
         text = json.loads(body).get("text", "")
         if not text:
-            raise Refused(400, "no_text")
+            raise RequestRejected(400, "no_text")
         if self.clock() - self._last < 1000:
-            raise Refused(429, "rate_limited")
+            raise RequestRejected(429, "rate_limited")
         self._last = self.clock()
         calls = re.findall(r"<([@!#][^>]*)>", text)
         assert not calls, f"it calls {calls}"
@@ -228,9 +228,9 @@ class TeamsServer(Receiver):
         message = json.loads(body)
         (attachment,) = message["attachments"]
         if len(body) > 28_000:
-            raise Refused(413, "too large")
+            raise RequestRejected(413, "too large")
         if (message["type"], attachment["contentType"]) != ("message", "application/vnd.microsoft.card.adaptive"):
-            raise Refused(400, "not a card")
+            raise RequestRejected(400, "not a card")
         elements: list[Any] = []
         json.loads(body, object_hook=lambda element: elements.append(element) or element)
         assert {row["type"] for row in elements if "text" in row} == {"TextRun"}, "text that is read as Markdown"
@@ -254,9 +254,9 @@ class WebhookServer(Receiver):
         ident, second = headers["webhook-id"], headers["webhook-timestamp"]
         wanted = hmac.digest(b64decode(SECRET.removeprefix("whsec_")), f"{ident}.{second}.".encode() + body, sha256)
         if headers["webhook-signature"] != f"v1,{b64encode(wanted).decode()}" or "." in ident:
-            raise Refused(401, "no signature of ours")
+            raise RequestRejected(401, "no signature of ours")
         if abs(int(second) * 1000 - self.clock()) > 300_000 or len(body) >= 20_000:
-            raise Refused(400, "too old, or too long")
+            raise RequestRejected(400, "too old, or too long")
         if ident not in self.seen:
             self.seen.add(ident)
             event = json.loads(body)

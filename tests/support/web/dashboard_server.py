@@ -17,11 +17,11 @@ from urllib.parse import unquote, urlsplit
 import msgspec
 
 from finality.api.pages import page_files
-from support.api.dashboard_answers import EMPTY, STRANGE_ANSWERS, USUAL
+from support.api.dashboard_answers import EMPTY, HOSTILE_RESPONSES, USUAL
 
 __all__ = ["DashboardServer"]
 
-CASES = {"usual": USUAL, "empty": EMPTY, "strange": STRANGE_ANSWERS}
+CASES = {"usual": USUAL, "empty": EMPTY, "strange": HOSTILE_RESPONSES}
 TOKEN = "the-token-of-this-test"
 
 

@@ -39,17 +39,17 @@ class LoopbackIssuer:
         """A signed token for the audience `finality` that is valid for an hour. A claim set to None is omitted."""
         usual = {"iss": self.address, "aud": "finality", "sub": "ada", "exp": int(time.time()) + 3600}
         (name, key), *_ = self._keys.items()
-        said = {name: value for name, value in {**usual, **claims}.items() if value is not None}
-        return jwt.encode(said, key, "ES256", {"kid": name})
+        payload = {name: value for name, value in {**usual, **claims}.items() if value is not None}
+        return jwt.encode(payload, key, "ES256", {"kid": name})
 
-    def let_in(self, address: str, **claims: Any) -> tuple[str, str]:
+    def sign_in(self, address: str, **claims: Any) -> tuple[str, str]:
         """Sign a user in at the URL that the browser was redirected to. Return the code and the state."""
         asked = dict(parse_qsl(urlsplit(address).query))
         code = f"code-{len(self._codes)}"
         self._codes[code] = (asked, self.token(aud=asked["client_id"], nonce=asked["nonce"], **claims))
         return code, asked["state"]
 
-    def say_instead(self, code: str, **claims: Any) -> None:
+    def replace_token(self, code: str, **claims: Any) -> None:
         """Replace the token that a code is exchanged for."""
         self._codes[code] = (self._codes[code][0], self.token(**claims))
 

@@ -8,10 +8,10 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from threading import Thread
 from typing import Any, NamedTuple
 
-__all__ = ["OrderTarget", "Seen"]
+__all__ = ["ActionTarget", "ReceivedRequest"]
 
 
-class Seen(NamedTuple):
+class ReceivedRequest(NamedTuple):
     """A request. headers: names in lower case."""
 
     method: str
@@ -20,16 +20,16 @@ class Seen(NamedTuple):
     body: Any
 
 
-class OrderTarget:
+class ActionTarget:
     """An HTTP server with configurable responses.
 
     answer: returns the status, the document and optionally the headers for a request. The default status is 200, and 0
     closes the connection. effects: the body of the first successful request for each idempotency key.
     """
 
-    def __init__(self, answer: Callable[[Seen], tuple[Any, ...]] = lambda seen: (200, {"ok": True})) -> None:
+    def __init__(self, answer: Callable[[ReceivedRequest], tuple[Any, ...]] = lambda seen: (200, {"ok": True})) -> None:
         self.answer = answer
-        self.seen: list[Seen] = []
+        self.seen: list[ReceivedRequest] = []
         self.effects: dict[str, Any] = {}
         target = self
 
@@ -37,7 +37,7 @@ class OrderTarget:
             def respond(self) -> None:
                 length = int(self.headers.get("Content-Length", 0))
                 body = json.loads(self.rfile.read(length)) if length else None
-                seen = Seen(self.command, self.path, {k.lower(): v for k, v in self.headers.items()}, body)
+                seen = ReceivedRequest(self.command, self.path, {k.lower(): v for k, v in self.headers.items()}, body)
                 target.seen.append(seen)
                 status, document, *headers = target.answer(seen)
                 if status < 300 and "idempotency-key" in seen.headers:

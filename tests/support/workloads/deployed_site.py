@@ -15,9 +15,9 @@ from support.waiting import until
 from support.web.raw_servers import RawServer, response
 from support.workloads.relay import Relay
 
-PATIENCE_S = 240
+TIMEOUT_S = 240
 # gRPC connects from pooled threads, which can be in another network namespace. A new process has none of those.
-_ASK_SCALER = """
+_QUERY_SCALER = """
 import sys, grpc
 from finality.features.scaling.keda_server import message
 asked = message("GetMetricsRequest")(scaledObjectRef={"scalerMetadata": {"fleet": "workers"}})
@@ -76,7 +76,7 @@ class DeployedSite:
         return None
 
     def wait(self, condition, what):
-        return until(condition, lambda: f"{what}\n{self.logs()}", lambda: time.sleep(1), PATIENCE_S)
+        return until(condition, lambda: f"{what}\n{self.logs()}", lambda: time.sleep(1), TIMEOUT_S)
 
     def send(self, key, phase, **fields):
         self.wait(lambda: self.ask("POST", "events/canonical", {"job": key, "phase": phase, **fields}), "the API")
@@ -106,7 +106,7 @@ class DeployedSite:
             self.send(f"default/canonical/shop/run/busy-{number}", "RUNNING")
 
         def size():
-            done = subprocess.run([sys.executable, "-c", _ASK_SCALER, scaler], capture_output=True, check=False)
+            done = subprocess.run([sys.executable, "-c", _QUERY_SCALER, scaler], capture_output=True, check=False)
             assert done.returncode == 0, done.stderr.decode()
             return int(done.stdout)
 
