@@ -17,7 +17,7 @@ from collections import Counter
 from pathlib import Path
 
 from support.runner.chaos_slices import VARIABLE, chosen_slice
-from support.runner.groups import NEVER_RETRIED, Group, Run, pytest
+from support.runner.groups import NEVER_RETRIED, Group, GroupRunner, pytest
 from support.runner.ordering import DURATIONS, file_of
 from support.runner.release_check import ReleaseCheck
 from support.runner.release_parts import release_parts
@@ -113,7 +113,7 @@ def chaos() -> list[Group]:
 PLANS = {"fast": fast, "ci": ci, "suites": suite_groups, "chaos": chaos}
 
 
-def record_durations(run: Run) -> None:
+def record_durations(run: GroupRunner) -> None:
     """Update the expected seconds of the files that ran, and drop the files that no longer exist."""
     measured: Counter[str] = Counter()
     for row in run.times():
@@ -123,7 +123,7 @@ def record_durations(run: Run) -> None:
     DURATIONS.write_text(json.dumps(kept, indent=0) + "\n", "utf-8")
 
 
-def record_suites(run: Run, digests: dict[str, str]) -> None:
+def record_suites(run: GroupRunner, digests: dict[str, str]) -> None:
     """Record the suites that ran. One that needed a retry has not passed."""
     for name, suite in SUITES.items():
         if (verdict := run.verdict_of(suite.tests)) is True:
@@ -183,7 +183,7 @@ def main() -> int:
         parser.error(f"{chosen.plan} has no group {min(unknown)!r}: choose from {', '.join(groups)}")
     prepare()
     with tempfile.TemporaryDirectory(prefix="finality-tests-") as folder:
-        run = Run(ROOT, Path(folder), (chosen.at_once or SUITES_AT_ONCE) if is_suites else len(groups))
+        run = GroupRunner(ROOT, Path(folder), (chosen.at_once or SUITES_AT_ONCE) if is_suites else len(groups))
         is_recording = is_suites or chosen.record
         digests = {name: digest_of(ROOT, name) for name in SUITES if is_recording}  # This takes some seconds.
         passed = run.all([groups[name] for name in dict.fromkeys(chosen.groups or groups)])

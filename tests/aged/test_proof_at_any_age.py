@@ -30,7 +30,7 @@ from finality.settings import load_context
 from finality.site.open_site import open_site
 from finality.site.verify import verify_partition
 from serve.served import Served, request
-from support.cases.drill_proof import is_proved
+from support.cases.drill_proof import assert_report_verifies
 from support.command import faults_of, finality
 from support.servers.aging import DAYS, age, mark
 from support.servers.minio import running_minio
@@ -243,7 +243,7 @@ def test_a_drill_on_day_401_is_proved_and_the_archive_follows_the_failover(here:
     assert "since" in report["ground"]
     assert "raw/dr/state.ndjson.gz" in report["files"]
     assert "computation from the last checkpoint" in path.with_suffix(".html").read_text()
-    is_proved(path.parent, report["key"], tmp_path)
+    assert_report_verifies(path.parent, report["key"], tmp_path)
 
     here.work(here.served["dr"])
     await_archive(here, "dr")

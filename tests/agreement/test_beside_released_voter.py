@@ -50,7 +50,7 @@ def finish(here, name, count=40):
 
     def are_decided():
         here.watch.read()
-        return all(here.watch.said.get(job) == ("FAILED", "VIOLATED") for job in jobs)
+        return all(here.watch.latest_outcomes.get(job) == ("FAILED", "VIOLATED") for job in jobs)
 
     until(are_decided, lambda: f"the outcomes of {name}: {read_alerts(here.kafka, here.site.names)}")
 
@@ -107,7 +107,7 @@ def send(here, *events):
 
 def outcome_of(here, job):
     here.watch.read()
-    return here.watch.said.get(job, ("", ""))[1]
+    return here.watch.latest_outcomes.get(job, ("", ""))[1]
 
 
 @pytest.mark.parametrize("released_voter", ["5c6b0b2b"], indirect=True)
@@ -146,7 +146,7 @@ def test_a_site_on_version_3_switches_with_open_jobs(case, released_voter, tmp_p
     send(here, {"job": JOB + "open", **end})
     until(
         lambda: {outcome_of(here, JOB + name) for name in ("open", "imported")} == {"UNPROVEN"},
-        lambda: f"the new outcomes in {list(here.watch.said.items())[-3:]}",
+        lambda: f"the new outcomes in {list(here.watch.latest_outcomes.items())[-3:]}",
     )
     shown = here.finality("jobs", "show", JOB + "imported", "--json")
     until(lambda: "HISTORY" in shown.said, lambda: f"the mark in {shown}")

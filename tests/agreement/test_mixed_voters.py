@@ -33,7 +33,7 @@ def test_they_agree_through_kills_and_load_each_others_checkpoints(case, tmp_pat
 
     def outcomes():
         here.watch.read()
-        return Counter(outcome for _, outcome in here.watch.said.values() if outcome)
+        return Counter(outcome for _, outcome in here.watch.latest_outcomes.values() if outcome)
 
     def send(part):
         position = here.marker(0)

@@ -84,7 +84,7 @@ def test_a_learner_says_what_it_would_say_otherwise(case: Callable[..., Case]) -
     """It takes the older of two contract versions, never votes, and goes on after the first difference."""
     work = Workload(borg_rows(300))
     here = case(partitions=1)
-    here.launch("reconciler").says("ready")
+    here.launch("reconciler").wait_for_line("ready")
     for days in (3_000, 3_600):
         path = here.folder / f"{days}.yaml"
         path.write_text(CONTRACT % days)
@@ -92,9 +92,9 @@ def test_a_learner_says_what_it_would_say_otherwise(case: Callable[..., Case]) -
     here.await_outcomes(work, here.feed_load(work))
     sound = here.launch("learner", "--replica", "sound")
     wrong = here.launch("learner", "--replica", "wrong", "--plant", "contracts")
-    wrong.says("DIFFERS: primary partition 0, wrong")
-    wrong.says("wrong compared ")
-    sound.says("sound compared ")
+    wrong.wait_for_line("DIFFERS: primary partition 0, wrong")
+    wrong.wait_for_line("wrong compared ")
+    sound.wait_for_line("sound compared ")
     said = next(row for row in sound.said.splitlines() if row.startswith("sound compared "))
     assert re.fullmatch(r"sound compared ([0-9,]+) entries with the quorum's: EQUAL \1", said), said
     here.judge(work)
@@ -144,7 +144,7 @@ def test_a_leader_that_cannot_serve_gives_way(case: Callable[..., Case], fault: 
         until(lambda: voters.leader() == "r1", lambda: f"{voters.running['r1']} to lead")
         voters.start_all(names[1:])
         began = time.monotonic()
-        until(lambda: voters.leader() in ("r2", "r3"), "another leader", voters.drip(load), 180)
+        until(lambda: voters.leader() in ("r2", "r3"), "another leader", voters.throttled_step(load), 180)
         print(f"{fault}: another led after {time.monotonic() - began:.1f} s")
         voters.await_blocks(3, load, "of the next leader")
         load.each = 50

@@ -16,7 +16,7 @@ from tempfile import TemporaryDirectory
 
 from bench.bench_rows import Row, Table, cpu_s_of
 from support.agent.reported_site import ReportedSite
-from support.agent.sandbox import MB, MOUNTED, PYTHON, ROLES, Sandbox
+from support.agent.sandbox import CGROUP_ROOT, CONTROLLERS, MB, PYTHON, Sandbox
 from support.waiting import until
 
 __all__ = ["agent"]
@@ -56,7 +56,7 @@ for number in range(int(sys.argv[1])):
 
 def agent() -> list[Table]:
     """Both tables, or none on a machine that cannot create the cgroups."""
-    if os.geteuid() or not all((MOUNTED / role).is_dir() for role in ROLES):
+    if os.geteuid() or not all((CGROUP_ROOT / role).is_dir() for role in CONTROLLERS):
         print("agent: not measured, because it needs root and cgroup v1 with a v2 hierarchy")
         return []
     rows = [row for guard in ("off", "on") for row in _beside_hogs(guard)]
@@ -114,7 +114,7 @@ def _cost() -> Table:
             site.event(f"default/script/default/run/many@{number:016x}", "RUNNING", series="many")
         running = box.agent("--guard=on")
         box.start(*PYTHON, MANY, str(JOBS))
-        until(lambda: len(site.decisions("many")) == JOBS, lambda: f"{JOBS} jobs: {running.said[-500:]}")
+        until(lambda: len(site.decisions("many")) == JOBS, lambda: f"{JOBS} jobs: {running.output[-500:]}")
         probe = "with eBPF" if running.metric("finality_agent_ebpf") else "without eBPF"
         rows = _watched(running.process.pid, f"API reachable, {probe}")
         site.close()

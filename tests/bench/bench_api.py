@@ -29,7 +29,7 @@ from finality.index.read_index import IndexReader
 from finality.index.tables import open_tables
 from finality.index.write_index import Change, IndexWriter, Mark, change_of
 from finality.runtime.telemetry.http_endpoints import Address
-from support.api.api_case import given_of
+from support.api.api_case import api_dependencies
 
 __all__ = ["api", "written_run"]
 
@@ -103,7 +103,7 @@ class _Everybody:
 def _serve(path: Path) -> None:
     """Serve until the input ends; the first line says where."""
     changes = Changes()
-    given = given_of(IndexReader(path), changes)
+    given = api_dependencies(IndexReader(path), changes)
     server = Server(build_app(given, _Everybody()), Address("127.0.0.1", 0))
     changes.begin("ab", dict.fromkeys(range(8), _JOBS))
     print(server.address, flush=True)

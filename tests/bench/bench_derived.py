@@ -20,7 +20,7 @@ from finality.core.records import EVENT, GENESIS, KIND, Headers, Out, Record
 from finality.workers.copier import Copier, CopierInterfaces, Tails
 from finality.workers.projector import Projector
 from support.histories.borg_history import HOME, event_records, sample_events
-from support.histories.log_history import MemoryLog, attested_log
+from support.histories.log_history import MemoryLog, certified_log
 
 __all__ = ["derived"]
 
@@ -115,7 +115,7 @@ def _copy(first: bytes, records: Sequence[Record]) -> int:
 def derived(bare: float) -> Table:
     """The rows. bare: µs of the bare loop for an event."""
     events = sample_events()[:_EVENTS]
-    first, log = attested_log(events, each=_EACH)
+    first, log = certified_log(events, each=_EACH)
     records = [Record(0, 0, None, first, [(KIND, GENESIS)], 1)]
     records += [
         Record(0, number, row.key, row.value, [(KIND, EVENT), *row.headers[1:]], 1)

@@ -23,7 +23,7 @@ from finality.lab.stack import Stack
 from finality.site.open_site import OpenSite
 from serve.served import OPTIONS, write_config
 from support.cases.running import Running, finality
-from support.histories.borg_history import Written, sample_events
+from support.histories.borg_history import EncodedEvent, sample_events
 
 __all__ = ["LIGHT_RATE", "light_load_us", "quiet"]
 
@@ -36,7 +36,7 @@ LIGHT_RATE = 400
 _BURST = 40  # events that come together
 
 
-def light_load_us(site: OpenSite, reconciler: Running, events: Iterator[Written]) -> float:
+def light_load_us(site: OpenSite, reconciler: Running, events: Iterator[EncodedEvent]) -> float:
     """Send the next events for ten seconds, and return the reconciler's CPU microseconds for each."""
     count = LIGHT_RATE * _SECONDS
     with closing(KafkaAppender(site.kafka, site.names.topic("input"))) as appender:

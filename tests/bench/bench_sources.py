@@ -26,7 +26,7 @@ from finality.sources.registry import source_by_name
 from support.histories.borg_history import event_records, sample_events
 from support.records.mapped_files import map_file
 from support.records.reduce_events import reduce_events
-from support.records.truth_tables import SETS, table_word, truth_of
+from support.records.truth_tables import SETS, table_status, truth_of
 
 __all__ = ["sources"]
 
@@ -79,7 +79,7 @@ def _recorded() -> dict[str, list[Reading]]:
     for one in SETS:
         source = source_by_name(one.source)
         events = [event for file in one.files for event in map_file(source, file).events]
-        told = {job: table_word(state.wording) for job, state in reduce_events(events).items()}
+        told = {job: table_status(state.table_phase) for job, state in reduce_events(events).items()}
         assert told == truth_of(one), f"{one.source} does not say what its table says"
         found[one.source] = [reading for file in one.files for reading in source.read(file)][-_SOME:]
     return found

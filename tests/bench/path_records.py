@@ -20,7 +20,15 @@ from finality.core.quorum.replica import Replica
 from finality.core.records import BLOCK, KIND, LEADER, TICK, Record
 from finality.sources.reading.times import iso
 from finality.sources.registry import source_by_name
-from support.histories.borg_history import CONTRACT, HOME, Written, command, head, pack_records, sample_events
+from support.histories.borg_history import (
+    CONTRACT,
+    HOME,
+    EncodedEvent,
+    command,
+    initial_records,
+    pack_records,
+    sample_events,
+)
 from support.tree import ROOT
 
 __all__ = ["borg_log", "lineage_records", "retried_log", "site_log"]
@@ -93,15 +101,15 @@ def _run(number: int, series: int, fails: bool) -> Iterator[Event]:
         yield replace(begun, at=end, end=end, phase="SUCCEEDED", metrics={"rows": str(number)})
 
 
-def _written(events: Sequence[Event]) -> list[Written]:
-    return [Written(event.job.encode(), encode_event(event)) for event in events]
+def _written(events: Sequence[Event]) -> list[EncodedEvent]:
+    return [EncodedEvent(event.job.encode(), encode_event(event)) for event in events]
 
 
-def _log(contracts: Sequence[object], events: Sequence[Written]) -> Log:
+def _log(contracts: Sequence[object], events: Sequence[EncodedEvent]) -> Log:
     """The input, in packs with a tick before each, and the blocks that one voter certifies for it."""
     voters = (Voters(1, HOME.site, ("r1",)),)
     genesis = encode_genesis(Genesis(1, "0", "bench", Parameters(log_time="ticks"), 1, HOME.site, voters, 3))
-    inputs = [*head(genesis), *(command(number, one) for number, one in enumerate(contracts, 1))]
+    inputs = [*initial_records(genesis), *(command(number, one) for number, one in enumerate(contracts, 1))]
     for event, pack in zip(events[::_PACK], pack_records(events, _PACK), strict=True):
         tick = json.dumps({"at": json.loads(event.value).get("at", "0")}).encode()
         inputs += [Record(0, 0, None, tick, [(KIND, TICK)]), pack]

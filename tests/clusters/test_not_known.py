@@ -25,9 +25,9 @@ def _events(name: str, count: int) -> list[bytes]:
 def _await_jobs(here: Case, count: int, *services: object) -> None:
     def came() -> bool:
         here.watch.read()
-        return len(here.watch.said) >= count
+        return len(here.watch.latest_outcomes) >= count
 
-    until(came, lambda: f"{count} jobs, there are {len(here.watch.said)}; {services}")
+    until(came, lambda: f"{count} jobs, there are {len(here.watch.latest_outcomes)}; {services}")
 
 
 def test_without_topic_ids_every_source_counts_and_an_upgrade_ends_nothing(
@@ -105,4 +105,4 @@ def test_a_first_start_begins_where_the_topic_does(left: int, kafka: KafkaCase, 
     services = [here.launch("ingest"), here.launch("reconciler")]
     kafka.fill(here.site.names.raw(SOURCE), _events("late", 5))
     _await_jobs(here, left + 5, *services)
-    assert len(here.watch.said) == left + 5
+    assert len(here.watch.latest_outcomes) == left + 5

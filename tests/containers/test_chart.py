@@ -20,8 +20,8 @@ from finality.core.errors import DependencyError
 from finality.core.names import Names
 from finality.kafka.setup.create_topics import KafkaSite, apply
 from finality.kafka.setup.topic_plan import new_genesis
-from support.command import Ended, finality
-from support.servers.kafka_case import PATIENCE_S, KafkaCase, fresh_name
+from support.command import CommandResult, finality
+from support.servers.kafka_case import TIMEOUT_S, KafkaCase, fresh_name
 from support.waiting import until
 
 FILES = {"toml": "finality.toml", "pem": "signing.pem"}  # of a voter, by the ending of their keys
@@ -285,7 +285,7 @@ def test_strimzi_gets_all_topics_and_each_service_its_rights(
             assert user == f"{namespace}-{'reconciler' if kind == 'StatefulSet' else name.split('-')[0]}"
 
 
-def ask(folder: Path, *words: str) -> Ended:
+def ask(folder: Path, *words: str) -> CommandResult:
     """A command with `own.toml`; asked again while a starved broker does not answer (exit 3)."""
     return until(
         lambda: (found := finality("--config", "own.toml", *words, folder=folder)).code != 3 and found, " ".join(words)
@@ -308,7 +308,7 @@ def test_set_up_waits_for_strimzis_topics_and_takes_them(tmp_path: Path, kafka: 
         return f"topics {site.names.control} at" in str(refused.value) and "`finality setup plan`" in str(refused.value)
 
     until(named, "the missing topic by name")
-    assert not topics.keys() & kafka.admin.list_topics(timeout=PATIENCE_S).topics.keys()
+    assert not topics.keys() & kafka.admin.list_topics(timeout=TIMEOUT_S).topics.keys()
     try:
         for name, row in topics.items():
             kafka.create(name, row["partitions"], row["config"])

@@ -31,8 +31,8 @@ def test_the_drill_meets_its_goals_and_kcat_reads_the_outcomes(engine, tmp_path)
     inside = shlex.join(engine.inside)  # The containers publish their ports in the engine's network namespace.
 
     with running(Project(engine)), closing(Shell(checkout(tmp_path))) as shell:
-        shell.tell(export)
+        shell.run(export)
         for line in (drill, *send):
-            assert shell.tell(f"{inside} {line}") == 0, shell.said()
+            assert shell.run(f"{inside} {line}") == 0, shell.output()
         assert list(tmp_path.glob(".finality/drills/*/report.html"))
-        until(lambda: shell.tell(f"{inside} {consume} -e | grep -F '{VIOLATION}'") == 0, shell.said)
+        until(lambda: shell.run(f"{inside} {consume} -e | grep -F '{VIOLATION}'") == 0, shell.output)

@@ -7,11 +7,11 @@ from typing import Any
 
 from support.cases.fault_case import Case
 from support.cases.workload import Workload, borg_rows
-from support.command import Ended, faults_of, finality
+from support.command import CommandResult, faults_of, finality
 from support.waiting import until
 
 
-def ask(case: Case, *words: str) -> Ended:
+def ask(case: Case, *words: str) -> CommandResult:
     """A command of the product."""
     return finality(*words, folder=case.folder, FINALITY_CONFIG=str(case.config))
 

@@ -42,26 +42,26 @@ def test_the_steps_of_the_readme_monitor_a_cron_job_and_an_empty_backup_reaches_
         return json.loads(request(f"http://{address}/api/v1/{path}")[1])
 
     with closing(slack), user_shell(tmp_path) as shell:
-        shell.tell(f"export TZ=UTC; {SERVE} --listen {address} & serve=$!")
-        until(lambda: "The dashboard is at" in shell.said(), shell.said)
+        shell.run(f"export TZ=UTC; {SERVE} --listen {address} & serve=$!")
+        until(lambda: "The dashboard is at" in shell.output(), shell.output)
         for line in block_with("series monitor").lines:
             typed = line.replace('"xoxb-YOUR-TOKEN"', f'"{TOKEN}", url = "{slack.url}"')
-            assert shell.tell(typed) == 0, shell.said()
-        assert "using the settings in finality.toml" in shell.said()
+            assert shell.run(typed) == 0, shell.output()
+        assert "using the settings in finality.toml" in shell.output()
         listing = f"finality series list --api http://{address} | grep 'backup .* no run yet'"
-        until(lambda: shell.tell(listing) == 0, shell.said)
-        assert shell.tell("finality contracts show backup --json > applied.json") == 0, shell.said()
+        until(lambda: shell.run(listing) == 0, shell.output)
+        assert shell.run("finality contracts show backup --json > applied.json") == 0, shell.output()
         applied = json.loads((tmp_path / "applied.json").read_text())
         assert applied["version"] == load_contract(CONTRACT, "README.md")[0].version
 
         cron = f"env -i HOME={tmp_path} PATH=/usr/bin:/bin /bin/sh -c"
-        assert shell.tell(f"{cron} {shlex.quote(job)}") == 0, shell.said()
-        assert shell.tell(f"{cron} {shlex.quote(empty_job)}") == 0, shell.said()
-        until(lambda: any("bytes was" in message.text for message in channel), shell.said)
+        assert shell.run(f"{cron} {shlex.quote(job)}") == 0, shell.output()
+        assert shell.run(f"{cron} {shlex.quote(empty_job)}") == 0, shell.output()
+        until(lambda: any("bytes was" in message.text for message in channel), shell.output)
         assert [(alert["contract"], alert["cause"]) for alert in get("job-alerts")] == [("backup", "VIOLATED")]
         until(lambda: sorted(row["outcome"] for row in get("jobs")["jobs"]) == ["SATISFIED", "VIOLATED"], "outcomes")
 
         time.sleep(2)  # Slack takes one message a second in a channel, and the alert has just arrived.
-        assert shell.tell("finality alerts test '#data-oncall'") == 0, shell.said()
-        assert f"testing through the server at http://{address}" in shell.said()
-        assert shell.tell("kill $serve && wait $serve") == 0
+        assert shell.run("finality alerts test '#data-oncall'") == 0, shell.output()
+        assert f"testing through the server at http://{address}" in shell.output()
+        assert shell.run("kill $serve && wait $serve") == 0

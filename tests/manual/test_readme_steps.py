@@ -13,9 +13,9 @@ import pytest
 
 from finality.lab.demo import packaged
 from finality.lab.expected_outcomes import truth_of_table
-from support.command import Ended, faults_of, finality
+from support.command import CommandResult, faults_of, finality
 from support.readme import block_with, checkout
-from support.shell import SECONDS, Shell
+from support.shell import TIMEOUT_S, Shell
 
 LINES = block_with("stack up").lines
 KEY = "acme/canonical/nightly/training/ranking-0309"
@@ -30,10 +30,10 @@ def shell(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Shell]:
     found = Shell(checkout(tmp_path_factory.mktemp("readme")))
     try:
         for line in LINES[: _place("replay") + 1]:
-            assert tell(found, line) == 0, f"{line}\n{found.said()}"
+            assert tell(found, line) == 0, f"{line}\n{found.output()}"
         yield found
     finally:
-        found.tell(".venv/bin/finality stack down --delete")
+        found.run(".venv/bin/finality stack down --delete")
         found.close()
 
 
@@ -42,9 +42,9 @@ def _place(words: str) -> int:
     return place
 
 
-def ask(shell: Shell, *words: object) -> Ended:
+def ask(shell: Shell, *words: object) -> CommandResult:
     """A command's answer; one that could not reach a starved broker (exit 3) is asked again, as a script would."""
-    deadline = time.monotonic() + SECONDS
+    deadline = time.monotonic() + TIMEOUT_S
     while True:
         done = finality(*words, folder=shell.folder)
         if done.code != 3 or time.monotonic() > deadline:
@@ -53,9 +53,9 @@ def ask(shell: Shell, *words: object) -> Ended:
 
 def tell(shell: Shell, line: str) -> int:
     """The same for a line of the block that may be run twice."""
-    deadline = time.monotonic() + SECONDS
+    deadline = time.monotonic() + TIMEOUT_S
     while True:
-        code = shell.tell(line)
+        code = shell.run(line)
         away = code == 3 and re.search(r"finality (setup|contracts|jobs|site|verify)", line)
         if not away or time.monotonic() > deadline:
             return code
@@ -72,12 +72,12 @@ def document_of(shell: Shell, name: str, *words: str) -> Any:
 
 def all_jobs(shell: Shell) -> dict[str, Any]:
     """The listing, once every job in it stands as a person wrote it down."""
-    deadline = time.monotonic() + SECONDS
+    deadline = time.monotonic() + TIMEOUT_S
     while True:
         found: dict[str, Any] = document_of(shell, "jobs-list", "jobs", "list", "--limit", "0")
         if {job["key"]: (job["phase"], job["outcome"]) for job in found["jobs"]} == TRUTH:
             return found
-        assert time.monotonic() < deadline, (found, shell.said())
+        assert time.monotonic() < deadline, (found, shell.output())
         time.sleep(0.5)
 
 
@@ -150,6 +150,6 @@ def test_the_rest_of_the_block_works(shell: Shell) -> None:
     """Last in this file: it ends with the stack's end."""
     all_jobs(shell)
     for line in LINES[_place("replay") + 1 :]:
-        assert tell(shell, line) == 0, f"{line}\n{shell.said()}"
+        assert tell(shell, line) == 0, f"{line}\n{shell.output()}"
     assert not (shell.folder / ".finality" / "stack" / "default").exists()
-    assert "Traceback" not in shell.said()
+    assert "Traceback" not in shell.output()

@@ -12,7 +12,7 @@ from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
 from finality.core.cel import Facts, compile_predicate, compiled_pattern
-from support.contract_documents import STEADY
+from support.contract_documents import DETERMINISTIC
 
 LIBRARY = cel.NewEnv(variables={"name": cel.Type.STRING, "labels": cel.Type.Map(cel.Type.STRING, cel.Type.STRING)})
 ATOMS = r"a b K é ß 𐐀 . ^ $ \b \B \A \z \d \w \s \pN \PL \p{Greek} [a-c] [^a] [[:upper:]] \x00 \x{e9} \C \Qa.\E \n"
@@ -31,7 +31,7 @@ def by_library(source: str, name: str) -> str:
 
 
 @pytest.mark.slow(also_in_python=True)
-@settings(STEADY, max_examples=200)
+@settings(DETERMINISTIC, max_examples=200)
 @given(st.lists(st.sampled_from(PARTS), max_size=5).map("".join), st.lists(TEXTS, min_size=1, max_size=4))
 @example("b", ["a\0b"])
 @example("", [""])

@@ -20,7 +20,7 @@ def fail_over(site, file, contracts, rng):
     other = IndexedSite(file, contracts)
     for record in site.log[:kept]:
         other.fold(*record)
-    other.took_over = site.time
+    other.failover_time = site.time
     other.start_validator()
     for _, kind, value in site.log[kept:]:
         if kind == EVENT:
@@ -50,7 +50,7 @@ def live(contracts, events, folder, rng):
         site.start_validator()
     site.run_until(site.time + 40 * MINUTE, 2 * MINUTE)
     site.close()
-    return site.said
+    return site.latest_entries
 
 
 @pytest.mark.parametrize("seed", [*range(3), *(pytest.param(seed, marks=pytest.mark.slow) for seed in range(3, 20))])

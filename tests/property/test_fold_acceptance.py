@@ -21,7 +21,7 @@ from finality.core.records import COMMAND, EVENT, GENESIS, KIND, Record
 from finality.verify.refold import Refold
 from finality.verify.refold.validate_records import Input, accept_record
 from support.histories.drawn import seeds
-from support.histories.effort import effort
+from support.histories.effort import search_settings
 from support.histories.logs import (
     BLOCK_FAULTS,
     DR,
@@ -85,7 +85,7 @@ def read_input(home: Home, rows: list[int]) -> Counter[str]:
     return reasons
 
 
-@effort(80)
+@search_settings(80)
 @given(st.sampled_from(HOMES), st.lists(seeds, max_size=40))
 @example(PRIMARY, [512])  # a copy from further on that is no genesis either
 def test_input_acceptance_agrees(home: Home, rows: list[int]) -> None:
@@ -278,7 +278,7 @@ def _forge(reading: Reading, rng: Random) -> None:
     reading.log(text.encode().replace(b'"entries":[]', b'"entries":[%b]' % packed), reading.place())
 
 
-@effort(60)
+@search_settings(60)
 @given(st.sampled_from((PRIMARY, DR)), seeds)
 def test_log_acceptance_agrees(home: Home, seed: int) -> None:
     """At the site that writes and at the one that copies: blocks, leaders, repeats, forgeries, switches of site."""

@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 
 from finality.core.contracts.contract import select
 from finality.core.contracts.selector_index import SelectorIndex, TenantContracts
-from support.contract_documents import STEADY, contract
+from support.contract_documents import DETERMINISTIC, contract
 
 GLOBS = st.lists(
     st.sampled_from(["a", "b", "abab", "ba.b", "*", "*", "?", "[ab]", "[!a]", "[", "]"]), min_size=1, max_size=4
@@ -26,7 +26,7 @@ SELECTORS = st.fixed_dictionaries(
 
 
 @pytest.mark.slow(also_in_python=True)
-@settings(STEADY, max_examples=60)
+@settings(DETERMINISTIC, max_examples=60)
 @given(st.lists(SELECTORS, min_size=11, max_size=20), st.lists(st.tuples(SOURCES, KINDS, NAMES, LABELS), min_size=8))
 def test_the_index_agrees_with_the_scan_while_contracts_change(
     selectors: list[dict[str, Any]], jobs: list[Any]

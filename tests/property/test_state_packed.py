@@ -17,7 +17,7 @@ from finality.core.quorum.replica import Replica
 from finality.core.quorum.state_topic import MARKER, Contents
 from finality.verify.refold import Refold
 from support.histories.drawn import HOME, History, histories, seeds
-from support.histories.effort import effort
+from support.histories.effort import search_settings
 
 
 @pytest.fixture(autouse=True, scope="module")
@@ -31,7 +31,7 @@ def _packed() -> Iterator[None]:
 
 
 @pytest.mark.slow
-@effort(60)
+@search_settings(60)
 @given(histories())
 def test_packed_jobs_change_nothing(history: History) -> None:
     fast = Replica(history.genesis, 0, HOME)
@@ -47,7 +47,7 @@ def test_packed_jobs_change_nothing(history: History) -> None:
     assert again.digest() == kept.digest()
 
 
-@effort(100)
+@search_settings(100)
 @given(seeds)
 def test_contents_are_the_last_word_on_each_key(seed: int) -> None:
     rng = random.Random(seed)

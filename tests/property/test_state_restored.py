@@ -21,8 +21,8 @@ from finality.core.quorum.replica import Replica, Start
 from finality.core.quorum.state_topic import MARKER, CommitRecord, Contents, encode_commit
 from finality.core.records import Record
 from finality.workers.reconciler.flusher import Flusher
-from support.histories.drawn import HOME, History, Shape, build, histories, seeds
-from support.histories.effort import effort
+from support.histories.drawn import HOME, History, HistoryOptions, build, histories, seeds
+from support.histories.effort import search_settings
 from support.histories.state_topic import StateTopic
 
 
@@ -128,7 +128,7 @@ def test_a_replica_can_begin_from_the_topic_at_any_moment() -> None:
     """Only before the first flush is there nothing to restore. A short history may never get that far."""
     restored: list[bool] = []
 
-    @effort(40)
+    @search_settings(40)
     @given(histories(), seeds)
     def check(history: History, seed: int) -> None:
         line = Line(history, random.Random(seed))
@@ -152,7 +152,7 @@ def flushed(seed: int) -> Line:
     """A line whose topic holds a flush with some items."""
     for setup in range(seed, seed + 10_000, 100):
         rng = random.Random(setup)
-        line = Line(build(rng, [rng.randrange(2**32) for _ in range(40)], Shape()), rng)
+        line = Line(build(rng, [rng.randrange(2**32) for _ in range(40)], HistoryOptions()), rng)
         while line.fed < len(line.input):
             line.go()
         if isinstance(line.begin(line.topic.contents()), Replica) and len(held(line)) > 4:

@@ -11,11 +11,11 @@ from finality.core.quorum.replica import Replica
 from finality.core.results.job_table import LatestEntry, latest_entry_of
 from finality.core.results.rows_from_state import entries_of_state
 from support.histories.drawn import HOME, History, histories
-from support.histories.effort import effort
+from support.histories.effort import search_settings
 
 
 @pytest.mark.slow(also_in_python=True)
-@effort(100)
+@search_settings(100)
 @given(histories())
 def test_the_state_has_the_last_word_on_every_job_that_it_remembers(history: History) -> None:
     replica = Replica(history.genesis, 0, HOME)

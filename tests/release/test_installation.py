@@ -75,13 +75,13 @@ def test_an_installation_runs_the_quickstart(way, request, tmp_path):
     else:
         folder.mkdir()
     with closing(Shell(folder)) as shell:
-        shell.tell(f"unset PYTHONPATH; REPOSITORY=file://localhost{ROOT}")
-        shell.tell(f"export CARGO_TARGET_DIR={ROOT}/build/cargo")  # It holds the accelerator's compiled dependencies.
+        shell.run(f"unset PYTHONPATH; REPOSITORY=file://localhost{ROOT}")
+        shell.run(f"export CARGO_TARGET_DIR={ROOT}/build/cargo")  # It holds the accelerator's compiled dependencies.
         for line in next(block for block in blocks(page) if block.heading == heading).lines:
             line = line.replace("/opt/finality", str(home)).replace("~/finality-venv", str(home))
             line = line.replace("[api]", "[api,stack]")  # The quickstart needs the local Kafka and Redis.
-            assert shell.tell(line) == 0, f"{line}\n{shell.said()}"
-        assert shell.said().endswith(f"finality {__version__}\naccelerator: in use\n"), shell.said()
-        shell.tell("command -v finality; python -c 'import finality; print(finality.__file__)'")
-        assert all(line.startswith(f"{home}/") for line in shell.said().splitlines()[-2:]), shell.said()
+            assert shell.run(line) == 0, f"{line}\n{shell.output()}"
+        assert shell.output().endswith(f"finality {__version__}\naccelerator: in use\n"), shell.output()
+        shell.run("command -v finality; python -c 'import finality; print(finality.__file__)'")
+        assert all(line.startswith(f"{home}/") for line in shell.output().splitlines()[-2:]), shell.output()
         Quickstart(shell).follow(7)

@@ -14,7 +14,7 @@ from finality.client import Finality
 from finality.core.errors import FinalityError
 from finality.settings import load_context
 from serve.served import write_config
-from support.command import Ended
+from support.command import CommandResult
 from support.servers.kafka_case import fresh_name
 from support.waiting import until
 from support.web.alert_receivers import SECRET
@@ -109,10 +109,10 @@ class TeamSite:
         with chdir(self.home):
             done = CliRunner().invoke(command_line(line.split()[0]), line, env=environment)
         if isinstance(error := done.exception, FinalityError):
-            return Ended(error.exit_code, done.stdout, f"{done.stderr}{error}")
+            return CommandResult(error.exit_code, done.stdout, f"{done.stderr}{error}")
         if isinstance(error, Exception):
             raise error
-        return Ended(done.exit_code, done.stdout, done.stderr)
+        return CommandResult(done.exit_code, done.stdout, done.stderr)
 
     def _write_files(self, team):
         (self.home / team).mkdir(parents=True)

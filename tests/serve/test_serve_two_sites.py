@@ -80,7 +80,7 @@ def assert_nothing_lost(case, work, load, active, standby):
     """The first site is active again: each event counts once, and both dashboards show the same outcomes."""
     load.finish()
     case.flush()
-    case.judge_site(open_site(load_context(str(case.config)), "primary"), work)
+    case.verify_site(open_site(load_context(str(case.config)), "primary"), work)
     wanted = {key: outcome for key, (_, outcome) in work.outcomes.items()}
     for site in (active, standby):
 

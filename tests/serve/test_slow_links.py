@@ -12,7 +12,7 @@ from serve.conftest import Starter
 from serve.own_topics import command
 from serve.served import write_config
 from support.cases import running
-from support.servers.proxy import Distance
+from support.servers.proxy import LatencyProxy
 from support.servers.stack_fixture import FEW_THREADS
 from support.waiting import until
 
@@ -23,11 +23,11 @@ class Links:
     """Two sites, with a second way to the primary's Kafka and Redis that can be made slow."""
 
     def __init__(self, held, folder):
-        self.kafka = held.enter_context(Distance(0, 0))
+        self.kafka = held.enter_context(LatencyProxy(0, 0))
         far = {"primary-1": self.kafka.port}
         self.stack = held.enter_context(Stack.start(folder, "slow", far=far, overrides=FEW_THREADS, tied=True))
         self.kafka.target = self.stack.plan.of_site("primary")[0].far_port
-        self.redis = held.enter_context(Distance(self.stack.plan.redis.port, 0))
+        self.redis = held.enter_context(LatencyProxy(self.stack.plan.redis.port, 0))
 
     def far(self, config):
         """Return the same configuration, but with the second way."""
@@ -94,7 +94,7 @@ def test_status_and_watch_see_a_distant_site_running(serve, links, tmp_path):
     try:
         (status,) = command(far, "site", "status", "--site", "primary", "--json").document["sites"]
         assert (status["role"], status["voters"][0]["lives"]) == ("active", True)
-        watcher.says("primary is ")
+        watcher.wait_for_line("primary is ")
         assert watcher.said == "primary is active and reachable\n"
     finally:
         watcher.kill()

@@ -123,7 +123,7 @@ def test_a_record_that_somebody_else_writes_into_the_copy_is_named(sites: Callab
     here = sites(log_time="events")
     copier = settled(here)
     copier.signal(signal.SIGSTOP)  # it must find both records: alone, the forged one says that the source lost records
-    copier.stands_still()
+    copier.wait_until_suspended()
     here.forge("input", 1)
     here.write_input(1, b"what the source says", ((KIND, COMMAND),))
     copier.signal(signal.SIGCONT)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from finality.core.records import BLOCK, KIND
-from support.cases.plain_reader import PlainRecord, read_plain
+from support.cases.plain_reader import OutputRecord, read_output_topic
 from support.cases.site_case import SiteCase
 from support.cases.workload import Workload, borg_rows
 from support.command import faults_of, finality
@@ -14,10 +14,10 @@ from support.waiting import until
 TOPICS = ("deltas", "outcomes", "commands", "dead-letters")
 
 
-def plain(here: SiteCase, site: str, topic: str, partition: int) -> list[PlainRecord]:
+def plain(here: SiteCase, site: str, topic: str, partition: int) -> list[OutputRecord]:
     """What a foreign consumer finds at a site."""
     handle = {"primary": here.site, "dr": here.dr}[site]
-    return read_plain(handle.kafka.servers, handle.names.topic(topic), partition)
+    return read_output_topic(handle.kafka.servers, handle.names.topic(topic), partition)
 
 
 def test_a_foreign_consumer_moves_to_the_other_site_without_a_gap_or_a_repeat(sites: Callable[..., SiteCase]) -> None:

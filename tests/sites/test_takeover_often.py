@@ -76,4 +76,4 @@ def test_there_and_back_twice_under_load(sites: Callable[..., SiteCase]) -> None
         here.finality("run", "ingest", *(() if site == "primary" else ("--from", "primary", "--site", "dr")))
     load.finish()
     here.flush()
-    here.judge_site(here.site, work)
+    here.verify_site(here.site, work)

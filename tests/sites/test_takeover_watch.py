@@ -23,15 +23,15 @@ def test_it_takes_over_when_the_site_is_gone_and_its_witness_agrees(sites: Calla
     witness = f"test -e '{word}'"
     fence = f"touch '{fenced}'"
     watcher = here.finality("site", "watch", "--after", "10", "--witness", witness, "--fence", fence)
-    watcher.says("primary is active and reachable", meanwhile=load.step)
+    watcher.wait_for_line("primary is active and reachable", meanwhile=load.step)
     for service in near:
         service.kill()
-    watcher.says("primary is down: no voter is running there")
-    watcher.says("no failover: the witness test -e")
+    watcher.wait_for_line("primary is down: no voter is running there")
+    watcher.wait_for_line("no failover: the witness test -e")
     assert not fenced.exists()
     word.touch()
     watcher.ends(0)
     assert fenced.exists()
     load.finish()
     here.flush()
-    here.judge_site(here.dr, work)
+    here.verify_site(here.dr, work)

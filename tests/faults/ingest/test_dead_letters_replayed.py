@@ -16,14 +16,14 @@ from finality.kafka.client.connection import open_admin
 from finality.lab.expected_outcomes import truth_of_rows
 from support.cases.fault_case import Case
 from support.cases.workload import Workload, borg_rows
-from support.command import Ended, faults_of, finality
+from support.command import CommandResult, faults_of, finality
 from support.waiting import until
 
 WRONG = "slurm"  # its rows have other columns
 FAILED = b"3"  # of a Borg job, in the column of events
 
 
-def ask(case: Case, *words: str) -> Ended:
+def ask(case: Case, *words: str) -> CommandResult:
     """A command of the product."""
     return finality(*words, folder=case.folder, FINALITY_CONFIG=str(case.config))
 

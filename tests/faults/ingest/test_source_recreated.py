@@ -40,7 +40,7 @@ def test_every_event_of_a_recreated_source_topic_is_processed(case) -> None:
     def arrive(jobs):
         def missing():
             here.watch.read()
-            return [job for job in jobs if job not in here.watch.said]
+            return [job for job in jobs if job not in here.watch.latest_outcomes]
 
         until(lambda: not missing(), lambda: f"{missing()}; {ingest}", patience_s=45)
         until(lambda: progress_of(here.kafka, group, topic, 0).committed == len(jobs), "the committed offset")

@@ -73,7 +73,7 @@ def test_what_is_accepted_is_in_kafka_and_what_is_not_may_be_sent_again(
     box = Outbox({"primary": kafka.settings}, names, lambda: "primary", limit_s=2)
     with TestClient(Litestar([intake_routes(context, case.gate, box)], exception_handlers=HANDLERS)) as client:
         until(lambda: deliver(client).status_code == 202, "the first one")
-        with kafka.standing_still(broker_pid):
+        with kafka.suspended(broker_pid):
             late = deliver(client)
             assert late.status_code == 503, late.text
             assert "retry-after" in late.headers, late.text

@@ -71,7 +71,7 @@ def test_an_open_connection_does_not_hide_a_broker_that_stands_still(kafka, open
     topic = kafka.topic()
     kafka.fill(topic, [b"a"])
     assert values(kafka, topic) == [b"a"]
-    with kafka.standing_still(broker_pid), pytest.raises(DependencyError):
+    with kafka.suspended(broker_pid), pytest.raises(DependencyError):
         greet(kafka.settings, 1.0)
 
 

@@ -102,7 +102,7 @@ def test_records_that_retention_took_unread_hold_log_time(kafka: KafkaCase) -> N
 def test_brokers_that_do_not_answer_hold_log_time(kafka: KafkaCase, broker_pid: int) -> None:
     watched = _Watched(kafka)
     watched.becomes("")
-    with kafka.standing_still(broker_pid):
+    with kafka.suspended(broker_pid):
         watched.becomes("the position of ingest is unknown")
     watched.becomes("")
 

@@ -30,15 +30,15 @@ from finality.redis.server_connection import RedisOptions
 from finality.redis.vote_store import RedisVoteStore
 from finality.workers.job_table_writer import ReadModelOptions, ReadModelWriter
 from support.cases.workload import Workload, borg_rows
-from support.histories.borg_history import HOME, written
-from support.histories.log_history import MemoryLog, attested_log
+from support.histories.borg_history import HOME, encoded_event
+from support.histories.log_history import MemoryLog, certified_log
 from support.servers.redis_servers import RedisServer, flavours
 from support.waiting import until
 
 PATIENT = RedisOptions(timeout_s=30.0)
 NAMES = Names("readmodel")
 Said = tuple[int, str, str]
-GENESIS, LOG = attested_log([written(event) for event in Workload(borg_rows(1_000)).events])
+GENESIS, LOG = certified_log([encoded_event(event) for event in Workload(borg_rows(1_000)).events])
 
 
 @pytest.fixture(scope="module", params=sorted(flavours()))

@@ -47,7 +47,7 @@ def test_usage_and_faults_appear_on_the_right_job(site, traced):
     site.apply("clean", targetState={"metrics": {"usage_write_errors": "== 0", "usage_oom_kills": "== 0"}})
     site.apply("slowed", agent={"cpuQuota": "10%"})
     agent = traced.agent("--guard=on")
-    assert agent.metric("finality_agent_ebpf") == 1, agent.said
+    assert agent.metric("finality_agent_ebpf") == 1, agent.output
     disk = traced.mount("disk", "tmpfs", "size=64k")
     jobs = {
         "clean": traced.exec("clean", *PYTHON, WORK),
@@ -78,7 +78,7 @@ def test_usage_and_faults_appear_on_the_right_job(site, traced):
     assert runs["careless"].phase == "SUCCEEDED"
     assert runs["careless"].outcome == "VIOLATED"
     assert runs["clean"].outcome == "SATISFIED"
-    first = {entry["name"]: entry["metrics"] for entry in site.partition.said if entry["kind"] == "outcome"}
+    first = {entry["name"]: entry["metrics"] for entry in site.partition.entries if entry["kind"] == "outcome"}
     assert first == {name: run.metrics for name, run in runs.items()}, "no summary needed an amendment"
     assert agent.metric("finality_agent_write_errors_total") == 7
     assert agent.metric("finality_agent_oom_kills_total") == 1
@@ -91,7 +91,7 @@ def test_usage_and_faults_appear_on_the_right_job(site, traced):
 def test_without_ebpf_failed_writes_are_unknown_and_commands_run_as_usual(site, box):
     site.apply("careless", targetState={"metrics": {"usage_write_errors": "== 0"}})
     agent = box.agent()
-    assert "eBPF is unavailable" in agent.said
+    assert "eBPF is unavailable" in agent.output
     box.exec("careless", *PYTHON, FAILING, "/dev/full", "0").communicate(timeout=60)
     run = ended(site, "careless")
     assert run.outcome == "UNPROVEN"
@@ -153,7 +153,7 @@ def test_pods_and_slurm_jobs_get_their_summaries_and_are_never_changed(site, tra
     for key, series in zip(keys, ("etl", "array"), strict=True):  # The collector sees the Slurm job only now.
         site.event(key, "SUCCEEDED", series=series)
     site.tick()
-    until(lambda: not any(site.jobs.job(key).said.delta for key in keys), lambda: f"the summaries: {agent.said}")
+    until(lambda: not any(site.jobs.job(key).said.delta for key in keys), lambda: f"the summaries: {agent.output}")
     site.tick(31)
     runs = [site.jobs.job(key).said for key in keys]
     assert [(run.kind, run.outcome) for run in runs] == [("outcome", "SATISFIED")] * 2

@@ -16,7 +16,7 @@ from finality.core.hashing import chain_next, entry_hash
 from finality.core.job_key import job_key
 from finality.core.log.read_entries import LogView
 from support.api.api_case import CONTRACT, ApiCase, model_events
-from support.histories.borg_history import HOME, Written
+from support.histories.borg_history import HOME, EncodedEvent
 
 KEYS = [
     job_key("acme", "canonical", "here", "a/b", "100%"),
@@ -27,9 +27,9 @@ KEYS = [
 DOTS = [job_key("acme", "canonical", "..", "x", "."), job_key("..", "canonical", "here", "x", "..")]
 
 
-def ended(key: str, phase: str = "SUCCEEDED") -> Written:
+def ended(key: str, phase: str = "SUCCEEDED") -> EncodedEvent:
     """An event that ends a job."""
-    return Written(key.encode(), msgspec.json.encode({"job": key, "phase": phase, "at": "1772000000000000000"}))
+    return EncodedEvent(key.encode(), msgspec.json.encode({"job": key, "phase": phase, "at": "1772000000000000000"}))
 
 
 @pytest.fixture(scope="module")

@@ -21,7 +21,7 @@ from finality.core.job_key import job_key
 from finality.core.results.dead_letter import Letter
 from finality.features.contracts.apply import Applied
 from support.api.api_case import CONTRACT, DATA, ApiCase, model_events
-from support.histories.borg_history import Written
+from support.histories.borg_history import EncodedEvent
 
 FORMULA = job_key("=1+1", "canonical", "here", "x", "@cmd")
 SITE = {
@@ -91,7 +91,7 @@ def case(tmp_path_factory: pytest.TempPathFactory, applied: list[Applied]) -> It
             }
         ],
     }
-    made = ApiCase(tmp_path_factory.mktemp("api"), [*model_events(), Written(FORMULA.encode(), event)], 1, **given)
+    made = ApiCase(tmp_path_factory.mktemp("api"), [*model_events(), EncodedEvent(FORMULA.encode(), event)], 1, **given)
     made.visitors |= {
         "reader": Visitor("r", "reader", None),
         "umbra": Visitor("u", "operator", frozenset({"umbra"})),

@@ -18,7 +18,7 @@ from finality.core.notes import Notes, note_key
 from finality.features.scaling.decisions import DECISION, FLEET, Decision, FleetState, Rule
 from finality.options import FleetOptions
 from support.api.api_case import ApiCase
-from support.histories.borg_history import Written
+from support.histories.borg_history import EncodedEvent
 
 BEGIN = 1_772_000_000
 PHASES = ("SUCCEEDED", "SUCCEEDED", "SUCCEEDED", "FAILED", "CANCELLED")
@@ -31,11 +31,11 @@ CONTRACT = {
 DECIDED = Decision(mode="STEADY", before=1, after=3, rules=(Rule("load", "yes", "x"),), busy=2, percent=99.0)
 
 
-def ended(tenant: str, number: int, phase: str) -> Written:
+def ended(tenant: str, number: int, phase: str) -> EncodedEvent:
     """One job a second."""
     key = job_key(tenant, "canonical", "here", "run", f"{tenant}-{number}")
     event = {"job": key, "phase": phase, "at": str((BEGIN + number) * 10**9)}
-    return Written(key.encode(), msgspec.json.encode(event))
+    return EncodedEvent(key.encode(), msgspec.json.encode(event))
 
 
 EVENTS = [ended(tenant, number, phase) for number, phase in enumerate(PHASES * 20) for tenant in ("acme", "umbra")]

@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from support.command import Ended, finality
+from support.command import CommandResult, finality
 from support.records.mapped_files import DATA
 
 CONTEXT = """
@@ -28,7 +28,7 @@ spec: {targetState: {phase: SUCCEEDED}}
 """
 
 
-def one_line(done: Ended) -> str:
+def one_line(done: CommandResult) -> str:
     """The only line on standard error; standard output is empty."""
     assert done.out == ""
     assert done.err.endswith("\n")

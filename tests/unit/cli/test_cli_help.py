@@ -168,7 +168,7 @@ def test_colours_are_for_terminals_and_can_be_turned_off(tmp_path: Path) -> None
         terminal = Terminal(words, tmp_path, changes)
         try:
             assert terminal.end() == 0
-            assert ("\x1b[31mFAILED" in terminal.said) == there, terminal.said
+            assert ("\x1b[31mFAILED" in terminal.output) == there, terminal.output
         finally:
             terminal.close()
     assert "\x1b" not in finality(*check, folder=tmp_path).out
@@ -188,8 +188,8 @@ def test_long_work_shows_how_far_it_is_and_leaves_no_trace(tmp_path: Path) -> No
     terminal = Terminal(["sh", "-c", shlex.join(map(str, words)) + " > found.json"], tmp_path, {"TERM": "xterm"})
     try:
         assert terminal.end() == 0
-        assert re.search(r"reading.* [\d,]+ records", terminal.said), terminal.said
-        assert terminal.said.endswith(("\x1b[2K", "\x1b[?25h")), terminal.said[-200:]
+        assert re.search(r"reading.* [\d,]+ records", terminal.output), terminal.output
+        assert terminal.output.endswith(("\x1b[2K", "\x1b[?25h")), terminal.output[-200:]
     finally:
         terminal.close()
     assert json.loads((tmp_path / "found.json").read_text())["jobs"]

@@ -18,7 +18,7 @@ from finality.core.log.read_entries import CertifiedEntry
 from finality.core.notes import Notes
 from finality.core.results.job_table import latest_entry_of, read_row, row_of
 from finality.site.jobs import LatestEntries
-from support.command import Ended, faults_of, finality
+from support.command import CommandResult, faults_of, finality
 from support.histories.small_partition import BASE, JOB, Partition
 
 HOSTILE = "no \x1b[2J space\nsecond \x07 line"
@@ -30,7 +30,7 @@ def run(day: int, time: str = "05:01", **more: Any) -> dict[str, Any]:
     return {"job": {"id": f"{day}-{time}"}, "series": "billing", "phase": "SUCCEEDED", "start": at, "at": at, **more}
 
 
-def dry_run(folder: Path, spec: dict[str, Any], events: list[dict[str, Any]], *words: str) -> Ended:
+def dry_run(folder: Path, spec: dict[str, Any], events: list[dict[str, Any]], *words: str) -> CommandResult:
     (folder / "c.yaml").write_text(json.dumps({**BASE, "metadata": {"name": "c"}, "spec": spec}))
     (folder / "events").write_text("\n".join(map(json.dumps, events)))
     return finality("contracts", "dry-run", "c.yaml", "events", *words, folder=folder)
@@ -94,7 +94,9 @@ def test_jobs_list_and_show_name_the_job(monkeypatch: pytest.MonkeyPatch) -> Non
     part = Partition(fold=3)
     part.event("PENDING", at=1, name="load", series="billing", url="https://ci.example/1", labels={"a": "\x1b"})
     part.event("RETRYING", at=2, message=HOSTILE)
-    history = [CertifiedEntry(n, n, 0, encode(row), b"", bytes(32), 0, 1, 1, ()) for n, row in enumerate(part.said, 1)]
+    history = [
+        CertifiedEntry(n, n, 0, encode(row), b"", bytes(32), 0, 1, 1, ()) for n, row in enumerate(part.entries, 1)
+    ]
     stored = read_row(b"0" + row_of(*latest_entry_of(history[-1])).word)
     assert stored is not None
     monkeypatch.setattr("finality.cli.direct_access.chosen_site", lambda *_: SimpleNamespace(genesis=part.genesis))

@@ -22,7 +22,7 @@ from support.api.intake_case import IntakeCase
 from support.command import finality
 from support.readme import CONTRACT, CRONTAB, DEMO_PAGE, README, Block, block_with, blocks, checkout, cron_command
 from support.records.mapped_files import SHIPPED
-from support.terminal import kept
+from support.terminal import golden_and_actual
 from support.tree import ROOT
 
 FIRST_SCREEN = README[: README.index("\n## ")]
@@ -86,7 +86,7 @@ def test_make_has_the_targets_that_people_rely_on() -> None:
 def test_the_demo_s_output_is_of_a_run_that_was_right() -> None:
     """The very screen that the test of the demo records, with that run's figures."""
     (shown,) = re.findall(r"^## What the demo shows\n.*?^```text\n(.*?)^```$", DEMO_PAGE, re.M | re.S)
-    golden, seen = kept("demo", shown)
+    golden, seen = golden_and_actual("demo", shown)
     assert seen in golden
 
 

@@ -41,11 +41,11 @@ from finality.runtime.telemetry.health import Pulse
 from finality.runtime.telemetry.http_endpoints import Address
 from finality.settings import Context
 from finality.site import jobs, log_reader
-from support.api.api_case import CONTRACT, given_of
+from support.api.api_case import CONTRACT, api_dependencies
 from support.api.reports import report_and_files
 from support.command import faults_of
-from support.histories.borg_history import HOME, event_records, head, written
-from support.histories.log_history import MemoryLog, attested_log
+from support.histories.borg_history import HOME, encoded_event, event_records, initial_records
+from support.histories.log_history import MemoryLog, certified_log
 
 DAY_MS = 86_400_000
 FIRST_MS = 1_700_000_000_000
@@ -60,8 +60,8 @@ class Site:
     def __init__(self) -> None:
         events = [Event(job=OPEN, phase="RUNNING", at="5", start="5")]
         events += [Event(job=f"{PREFIX}{day}", phase="SUCCEEDED", at=str(10 + day)) for day in range(DAYS)]
-        rows = [written(event) for event in events]
-        self.genesis_value, records = attested_log(rows, 1, CONTRACT)
+        rows = [encoded_event(event) for event in events]
+        self.genesis_value, records = certified_log(rows, 1, CONTRACT)
         self.log = [replace(row, timestamp=FIRST_MS + row.offset * DAY_MS) for row in records]
         self.genesis = decode_genesis(self.genesis_value)
         self.home = HOME
@@ -71,7 +71,7 @@ class Site:
         self.head = 0
         replica = Replica(self.genesis_value, 0, HOME)
         view = LogView(self.genesis_value, 0, HOME)
-        for record in (*head(self.genesis_value, CONTRACT), *event_records(rows)):
+        for record in (*initial_records(self.genesis_value, CONTRACT), *event_records(rows)):
             replica.feed(record)
         replica.fold.state.drop_tombstones([f"{PREFIX}{day}" for day in range(DAYS - 3)])
         for record in self.log[:-1]:
@@ -127,7 +127,7 @@ def days_in(index: JobIndex) -> list[int]:
 
 
 def api_of(index: JobIndex) -> TestClient[Any]:
-    return TestClient(build_app(given_of(index.jobs, Changes()), SimpleNamespace(visitor=lambda *_: EVERYBODY)))
+    return TestClient(build_app(api_dependencies(index.jobs, Changes()), SimpleNamespace(visitor=lambda *_: EVERYBODY)))
 
 
 def test_finished_jobs_leave_the_index_by_age_and_open_ones_stay(site: Site, tmp_path: Path) -> None:

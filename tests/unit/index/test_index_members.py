@@ -23,7 +23,7 @@ from finality.index.read_index import IndexReader
 from finality.index.write_index import IndexWriter
 from support.across_runs.dependent_runs import contract
 from support.api.api_case import ApiCase
-from support.api.written_runs import T0, back_to_form_4, index_runs, run_entry
+from support.api.written_runs import T0, downgrade_to_schema_4, index_runs, run_entry
 from support.command import faults_of
 
 BACK_TO_FORM_3 = """
@@ -44,7 +44,7 @@ def test_a_file_of_form_3_gets_its_members_and_misses(tmp_path):
         run_entry("c", 2, "VIOLATED", series="lint", phase="SKIPPED", contract=["default", ""]),
     ]
     index_runs(tmp_path / "i", runs)
-    back_to_form_4(tmp_path / "i", BACK_TO_FORM_3)
+    downgrade_to_schema_4(tmp_path / "i", BACK_TO_FORM_3)
     index_runs(tmp_path / "i", [])
     with closing(IndexReader(tmp_path / "i")) as jobs:
         assert jobs.series(SeriesQuery(), 9)[1] == {"failed": 1, "cancelled": 1}

@@ -22,7 +22,7 @@ from finality.features.alerts.try_receivers import try_receivers
 from finality.runtime.log_lines import secrets_of
 from finality.settings import Context, load_context
 from support.api.alert_case import AlertCase, problem
-from support.api.order_case import OrderCase, action_of, order_of
+from support.api.order_case import ExecutorCase, action_of, enqueue_request
 from support.web.issuer import LoopbackIssuer
 from support.web.probe_once import probe
 from support.web.raw_servers import ProxyServer, RawServer, loopback_only, response
@@ -55,8 +55,8 @@ def try_alert(context: Context, url: str) -> bool:
 def act(context: Context, url: str) -> bool:
     (Path(context.path).parent / "actions").mkdir(exist_ok=True)
     actions_of(context)
-    case = OrderCase()
-    order_of(case, 7)
+    case = ExecutorCase()
+    enqueue_request(case, 7)
     order = read_order(case.topic.values[0])
     action = action_of(f'http: {{url: "{url}/run"}}')
     assert order is not None

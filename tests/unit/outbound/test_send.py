@@ -19,7 +19,7 @@ from clusters.secured import Authority
 from finality.outbound.http_messages import InvalidRequest, NotSent, PossiblySent, Request, Response
 from finality.outbound.proxy_and_tls import ENVIRONMENT, Route
 from finality.outbound.request import send
-from support.waiting import PATIENCE_S
+from support.waiting import TIMEOUT_S
 from support.web.raw_servers import ProxyServer, RawServer, loopback_only, response
 
 __all__ = ["loopback_only"]
@@ -50,7 +50,7 @@ def proxy(secure: RawServer) -> Iterator[ProxyServer]:
         yield server
 
 
-def get(url: str, route: Route = DIRECT, timeout_s: float = PATIENCE_S, max_bytes: int = 100) -> Response:
+def get(url: str, route: Route = DIRECT, timeout_s: float = TIMEOUT_S, max_bytes: int = 100) -> Response:
     return send(Request("GET", url), route, timeout_s, max_bytes)
 
 
@@ -65,7 +65,7 @@ def drip(start: bytes) -> Iterator[bytes]:
 def test_a_request_arrives_as_written_and_an_error_status_is_a_response(plain: RawServer) -> None:
     plain.reply = lambda request: response(429, b"later", "Retry-After: 7")
     request = Request("POST", f"{plain.url}/a%2Fb?c=d", {"user-agent": "mine", "X-Name": " Zoë "}, b"body")
-    found = send(request, DIRECT, PATIENCE_S, 100)
+    found = send(request, DIRECT, TIMEOUT_S, 100)
     assert (found.status, found.body, found.retry_after_s, found.is_success) == (429, b"later", 7, False)
     (seen,) = plain.received
     assert seen.method == "POST"
@@ -147,7 +147,7 @@ def test_a_request_that_cannot_connect_was_not_sent() -> None:
 )
 def test_an_invalid_request_is_rejected_without_its_text(plain: RawServer, path: str, value: str) -> None:
     with pytest.raises(InvalidRequest) as caught:
-        send(Request("GET", plain.url + path, {"Authorization": value}), Route(allowed=(plain.url,)), PATIENCE_S, 0)
+        send(Request("GET", plain.url + path, {"Authorization": value}), Route(allowed=(plain.url,)), TIMEOUT_S, 0)
     assert "secret" not in str(caught.value)
     assert plain.received == []
 

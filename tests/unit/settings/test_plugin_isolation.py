@@ -13,7 +13,7 @@ from finality.plugins.registry import PLUGINS
 from finality.sources.base import SourceSettings
 from finality.sources.registry import source_by_name
 from support.api.alert_case import MINUTE, AlertCase, problem
-from support.api.order_case import OrderCase, action_of, order_of
+from support.api.order_case import ExecutorCase, action_of, enqueue_request
 from support.command import finality
 from support.systems.installed_plugins import plugin_folder
 from support.waiting import until
@@ -121,8 +121,8 @@ def test_the_previous_plugin_maps_what_the_new_one_cannot_and_is_drained_afterwa
 def test_a_request_is_repeated_only_if_that_is_safe(lines, mode, idempotent, line):
     use("target")
     call = {"name": "troubled-target", "arguments": {"mode": mode, "text": "hello"}, "idempotent": idempotent}
-    case = OrderCase(action_of(f"plugin: {json.dumps(call)}"))
-    order_of(case, 1)
+    case = ExecutorCase(action_of(f"plugin: {json.dumps(call)}"))
+    enqueue_request(case, 1)
     executor = case.begin()
     until(lambda: line in "".join(case.lines), lambda: str(case.lines), executor.step)
     assert ("in doubt" in "".join(case.lines)) == line.startswith("in doubt")
@@ -131,11 +131,11 @@ def test_a_request_is_repeated_only_if_that_is_safe(lines, mode, idempotent, lin
 
 def test_a_reload_waits_for_running_requests_and_starts_no_new_one(tmp_path):
     script = f"while [ ! -e {tmp_path}/go ]; do sleep 0.05; done"
-    case = OrderCase(action_of(f"command: {json.dumps({'run': ['/bin/sh', '-c', script]})}"), commands=("/bin/sh",))
-    first = order_of(case, 1)
+    case = ExecutorCase(action_of(f"command: {json.dumps({'run': ['/bin/sh', '-c', script]})}"), commands=("/bin/sh",))
+    first = enqueue_request(case, 1)
     executor = case.begin()
     executor.step()
-    order_of(case, 2)
+    enqueue_request(case, 2)
     assert not executor.wind_down()
     (tmp_path / "go").touch()
     until(executor.wind_down, "the running request")

@@ -13,7 +13,7 @@ from finality.kafka.unread_sources import UnreadSource
 from finality.site.fork.report import Histories, ProgressLines, report_of, takeover_of
 from support.histories.fork_reports import GENESIS_VALUE, fates, forked, report
 from support.histories.logs import DR, PRIMARY
-from support.histories.parted import SOURCE_TOPIC, Stretch, TwoSites
+from support.histories.parted import SOURCE_TOPIC, MemoryPartition, TwoSites
 
 
 def test_both_histories_are_one_up_to_the_last_copied_record() -> None:
@@ -130,7 +130,7 @@ def test_after_there_and_back_each_takeover_has_its_own_report() -> None:
     there.plan()
     there.new.ingest(5, opens=True)
     there.new.publish()
-    back = there.turned()
+    back = there.with_roles_swapped()
     back.copy()
     back.new.publish()
     back.old.ingest(6)
@@ -150,7 +150,7 @@ def test_who_lost_its_site_at_once_after_it_began_to_lead_has_a_report() -> None
     back = TwoSites.begin(GENESIS_VALUE)
     back.old.ingest(0)
     back.plan()
-    there = back.turned()
+    there = back.with_roles_swapped()
     there.copy()
     there.old.ingest(1, opens=True)
     there.force()
@@ -244,7 +244,7 @@ def test_a_long_history_is_not_read() -> None:
     sites.copy()
     sites.old.ingest(3_000)
     sites.force()
-    stretches = [Stretch(site.of(kind)) for site in (sites.new, sites.old) for kind in ("input", "log")]
+    stretches = [MemoryPartition(site.of(kind)) for site in (sites.new, sites.old) for kind in ("input", "log")]
     takeover = takeover_of(GENESIS_VALUE, sites.commands)
     histories = Histories(
         GENESIS_VALUE,
@@ -255,7 +255,7 @@ def test_a_long_history_is_not_read() -> None:
         sites.order,
     )
     assert [row["job"] for row in report_of(takeover, histories)["orphans"]] == ["t/s/i/run/3000"]
-    assert stretches[0].read_records + stretches[2].read_records < 100
+    assert stretches[0].read_count + stretches[2].read_count < 100
 
 
 @pytest.mark.parametrize(

@@ -24,14 +24,14 @@ from finality.site.audit.control_tail import ControlTail
 from finality.site.log_reader import LogReader, PartitionScan, open_log, view_of
 from support.api.api_case import CONTRACT, model_events
 from support.histories.borg_history import HOME
-from support.histories.log_history import MemoryLog, attested_log
+from support.histories.log_history import MemoryLog, certified_log
 
 HALF = 4  # records
 
 
 @cache
 def history() -> tuple[bytes, list[Record], list[CertifiedEntry]]:
-    genesis, records = attested_log(model_events(), 5, CONTRACT)
+    genesis, records = certified_log(model_events(), 5, CONTRACT)
     assert len(records) > HALF + 1
     view = LogView(genesis, 0, HOME)
     return genesis, records, [entry for record in records for entry in view.read(record)]

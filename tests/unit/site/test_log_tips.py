@@ -19,7 +19,7 @@ from finality.site import await_command, log_end_positions, log_reader
 from support.api.api_case import CONTRACT, model_events
 from support.histories.borg_history import HOME
 from support.histories.control_in_memory import KAFKA
-from support.histories.log_history import attested_log
+from support.histories.log_history import certified_log
 
 TAIL = 10
 SHORT_TAIL = 3
@@ -27,7 +27,7 @@ SHORT_TAIL = 3
 
 @cache
 def history() -> tuple[bytes, list[Record]]:
-    genesis, records = attested_log(model_events(), 1, CONTRACT)
+    genesis, records = certified_log(model_events(), 1, CONTRACT)
     assert len(records) > 20
     return genesis, records
 

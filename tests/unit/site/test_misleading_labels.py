@@ -17,8 +17,8 @@ from finality.site.fork.diverged_outcomes import SharedLog, outcomes_behind
 from finality.site.jobs import speaks_of
 from finality.verify.drill_report.read_site_logs import Partition, Site
 from finality.verify.refold import Refold
-from support.histories.borg_history import HOME, event_records, head, written
-from support.histories.log_history import attested_log
+from support.histories.borg_history import HOME, encoded_event, event_records, initial_records
+from support.histories.log_history import certified_log
 
 JOB = "acme/canonical/prod/run/a"
 OTHER = "acme/canonical/prod/run/b"
@@ -29,10 +29,10 @@ class History:
 
     def __init__(self, **labels: str) -> None:
         self.events = [
-            written(Event(job=JOB, phase="RUNNING", at="5", labels=labels)),
-            written(Event(job=OTHER, phase="SUCCEEDED", at="6")),
+            encoded_event(Event(job=JOB, phase="RUNNING", at="5", labels=labels)),
+            encoded_event(Event(job=OTHER, phase="SUCCEEDED", at="6")),
         ]
-        self.genesis, self.log = attested_log(self.events, 1, fold_version=3, digest_every=1, settle="0")
+        self.genesis, self.log = certified_log(self.events, 1, fold_version=3, digest_every=1, settle="0")
         self.tip = first_tip(self.genesis, decode_genesis(self.genesis), 0)
         view = LogView(self.genesis, 0, HOME)
         self.entries = [entry for record in self.log for entry in view.read(record)]
@@ -75,6 +75,6 @@ def test_a_drill_report_counts_only_real_digests(monkeypatch):
     monkeypatch.setattr(Site, "count_digest", lambda site, entry: counted.append(json.loads(entry)["kind"]))
     site = Site(history.genesis, HOME, 0, True, True)
     partition = Partition(site, 0, Refold(history.genesis, 0, *HOME), lambda entry: None)
-    partition.read(iter([*head(history.genesis, None), *event_records(history.events)]), iter(history.log))
+    partition.read(iter([*initial_records(history.genesis, None), *event_records(history.events)]), iter(history.log))
     assert partition.is_equal
     assert set(counted) == {"digest"}

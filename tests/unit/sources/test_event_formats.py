@@ -17,7 +17,7 @@ from finality.sources.base import NOTHING, Headers, SourceSettings
 from finality.sources.canonical import Canonical
 from finality.sources.cdevents import CDEvents
 from finality.sources.cloudevents import EVENT_TYPE, CloudEvents
-from support.records.mapped_files import orders
+from support.records.mapped_files import event_orderings
 from support.records.reduce_events import reduce_events
 
 SETTINGS = SourceSettings()
@@ -205,7 +205,7 @@ def test_a_pipeline_run_from_queue_to_end_in_any_order() -> None:
         cdevent("pipelinerun.finished", 9, pipelineName="train", outcome="success"),
     ]
     events = [event for record in records for event in source.map(record, ()).events]
-    for order, mixed in orders(events):
+    for order, mixed in event_orderings(events):
         ((job, state),) = reduce_events(mixed).items()
         assert job == "default/cdevents/default/pipelinerun/%2Fci%2Ftekton%23ns%2Frun-77", order
         assert state.phase == "SUCCEEDED", order

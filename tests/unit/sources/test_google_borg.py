@@ -13,7 +13,7 @@ import pytest
 from finality.core.errors import Rejected, UsageError
 from finality.sources.base import NOTHING, SourceSettings
 from finality.sources.google_borg import GoogleBorg
-from support.records.mapped_files import DATA, SHIPPED, MappedFile, map_file, orders
+from support.records.mapped_files import DATA, SHIPPED, MappedFile, event_orderings, map_file
 from support.records.reduce_events import State, reduce_events
 
 JOBS = SHIPPED / "borg-jobs.csv.gz"
@@ -116,7 +116,7 @@ def test_all_54042_jobs_end_as_the_trace_says_in_any_order(jobs: MappedFile, job
     assert len(jobs.events) == 158_120
     assert jobs.rejected == {}
     assert jobs.unknown == {}
-    for order, events in orders(jobs.events, seeds=(1,)):
+    for order, events in event_orderings(jobs.events, seeds=(1,)):
         assert answers(reduce_events(events)) == expected, order
 
 
@@ -182,7 +182,7 @@ def test_all_45_rare_jobs_end_as_the_trace_says_in_any_order(rare: MappedFile) -
     assert len(history) == 45
     assert len(rare.events) == 141
     assert rare.rejected == {}
-    for order, events in orders(rare.events):
+    for order, events in event_orderings(rare.events):
         assert answers(reduce_events(events)) == truth(history), order
 
 
@@ -224,7 +224,7 @@ def test_all_25006_tasks_end_as_the_trace_says_in_any_order(tasks: MappedFile, t
     assert len(expected) == 25_006
     assert len(tasks.events) == 77_776
     assert tasks.rejected == {}
-    for order, events in orders(tasks.events, seeds=(1,)):
+    for order, events in event_orderings(tasks.events, seeds=(1,)):
         assert answers(reduce_events(events)) == expected, order
 
 

@@ -13,7 +13,7 @@ from finality.verify.refold.job_state import Job
 from finality.verify.refold.merge_events import Observation
 from finality.verify.refold.parse_events import ENDED, STEPS, read_event
 from finality.verify.refold.requirements.contracts import built_in
-from support.histories.whole_evidence import WholeDescription, WholeEvidence
+from support.histories.whole_evidence import ReferenceDescription, ReferenceEvidence
 
 JOB = "acme/canonical/prod/run/1"
 
@@ -48,12 +48,12 @@ def drawn(random, spread):
 
 
 def assert_same(job, seen):
-    whole = WholeEvidence(seen)
+    whole = ReferenceEvidence(seen)
     names = [*vars(whole), "ended", "conflict", "attempts", "start", "begun", "earliest"]
     names.remove("rare")
     assert {name: getattr(job.evidence, name) for name in names} == {name: getattr(whole, name) for name in names}
     assert (job.rare or job.evidence.rare) == whole.rare
-    for name, value in vars(WholeDescription(seen)).items():
+    for name, value in vars(ReferenceDescription(seen)).items():
         assert getattr(job.description, name) == value, name
 
 

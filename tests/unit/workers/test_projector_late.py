@@ -14,10 +14,10 @@ from finality.core.records import Out, Record
 from finality.core.results.output_record import INDEX, MARK_TYPE
 from finality.workers.projector import Projector
 from support.cases.workload import Workload, borg_rows
-from support.histories.borg_history import HOME, written
-from support.histories.log_history import MemoryLog, attested_log
+from support.histories.borg_history import HOME, encoded_event
+from support.histories.log_history import MemoryLog, certified_log
 
-GENESIS, LOG = attested_log([written(event) for event in Workload(borg_rows(1_000)).events], digest_every=70)
+GENESIS, LOG = certified_log([encoded_event(event) for event in Workload(borg_rows(1_000)).events], digest_every=70)
 
 
 class Target:

@@ -12,10 +12,10 @@ from finality.core.results.job_table import Extension, LatestEntry, ReadModelSta
 from finality.lab.simulation.models.job_rows import ModelRows
 from finality.workers.job_table_writer import ReadModelOptions, ReadModelWriter
 from support.cases.workload import Workload, borg_rows
-from support.histories.borg_history import HOME, written
-from support.histories.log_history import MemoryLog, attested_log
+from support.histories.borg_history import HOME, encoded_event
+from support.histories.log_history import MemoryLog, certified_log
 
-GENESIS, LOG = attested_log([written(event) for event in Workload(borg_rows(300)).events])
+GENESIS, LOG = certified_log([encoded_event(event) for event in Workload(borg_rows(300)).events])
 ROWS = 10
 
 

@@ -134,13 +134,13 @@ def test_the_json_of_the_command_lists_the_series(url, tmp_path):
 def test_on_a_terminal_the_command_asks_before_anonymous_access_ends(site, url, tmp_path, keys, count):
     with closing(Terminal([sys.executable, "-m", "finality", *ADD, "--api", url], tmp_path)) as terminal:
         terminal.until("[Y/n]")
-        assert "(tenant acme)" in terminal.said
+        assert "(tenant acme)" in terminal.output
         assert site.tokens() == []
         terminal.type(keys)
         assert (terminal.end() == 0) == bool(count)
-    assert len(re.findall(SECRET, terminal.said)) == len(site.tokens()) == count
+    assert len(re.findall(SECRET, terminal.output)) == len(site.tokens()) == count
     assert (("jobs", "producer", None) in site.tokens()) == (count == 2)
-    assert "Traceback" not in terminal.said
+    assert "Traceback" not in terminal.output
 
 
 def test_a_script_that_captures_the_token_is_not_asked_on_a_terminal(site, url, tmp_path):
@@ -148,5 +148,5 @@ def test_a_script_that_captures_the_token_is_not_asked_on_a_terminal(site, url, 
     with closing(Terminal(words, tmp_path)) as terminal:
         terminal.type("y\n")
         assert terminal.end() == 0
-    assert "[Y/n]" not in terminal.said
+    assert "[Y/n]" not in terminal.output
     assert re.fullmatch(f"{SECRET}\n", (tmp_path / "token").read_text())

@@ -79,7 +79,7 @@ def test_what_was_not_begun_here_or_is_refused_lets_nobody_in(case: Case) -> Non
         address = sent_to(case)
         code, state = case.there.let_in(address, **{k: v for k, v in claims.items() if k not in ("nonce", "aud")})
         if "nonce" in claims or "aud" in claims:
-            case.there.say_instead(code, **claims)
+            case.there.replace_token(code, **claims)
         assert case.browser.get(f"{PLACE}/callback", params={"code": code, "state": state}).status_code == 403
     _, state = case.there.let_in(sent_to(case), **CLAIMS)
     assert case.browser.get(f"{PLACE}/callback", params={"error": "access_denied", "state": state}).status_code == 403

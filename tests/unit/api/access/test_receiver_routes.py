@@ -17,7 +17,7 @@ from finality.options import AlertOptions, ReceiverOptions
 from finality.site.audit.stored_changes import noted_changes
 from support.api.alert_case import AlertCase, problem
 from support.api.gate_case import GateCase
-from support.web.alert_receivers import SECRET, Fault, Refused
+from support.web.alert_receivers import SECRET, Fault, RequestRejected
 
 
 class Site(GateCase):
@@ -120,7 +120,7 @@ def test_a_tenant_tests_a_receiver_once_a_minute_and_is_audited(site):
 
 def test_a_failed_test_shows_neither_the_response_nor_a_file_name(site, tmp_path):
     def echo(body, headers):
-        raise Refused(404, f"Cannot POST {site.server.url}/hook")
+        raise RequestRejected(404, f"Cannot POST {site.server.url}/hook")
 
     site.server.take = echo
     assert [row["answer"] for row in site.ask("own").json()["answers"]] == ["404", "404"]

@@ -16,7 +16,7 @@ from finality.core.errors import UsageError
 from finality.core.job_key import parse_job_key
 from finality.runtime.telemetry.http_endpoints import Address
 from support.api.api_case import ApiCase, model_events
-from support.compiled_proto import compiled
+from support.compiled_proto import compile_descriptors
 from support.tree import PACKAGE
 from unit.api.stream.test_outcome_filter import by_the_description
 
@@ -139,4 +139,4 @@ def test_an_address_in_use_is_refused(case: Case) -> None:
 
 
 def test_the_packages_messages_are_those_of_the_schema() -> None:
-    assert (PACKAGE / "data" / "validator.binpb").read_bytes() == compiled("validator.proto")
+    assert (PACKAGE / "data" / "validator.binpb").read_bytes() == compile_descriptors("validator.proto")

@@ -22,7 +22,7 @@ from finality.core.contracts.contract import (
 )
 from finality.core.contracts.quantity import MAX_DURATION
 from finality.core.hashing import check_domain, encode
-from support.contract_documents import SPECS, STEADY, contract, tree
+from support.contract_documents import DETERMINISTIC, SPECS, contract, tree
 
 FULL: dict[str, Any] = {
     "selector": {"source": "openlineage", "kind": "run", "job": "prod.daily.*", "labels": {"team": "data"}},
@@ -81,7 +81,7 @@ def test_other_ways_of_writing_are_the_same_version_and_other_meanings_are_not()
 
 
 @pytest.mark.slow
-@STEADY
+@DETERMINISTIC
 @given(SPECS)
 def test_compiling_a_contracts_own_document_gives_the_same_bytes(spec: dict[str, Any]) -> None:
     made = contract(spec)
@@ -142,7 +142,7 @@ JSONS = st.recursive(
 
 
 @pytest.mark.slow
-@STEADY
+@DETERMINISTIC
 @given(SPECS, JSONS)
 def test_any_value_in_any_place_gives_a_contract_or_faults_and_nothing_else(spec: dict[str, Any], junk: Any) -> None:
     for key in ("selector", "limits", "stages", "predicates", "jobLease", "settle", "ordering", "compensations", junk):

@@ -26,7 +26,7 @@ def wait(part, duration, behind=(), is_gap=False):
 
 
 def requests(part):
-    return [row["job"] for row in part.said if row["kind"] == "command"]
+    return [row["job"] for row in part.entries if row["kind"] == "command"]
 
 
 def test_a_source_that_is_behind_delays_only_its_own_deadlines():
@@ -159,7 +159,7 @@ def test_a_run_waits_for_its_finish_time_while_that_cannot_arrive(settle, scope)
     wait(part, HOUR, [scope])
     assert part.last(key("failed"))["outcome"] == "VIOLATED"
     from_validator(part, metrics={"finality.finish_by": str((START + MINUTE) // SECOND)})
-    assert [row["outcome"] for row in part.said if row.get("job") == JOB and "outcome" in row] == ["SATISFIED"]
+    assert [row["outcome"] for row in part.entries if row.get("job") == JOB and "outcome" in row] == ["SATISFIED"]
     assert requests(part) == []
 
 
@@ -201,7 +201,7 @@ def test_a_run_that_reports_only_its_ending_is_not_satisfied_before_its_slot_is_
     part.event("SUCCEEDED", JOB, at=START)
     wait(part, HOUR, ["validator"])
     from_validator(part, slot=str(slot))
-    assert [row["outcome"] for row in part.said if row.get("job") == JOB and "outcome" in row] == [outcome]
+    assert [row["outcome"] for row in part.entries if row.get("job") == JOB and "outcome" in row] == [outcome]
 
 
 def test_a_slot_that_arrives_after_the_outcome_still_makes_a_cancelled_run_a_miss():

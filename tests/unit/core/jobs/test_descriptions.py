@@ -140,9 +140,9 @@ def test_an_entry_drops_its_labels_before_it_exceeds_the_limit(spec: dict[str, A
     part.event("RUNNING", at=1, labels=labels, name="\0" * 256)
     part.event("PAUSED", at=2, message="\0" * 1024, url="\0" * 1024, series="\0" * 256)
     part.event("FAILED", at=3)
-    assert kinds(part.said[-2:]) == ["delta", "outcome"]
-    assert max(len(encode(entry)) for entry in part.said) <= MAX_ENTRY_BYTES
-    assert all("labels" not in entry and "message" in entry and "name" in entry for entry in part.said[-2:])
+    assert kinds(part.entries[-2:]) == ["delta", "outcome"]
+    assert max(len(encode(entry)) for entry in part.entries) <= MAX_ENTRY_BYTES
+    assert all("labels" not in entry and "message" in entry and "name" in entry for entry in part.entries[-2:])
 
 
 @pytest.mark.parametrize(

@@ -85,7 +85,7 @@ def test_the_greatest_number_counts_and_late_evidence_amends():
         restart(part)
         evidence(part, verdict, number)
     assert part.outcomes(JOB) == ["outcome UNPROVEN", *["amendment VIOLATED"] * 2, "amendment SATISFIED"]
-    assert [row["class"] for row in part.said if row["kind"] == "amendment"] == ["outcome", "evidence", "outcome"]
+    assert [row["class"] for row in part.entries if row["kind"] == "amendment"] == ["outcome", "evidence", "outcome"]
 
 
 def test_a_failed_job_does_not_wait():
@@ -107,7 +107,7 @@ def test_evidence_about_an_earlier_attempt_does_not_count():
 
 def test_an_unmet_term_requests_an_action():
     part = ended({**AFTER, "compensations": [{"on": "VIOLATED", "action": "again"}]})
-    assert "command" not in [row["kind"] for row in part.said]
+    assert "command" not in [row["kind"] for row in part.entries]
     assert "command" in [row["kind"] for row in evidence(part, "UNMET")]
 
 
@@ -207,7 +207,7 @@ def random_step(part, rng, contract):
         fields = {"at": part.time + rng.randrange(3), "attempt": rng.randrange(3), "revision": rng.randrange(1, 9)}
         fields |= {"metrics": {"rows": rng.choice("12")}, "labels": {"a": rng.choice("xy")}, "slot": part.time}
         part.event(phase, job, **{name: value for name, value in fields.items() if rng.random() < 0.5})
-    elif choice < 0.65 and any(row.get("job") == job for row in part.said):
+    elif choice < 0.65 and any(row.get("job") == job for row in part.entries):
         verdict = rng.choice(("MET", "MET", "UNMET", "UNKNOWN", "NO_HISTORY"))
         item = rng.choice(("after.%C3%A9%20%2B%7E", "after.%C3%A9%20%2B%7E", "phase"))
         evidence(part, verdict, part.position - rng.choice((0, 0, 20)), job, rng.choice((None, None, "old")), item)

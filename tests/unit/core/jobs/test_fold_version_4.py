@@ -32,7 +32,7 @@ def passes(part, duration):
 
 
 def requests(part):
-    return [row["id"] for row in part.said if row["kind"] == "command"]
+    return [row["id"] for row in part.entries if row["kind"] == "command"]
 
 
 def said(phase, minute, **fields):
@@ -252,4 +252,4 @@ def test_a_request_has_the_labels_of_the_description_in_both_implementations():
         part.record(EVENT, json.dumps(event | {"labels": {"quality": quality}}).encode())
     for _ in range(2):
         part.wait(MINUTE)
-    assert [row["labels"] for row in part.said if row["kind"] == "command"] == [{"quality": "ok"}]
+    assert [row["labels"] for row in part.entries if row["kind"] == "command"] == [{"quality": "ok"}]

@@ -38,7 +38,7 @@ def deliver(part, reports, wait=MINUTE):
 
 
 def outcomes(part):
-    return [entry["outcome"] for entry in part.said if "outcome" in entry]
+    return [entry["outcome"] for entry in part.entries if "outcome" in entry]
 
 
 def attempts(entry):
@@ -213,7 +213,7 @@ def test_a_run_that_is_queued_again_stays_overdue_but_one_that_never_ran_is_not(
 def test_a_run_that_waits_for_an_action_shows_what_it_missed(fold, delta):
     part = site({"deadline": "4s"}, fold, action_on="EXPIRED")
     part.event(**report(0, "SUCCEEDED", -600, 0))
-    entry = next(entry for entry in part.said if entry["kind"] == "delta")
+    entry = next(entry for entry in part.entries if entry["kind"] == "delta")
     assert entry["delta"] == delta
     assert ("end" in entry) == (fold == 5)
 
@@ -226,14 +226,14 @@ def test_a_rerun_that_outlasts_its_request_is_overdue_and_keeps_the_budget():
     entry = part.last(JOB)
     assert (entry["marks"], attempts(entry)[0]) == (["OVERDUE"], (1, "FAILED", "VIOLATED", True))
     deliver(part, [report(2, "FAILED", 20, 400)])
-    assert [entry["attempt"] for entry in part.said if entry["kind"] == "command"] == [1, 2]
+    assert [entry["attempt"] for entry in part.entries if entry["kind"] == "command"] == [1, 2]
 
 
 def test_a_cancelled_rerun_gets_no_further_action():
     part = site(action_on="VIOLATED")
     deliver(part, [report(1, "FAILED", 0, 10)], SECOND)
     assert deliver(part, [report(2, "CANCELLED", 20, 30)], HOUR)["outcome"] == "VIOLATED"
-    assert sum(entry["kind"] == "command" for entry in part.said) == 1
+    assert sum(entry["kind"] == "command" for entry in part.entries) == 1
 
 
 @pytest.mark.parametrize(
@@ -268,7 +268,7 @@ def test_a_run_with_one_attempt_has_the_entries_of_version_4():
     older, newer = (site(ROWS | RUN_TIME | {"settle": "5s"}, fold) for fold in (4, 5))
     deliver(older, reports)
     deliver(newer, reports)
-    assert [entry for entry in newer.said if "job" in entry] == [entry for entry in older.said if "job" in entry]
+    assert [entry for entry in newer.entries if "job" in entry] == [entry for entry in older.entries if "job" in entry]
 
 
 def test_a_run_from_before_the_switch_keeps_its_rules():

@@ -44,7 +44,7 @@ def passes(part, seconds):
 
 
 def outcomes(part):
-    return [entry["outcome"] for entry in part.said if "outcome" in entry]
+    return [entry["outcome"] for entry in part.entries if "outcome" in entry]
 
 
 def last_outcomes(story, spec=None, has_revisions=False):

@@ -80,7 +80,7 @@ def awaiting_evidence() -> None:
     for steps in (1, 5, 1, 8):
         part.tick(steps)
     assert part.outcomes() == []
-    assert part.said[-1]["marks"] == ["AWAITING_EVIDENCE"]
+    assert part.entries[-1]["marks"] == ["AWAITING_EVIDENCE"]
     part.tick(1)
     assert part.outcomes() == ["outcome UNPROVEN"]
 
@@ -140,7 +140,7 @@ def cascaded() -> None:
     part.event("RUNNING", child, at=1, root=JOB)
     part.event("SUCCEEDED", at=2)
     assert part.outcomes(child) == ["outcome CANCELLED"]
-    assert part.said[-1]["marks"] == ["CASCADED"]
+    assert part.entries[-1]["marks"] == ["CASCADED"]
 
 
 def amended() -> None:
@@ -148,11 +148,11 @@ def amended() -> None:
     part.event("SUCCEEDED", at=2)
     assert part.event("SUCCEEDED", at=2) == []  # a repeat
     entry = part.event("FAILED", at=3)[0]
-    final = next(row for row in part.said if row["kind"] == "outcome")
+    final = next(row for row in part.entries if row["kind"] == "outcome")
     assert entry["kind"] == "amendment"
     assert entry["outcome"] == "VIOLATED"
     assert entry["class"] == "outcome"
-    assert part.said.index(final) + 1 == entry["amends"]
+    assert part.entries.index(final) + 1 == entry["amends"]
     late = part.event(at=1)[0]  # older evidence: only when it was created is news
     assert late["class"] == "evidence"
     assert late["outcome"] == "VIOLATED"
@@ -166,7 +166,7 @@ def quarantined() -> None:
     part.tick()
     part.tick(50)
     assert part.outcomes() == []
-    assert part.said[-1]["marks"] == ["QUARANTINED"]
+    assert part.entries[-1]["marks"] == ["QUARANTINED"]
 
 
 def released() -> None:

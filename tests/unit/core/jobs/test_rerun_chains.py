@@ -24,7 +24,7 @@ CONTRACT = {"settle": "none", "compensations": [RULE]}
 
 
 def requests(part: LongPartition) -> list[str]:
-    return [entry["id"] for entry in part.said if entry["kind"] == "command"]
+    return [entry["id"] for entry in part.entries if entry["kind"] == "command"]
 
 
 def failed(contract: dict[str, Any] = CONTRACT, **fields: Any) -> LongPartition:
@@ -112,7 +112,7 @@ def test_a_rerun_that_reports_after_the_budget_is_used_amends_the_outcome_when_i
 
 def test_a_make_up_run_is_the_first_attempt_of_a_missed_job() -> None:
     part = failed(reason="NEVER_BEGAN", slot=7, series="nightly", labels={"team": "data"})
-    request = next(entry for entry in part.said if entry["kind"] == "command")
+    request = next(entry for entry in part.entries if entry["kind"] == "command")
     assert request.items() >= {"name": "load", "series": "nightly", "slot": "7", "labels": {"team": "data"}}.items()
     (outcome,) = report(part, "SUCCEEDED")
     assert outcome["outcome"] == "SATISFIED"
@@ -158,7 +158,7 @@ def test_an_operator_reruns_a_finished_job_once() -> None:
     part = failed({"settle": "none"})
     assert ask(part) == ""
     assert ask(part) == "RERUN_TOO_SOON"
-    (request,) = [entry for entry in part.said if entry["kind"] == "command"]
+    (request,) = [entry for entry in part.entries if entry["kind"] == "command"]
     assert request["action"] == "again"
     assert request["requested_by"] == "ann"
     assert request["expires_after"] == f"{900 * SECOND}"
@@ -189,6 +189,6 @@ def test_the_largest_description_fits_into_a_request() -> None:
 def test_earlier_fold_versions_know_nothing_of_reruns() -> None:
     part = LongPartition(CONTRACT, fold=2)
     part.event("FAILED", name="load", labels={"finality.dev/order": "0" * 32})
-    assert "name" not in next(entry for entry in part.said if entry["kind"] == "command")
+    assert "name" not in next(entry for entry in part.entries if entry["kind"] == "command")
     assert report(part, "SUCCEEDED")[0]["code"] == "BAD_EVENT"
     assert ask(part) == "UNKNOWN_OPERATION"

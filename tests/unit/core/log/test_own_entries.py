@@ -12,7 +12,7 @@ from finality.core.log import accept_blocks, check_block_entries
 from finality.core.log.accept_blocks import Block, Leader, VoterRow, accept_log, encode_log_record
 from finality.core.quorum.replica import Replica
 from finality.core.records import BLOCK, COPY, KIND, LEADER, Record
-from support.histories.borg_history import HOME, event_records, genesis, head, sample_events
+from support.histories.borg_history import HOME, event_records, genesis, initial_records, sample_events
 
 
 @pytest.fixture
@@ -22,7 +22,7 @@ def replica() -> Replica:
     replica = Replica(first, 0, HOME)
     leader = Leader("boot", "build", 1, 1, None, "r1", "", "primary", 1)
     assert replica.read_log(Record(0, 0, None, encode_log_record(leader), [(KIND, LEADER)]))
-    for record in [*head(first), *event_records(sample_events(limit=60))]:
+    for record in [*initial_records(first), *event_records(sample_events(limit=60))]:
         replica.feed(record)
     return replica
 

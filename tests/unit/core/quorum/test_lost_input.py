@@ -17,7 +17,7 @@ from finality.core.log.read_entries import CertifiedEntry
 from finality.core.quorum.replica import AcceptedBlock
 from finality.core.quorum.resume_after_input_loss import start_after_loss
 from finality.core.records import KIND
-from support.histories.drawn import Shape, build
+from support.histories.drawn import HistoryOptions, build
 from support.histories.long_partition import SECOND, START, LongPartition
 
 
@@ -39,7 +39,7 @@ def fold_all(fold, records, control):
 @pytest.mark.parametrize("seed", range(60))
 def test_no_certified_result_is_lost_or_given_twice(seed):
     rng = random.Random(seed)
-    history = build(rng, [rng.randrange(2**32) for _ in range(90)], Shape())
+    history = build(rng, [rng.randrange(2**32) for _ in range(90)], HistoryOptions())
     genesis = decode_genesis(history.genesis)
     control = ControlLog()
     records = list(history.records)
@@ -95,4 +95,4 @@ def test_a_failure_that_waits_for_its_retry_is_still_published():
     part.wait(1)
     part.wait(10 * SECOND)
     assert lost["outcome"] == "SATISFIED"
-    assert part.said[-1]["outcome"] == "VIOLATED"
+    assert part.entries[-1]["outcome"] == "VIOLATED"

@@ -37,7 +37,7 @@ class SiteWithGap(IndexedSite):
 
     def outcome_after(self, duration):
         self.run_until(self.time + duration, duration // 4)
-        return self.said[key("report")]["outcome"]
+        return self.latest_entries[key("report")]["outcome"]
 
 
 class Reader:

@@ -62,4 +62,4 @@ def test_a_follow_up_in_staging_does_not_count_for_production(watched):
     job = site.run("load").job
     site.run("check", instance="staging")
     site.wait(6 * MINUTE)
-    assert site.said[job]["outcome"] == "VIOLATED"
+    assert site.latest_entries[job]["outcome"] == "VIOLATED"

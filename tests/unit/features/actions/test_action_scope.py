@@ -16,7 +16,7 @@ from finality.options import KubernetesOptions
 from finality.settings import ActionOptions, Context
 from support.api.order_case import action_of
 from support.command import finality
-from support.web.order_target import OrderTarget
+from support.web.order_target import ActionTarget
 
 HEAD = "apiVersion: finality.dev/v1alpha1\nkind: Action\nmetadata: {name: a}\nspec:\n  "
 COPY = "kubernetes: {url: 'URL', copy: true}"
@@ -25,7 +25,7 @@ SCOPED = COPY + "\n  scope: {labels.namespace: [blue, 'acme-*'], name: ['mig*']}
 
 @pytest.fixture(scope="module")
 def target():
-    with closing(OrderTarget(lambda seen: (200, {"metadata": {}, "spec": {}}))) as made:
+    with closing(ActionTarget(lambda seen: (200, {"metadata": {}, "spec": {}}))) as made:
         yield made
 
 

@@ -13,7 +13,7 @@ import pytest
 
 from finality.features.actions.http_client import Away
 from finality.features.actions.targets import Result
-from support.web.order_target import OrderTarget, Seen
+from support.web.order_target import ActionTarget, ReceivedRequest
 from unit.features.actions.test_done_means_done import AFTER, BEFORE, ID, run
 
 FIRST = datetime(2026, 3, 1, 3, tzinfo=UTC)
@@ -32,7 +32,7 @@ class Airflow:
     """The DAG `nightly` with 150 failed runs. changes: the requests that changed something."""
 
     def __init__(self) -> None:
-        self.server = OrderTarget(self.answer)
+        self.server = ActionTarget(self.answer)
         self.is_paused = False
         self.tasks = [{"start_date": BEFORE}]
         self.changes: list[tuple[str, Any]] = []
@@ -42,7 +42,7 @@ class Airflow:
             for day, date in enumerate(dates)
         ]
 
-    def answer(self, seen: Seen) -> tuple[int, Any]:
+    def answer(self, seen: ReceivedRequest) -> tuple[int, Any]:
         url = urlsplit(seen.path)
         if url.path == "/auth/token":
             return (201, {"access_token": "jwt"}) if seen.body == {"username": "a", "password": "pw"} else (401, {})

@@ -26,10 +26,10 @@ from finality.features.actions.manual_rerun import check_answers, rerun_command
 from finality.features.actions.request_history import APPROVALS, Approval, Done, decide, orders_in
 from finality.features.contracts import admission
 from finality.site.audit.stored_changes import noted_changes
-from support.api.order_case import OrderCase, action_of, order_of
+from support.api.order_case import ExecutorCase, action_of, enqueue_request
 from support.command import faults_of
 from support.contract_documents import contract
-from support.web.order_target import OrderTarget
+from support.web.order_target import ActionTarget
 
 MINUTE = 60 * 10**9
 JOB = "acme/canonical/prod/nightly/1"
@@ -39,11 +39,11 @@ KNOWN = KnownActions({"acme": {"rerun": KnownAction(1_800)}, "default": {"a": Kn
 class Desk:
     """An executor with one request that waits for approval."""
 
-    def __init__(self, target: OrderTarget, more: str = "") -> None:
+    def __init__(self, target: ActionTarget, more: str = "") -> None:
         self.target = target
         spec = f'http: {{url: "{target.url}/run"}}\n  approval: {{expires: 30m{more}}}'
-        self.case = OrderCase(action_of(spec), targets=(target.url,))
-        self.ident = order_of(self.case, 1, requested_by="bob")
+        self.case = ExecutorCase(action_of(spec), targets=(target.url,))
+        self.ident = enqueue_request(self.case, 1, requested_by="bob")
         self.restart()
 
     def restart(self) -> Executor:
@@ -62,7 +62,7 @@ class Desk:
 
 @pytest.fixture
 def desk() -> Iterator[Desk]:
-    with closing(OrderTarget()) as target:
+    with closing(ActionTarget()) as target:
         made = Desk(target)
         yield made
         made.case.close()
@@ -166,7 +166,7 @@ def test_a_rerun_counts_as_requested_only_if_a_partition_confirms_it() -> None:
 
 @pytest.mark.parametrize("is_older_api", [False, True])
 def test_a_second_person_must_approve_and_is_audited(is_older_api, monkeypatch):
-    with closing(OrderTarget()) as target, closing((desk := Desk(target, ", secondPerson: true")).case) as case:
+    with closing(ActionTarget()) as target, closing((desk := Desk(target, ", secondPerson: true")).case) as case:
         notes = case.notes.notes
         monkeypatch.setattr("time.time_ns", lambda: case.now)
 

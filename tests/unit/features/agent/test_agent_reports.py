@@ -94,7 +94,7 @@ def test_a_summary_does_not_open_a_job_that_the_fold_has_forgotten(tmp_path):
         for key in (JOB, JOB + "2", JOB + "3"):
             run(site, "SUCCEEDED", key, at=str(time.time_ns()))
         report(site, key=JOB, number=1, metrics={"usage_cpu_seconds": "1"})
-        assert "beyond-memory" in [entry["kind"] for entry in site.partition.said[-2:]]
+        assert "beyond-memory" in [entry["kind"] for entry in site.partition.entries[-2:]]
         assert not site.partition.fold.state.jobs
 
 

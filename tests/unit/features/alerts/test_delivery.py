@@ -18,7 +18,7 @@ from finality.features.alerts.outbox.miss_records import Receipt, miss_of
 from finality.features.alerts.outbox.receipts import backlog_of
 from finality.runtime.service_log import SERVICE_LOG
 from support.api.alert_case import HOUR, KINDS, MINUTE, AlertCase, problem
-from support.waiting import PATIENCE_S, until
+from support.waiting import TIMEOUT_S, until
 from support.web.alert_receivers import Fault
 
 FAULTS = (Fault(429, after="30"), Fault(500), Fault(429), Fault(503), Fault(502))
@@ -98,7 +98,7 @@ def test_who_does_not_answer_delays_nobody_else(
     cases.append(case)
     silent = case.servers[kind]
     silent.faults.append(Fault(0))
-    monkeypatch.setattr(rate_limited_sender, "_TIMEOUT_S", 10 * PATIENCE_S)
+    monkeypatch.setattr(rate_limited_sender, "_TIMEOUT_S", 10 * TIMEOUT_S)
     case.alerting.broken(problem(1, case.now))
     until(lambda: words(case, other) == ["opened"], "the other receiver", case.alerting.step)
     until(lambda: silent.requests == 1, "the request that gets no response", case.alerting.step)
@@ -118,7 +118,7 @@ def test_a_request_that_gets_no_response_times_out(cases: list[AlertCase], monke
     monkeypatch.setattr(rate_limited_sender, "_TIMEOUT_S", 0.05)
     with closing(rate_limited_sender.SenderThread("silent")) as sender:
         sender.give(Post(silent.url, b"{}"))
-        answer = sender.answer(PATIENCE_S)
+        answer = sender.answer(TIMEOUT_S)
     assert answer is not None
     assert answer.status == 0
     assert answer.text == "timed out"

@@ -7,7 +7,7 @@ import pytest
 
 from finality.features.alerts.receivers import alertmanager
 from support.api.alert_case import MINUTE, AlertCase, open_many
-from support.web.alert_receivers import Fault, Refused
+from support.web.alert_receivers import Fault, RequestRejected
 
 
 def step_slowly(case, span):
@@ -56,7 +56,7 @@ def test_a_rejected_batch_is_halved_until_the_others_arrive(status):
 
         def take_some(body, headers):
             if b'"t7"' in body if status == 400 else len(json.loads(body)) > 10:
-                raise Refused(status, "no")
+                raise RequestRejected(status, "no")
             take(body, headers)
 
         server.take = take_some

@@ -139,7 +139,7 @@ def test_a_missed_slot_belongs_to_the_selected_instance_or_to_all(watched, selec
 def test_a_marked_job_alerts_unless_it_counts_as_an_attempt(watched):
     site = watched(load={"compensations": [{"on": "VIOLATED", "action": "again", "backoff": "1s"}]})
     original = site.run("load", "FAILED")
-    (order,) = [entry["id"] for entry in site.parts[0].said if entry["kind"] == "command"]
+    (order,) = [entry["id"] for entry in site.parts[0].entries if entry["kind"] == "command"]
     first, second = (site.start("load", labels={ORDER_LABEL: order}) for _ in range(2))
     for started, phase in ((first, "SUCCEEDED"), (second, "FAILED")):
         site.end(started, phase, repairs=order)

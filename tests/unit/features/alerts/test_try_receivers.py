@@ -11,7 +11,7 @@ import pytest
 from finality.features.alerts.try_receivers import try_receivers
 from finality.settings import AlertOptions, ReceiverOptions
 from support.api.alert_case import KEYS, KINDS, PATHS
-from support.command import Ended, faults_of, finality
+from support.command import CommandResult, faults_of, finality
 from support.web.alert_receivers import Fault, Receiver
 
 SITE = '[sites.primary.kafka]\n"bootstrap.servers" = "127.0.0.1:1"\n'
@@ -25,7 +25,7 @@ def servers() -> Iterator[dict[str, Receiver]]:
         server.close()
 
 
-def tried(folder: Path, servers: dict[str, Receiver], *words: str) -> Ended:
+def tried(folder: Path, servers: dict[str, Receiver], *words: str) -> CommandResult:
     """Every receiver has the address of its own server."""
     rows = [
         f'[alerts.receivers.my-{kind}]\nkind = "{kind}"\nurl = "{server.url}{PATHS.get(kind, "")}"\n'

@@ -31,7 +31,7 @@ from finality.index.runs import Run
 from finality.index.tables import open_tables
 from finality.index.write_index import IndexWriter, Mark
 from support.api.reports import report_and_files
-from support.api.written_runs import HOUR, T0, back_to_form_4, change_of_entry, index_runs, run_entry
+from support.api.written_runs import HOUR, T0, change_of_entry, downgrade_to_schema_4, index_runs, run_entry
 
 END = T0 + 720 * HOUR
 MONTH = (T0, END)
@@ -321,7 +321,7 @@ def test_an_index_that_was_filled_backwards_gives_the_same_report(index, tmp_pat
 @pytest.mark.sqlite_only
 def test_a_converted_index_admits_that_it_lacks_a_first_outcome(index):
     index.add(GOOD, BAD, amendment("bad", 3, "SATISFIED"))
-    back_to_form_4(index.path, "drop table past; drop index jobs_by_period; alter table jobs drop counted")
+    downgrade_to_schema_4(index.path, "drop table past; drop index jobs_by_period; alter table jobs drop counted")
     assert index.add().row().first_outcomes == {"SATISFIED": 1, "UNKNOWN": 1}
 
 

@@ -21,7 +21,7 @@ def rolling(rows=">= 10", percent=100, **more):
     part = Partition(STABLE, 3)
     spec = {**STABLE, "targetState": {"metrics": {"rows": rows}}, **more}
     (entry,) = part.command(op="rollout", document=document(spec), upto=percent)
-    return part, part.said[0]["version"], entry["version"]
+    return part, part.entries[0]["version"], entry["version"]
 
 
 def test_each_step_adds_runs_and_takes_none_away():
@@ -30,7 +30,7 @@ def test_each_step_adds_runs_and_takes_none_away():
         part = Partition({"settle": "none"}, 3)
         part.command(op="rollout", document=document({"settle": "none", "deadline": "1h"}), upto=percent)
         ends = [part.event("SUCCEEDED", f"{JOB}-{number}", at=1, end=1)[0] for number in range(1_000)]
-        chosen.append({row["job"] for row in ends if row["contract"][1] != part.said[0]["version"]})
+        chosen.append({row["job"] for row in ends if row["contract"][1] != part.entries[0]["version"]})
         assert chosen[-1] == {row["job"] for row in ends if row.get("marks") == ["CANARY"]}
     assert chosen[0] < chosen[1] < chosen[2] < chosen[3]
     assert [len(jobs) for jobs in chosen] == pytest.approx([50, 200, 500, 1_000], abs=25)

@@ -7,7 +7,7 @@ import pytest
 from finality.core.errors import UsageError
 from finality.features.rollouts import commands
 from support.across_runs.dependent_runs import MINUTE, run
-from support.across_runs.rolling_site import DAY, HOUR, RollingSite
+from support.across_runs.rolling_site import DAY, HOUR, RolloutTestSite
 
 MIDNIGHT = 20_000 * DAY
 NIGHTLY = {"settle": "none", "expect": {"cron": "0 2 * * *", "grace": "20m"}}
@@ -19,7 +19,7 @@ def site_of(tmp_path, monkeypatch):
     made = []
 
     def make(spec):
-        made.append(RollingSite(tmp_path, spec, MIDNIGHT))
+        made.append(RolloutTestSite(tmp_path, spec, MIDNIGHT))
         monkeypatch.setattr(commands, "time", made[0])
         return made[0]
 
@@ -66,7 +66,7 @@ def test_misses_under_both_versions_do_not_count_against_the_new_one(site_of):
     assert found.new_missed == 20
     assert found.canary_p95_seconds == 540
     assert found.other_p95_seconds == 540
-    assert found.canary_runs == sum("CANARY" in row.get("marks", ()) for row in site.said.values())
+    assert found.canary_runs == sum("CANARY" in row.get("marks", ()) for row in site.latest_entries.values())
 
 
 @pytest.mark.parametrize(("slow", "states"), [(10, ["running", "promoted"]), (11, ["rolled-back"] * 2)])
@@ -77,7 +77,7 @@ def test_a_stricter_version_may_miss_as_much_more_as_its_tolerance_allows(site_o
     first = site.wait(MINUTE).state
     site.load(80)
     assert [first, site.wait(MINUTE).state] == states
-    assert {row["outcome"] for row in site.said.values()} == {"SATISFIED"}
+    assert {row["outcome"] for row in site.latest_entries.values()} == {"SATISFIED"}
 
 
 def test_a_wider_selector_is_judged_on_the_runs_that_it_would_take_over(site_of):

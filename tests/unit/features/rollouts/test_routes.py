@@ -28,7 +28,7 @@ from finality.features.rollouts.rollout_state import Ledger
 from finality.site.audit.actor import actor
 from finality.site.audit.control_tail import GivenCommand
 from support.across_runs.dependent_runs import contract
-from support.api.api_case import given_of
+from support.api.api_case import api_dependencies
 
 VISITORS = {
     "operator": Visitor("ops", "operator", frozenset({"default"})),
@@ -66,7 +66,7 @@ def api(tmp_path_factory):
     write_key(key_file)
     give(lambda _: CommandRecord(1, 1, "contract", document=msgspec.Raw(contract("load", {}).document)))
     parts = {"standing": ledger.standing, "change_rollout": give, "bundle_key_file": str(key_file)}
-    with TestClient(build_app(given_of(None, Changes(), noted=noted, say=say, **parts), Access())) as client:
+    with TestClient(build_app(api_dependencies(None, Changes(), noted=noted, say=say, **parts), Access())) as client:
         client.give = give
         client.notes = notes
         client.key_file = key_file

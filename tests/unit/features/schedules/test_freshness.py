@@ -22,7 +22,7 @@ def play(site, events, restarts):
         site.event(event)
         site.wait(MINUTE // 2)
     site.wait(5 * MINUTE)
-    return site.said
+    return site.latest_entries
 
 
 def misses(said):
@@ -83,4 +83,4 @@ def test_an_ending_gets_its_finish_time_when_its_start_arrives(watched):
     site.wait(5 * MINUTE)
     site.event(began)
     site.wait(5 * MINUTE)
-    assert site.said[began["job"]]["outcome"] == "EXPIRED"
+    assert site.latest_entries[began["job"]]["outcome"] == "EXPIRED"

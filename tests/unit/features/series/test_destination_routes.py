@@ -17,7 +17,7 @@ from finality.settings import load_context
 from finality.site.audit.stored_changes import noted_changes
 from support.api.api_case import ApiCase
 from support.api.recurring_jobs import current_fold
-from support.histories.borg_history import written
+from support.histories.borg_history import encoded_event
 from support.web.slack_api import TOKEN, SlackApiServer
 
 SERIES = {"tenant": "acme", "series": "load"}
@@ -61,7 +61,7 @@ def site(tmp_path, monkeypatch):
         noted.records.say(note_key(kind, ident), fields, time.time_ns(), ends)
 
     with current_fold():
-        events = [written(Event(job="acme/canonical/prod/run/1", phase="FAILED", series="load"))]
+        events = [encoded_event(Event(job="acme/canonical/prod/run/1", phase="FAILED", series="load"))]
         case = ApiCase(tmp_path, events, 1, noted=noted, say=say)
     case.visitors = {role: Visitor(role, role, frozenset({"acme"})) for role in ("reader", "operator")}
     case.visitors["beta"] = Visitor("beta", "admin", frozenset({"beta"}))

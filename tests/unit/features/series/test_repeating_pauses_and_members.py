@@ -22,7 +22,11 @@ def editor(site):
 
 
 def missed_minutes(site):
-    slots = (int(site.jobs.job(job).said.slot) for job, row in site.said.items() if row.get("reason") == "NEVER_BEGAN")
+    slots = (
+        int(site.jobs.job(job).said.slot)
+        for job, row in site.latest_entries.items()
+        if row.get("reason") == "NEVER_BEGAN"
+    )
     return sorted((slot - MIDNIGHT) // MINUTE for slot in slots)
 
 

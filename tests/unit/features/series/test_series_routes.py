@@ -13,7 +13,7 @@ from finality.features.series.records import BREAKS, EXCUSES
 from finality.site.audit.stored_changes import noted_changes
 from support.api.api_case import CONTRACT, ApiCase
 from support.api.recurring_jobs import current_fold
-from support.histories.borg_history import written
+from support.histories.borg_history import encoded_event
 
 JOB = "acme/canonical/prod/run/1"
 SERIES = {"tenant": "acme", "name": "a/b é"}
@@ -42,7 +42,7 @@ def api(tmp_path):
         return client.request("POST" if body else "GET", f"/api/v1/{path}", json=body, headers={"x-who": who})
 
     with current_fold():
-        events = [written(Event(job=JOB, phase="FAILED", series=SERIES["name"]))]
+        events = [encoded_event(Event(job=JOB, phase="FAILED", series=SERIES["name"]))]
         case = ApiCase(tmp_path, events, 1, contract=CONTRACT, noted=noted, say=say)
     case.visitors = {role: Visitor(role, role, frozenset({"acme"})) for role in ROLES}
     case.visitors |= {name: Visitor(name, "admin", frozenset({name})) for name in ("beta", "gamma")}

@@ -17,7 +17,7 @@ from finality.features.topics.reader import MappingReader
 from finality.features.topics.source_versions import Catalog, Version
 from finality.options import TopicOptions
 from finality.settings import Context, Site
-from support.contract_documents import STEADY
+from support.contract_documents import DETERMINISTIC
 
 PLACE = SourcePartition("jobs", "id-of-jobs", 0)
 CONTEXT = Context(
@@ -60,7 +60,7 @@ def test_a_cluster_that_did_not_respond_keeps_the_previous_version():
     assert orders([version(1, 0), version(2, 5, unreached=("dr",))], [0, 9], "dr") == [1, 1]
 
 
-@settings(STEADY, max_examples=100)
+@settings(DETERMINISTIC, max_examples=100)
 @given(st.lists(st.tuples(st.sampled_from("ab"), st.booleans(), st.integers(0, 3), st.integers(0, 12)), max_size=8))
 def test_no_later_version_changes_how_a_record_was_read(steps):
     versions = []

@@ -11,7 +11,7 @@ from finality.sources.base import NOTHING, SourceSettings
 from finality.sources.gitlab import GitLab
 from finality.sources.reading.times import iso
 from support.records.folded import folded
-from support.records.mapped_files import orders
+from support.records.mapped_files import event_orderings
 from support.records.reduce_events import reduce_events
 
 SOURCE = GitLab(SourceSettings())
@@ -100,7 +100,7 @@ def test_a_pipeline_that_a_retry_opened_again_runs_though_its_old_end_stands_the
         {"object_kind": "pipeline", "object_attributes": pipeline | {"status": "running"}, "builds": [*jobs, again]},
     ]
     events = [event for hook in hooks for event in mapped(hook).events]
-    for how, mixed in orders(events):
+    for how, mixed in event_orderings(events):
         found = {key.split("/", 3)[3]: state.phase for key, state in reduce_events(mixed).items()}
         assert found == {"pipeline/3": "RUNNING", "job/7": "FAILED", "job/8": "RUNNING"}, how
 
@@ -108,7 +108,7 @@ def test_a_pipeline_that_a_retry_opened_again_runs_though_its_old_end_stands_the
 def test_a_pipeline_that_was_retried_has_the_new_ending():
     ends = (("failed", "2026-05-04T10:02:01Z"), ("running", None), ("success", "2026-05-04T10:12:00Z"))
     events = [one(PIPELINE | {"status": status, "finished_at": end}) for status, end in ends]
-    for how, mixed in orders(events):
+    for how, mixed in event_orderings(events):
         (job,) = folded(mixed, version=2).values()
         assert (job.phase, job.conflict) == ("SUCCEEDED", False), how
 

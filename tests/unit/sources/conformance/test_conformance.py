@@ -19,7 +19,7 @@ from finality.sources.registry import SOURCES, source_by_name
 from support.conformance.causes import CAUSES, WITHOUT_CAUSES
 from support.conformance.ci_models import GITHUB, GITLAB, JENKINS, show_github, show_gitlab, show_jenkins
 from support.conformance.idle_runs import IDLE_RUNS, WITHOUT_IDLE_RUNS
-from support.conformance.lifecycle import JOBS, Model, Moment, runs_of
+from support.conformance.lifecycle import JOBS, Model, RunSnapshot, runs_of
 from support.conformance.preset_models import PRESET_MODELS
 from support.conformance.source_models import SLURM, SOURCE_MODELS, slurm_message
 from support.conformance.workflow_models import WORKFLOW_MODELS
@@ -41,7 +41,7 @@ def source_of(name: str) -> Source:
     return source_by_name(name) if preset == name else source_in(preset_text(preset))
 
 
-def events_of(model: Model, now: Moment) -> list[Event]:
+def events_of(model: Model, now: RunSnapshot) -> list[Event]:
     record = model.record(now)
     reading = record if isinstance(record, Reading) else Reading(json.dumps(record).encode())
     mapped = source_of(model.source).map(reading.value, reading.headers)
@@ -90,7 +90,7 @@ def test_only_a_scheduled_run_fills_a_slot_of_a_series_with_scheduled_runs(name:
     record, ((schedule, _), *_) = CAUSES[name]
 
     def started(hour: int, why) -> Event:
-        return source_of(name).map(json.dumps(record(Moment(JOBS[0], hour, ("",)), why)).encode(), ()).events[0]
+        return source_of(name).map(json.dumps(record(RunSnapshot(JOBS[0], hour, ("",)), why)).encode(), ()).events[0]
 
     assert started(2, cause).labels["trigger"] == trigger
     assert missed_slots([started(1, schedule), started(2, cause), started(3, schedule)]) == 2 + (trigger != "scheduled")

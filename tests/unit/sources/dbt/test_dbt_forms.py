@@ -10,7 +10,7 @@ import pytest
 from finality.sources.base import SourceSettings
 from finality.sources.dbt.log_lines import Dbt
 from finality.sources.registry import build, detect
-from support.records.mapped_files import DATA, map_file, orders
+from support.records.mapped_files import DATA, event_orderings, map_file
 from support.records.reduce_events import State, reduce_events
 
 SOURCE = Dbt(SourceSettings())
@@ -21,7 +21,7 @@ LINES = [json.loads(reading.value) for reading in SOURCE.read(LOG)]
 def told(lines: list[dict[str, Any]]) -> dict[str, State]:
     """States by unique id, "" for the command; the same in any order."""
     events = [event for line in lines for event in SOURCE.map(json.dumps(line).encode(), ()).events]
-    found = [reduce_events(mixed) for _, mixed in orders(events)]
+    found = [reduce_events(mixed) for _, mixed in event_orderings(events)]
     assert all(one == found[0] for one in found)
     return {job.partition("%2F")[2]: state for job, state in found[0].items()}
 

@@ -12,9 +12,9 @@ from finality.core.errors import Rejected
 from finality.sources.base import SourceSettings
 from finality.sources.dbt.log_lines import Dbt
 from finality.sources.reading.times import iso
-from support.records.mapped_files import DATA, map_file, orders
+from support.records.mapped_files import DATA, event_orderings, map_file
 from support.records.reduce_events import reduce_events
-from support.records.sourced import table
+from support.records.sourced import read_table
 
 FOLDER = DATA / "dbt"
 NODE = "default/dbt/default/node/"
@@ -29,19 +29,20 @@ def source() -> Dbt:
 def test_every_made_node_and_command_ends_as_its_table_says_in_any_order(source: Dbt) -> None:
     nodes = {
         NODE + quote(f"{row['invocation_id']}/{row['unique_id']}", safe=""): row
-        for row in table(FOLDER / "nodes.expected.tsv")
+        for row in read_table(FOLDER / "nodes.expected.tsv")
     }
     expected = {job: row["expected"] for job, row in nodes.items()}
     expected |= {
-        INVOCATION + row["invocation_id"]: row["command_expected"] for row in table(FOLDER / "streams.expected.tsv")
+        INVOCATION + row["invocation_id"]: row["command_expected"]
+        for row in read_table(FOLDER / "streams.expected.tsv")
     }
     mapped = map_file(source, FOLDER / "structured-logs.jsonl.gz")
     assert len(expected) == 39 + 12
     assert mapped.rejected == {}
     assert mapped.unknown == {}
-    for order, events in orders(mapped.events):
+    for order, events in event_orderings(mapped.events):
         states = reduce_events(events)
-        assert {job: state.wording for job, state in states.items()} == expected, order
+        assert {job: state.table_phase for job, state in states.items()} == expected, order
     for job, row in nodes.items():
         state = states[job]
         assert (state.start, state.end) == tuple(

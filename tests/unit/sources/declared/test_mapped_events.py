@@ -17,7 +17,7 @@ from finality.core.event import Answer, Event, Lease, check_event, encode_event,
 from finality.options import RedactOptions
 from finality.sources.base import NOTHING
 from finality.sources.event_rules import RuleSettings
-from support.contract_documents import STEADY
+from support.contract_documents import DETERMINISTIC
 from support.records.declared_sources import event_of, jobs_of, source_of
 
 AT = "1777860420000000000"  # 2026-05-04T02:07:00Z
@@ -232,7 +232,7 @@ VALUES = st.recursive(
 )
 
 
-@settings(STEADY, max_examples=100)
+@settings(DETERMINISTIC, max_examples=100)
 @given(st.dictionaries(st.sampled_from(sorted(RECORD)), VALUES, max_size=2))
 def test_any_record_gives_valid_events_or_is_rejected(changes: dict[str, object]) -> None:
     try:

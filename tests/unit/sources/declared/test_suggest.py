@@ -11,7 +11,7 @@ from finality.core.errors import UsageError
 from finality.sources.files import FileRecords
 from finality.sources.suggesting.suggest import suggest_for_file, suggest_source
 from support.command import finality
-from support.records.declared_sources import checked, document_text, jobs_of, source_in
+from support.records.declared_sources import check_file, document_text, jobs_of, source_in
 
 LIFE = [("a", "queued"), ("a", "in_progress"), ("a", "error"), ("a", "in_progress"), ("a", "succeeded"), ("b", "error")]
 
@@ -47,7 +47,7 @@ def test_what_is_unclear_is_marked_and_not_guessed(tmp_path: Path) -> None:
     assert "day and month are ambiguous" in text
     assert '# "not done": PHASE  # CHECK' in text
     with pytest.raises(UsageError, match="set its format"):
-        checked(source_in(text), tmp_path / "x.csv")
+        check_file(source_in(text), tmp_path / "x.csv")
 
 
 @pytest.mark.parametrize("ending", [{"ended_at": "2026-05-04T02:10:00Z"}, {"duration_ms": 600_000}])
@@ -128,7 +128,7 @@ def test_the_cases_that_need_a_mapping_give_their_truth(outside_data: Path) -> N
     for case, text in documents.items():
         path = cases / case / "events.ndjson"
         source = source_in(text)
-        found = checked(source, path)
+        found = check_file(source, path)
         jobs = {job["id"]: job | {"job": job["id"]} for job in found["jobs"]}
         for _, mapped in FileRecords([path], mapping=source):
             for event in filter(lambda event: event.metrics, mapped.events):

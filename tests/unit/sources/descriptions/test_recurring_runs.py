@@ -7,7 +7,7 @@ import json
 from finality.sources.registry import source_by_name
 from support.command import finality
 from support.records.folded import folded
-from support.records.mapped_files import orders
+from support.records.mapped_files import event_orderings
 from support.records.scheduled_records import RETRIED_PIPELINE, airflow_run, airflow_task, pipeline_hook
 
 
@@ -72,7 +72,7 @@ def test_the_idle_time_before_a_retry_does_not_count_against_a_limit(tmp_path):
 
 
 def test_a_retried_pipeline_is_a_second_attempt_in_any_order():
-    for how, events in orders(pipeline_events(RETRIED_PIPELINE)):
+    for how, events in event_orderings(pipeline_events(RETRIED_PIPELINE)):
         (job,) = folded(events, 3).values()
         assert job.phase == "SUCCEEDED", how
         assert job.attempts == 2, how

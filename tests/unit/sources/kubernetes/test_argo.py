@@ -14,7 +14,7 @@ from finality.index.packed_entries import zstd
 from finality.sources.base import Reading, SourceSettings
 from finality.sources.kubernetes.source import Kubernetes
 from support.records.mapped_files import DATA
-from support.records.sourced import Given, give
+from support.records.sourced import MappingResult, map_record
 
 SOURCE = Kubernetes(SourceSettings())
 OBJECTS = DATA / "kubernetes" / "objects.ndjson"
@@ -30,22 +30,22 @@ def workflow(line: str) -> dict[str, Any]:
     return box
 
 
-def mapped(box: dict[str, Any]) -> Given:
-    return give(SOURCE, Reading(json.dumps(box).encode()))
+def mapped(box: dict[str, Any]) -> MappingResult:
+    return map_record(SOURCE, Reading(json.dumps(box).encode()))
 
 
-def nodes(given: Given) -> dict[str, Event]:
+def nodes(given: MappingResult) -> dict[str, Event]:
     """Events of nodes by their display name."""
     return {event.name: event for event in given.events if "/workflow-node" in event.job}
 
 
 def of_line(line: str) -> dict[str, Event]:
-    return nodes(give(SOURCE, LINES[line]))
+    return nodes(map_record(SOURCE, LINES[line]))
 
 
 def test_dag_disable_fail_fast_failed_though_d_and_e_succeeded() -> None:
     found = of_line(FAIL_FAST)
-    assert give(SOURCE, LINES[FAIL_FAST]).events[0].phase == "FAILED"
+    assert map_record(SOURCE, LINES[FAIL_FAST]).events[0].phase == "FAILED"
     assert {name: found[name].phase for name in "ABCDE"} == dict.fromkeys("ABDE", "SUCCEEDED") | {"C": "FAILED"}
     assert found["C"].attempt == 2
     assert found["B"].attempt == 1
@@ -56,7 +56,7 @@ def test_dag_with_retries_is_active_though_its_label_says_failed() -> None:
     box = workflow(DAG_RETRIES)
     assert box["metadata"]["labels"]["workflows.argoproj.io/phase"] == "Failed"
     assert "phase" not in box["status"]
-    event = give(SOURCE, LINES[DAG_RETRIES]).events[0]
+    event = map_record(SOURCE, LINES[DAG_RETRIES]).events[0]
     assert event.phase == "RUNNING"
     assert event.word == ""
 
@@ -77,7 +77,7 @@ def test_attempts_are_jobs_of_another_kind_and_children_of_their_node() -> None:
 
 
 def test_failed_retries_started_years_after_they_finished_and_no_duration_is_negative() -> None:
-    given = give(SOURCE, LINES[FAILED_RETRIES])
+    given = map_record(SOURCE, LINES[FAILED_RETRIES])
     found = nodes(given)
     pods = [found[name] for name in ("fail(0)", "fail(1)", "delayed-fail(0)", "delayed-fail(1)")]
     assert {(event.phase, event.start) for event in pods} == {("FAILED", "")}
@@ -97,7 +97,7 @@ def test_a_node_fails_while_its_workflow_runs_on() -> None:
     found = of_line(DAG_FAIL)
     assert found["C"].phase == "FAILED"
     assert found["B"].phase == "SUCCEEDED"
-    assert give(SOURCE, LINES[DAG_FAIL]).events[0].phase == "RUNNING"
+    assert map_record(SOURCE, LINES[DAG_FAIL]).events[0].phase == "RUNNING"
 
 
 def test_nodes_take_the_version_of_their_workflow() -> None:

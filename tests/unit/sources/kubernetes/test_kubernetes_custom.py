@@ -10,15 +10,15 @@ import pytest
 from finality.sources.base import Reading, SourceSettings
 from finality.sources.kubernetes.source import Kubernetes
 from finality.sources.reading.times import iso
-from support.records.sourced import Given, give
+from support.records.sourced import MappingResult, map_record
 
 SOURCE = Kubernetes(SourceSettings())
 AT = "2026-03-01T10:00:00Z"
 
 
-def mapped(kind: str, version: str, status: dict[str, Any], spec: dict[str, Any] | None = None) -> Given:
+def mapped(kind: str, version: str, status: dict[str, Any], spec: dict[str, Any] | None = None) -> MappingResult:
     box = {"kind": kind, "apiVersion": version, "metadata": {"uid": "u", "resourceVersion": "5"}}
-    return give(SOURCE, Reading(json.dumps(box | {"spec": spec or {}, "status": status}).encode()))
+    return map_record(SOURCE, Reading(json.dumps(box | {"spec": spec or {}, "status": status}).encode()))
 
 
 def true(*types: str, reason: str = "", message: str = "") -> dict[str, Any]:

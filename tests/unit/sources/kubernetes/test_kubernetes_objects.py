@@ -12,26 +12,26 @@ from finality.core.event import Event
 from finality.sources.base import Reading, SourceSettings
 from finality.sources.kubernetes.source import Kubernetes
 from finality.sources.reading.times import iso
-from support.records.sourced import Given, events_of, give
+from support.records.sourced import MappingResult, events_of, map_record
 
 SOURCE = Kubernetes(SourceSettings())
 
 
-def mapped(box: dict[str, Any]) -> Given:
-    return give(SOURCE, Reading(json.dumps(box).encode()))
+def mapped(box: dict[str, Any]) -> MappingResult:
+    return map_record(SOURCE, Reading(json.dumps(box).encode()))
 
 
 def test_bookmarks_and_errors_of_a_watch_say_nothing_of_a_job() -> None:
     bookmark = {"type": "BOOKMARK", "object": {"kind": "Job", "apiVersion": "batch/v1", "metadata": {}}}
     error = {"type": "ERROR", "object": {"kind": "Status", "code": 410, "reason": "Expired"}}
-    assert mapped(bookmark) == mapped(error) == Given(())
+    assert mapped(bookmark) == mapped(error) == MappingResult(())
     assert mapped({"type": "SYNCED", "object": {}}).unknown == ("frame:SYNCED",)
 
 
 def test_things_that_do_not_end_give_no_job() -> None:
     base = {"metadata": {"name": "x", "uid": "u", "resourceVersion": "1"}, "status": {"phase": "Failed"}}
     for kind, version in (("PersistentVolume", "v1"), ("Deployment", "apps/v1"), ("Lease", "coordination.k8s.io/v1")):
-        assert mapped(base | {"kind": kind, "apiVersion": version}) == Given(())
+        assert mapped(base | {"kind": kind, "apiVersion": version}) == MappingResult(())
 
 
 def test_a_custom_resource_of_an_unknown_kind_is_read_by_shared_words_or_counted() -> None:
@@ -48,7 +48,7 @@ def test_a_custom_resource_of_an_unknown_kind_is_read_by_shared_words_or_counted
         assert event.job == "default/kubernetes/default/job.batch.volcano.sh/u"
         assert event.phase == phase
     given = mapped(meta | {"kind": "Rollout", "apiVersion": "argoproj.io/v1", "status": {"phase": "Healthy"}})
-    assert given == Given((), ("kind:Rollout",))
+    assert given == MappingResult((), ("kind:Rollout",))
 
 
 @pytest.mark.parametrize(
@@ -170,7 +170,7 @@ def test_a_file_with_all_jobs_of_a_large_cluster_is_read_job_by_job(kind: str, t
     named = {} if kind == "JobList" else {"kind": "Job", "apiVersion": "batch/v1"}
     jobs = [named | {"metadata": wide | {"uid": f"u{number}"}, "status": {"active": 1}} for number in range(100)]
     (tmp_path / "jobs.json").write_text(json.dumps({"apiVersion": "batch/v1", "kind": kind, "items": jobs}, indent=4))
-    found = events_of(give(SOURCE, reading) for reading in SOURCE.read(tmp_path / "jobs.json"))
+    found = events_of(map_record(SOURCE, reading) for reading in SOURCE.read(tmp_path / "jobs.json"))
     assert [event.job for event in found] == [f"default/kubernetes/default/job/u{number}" for number in range(100)]
 
 

@@ -10,7 +10,7 @@ import pytest
 from finality.core.event import Event
 from finality.sources.base import SourceSettings
 from finality.sources.openlineage import OpenLineage
-from support.records.mapped_files import orders
+from support.records.mapped_files import event_orderings
 from support.records.reduce_events import State, reduce_events
 
 SOURCE = OpenLineage(SourceSettings())
@@ -27,7 +27,7 @@ def event(kind: str, time: str = "10:00:00Z", job_type: dict[str, str] | None = 
 def told(*records: bytes) -> State:
     """The state of the run, the same in any order."""
     events: list[Event] = [one for record in records for one in SOURCE.map(record, ()).events]
-    found = [reduce_events(mixed) for _, mixed in orders(events)]
+    found = [reduce_events(mixed) for _, mixed in event_orderings(events)]
     assert all(one == found[0] for one in found)
     (state,) = found[0].values()
     return state

@@ -15,7 +15,7 @@ import pytest
 from finality.sources.base import NOTHING, Mapped, SourceSettings
 from finality.sources.dbt.log_lines import Dbt
 from finality.sources.reading.times import iso
-from support.records.mapped_files import MappedFile, map_file, orders
+from support.records.mapped_files import MappedFile, event_orderings, map_file
 from support.records.reduce_events import State, reduce_events
 
 pytestmark = pytest.mark.outside_data
@@ -58,8 +58,8 @@ def test_all_39_node_executions_and_12_invocations_end_as_the_tables_say_in_any_
     assert len(mapped.lines) == 1_569
     assert mapped.rejected == {}
     assert mapped.unknown == {}
-    for order, events in orders(mapped.events):
-        assert {job: state.wording for job, state in reduce_events(events).items()} == expected, order
+    for order, events in event_orderings(mapped.events):
+        assert {job: state.table_phase for job, state in reduce_events(events).items()} == expected, order
 
 
 def test_times_and_figures_of_each_node_are_those_of_the_table(states: dict[str, State]) -> None:

@@ -14,7 +14,7 @@ from finality.sources.base import Reading, SourceSettings
 from finality.sources.kubernetes.source import Kubernetes
 from finality.sources.reading.times import iso
 from support.records.reduce_events import State, reduce_events
-from support.records.sourced import Given, deliveries, events_of, give, table
+from support.records.sourced import MappingResult, delivery_orders, events_of, map_record, read_table
 
 pytestmark = pytest.mark.outside_data
 FOLDER = Path(os.environ.get("FINALITY_DATA", "")) / "kubernetes"
@@ -22,7 +22,7 @@ IS_HERE = "FINALITY_DATA" in os.environ
 SOURCE = Kubernetes(SourceSettings())
 LINES = list(SOURCE.read(FOLDER / "objects.ndjson")) if IS_HERE else []
 OBJECTS: list[dict[str, Any]] = [json.loads(reading.value)["object"] for reading in LINES]
-TRUTH = table(FOLDER / "objects.expected.tsv") if IS_HERE else []
+TRUTH = read_table(FOLDER / "objects.expected.tsv") if IS_HERE else []
 NAMELESS = {53, 54, 55, 56, 57, 58, 59, 111}
 
 # What the data's description says of the uids that are on more than one line: state, and whether it is contradicted.
@@ -48,25 +48,25 @@ def wording(phase: str) -> str:
 
 def states(readings: list[Reading]) -> dict[str, State]:
     """States by kind and id."""
-    found = reduce_events(events_of(give(SOURCE, reading) for reading in readings))
+    found = reduce_events(events_of(map_record(SOURCE, reading) for reading in readings))
     return {key.removeprefix("default/kubernetes/default/"): state for key, state in found.items()}
 
 
-def mapped(box: dict[str, Any]) -> Given:
-    return give(SOURCE, Reading(json.dumps(box).encode()))
+def mapped(box: dict[str, Any]) -> MappingResult:
+    return map_record(SOURCE, Reading(json.dumps(box).encode()))
 
 
 def first(line: int) -> Event:
     """The event of the object itself (workflow nodes come after it)."""
-    return give(SOURCE, LINES[line - 1]).events[0]
+    return map_record(SOURCE, LINES[line - 1]).events[0]
 
 
 @pytest.mark.parametrize("row", TRUTH, ids=lambda row: f"{row['line']}-{row['kind']}")
 def test_every_object_has_its_truth(row: dict[str, str]) -> None:
     line = int(row["line"])
-    given = give(SOURCE, LINES[line - 1])
+    given = map_record(SOURCE, LINES[line - 1])
     if line in NAMELESS:
-        assert given == Given((), (), "NO_ID")
+        assert given == MappingResult((), (), "NO_ID")
         given = mapped(OBJECTS[line - 1] | {"metadata": {"name": "named-for-this-test"}})
     event = given.events[0]
     assert wording(event.phase) == row["expected"]
@@ -89,21 +89,21 @@ def test_every_uid_reaches_its_truth_in_any_order() -> None:
     }
     truth = single | BY_UID
     assert len({key.split("/")[1] for key in truth}) == 34
-    for how, readings in deliveries(LINES):
+    for how, readings in delivery_orders(LINES):
         found = states(readings)
-        assert {key: (found[key].wording, found[key].conflict) for key in truth} == truth, how
+        assert {key: (found[key].table_phase, found[key].conflict) for key in truth} == truth, how
 
 
 def test_no_other_object_is_reported_as_contradicted() -> None:
-    for how, readings in deliveries(LINES):
+    for how, readings in delivery_orders(LINES):
         reported = {key for key, state in states(readings).items() if state.conflict}
         assert reported == {key for key, (_, conflict) in BY_UID.items() if conflict}, how
 
 
 def test_uid_63674389_has_3_restarts_though_the_later_version_comes_first() -> None:
-    for how, readings in deliveries([LINES[4], LINES[6]]):
+    for how, readings in delivery_orders([LINES[4], LINES[6]]):
         (state,) = states(readings).values()
-        assert state.wording == "ACTIVE", how
+        assert state.table_phase == "ACTIVE", how
         assert state.metrics["restarts"] == "3", how
         assert state.attempts == 4, how
 
@@ -163,7 +163,7 @@ def test_tekton_conditions_null_and_status_empty_are_pending() -> None:
 def test_a_child_of_an_unknown_kind_does_not_disturb_its_pipeline_run() -> None:
     assert b"FutureRunType" in LINES[104].value
     assert first(105).phase == "SUCCEEDED"
-    assert give(SOURCE, LINES[104]).unknown == ()
+    assert map_record(SOURCE, LINES[104]).unknown == ()
 
 
 def test_a_run_that_ended_without_times_has_ended_at_its_condition() -> None:
@@ -253,5 +253,5 @@ def test_the_job_that_controls_a_pod_is_its_parent() -> None:
 
 
 def test_no_duration_is_negative() -> None:
-    for event in events_of(give(SOURCE, reading) for reading in LINES):
+    for event in events_of(map_record(SOURCE, reading) for reading in LINES):
         assert not (event.start and event.end) or int(event.start) <= int(event.end)

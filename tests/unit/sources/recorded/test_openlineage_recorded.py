@@ -13,7 +13,7 @@ import pytest
 from finality.core.event import Event
 from finality.sources.base import Mapped, SourceSettings
 from finality.sources.openlineage import OpenLineage
-from support.records.mapped_files import MappedFile, map_file, orders
+from support.records.mapped_files import MappedFile, event_orderings, map_file
 from support.records.reduce_events import State, reduce_events
 from support.records.truth_tables import openlineage_job
 
@@ -54,8 +54,8 @@ def test_all_64_runs_end_as_the_table_says_in_any_order(mapped: MappedFile, tabl
     expected = {openlineage_job(row): row["expected"] for row in table.values()}
     assert len(expected) == 64
     assert sum(job.startswith(TASK) for job in expected) == 13
-    for order, events in orders(mapped.events):
-        assert {job: state.wording for job, state in reduce_events(events).items()} == expected, order
+    for order, events in event_orderings(mapped.events):
+        assert {job: state.table_phase for job, state in reduce_events(events).items()} == expected, order
 
 
 def test_the_51_runs_with_readable_times_are_all_there_without_the_others(
@@ -64,7 +64,7 @@ def test_the_51_runs_with_readable_times_are_all_there_without_the_others(
     timed = reduce_events(lines_of(mapped, *(n for n in range(1, 111) if n not in (98, 100))))
     readable = {openlineage_job(row): row["expected"] for row in table.values() if row["bad_time_events"] == "0"}
     assert len(readable) == 51
-    assert {job: state.wording for job, state in timed.items()} == readable
+    assert {job: state.table_phase for job, state in timed.items()} == readable
 
 
 def test_no_run_is_in_conflict(states: dict[str, State]) -> None:
@@ -104,7 +104,7 @@ def test_16_runs_have_an_ending_and_no_start_and_end_all_the_same(
 ) -> None:
     unstarted = [RUN + run for run, row in table.items() if row["has_start"] == "0" and row["terminal_events"] != "0"]
     assert len(unstarted) == 16
-    assert {states[job].wording for job in unstarted} == {"SUCCEEDED"}
+    assert {states[job].table_phase for job in unstarted} == {"SUCCEEDED"}
     assert {states[job].start for job in unstarted} == {""}
 
 
@@ -140,7 +140,7 @@ def test_lines_103_and_104_without_type_change_no_phase_whatever_their_order(
     assert second.precision == "ms"
     assert first.phase == ""
     assert second.phase == ""
-    assert states[first.job].wording == "UNKNOWN"
+    assert states[first.job].table_phase == "UNKNOWN"
 
 
 def test_line_65_has_a_run_id_that_is_no_uuid(mapped: MappedFile) -> None:

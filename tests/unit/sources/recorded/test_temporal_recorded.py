@@ -14,14 +14,14 @@ from finality.core.event import Event
 from finality.sources.base import Reading, SourceSettings
 from finality.sources.temporal import Temporal
 from support.records.reduce_events import State, reduce_events
-from support.records.sourced import Given, deliveries, events_of, give, table
+from support.records.sourced import MappingResult, delivery_orders, events_of, map_record, read_table
 
 pytestmark = pytest.mark.outside_data
 
 FOLDER = Path(os.environ.get("FINALITY_DATA", "")) / "temporal"
 SOURCE = Temporal(SourceSettings())
 LINES = list(SOURCE.read(FOLDER / "histories.ndjson.gz")) if FOLDER.is_dir() else []
-TRUTH = table(FOLDER / "expected.tsv") if FOLDER.is_dir() else []
+TRUTH = read_table(FOLDER / "expected.tsv") if FOLDER.is_dir() else []
 HISTORIES: list[list[dict[str, Any]]] = [json.loads(reading.value)["history"]["events"] for reading in LINES]
 
 
@@ -30,15 +30,15 @@ def key(run: str) -> str:
 
 
 def states(readings: list[Reading]) -> dict[str, State]:
-    return reduce_events(events_of(give(SOURCE, reading) for reading in readings))
+    return reduce_events(events_of(map_record(SOURCE, reading) for reading in readings))
 
 
 def events(line: int) -> tuple[Event, ...]:
-    return give(SOURCE, LINES[line - 1]).events
+    return map_record(SOURCE, LINES[line - 1]).events
 
 
-def mapped(history: list[dict[str, Any]]) -> Given:
-    return give(SOURCE, Reading(json.dumps({"events": history}).encode()))
+def mapped(history: list[dict[str, Any]]) -> MappingResult:
+    return map_record(SOURCE, Reading(json.dumps({"events": history}).encode()))
 
 
 def kind(event: dict[str, Any]) -> str:
@@ -52,7 +52,7 @@ def row_id(row: dict[str, str]) -> str:
 @pytest.mark.parametrize("row", [row for row in TRUTH if row["run_id"]], ids=row_id)
 def test_every_history_has_its_truth(row: dict[str, str]) -> None:
     state = states([LINES[int(row["line"]) - 1]])[key(row["run_id"])]
-    assert state.wording == row["expected"]
+    assert state.table_phase == row["expected"]
     assert not state.conflict
 
 
@@ -74,12 +74,12 @@ def test_episodes_of_every_history_are_counted(row: dict[str, str]) -> None:
 def test_every_run_reaches_its_truth_in_any_order() -> None:
     truth = {key(row["run_id"]): row["expected"] for row in TRUTH if row["run_id"]}
     assert len(truth) == 55
-    for how, readings in deliveries(LINES):
-        assert {job: state.wording for job, state in states(readings).items()} == truth, how
+    for how, readings in delivery_orders(LINES):
+        assert {job: state.table_phase for job, state in states(readings).items()} == truth, how
 
 
 def test_a_history_without_a_run_id_is_rejected_and_loses_no_other() -> None:
-    codes = [give(SOURCE, reading).code for reading in LINES]
+    codes = [map_record(SOURCE, reading).code for reading in LINES]
     assert [line for line, code in enumerate(codes, 1) if code] == [2]
     assert codes[1] == "NO_ID"
 
@@ -173,7 +173,7 @@ def test_a_longer_copy_supersedes_a_shorter_one_in_any_order() -> None:
 def test_a_page_from_the_middle_of_a_history_is_rejected() -> None:
     assert mapped(HISTORIES[2][3:]).code == "NO_START"
     assert mapped([]).code == "NO_EVENTS"
-    assert give(SOURCE, Reading(b'{"history": {}}')).code == "NO_EVENTS"
+    assert map_record(SOURCE, Reading(b'{"history": {}}')).code == "NO_EVENTS"
 
 
 def test_an_event_number_on_two_different_events_is_rejected() -> None:
@@ -192,7 +192,7 @@ def test_a_reset_supersedes_the_history_that_it_copies_whatever_the_numbers() ->
     }
     failed = {"eventId": "6", "eventTime": "2023-01-05T00:00:01Z", "eventType": "WorkflowExecutionFailed"}
     readings = [Reading(json.dumps({"events": one}).encode()) for one in (old, [*old[:4], reset, failed])]
-    for how, mixed in deliveries(readings):
+    for how, mixed in delivery_orders(readings):
         (state,) = states(mixed).values()
         assert (state.phase, state.conflict) == ("FAILED", False), how
 

@@ -13,7 +13,7 @@ from finality.core.event import Event
 from finality.sources.base import Reading, SourceSettings
 from finality.sources.registry import build, detect
 from finality.sources.temporal import Temporal
-from support.records.sourced import events_of, give, give_file
+from support.records.sourced import events_of, map_record, map_records
 
 SOURCE = Temporal(SourceSettings())
 Events = list[dict[str, Any]]
@@ -41,7 +41,7 @@ def history(close: str = "WorkflowExecutionTimedOut", run: str = "r1", **attribu
 
 
 def mapped(document: object) -> tuple[Event, ...]:
-    given = give(SOURCE, Reading(json.dumps(document).encode()))
+    given = map_record(SOURCE, Reading(json.dumps(document).encode()))
     assert given.code == ""
     assert given.unknown == ()
     return given.events
@@ -103,7 +103,7 @@ def test_the_events_know_what_event_1_says() -> None:
 @pytest.mark.parametrize("indent", [None, 2], ids=["one line", "many lines"])
 def test_a_file_that_is_a_bare_list_of_events_is_one_history(tmp_path: Path, turn: int, indent: int | None) -> None:
     (tmp_path / "events.json").write_text(json.dumps(history()[::turn], indent=indent))
-    (given,) = give_file(SOURCE, tmp_path / "events.json")
+    (given,) = map_records(SOURCE, tmp_path / "events.json")
     assert given.events == mapped({"events": history()})
 
 
@@ -111,15 +111,15 @@ def test_events_of_several_runs_one_a_line_are_as_many_histories(tmp_path: Path)
     runs = [history(run="a"), history(run="b")[::-1], history(run="c")[::-1], history(run="d")]
     lines = [json.dumps(event) for run in runs for event in run]
     (tmp_path / "events").write_text("\n".join([*lines, json.dumps({"events": history(run="e")})]))
-    given = give_file(SOURCE, tmp_path / "events")
+    given = map_records(SOURCE, tmp_path / "events")
     assert [one.events[-1].job.rpartition("/")[2] for one in given] == ["a", "b", "c", "d", "e"]
     assert {one.events[-1].phase for one in given} == {"FAILED"}
 
 
 def test_one_event_alone_says_no_run(tmp_path: Path) -> None:
     (tmp_path / "events").write_text(json.dumps(history()[1]))
-    assert [one.code for one in give_file(SOURCE, tmp_path / "events")] == ["NO_START"]
-    assert give(SOURCE, Reading(json.dumps(history()[0]).encode())).code == "NO_EVENTS"
+    assert [one.code for one in map_records(SOURCE, tmp_path / "events")] == ["NO_START"]
+    assert map_record(SOURCE, Reading(json.dumps(history()[0]).encode())).code == "NO_EVENTS"
 
 
 FAILED = {"message": "table is locked", "applicationFailureInfo": {"type": "wrapError"}}
@@ -167,4 +167,4 @@ def test_no_other_events_are_lost_to_a_long_history() -> None:
     timers = [{"eventId": n, "eventType": "TimerFired", "eventTime": "2026-12-20T02:00:02Z"} for n in range(4, 20_000)]
     long = [*history()[:3], *timers, history()[3] | {"eventId": "20000"}]
     assert mapped({"events": long})[-1].revision == "20000"
-    assert events_of([give(SOURCE, Reading(json.dumps(long[:-1]).encode()))])[-1].phase == "RUNNING"
+    assert events_of([map_record(SOURCE, Reading(json.dumps(long[:-1]).encode()))])[-1].phase == "RUNNING"

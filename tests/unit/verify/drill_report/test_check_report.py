@@ -16,7 +16,7 @@ from finality.lab.simulation.signers import signers_of
 from finality.verify.drill_report import check_report
 from support.command import faults_of
 from support.histories.drill_folder import SIGNER, DrillFolder
-from support.histories.drilled import drilled
+from support.histories.drilled import build_drill
 from support.tree import ROOT
 
 OTHER = signers_of(["mallory"])["mallory"]
@@ -27,7 +27,7 @@ WANTED = [("goals", "figure"), ("goals", "wanted")]
 
 @pytest.fixture(scope="module")
 def whole(tmp_path_factory: pytest.TempPathFactory) -> tuple[DrillFolder, dict[str, Any]]:
-    folder, figures = drilled(tmp_path_factory.mktemp("drill") / "report")
+    folder, figures = build_drill(tmp_path_factory.mktemp("drill") / "report")
     return folder, folder.sign(figures)
 
 

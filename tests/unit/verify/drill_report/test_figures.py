@@ -14,14 +14,14 @@ from finality.verify.drill_report.compare_outcomes import Jobs
 from finality.verify.drill_report.measurements import compute
 from finality.verify.drill_report.read_report_folder import Folder
 from support.histories.drill_folder import DrillFolder
-from support.histories.drilled import BEGAN, EVENTS, drilled
+from support.histories.drilled import EVENTS, START_MS, build_drill
 
 Rows = list[Any]
 
 
 @pytest.fixture
 def drill(tmp_path: Path) -> DrillFolder:
-    return drilled(tmp_path / "report")[0]
+    return build_drill(tmp_path / "report")[0]
 
 
 def figures(drill: DrillFolder, **wanted: int) -> dict[str, Any]:
@@ -40,7 +40,7 @@ def change(drill: DrillFolder, name: str, edit: Callable[[Rows], object]) -> Non
 
 
 def test_a_source_record_that_nobody_took_is_lost(drill: DrillFolder) -> None:
-    at = BEGAN + 100
+    at = START_MS + 100
     change(drill, "primary/raw.a.ndjson.gz", lambda rows: rows.append([0, EVENTS, at, None, "{}", []]))
     found = figures(drill)
     assert found["lost"] == 1
@@ -121,10 +121,10 @@ def test_of_a_drill_that_broke_off_early_the_journal_is_enough(tmp_path: Path) -
     around = {"do": "around", "site": "dr", "seen": 1}
     drill.journal(
         [
-            {"at": BEGAN, "do": "begin"},
-            {"at": BEGAN, **around, "when": "before"},
-            {"at": BEGAN + 5, "do": "left", "site": "dr", "names": ["drill.input"]},
-            {"at": BEGAN + 9, "do": "end", "trouble": "no broker answers"},
+            {"at": START_MS, "do": "begin"},
+            {"at": START_MS, **around, "when": "before"},
+            {"at": START_MS + 5, "do": "left", "site": "dr", "names": ["drill.input"]},
+            {"at": START_MS + 9, "do": "end", "trouble": "no broker answers"},
         ]
     )
     found = figures(drill, led_ms=5)

@@ -13,7 +13,7 @@ from finality.features.causes.critical_path_graph import life_of
 from finality.index.redaction import REDACTED, hide_entry
 from finality.index.waiting_reasons import waits_for
 from support.across_runs.dependent_runs import MINUTE, SECOND
-from support.across_runs.run_counts import seen
+from support.across_runs.run_counts import alerts_status_and_report
 from support.command import finality
 
 BY_SERIES = {"alerts": {"groupBy": "series"}}
@@ -43,7 +43,7 @@ def test_the_validator_adds_nothing_to_an_overtaken_failure(watched, order):
     failed = report(site, 1, "FAILED", 60, 50, message="disk full")
     reports = [failed, report(site, 2, "RUNNING", 40), report(site, 2, "CANCELLED", 40, 30, message="stopped")]
     run = deliver(site, *(reports[at] for at in order))
-    assert seen(site) == (["VIOLATED"], "failing", ["missed"])
+    assert alerts_status_and_report(site) == (["VIOLATED"], "failing", ["missed"])
     assert "failed: disk full" in site.bodies[0]["data"]["summary"]
     assert [json.loads(value) for _, kind, value in site.log if kind == b"event"] == [reports[at] for at in order]
     assert (may_hide_result(run), uncertified_failure(run), run.overdue_ns) == (False, None, 0)
@@ -81,16 +81,16 @@ def test_a_late_failure_with_a_hung_rerun_is_recovered_by_a_run_that_began_after
     site.event(report(site, 2, "RUNNING", 0) | {"job": failed["job"]})
     for _ in range(7):
         site.wait(MINUTE)
-    assert seen(site)[1:] == ("ok", ["met", "missed"])
+    assert alerts_status_and_report(site)[1:] == ("ok", ["met", "missed"])
 
 
 def test_a_late_report_withdraws_the_overrun_of_an_open_run(watched):
     site = watched(db=BY_SERIES | {"limits": {"runTime": "1m"}})
     running = report(site, 1, "RUNNING", 0)
     deliver(site, running)
-    assert seen(site) == (["EXPIRED"], "late", ["missed"])
+    assert alerts_status_and_report(site) == (["EXPIRED"], "late", ["missed"])
     deliver(site, running | {"phase": "RETRYING", "at": str(int(running["at"]) + 30 * SECOND)})
-    assert seen(site) == (["recovered"], "running", ["open"])
+    assert alerts_status_and_report(site) == (["recovered"], "running", ["open"])
 
 
 @pytest.mark.parametrize(("phase", "took"), [("PENDING", 30), ("RUNNING", 40)])
@@ -125,14 +125,16 @@ def test_a_failure_after_a_success_pages_only_without_a_prompt_retry(watched, is
     site.wait(10 * SECOND)
     assert "waits for a prompt retry" in waits_for(site.jobs.job(JOB).run)
     deliver(site, *[report(site, 3, "RUNNING", 0)] * is_retried)
-    assert seen(site) == (([], "ok", ["met"]) if is_retried else (["VIOLATED"], "failing", ["missed"]))
+    assert alerts_status_and_report(site) == (
+        ([], "ok", ["met"]) if is_retried else (["VIOLATED"], "failing", ["missed"])
+    )
 
 
 def test_redaction_hides_the_message_of_each_attempt(watched):
     site = watched(db=BY_SERIES)
     deliver(site, report(site, 1, "FAILED", 60, 50, message="hunter2"), report(site, 2, "SUCCEEDED", 40, 30))
-    entry, _ = hide_entry({JOB}, encode(site.said[JOB]), None)
-    assert b"hunter2" in encode(site.said[JOB])
+    entry, _ = hide_entry({JOB}, encode(site.latest_entries[JOB]), None)
+    assert b"hunter2" in encode(site.latest_entries[JOB])
     assert [one.get("message") for one in json.loads(entry)["attempt_history"]] == [REDACTED, None]
 
 
