@@ -45,7 +45,8 @@ def assert_failure_notifies(teams, series, where="#data", **fields):
 
 def rejection_message(teams, *arguments):
     code, line = teams.site.command("series", *arguments)
-    assert (code, "\n" in line) == (2, False), (arguments, line)
+    assert code == 2, (arguments, line)
+    assert "\n" not in line, (arguments, line)
     return line
 
 
@@ -62,7 +63,8 @@ def add_token(teams, role):
 
 
 def rename(teams):
-    old, new = "send-invoices", "invoices-send"
+    old = "send-invoices"
+    new = "invoices-send"
     for name in (old, "legacy-ftp"):
         teams.apply("acme", name, expect=EVERY_5_MINUTES)
     teams.apply("acme", "report", after=[{"series": old}])
@@ -101,14 +103,16 @@ def rename(teams):
     wait_for_next_slot(teams)
     run(teams, new)  # The rename comes within the grace period of a slot that this run has filled.
     result = teams.command("series", "rename", old, new, "--reason", "new naming scheme")
-    assert (result["contracts"], result["audience"]) == (["report", old], None)
+    assert result["contracts"] == ["report", old]
+    assert result["audience"] is None
     assert "The contract audit still names send-invoices, because it belongs to tenant beta." in result["remarks"]
     teams.site.wait(5)
     moved, left = (teams.command("series", "show", name) for name in (new, old))
     fields = ("owner", "notify", "shared_with", "downstream", "renamed_from")
     assert [moved[field] for field in fields] == ["payments", ["#data"], ["beta"], ["report"], [old]]
     assert [field for field in fields if left[field]] == ["owner", "notify"]
-    assert (left["retired"]["renamed_to"], moved["repeating_pause"]["every"]) == (new, "Sun 03:01")
+    assert left["retired"]["renamed_to"] == new
+    assert moved["repeating_pause"]["every"] == "Sun 03:01"
     assert [row["series"] for row in teams.ask("acme", "silences")] == [new]
     assert f"renamed to {new}" in audit_trail(teams)
     assert teams.command("series", "rename", old, new)["contracts"] == [], "repeating it is harmless"
@@ -141,7 +145,8 @@ def rename_out_of_a_pattern(teams):
     teams.apply("acme", "first")
     teams.apply("acme", "second")
     result = teams.command("series", "rename", "first", "second")
-    assert (result["contracts"], "second already has the contract second" in result["remarks"][0]) == ([], True)
+    assert result["contracts"] == []
+    assert "second already has the contract second" in result["remarks"][0]
     teams.command("series", "rename", "second", "third*")
     teams.command("series", "rename", "third*", "second")
     assert (
@@ -246,7 +251,8 @@ def delete(teams):
     assert status_of(teams, teams.tokens["beta"], "series/delete", tenant="acme", name="trial") == 404
 
     code, text = teams.site.command("series", "delete", "trial", "--tenant", "acme")
-    assert (code, "The certified log and reports keep its runs" in text) == (0, True)
+    assert code == 0
+    assert "The certified log and reports keep its runs" in text
     teams.site.wait(600)
     assert (teams.command("contracts", "list")["contracts"], teams.ask("acme", "job-alerts")) == ([], [])
     assert (
@@ -265,7 +271,8 @@ def delete(teams):
     assert b"trial" not in teams.site.request("GET", "/api/v1/jobs.csv", teams.tokens["acme"], b"")[1]
     for selection in ({}, {"pattern": "*/run/*"}):
         found = teams.ask("acme", "operations/jobs/list", {"selection": selection})
-        assert ([job["key"] for job in found["jobs"]], found["total"]) == ([kept], 1)
+        assert [job["key"] for job in found["jobs"]] == [kept]
+        assert found["total"] == 1
     assert {job["key"] for job in teams.command("jobs", "list")["jobs"]} == {kept, namesake}
     assert (
         teams.site.request("GET", "/api/v1/series/detail?tenant=acme&name=trial", teams.tokens["acme"], b"")[0] == 404
@@ -279,7 +286,10 @@ def delete(teams):
 
     run(teams, "trial")
     back = series_by_name(teams)["trial"]
-    assert (back["status"], back["owner"], back["contract"], back["retired"]) == ("ok", "", "", None)
+    assert back["status"] == "ok"
+    assert back["owner"] == ""
+    assert back["contract"] == ""
+    assert back["retired"] is None
     teams.command("series", "set", "trial", "--tenant", "acme", "--notify", "#data")
     assert_failure_notifies(teams, "trial")
 
@@ -308,7 +318,8 @@ def maintenance(teams):
     teams.site.wait(5)
     silences = {row["reason"]: row for row in teams.ask("acme", "silences")}
     command = f"finality series pause sync --every '{window[1]}' --for 10m --zone Asia/Tokyo"
-    assert (silences[window[1]]["advice"].endswith(command), silences["10:01"]["advice"]) == (True, "")
+    assert silences[window[1]]["advice"].endswith(command)
+    assert silences["10:01"]["advice"] == ""
     for row in silences.values():
         assert teams.site.command("alerts", "unsilence", row["id"])[0] == 0
 
@@ -324,7 +335,9 @@ def maintenance(teams):
     teams.site.wait(150)
     assert (channel(teams), teams.sent("acme"), series_by_name(teams)["sync"]["paused"]) == ([], [], None)
     (row,) = teams.ask("acme", "report")["contracts"]
-    assert (row["met"], row["missed"], [one["reason"] for one in row["pauses"]]) == (2, 0, ["backup of the CRM"])
+    assert row["met"] == 2
+    assert row["missed"] == 0
+    assert [one["reason"] for one in row["pauses"]] == ["backup of the CRM"]
     teams.site.wait(300)
     assert ["missed" in message.text for message in channel(teams)] == [True], "a slot after the window is expected"
     assert teams.command("series", "resume", "sync")["repeating_pause"]
@@ -351,22 +364,19 @@ def replaced_host(teams):
     run_on("db4", "db2")
     run_on("db4", "db2")
     detail = teams.ask("acme", "series/detail?tenant=acme&name=backup")
-    assert (detail["series"]["status"], detail["series"]["retired"], teams.ask("acme", "job-alerts")) == (
-        "ok",
-        None,
-        [],
-    )
+    assert detail["series"]["status"] == "ok"
+    assert detail["series"]["retired"] is None
+    assert teams.ask("acme", "job-alerts") == []
     assert sorted(row["labels"]["host"] for row in detail["members"]) == ["db2", "db4"]
     assert [message.colour for message in channel(teams)] == ["grey"]
     run_on("db4")
-    assert (series_by_name(teams)["backup"]["member"], channel(teams)[-1].colour) == ("host=db2", "red")
+    assert series_by_name(teams)["backup"]["member"] == "host=db2"
+    assert channel(teams)[-1].colour == "red"
     run_on("db1", "db2", "db4")
     assert series_by_name(teams)["backup"]["retired_members"] == []
     run_on("db2", "db4")
-    assert (series_by_name(teams)["backup"]["status"], series_by_name(teams)["backup"]["member"]) == (
-        "late",
-        "host=db1",
-    )
+    assert series_by_name(teams)["backup"]["status"] == "late"
+    assert series_by_name(teams)["backup"]["member"] == "host=db1"
 
 
 STORIES = {

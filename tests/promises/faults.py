@@ -16,7 +16,8 @@ _UNREPLICATED_S = 6  # A report that arrived this shortly before replication sto
 
 def draw_faults(company):
     """Return up to three consecutive faults, of which at most one is a switchover or a failover."""
-    rng, faults = Random(f"{company.seed}/faults"), []
+    rng = Random(f"{company.seed}/faults")
+    faults = []
     share = (company.end - company.begin - company.period) / 3
     kinds = [*rng.choices(("stop", *KINDS), k=2), rng.choice((*SITE_SWITCHES, "failover", "source", None))]
     for number, kind in enumerate(rng.sample(kinds, 3)):
@@ -47,7 +48,8 @@ def inject_faults(day):
             fenced = ("--fenced", "powered off") if fault.kind == "failover" else ()
             yield from day.command("site", fault.kind, "--to", finality.standby, *fenced)
             finality.use_standby()
-        fault.end, day.current_fault = finality.now(), None
+        fault.end = finality.now()
+        day.current_fault = None
 
 
 def _lose_reports(company, since):

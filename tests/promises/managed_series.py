@@ -57,7 +57,8 @@ class Teams:
 
     def run(self, tenant, series, ident, phase="SUCCEEDED", **fields):
         """Report one run, wait until the site has processed it, and return its job key."""
-        job, now = f"{tenant}/canonical/prod/run/{ident}", self.site.wall_ns()
+        job = f"{tenant}/canonical/prod/run/{ident}"
+        now = self.site.wall_ns()
         self.site.wait(2)
         times = {"start": str(now + 10**9), "end": str(now + 2 * 10**9)}
         self.ask(tenant, "events/canonical", {"job": job, "series": series, "phase": phase, **times, **fields})
@@ -75,7 +76,8 @@ def sharing(teams):
     teams.run("acme", "load", "secret-1")
     teams.run("beta", "load", "namesake")
     jobs = [teams.run("beta", "report", 1)]
-    assert (teams.outcome(jobs[0]), teams.ask("beta", "series/shared")) == ("UNPROVEN", [])
+    assert teams.outcome(jobs[0]) == "UNPROVEN"
+    assert teams.ask("beta", "series/shared") == []
     teams.command("series", "share", "load", "--tenant", "acme", "--with", "beta")
     teams.site.wait(40)
     assert teams.outcome(jobs[0]) == "SATISFIED"
@@ -143,14 +145,16 @@ def failover(teams):
     sent = [(row["data"].get("why"), row["data"].get("owner")) for row in teams.sent("acme")]
     assert sent == [(None, None), ("closed", None), (None, "payments")], teams.sent("acme")
     (series,) = teams.ask("acme", "series")["series"]
-    assert (series["status"], series["paused"]) == ("late", None)
+    assert series["status"] == "late"
+    assert series["paused"] is None
     assert series["runs"][-1]["time"] >= until
     assert teams.ask("acme", "series?owner=payments&label=tier%3Dgold")["series"] == [series]
 
 
 def finish_time(teams):
     slot = (teams.site.wall_ns() // 10**9 // 60 + 2) * 60
-    at, by = datetime.fromtimestamp(slot, UTC), datetime.fromtimestamp(slot + 7200, UTC)
+    at = datetime.fromtimestamp(slot, UTC)
+    by = datetime.fromtimestamp(slot + 7200, UTC)
     expect = {"cron": f"{at.minute} {at.hour} * * *", "finishBy": f"{by:%H:%M}"}
     teams.apply("acme", "load", expect=expect, compensations=[{"on": "UNPROVEN", "action": "rerun"}])
     teams.site.wait(slot - teams.site.wall_ns() / 1e9)

@@ -44,7 +44,9 @@ def bad_input_changes_nothing(teams):
         (("--update", "--deadline", "1h"), "leave out --update"),
     ]:
         code, line = monitor(teams, "backup", *arguments, "--yes")
-        assert (code, text in line, "\n" in line) == (2, True, False), (arguments, line)
+        assert code == 2, (arguments, line)
+        assert text in line, (arguments, line)
+        assert "\n" not in line, (arguments, line)
     assert monitor(teams, "backup", *HOURLY) == (
         1,
         "nothing was applied; repeat the command with --yes to apply this proposal",
@@ -64,11 +66,13 @@ def a_new_job_is_monitored(teams):
     assert (first["is_applied"], first["has_run"], first["blind_spots"]) == (True, False, [])
     assert teams.command(*arguments)["version"] == first["version"], "repeating it is harmless"
     code, line = monitor(teams, "backup", "--cron", "@daily", "--yes")
-    assert (code, "already has the contract backup" in line) == (2, True)
+    assert code == 2
+    assert "already has the contract backup" in line
 
     channel = teams.slack.channels["#data"]
     by_hand = teams.run("acme", "backup", "by-hand")
-    assert (teams.outcome(by_hand), channel) == ("SATISFIED", []), "a run outside the schedule is not late"
+    assert teams.outcome(by_hand) == "SATISFIED", "a run outside the schedule is not late"
+    assert channel == [], "a run outside the schedule is not late"
     wait_for_minute(teams, 8)
     assert ["missed" in message.text for message in channel] == [True], [message.text for message in channel]
     return first
@@ -80,10 +84,12 @@ def a_job_with_history_is_monitored(teams):
     found = teams.ask("acme", "monitors/propose", {"tenant": "", "name": "load"})
     assert found["history"] == "In the last 30 days, it would have reported 1 of 2 runs."
     assert [miss["what"] for miss in found["misses"]] == ["failed: disk full"]
-    assert (found["notify"], "never starts" in found["blind_spots"][0]) == (["#data"], True)
+    assert found["notify"] == ["#data"]
+    assert "never starts" in found["blind_spots"][0]
     teams.command("series", "set", "load", "--notify", "#all")
     code, text = monitor(teams, "load", "--notify", "#data", "--yes")
-    assert (code, text) == (0, found["text"])
+    assert code == 0
+    assert text == found["text"]
     assert teams.command("series", "show", "load")["notify"] == ["#all", "#data"]
 
 
@@ -106,9 +112,11 @@ def a_wider_contract_is_not_overridden(teams):
     teams.run("acme", "export-a", 3)
     for name in ("export-a", "export-new"):
         code, line = monitor(teams, name, *HOURLY, "--yes")
-        assert (code, "already has the contract exports" in line) == (2, True), line
+        assert code == 2, line
+        assert "already has the contract exports" in line, line
     code, line = monitor(teams, "export-a", "--update", "--deadline", "1h", "--yes")
-    assert (code, "can select other series too" in line) == (2, True), line
+    assert code == 2, line
+    assert "can select other series too" in line, line
 
 
 def update(teams, name, *arguments):
@@ -125,12 +133,15 @@ def guessed_bounds_are_off_until_chosen(teams):
         teams.run("acme", "orders", f"orders-{number}", metrics={"rows": str(12_000 + 10 * number)})
     arguments = ("--cron", "0 3 1 1 *", "--zone", "Asia/Tokyo", "--deadline", "90s", "--yes")
     made = teams.command("series", "monitor", "orders", "--tenant", "acme", *arguments)
-    assert (made["metrics"], made["offered_metrics"], made["grace"]) == ({}, {"rows": ">= 10000"}, "45s")
+    assert made["metrics"] == {}
+    assert made["offered_metrics"] == {"rows": ">= 10000"}
+    assert made["grace"] == "45s"
     assert teams.outcome(teams.run("acme", "orders", "few", metrics={"rows": "9400"})) == "SATISFIED"
 
     changed = update(teams, "orders", "--metric", "rows >= 10000", "--cron", "0 4 1 1 *")
     assert changed["changes"] == ["expect.cron: 0 3 1 1 * → 0 4 1 1 *", "targetState.metrics.rows: none → >= 10000"]
-    assert (changed["zone"], changed["warnings"]) == ("Asia/Tokyo", [])
+    assert changed["zone"] == "Asia/Tokyo"
+    assert changed["warnings"] == []
     assert changed["history"] == "In the last 30 days, it would have reported 1 of 7 runs."
     teams.run("acme", "orders", "few-again", metrics={"rows": "9400"})
     assert [(colour, "9,400" in text) for colour, text in messages_about(teams, "orders")] == [("red", True)]
@@ -148,14 +159,16 @@ def an_update_keeps_what_was_written_by_hand(teams):
         assert "If a repository holds it" in changed["warnings"][0]
     shown = yaml.safe_load(teams.site.command("contracts", "show", "invoices", "--tenant", "acme")[1])
     assert shown["spec"] == spec | {"selector": {"series": "invoices"}, "settle": "none", "deadline": "3h"}
-    assert (yaml.safe_load(changed["text"]), changed["notify"]) == (shown, [])
+    assert yaml.safe_load(changed["text"]) == shown
+    assert changed["notify"] == []
 
     body = {"tenant": "acme", "name": "invoices", "update": True, "deadline": "4h"}
     seen = teams.ask("acme", "monitors/propose", body)["version"]
     update(teams, "invoices", "--run-time", "1h")
     content = json.dumps(body | {"version": seen}).encode()
     status, answer = teams.site.request("POST", "/api/v1/monitors/apply", teams.tokens["acme"], content)
-    assert (status, b"changed since the preview" in answer) == (400, True)
+    assert status == 400
+    assert b"changed since the preview" in answer
     content = json.dumps({"tenant": "acme", "contract": "invoices"}).encode()
     assert teams.site.request("POST", "/api/v1/monitors/terms", teams.tokens["beta"], content)[0] == 403
 
@@ -177,7 +190,9 @@ def one_of_three_hosts_fails_and_then_stops(teams):
     for _ in range(6):
         run_in_next_slot(teams, "pg-dump", **healthy)
     made = teams.command("series", "monitor", "pg-dump", "--tenant", "acme", "--notify", "#data", "--yes")
-    assert (made["cron"], made["split_by"], made["misses"]) == ("*/5 * * * *", ["host"], [])
+    assert made["cron"] == "*/5 * * * *"
+    assert made["split_by"] == ["host"]
+    assert made["misses"] == []
     run_in_next_slot(teams, "pg-dump", **healthy)
     assert messages_about(teams, "pg-dump") == []
     for _ in range(3):
@@ -210,7 +225,8 @@ def a_job_gains_a_host(teams):
     assert update(teams, "sync")["changes"] == [], "an update splits only on request"
     changes = update(teams, "sync", "--split-by", "host")["changes"]
     assert changes == ["expect.per: none → series", "splitBy[0]: none → host"]
-    assert (teams.ask("acme", "monitors/terms", scope)["offered_split"], messages_about(teams, "sync")) == (None, [])
+    assert teams.ask("acme", "monitors/terms", scope)["offered_split"] is None
+    assert messages_about(teams, "sync") == []
     run_in_next_slot(teams, "sync", web1="SUCCEEDED")
     assert [("missed" in text, "web2" in text) for _, text in messages_about(teams, "sync")] == [(True, True)]
 
@@ -225,7 +241,8 @@ def removing_the_last_destination_warns_first(teams):
     teams.command("contracts", "set", "sync", "--notify", "#all")
     teams.site.wait(10)
     found = teams.ask("acme", "monitors/propose", body)
-    assert (found["warnings"], found["audience"]) == ([], "Alerts go to #all.")
+    assert found["warnings"] == []
+    assert found["audience"] == "Alerts go to #all."
 
 
 if __name__ == "__main__":

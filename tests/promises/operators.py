@@ -35,7 +35,8 @@ def apply_contracts(day):
 
 def activities(day):
     """Return a generator for each thing that the operators do during the day."""
-    company, rng = day.company, Random(f"{day.company.seed}/operators")
+    company = day.company
+    rng = Random(f"{day.company.seed}/operators")
     if company.is_calm:
         return []
     contracts = list(dict.fromkeys(series.terms for series in company.series if series.terms.name))
@@ -59,7 +60,8 @@ def _apply(day, terms, **changes):
 
 def _adopt_suggestion(day, series):
     """Apply the suggested contract, with pauses so that no run is expected outside the day."""
-    company, found = day.company, []
+    company = day.company
+    found = []
     history = [run for run in company.runs if run.predates_contract]
     yield from import_history(day, history)
     while not found or found[0]["runs"] < len(history):

@@ -16,7 +16,9 @@ from promises.terms import ContractTerms
 SUGGESTED_SERIES = "billing.invoices"  # The operators take this series' contract from `contracts suggest`.
 HISTORY_FLAG_TENANT = "beta"  # This tenant sends `?history=true`, so it can import recent failures too.
 CHANNELS = ("canonical", "openlineage", "topic", "ping", "exec")
-GOOD_METRICS, BAD_METRICS, UNREADABLE_METRICS = {"rows": 500}, {"rows": 50}, {"rows": "NaN"}
+GOOD_METRICS = {"rows": 500}
+BAD_METRICS = {"rows": 50}
+UNREADABLE_METRICS = {"rows": "NaN"}
 _DAY = 86_400
 _FAILURE_SHARE = 0.2  # the share of runs that are not simply successful
 _SIMPLE_SCENARIOS = ("failed", "never started", "bad metric", "skipped", "retried", "hung")
@@ -78,7 +80,9 @@ def end_some_hung_runs(company):
 
 class _CompanyGenerator:
     def __init__(self, company):
-        self.company, self.rng, self.unit = company, Random(f"{company.seed}/plan"), company.unit
+        self.company = company
+        self.rng = Random(f"{company.seed}/plan")
+        self.unit = company.unit
         company.quiet = self.rng.choice(("", f"{company.period}s"))
 
     def add_independent_series(self):
@@ -87,7 +91,8 @@ class _CompanyGenerator:
         for number, channel in enumerate(channels):
             tenant = {"openlineage": "acme", "topic": "beta"}.get(channel, ("acme", "beta")[number % 2])
             count = sum(series.tenant == tenant for series in self.company.series)
-            name, offset = f"ops.job{count}", self.rng.choice((0, 12, 24))
+            name = f"ops.job{count}"
+            offset = self.rng.choice((0, 12, 24))
             spec = self.limits(channel) | (self.schedule(offset) if self.rng.random() < 0.8 else {})
             can_rerun = channel in ("canonical", "topic") or (channel == "exec" and not self.company.is_calm)
             if can_rerun and self.rng.random() < 0.6:
@@ -159,7 +164,8 @@ class _CompanyGenerator:
 
     def add_one_off_jobs(self):
         for _ in range(10):
-            name, tenant = f"ci.build{self.rng.randrange(10**9)}", self.rng.choice(("acme", "beta"))
+            name = f"ci.build{self.rng.randrange(10**9)}"
+            tenant = self.rng.choice(("acme", "beta"))
             series = self.add_series(name, self.rng.choice(("canonical", "ping")), ContractTerms(tenant))
             series.is_recurring = False
             self.add_run(series, self.random_time(), self.draw_scenario(series))
@@ -214,7 +220,9 @@ class _CompanyGenerator:
             self.add_run(series, time, "healthy", trigger="import")
 
     def add_runs(self, series, offset, upstream=None, **details):
-        company, found, scenario = self.company, [], "healthy"
+        company = self.company
+        found = []
+        scenario = "healthy"
         for number, begin in enumerate(range(company.begin, company.end, company.period)):
             scenario = "healthy" if company.is_calm and scenario != "healthy" else self.draw_scenario(series)
             if number == 0 and "per" in series.terms.spec.get("expect", ()):
@@ -255,7 +263,8 @@ class _CompanyGenerator:
         return run
 
     def attempts(self, due, scenario, usual_units):
-        start, unit = due + self.rng.uniform(0.2, 2), self.unit
+        start = due + self.rng.uniform(0.2, 2)
+        unit = self.unit
         length = {"slow": 30, "late": 52, "killed": self.rng.choice((10, 30))}.get(scenario, usual_units)
         length = (length + self.rng.uniform(-1, 1)) * unit
         if scenario == "never started":

@@ -140,7 +140,8 @@ def _key(run, attempt):
 
 def _report(day, run, attempt, report):
     yield report.at + report.delay
-    is_ping, failures = run.series.channel == "ping", 0
+    is_ping = run.series.channel == "ping"
+    failures = 0
     for _ in range(report.copies):
         while not _send(day, run, attempt, report):
             failures += 1
@@ -152,7 +153,9 @@ def _report(day, run, attempt, report):
 
 
 def _send(day, run, attempt, report):
-    series, status, ident = run.series, _status(attempt, report), _run_id(run, attempt)
+    series = run.series
+    status = _status(attempt, report)
+    ident = _run_id(run, attempt)
     if series.channel == "topic":
         event = canonical_event(run, attempt, report)
         record = event | event["metrics"] | {"id": ident, "status": status, "order": event["labels"].get(_ORDER)}
@@ -161,7 +164,8 @@ def _send(day, run, attempt, report):
     if series.channel == "ping":
         ending = {"start": "start", "succeeded": "0", "failed": "1"}[status]
         order = attempt.variables.get("FINALITY_ORDER", "")
-        path, body = f"ping/{series.name}/{ending}?rid={ident}&order={order}", None
+        path = f"ping/{series.name}/{ending}?rid={ident}&order={order}"
+        body = None
         if status == "failed" and attempt.output:
             body = attempt.output.encode()
     elif series.channel == "openlineage":

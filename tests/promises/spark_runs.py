@@ -40,7 +40,8 @@ def kinds(messages):
 
 def a_caught_error_sends_no_notification(teams):
     jobs, messages = play(teams, "wrapped-caught")
-    assert (outcomes(jobs, "nightly", "spark.nightly"), messages) == (["SATISFIED", "SATISFIED"], [])
+    assert outcomes(jobs, "nightly", "spark.nightly") == ["SATISFIED", "SATISFIED"]
+    assert messages == []
     (launcher,) = [job["key"] for job in jobs if job["series"] == "nightly"]
     assert len(teams.ask("acme", f"jobs?parent={quote(launcher)}")["jobs"]) == 3
     (query,) = [job["key"] for job in jobs if job["outcome"] == "VIOLATED"]

@@ -43,8 +43,10 @@ def test_routine_operations_send_no_alert_and_keep_heartbeat(seen, name):
 
 
 def test_the_probe_is_neither_indexed_nor_published(seen):
-    assert (seen["none"]["indexed"], seen["none"]["published"]) == (0, [])
-    assert (seen["receiver 503"]["indexed"], len(seen["receiver 503"]["published"])) == (1, 1)
+    assert seen["none"]["indexed"] == 0
+    assert seen["none"]["published"] == []
+    assert seen["receiver 503"]["indexed"] == 1
+    assert len(seen["receiver 503"]["published"]) == 1
 
 
 @pytest.mark.parametrize("name", OUTAGES)
@@ -52,7 +54,8 @@ def test_outage_opens_and_resolves_one_alert(seen, name):
     group, status, stops_heartbeat = OUTAGES[name]
     assert [row["type"] for row in seen[name]["alerts"]] == ["opened", "resolved"]
     opening, ending = seen[name]["alerts"]
-    assert (opening["cause"], opening["alert"]) == ("SYSTEM", ending["alert"])
+    assert opening["cause"] == "SYSTEM"
+    assert opening["alert"] == ending["alert"]
     assert opening["contract"].startswith(group)
     assert 60 <= opening["at"] <= 240 < OUTAGE_S < ending["at"]
     assert seen[name]["status"] == [status]

@@ -125,7 +125,9 @@ def busy_series(teams):
     send(teams, *(event(f"other-{number}", f"o{number}", "SUCCEEDED", since_s, since_s + 1) for number in range(50)))
     first = teams.ask("acme", f"timeline?{period(since_s, until_s)}")
     second = teams.ask("acme", f"timeline?{period(since_s, until_s)}&cursor={first['next']}")
-    assert (len(first["rows"]), len(second["rows"]), second["next"]) == (50, 1, None)
+    assert len(first["rows"]) == 50
+    assert len(second["rows"]) == 1
+    assert second["next"] is None
     poll = rows(teams, f"{period(since_s, until_s)}&text=poll")["poll"]
     assert (poll["is_summed_up"], len(poll["runs"]), poll["counts"]) == (True, 120, {"failed": 2})
     failed = [

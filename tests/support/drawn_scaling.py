@@ -12,8 +12,14 @@ from support.tree import ROOT
 __all__ = ["PICTURE", "render_svg"]
 
 PICTURE = ROOT / "docs/images/scaling.svg"
-_WIDTH, _HEIGHT, _LEFT, _TOP, _GAP = 340, 260, 50, 50, 60
-_HOURS, _MAX_PERCENT = (1_300, 3_000), 2.0  # The percent axis has a square-root scale, which separates small values.
+_WIDTH = 340
+_HEIGHT = 260
+_LEFT = 50
+_TOP = 50
+_GAP = 60
+# The percent axis has a square-root scale, which separates small values.
+_HOURS = (1_300, 3_000)
+_MAX_PERCENT = 2.0
 _LABEL_ANCHORS = {
     "met contracts": "end",
     "1 job a worker": "start",

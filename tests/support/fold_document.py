@@ -48,7 +48,8 @@ def examples() -> str:
 def regenerate(text: str) -> str:
     """The document with its generated parts regenerated."""
     for name, made in (("life", diagram()), ("examples", examples())):
-        begin, end = f"<!-- made: {name} -->", "<!-- end -->"
+        begin = f"<!-- made: {name} -->"
+        end = "<!-- end -->"
         head, _, rest = text.partition(begin)
         _, _, tail = rest.partition(end)
         text = f"{head}{begin}\n\n{made}\n\n{end}{tail}"

@@ -179,7 +179,8 @@ def _fields(schema: Any, shared: dict[str, Any], at: str = "", within: tuple[str
 
 
 def _chart_values() -> list[str]:
-    found, tables = [], [("", yaml.safe_load((ROOT / "deploy" / "helm" / "values.yaml").read_text("utf-8")))]
+    found = []
+    tables = [("", yaml.safe_load((ROOT / "deploy" / "helm" / "values.yaml").read_text("utf-8")))]
     while tables:
         prefix, table = tables.pop()
         found += [prefix + name for name in table]

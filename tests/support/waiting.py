@@ -22,7 +22,8 @@ def until(
     Each poll counts as at most two seconds, because the code under test makes no progress while the machine is
     suspended.
     """
-    spent_s, checked_at = 0.0, time.monotonic()
+    spent_s = 0.0
+    checked_at = time.monotonic()
     while True:
         started = time.monotonic()
         value = condition()
@@ -36,4 +37,5 @@ def until(
             meanwhile()
             time.sleep(LOAD_PAUSE_S)
         now = time.monotonic()
-        spent_s, checked_at = spent_s + min(now - checked_at, 2.0), now
+        spent_s = spent_s + min(now - checked_at, 2.0)
+        checked_at = now

@@ -84,7 +84,9 @@ def _check_restart(site, firing):
     met = sum(row["met"] for row in report["contracts"])
     missed = sum(row["missed"] for row in report["contracts"])
     outcomes = list(site.memo["runs"].values())
-    assert (met, missed) == (outcomes.count("SATISFIED"), outcomes.count("VIOLATED") + 1), report  # The slot is empty.
+    # The slot is empty.
+    assert met == outcomes.count("SATISFIED"), report
+    assert missed == outcomes.count("VIOLATED") + 1, report
 
     statuses = {row["name"]: row["status"] for row in site.ask("acme", "series")["series"]}
     for name in statuses.keys() & {"open", "upgraded", "rolled-back"}:
@@ -103,7 +105,8 @@ def _replace_failing_series(site, recovering, failing):
     site.site.wait(90)
     assert _series_of_new_openings(site, before) == [failing]
     last = [one for one in site.sent("acme") if one["data"]["alert"] == alert][-1]
-    assert (last["type"], last["data"].get("why")) == ("finality.alert.resolved", "recovered"), last
+    assert last["type"] == "finality.alert.resolved", last
+    assert last["data"].get("why") == "recovered", last
 
 
 def _run(site, series, phase="SUCCEEDED", is_met=True):

@@ -77,7 +77,8 @@ def verify(site):
         counts["missed"] -= 1
     report["checksum"] = checksum_of(msgspec.convert(report, ComplianceReport))
     code, text = site.site.command("verify", "--report", site.day.write("forged.json", report))
-    assert (code, "acme/plain" in text) == (4, True), text
+    assert code == 4, text
+    assert "acme/plain" in text, text
 
 
 def _save_report(site, name, since):

@@ -15,11 +15,13 @@ def amendments(teams, job):
 
 
 def check_senders(teams):
-    job, kafka = teams.run("acme", "load", 1, "FAILED", attempt=1), teams.site.sites["primary"].kafka
+    job = teams.run("acme", "load", 1, "FAILED", attempt=1)
+    kafka = teams.site.sites["primary"].kafka
     sent = teams.site.wall_ns()
     teams.run("acme", "load", 1, attempt=2)
     (entry,) = amendments(teams, job)
-    assert (entry["outcome"], entry["sender"]) == ("SATISFIED", "acme")
+    assert entry["outcome"] == "SATISFIED"
+    assert entry["sender"] == "acme"
     assert 0 < int(entry["arrived"]) - sent < 5 * 10**9
 
     signed = [row for row in kafka.records("finality.raw.canonical", 0) if SENDER in dict(row.headers)][-1]
@@ -72,7 +74,8 @@ def check_redaction(teams):
         ]
         return [path for path, (_, body) in found.items() if b"PRIVATE" in body] + searches
 
-    before, proof = leaks(), teams.ask("acme", f"jobs/{job}/contract-state")["proof"]
+    before = leaks()
+    proof = teams.ask("acme", f"jobs/{job}/contract-state")["proof"]
     assert len(before) >= 10, before
     teams.ask("acme", "operations/jobs/redact", {"key": job, "reason": "a customer's name"})
     assert leaks() == [], leaks()
@@ -80,9 +83,11 @@ def check_redaction(teams):
     teams.posts.clear()
     teams.site.wait(400)
     later = json.dumps(teams.sent("acme"))
-    assert (job in later, "PRIVATE" in later) == (True, False), later
+    assert job in later, later
+    assert "PRIVATE" not in later, later
     (change,) = teams.ask("acme", "operations/audit", {"name": job})["changes"]
-    assert (change["kind"], change["by"]) == ("redaction", "acme")
+    assert change["kind"] == "redaction"
+    assert change["by"] == "acme"
     teams.ask("acme", "operations/jobs/unredact", {"key": job})
     assert leaks() == before
 

@@ -42,9 +42,12 @@ from promises.virtual.substitution import MissingSubstitute, load_product, subst
 
 _EPOCH = 1_700_000_000  # The simulator's Kafka gives records this time at the start.
 _BEGIN = _EPOCH + 38_800  # 09:00 UTC
-_PERIOD, _ROUNDS = 180, 9
+_PERIOD = 180
+_ROUNDS = 9
 _URL = "http://127.0.0.1:9"  # Nothing connects to it.
-_BUSY_NS, _IDLE_NS = 2 * SECOND, 5 * SECOND  # between two rounds of steps
+# between two rounds of steps
+_BUSY_NS = 2 * SECOND
+_IDLE_NS = 5 * SECOND
 
 
 def play_day(seed, profile="faults", is_verbose=False):
@@ -105,10 +108,17 @@ class VirtualInstallation:
 
     def __init__(self, company, folder, is_verbose, setup=None):
         self.setup = setup or Setup()
-        self.world, self.folder, self.hostname = World(str(company.seed)), folder, "finality"
+        self.world = World(str(company.seed))
+        self.folder = folder
+        self.hostname = "finality"
         self.world.skip((company.begin - 120 - _EPOCH) * SECOND)
-        self.running, self.deferred, self.standby = None, [], "dr"
-        self._activity_queue, self._order, self._errors, self._is_verbose = [], itertools.count(), [], is_verbose
+        self.running = None
+        self.deferred = []
+        self.standby = "dr"
+        self._activity_queue = []
+        self._order = itertools.count()
+        self._errors = []
+        self._is_verbose = is_verbose
         self._next_round_at = self._work_count = 0
         self._loop = asyncio.new_event_loop()
         names = ("dr", "primary") if any(fault.kind in SITE_SWITCHES for fault in company.faults) else ("primary",)
@@ -149,7 +159,8 @@ class VirtualInstallation:
 
     def wait(self, seconds):
         """Advance the time. If a service calls this, it returns immediately, so that the other services can run."""
-        world, until = self.world, self.world.now + ceil(seconds * SECOND)
+        world = self.world
+        until = self.world.now + ceil(seconds * SECOND)
         while self.running is None and world.now < until:
             if self._work_count != (work_count := sum(site.kafka.work_count for site in self.sites.values())):
                 self._work_count, self._next_round_at = work_count, min(self._next_round_at, world.now + _BUSY_NS)
@@ -252,7 +263,8 @@ class VirtualInstallation:
             self.sites[self.standby].named("copier")[0].is_held = True
 
     def end_fault(self, fault):
-        site, is_lost = self._active, fault.kind == "failover"
+        site = self._active
+        is_lost = fault.kind == "failover"
         site.kafka.link.cut_until = site.redis_link.cut_until = 2**62 * is_lost
         for service in site.services:
             service.is_held = is_lost
@@ -303,7 +315,8 @@ async def _call(app, method, target, token, body):
     scope |= {"path": path, "raw_path": path.encode(), "query_string": query.encode()}
     scope |= {"client": ("127.0.0.1", 1), "server": ("127.0.0.1", 8080)}
     scope["headers"] = [(name.encode(), value.encode()) for name, value in headers.items()]
-    requests, sent = asyncio.Queue(), []
+    requests = asyncio.Queue()
+    sent = []
     requests.put_nowait({"type": "http.request", "body": body})
 
     async def send(message):

@@ -31,7 +31,9 @@ class VirtualCluster(ModelCluster):
         own |= dict.fromkeys(("control", "notes", "alerts", "processes"), 1)
         super().__init__(world, own | dict.fromkeys((*RAW, TOPIC), 1))
         self.topics |= {f"finality.{topic}": self.topics[topic] for topic in own}
-        self.name, self.wait, self.work_count = name, wait, 0
+        self.name = name
+        self.wait = wait
+        self.work_count = 0
         self.link = NetworkLink(world, name, 100)
         self.coordinator = Coordinator(self)
         self.groups = {"raw": ModelGroup(self, RAW), "existing": ModelGroup(self, (TOPIC,))}
@@ -83,7 +85,9 @@ class Reader(Client):
 
     def __init__(self, cluster, topic, starts, *_, **__):
         cluster.greet()
-        self._cluster, self._topic, self._ends = cluster, cluster.topics[topic], {}
+        self._cluster = cluster
+        self._topic = cluster.topics[topic]
+        self._ends = {}
         self._positions = {number: 0 if start == "beginning" else start for number, start in starts.items()}
 
     def poll(self, limit, timeout_s):
@@ -128,7 +132,10 @@ class Appender(Client):
     events = SimpleNamespace(fatal="")
 
     def __init__(self, cluster, topic, **_):
-        self._cluster, self._topic, self._ticket, self._reports = cluster, topic, 0, []
+        self._cluster = cluster
+        self._topic = topic
+        self._ticket = 0
+        self._reports = []
 
     def append(self, partition, key, value, headers, timestamp=0):
         self._ticket += 1

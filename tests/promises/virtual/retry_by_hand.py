@@ -46,7 +46,8 @@ def each_retry_adds_one_attempt(team):
     assert f"Recovered after {failing}" in recovery, (failing, recovery)
     assert notification_delay_s(team) == delay_s > 0
     assert attempts_of(team, failed) == ("SATISFIED", [(1, "FAILED"), (2, "FAILED"), (3, "SUCCEEDED")])
-    assert (team.series()["status"], team.series()["success_rate"]) == ("ok", 1), team.series()
+    assert team.series()["status"] == "ok", team.series()
+    assert team.series()["success_rate"] == 1, team.series()
 
 
 def spooled_retries_keep_their_order(team):

@@ -43,8 +43,12 @@ class Service:
     """A component that is rebuilt after a stop. `periodic_tasks` replace its threads, and `app` is its ASGI app."""
 
     def __init__(self, name, build):
-        self.name, self._build = name, build
-        self.loop, self.periodic_tasks, self.app, self.is_held = None, [], None, False
+        self.name = name
+        self._build = build
+        self.loop = None
+        self.periodic_tasks = []
+        self.app = None
+        self.is_held = False
 
     def step(self):
         try:
@@ -62,7 +66,9 @@ class Service:
     def stop(self):
         if self.loop is not None:
             self.loop.close()
-        self.loop, self.periodic_tasks, self.app = None, [], None
+        self.loop = None
+        self.periodic_tasks = []
+        self.app = None
 
 
 class VirtualSite:
@@ -70,10 +76,15 @@ class VirtualSite:
 
     def __init__(self, installation, name):
         world = installation.world
-        self.name, self._installation, self._context = name, installation, installation.context
+        self.name = name
+        self._installation = installation
+        self._context = installation.context
         self.kafka = VirtualCluster(world, name, installation.wait, installation.setup.skips_idle_time)
-        self.redis, self.redis_link = ModelStore(world), NetworkLink(world, f"{name}/redis", 100)
-        self._shared, self.is_quiet, self._rounds = self._process(name), True, 0
+        self.redis = ModelStore(world)
+        self.redis_link = NetworkLink(world, f"{name}/redis", 100)
+        self._shared = self._process(name)
+        self.is_quiet = True
+        self._rounds = 0
         self.services = [Service("reconciler", self._reconciler), Service("projector", self._projector)]
         components = ("indexer",) if installation.setup.index_url else ()
         self.services += [self._component(name, self._shared) for name in (*components, "validator", "executor", "api")]
@@ -127,10 +138,13 @@ class VirtualSite:
         return ExistingTopics(self._opened(), origin.name, Stop())._ingest_of(followed, ExitStack())
 
     def _reconciler(self):
-        site, kafka, clock = self._opened(), self.kafka, SystemClock()
+        site = self._opened()
+        kafka = self.kafka
+        clock = SystemClock()
         boot = f"{kafka.world.now}.f{FOLD_VERSION}"
         begun = {number: begin(kafka, site.genesis_value, site.home, number) for number in _START}
-        sites, followed = self._installation.sites.values(), FollowedCatalog(self._context, [self.name])
+        sites = self._installation.sites.values()
+        followed = FollowedCatalog(self._context, [self.name])
         lags, existing = (
             [ModelLag(other.kafka.groups[group], other.kafka.link, other is self) for other in sites]
             for group in ("raw", "existing")
@@ -160,7 +174,8 @@ class VirtualSite:
         return Reconciler(replicas, Identity("r1", boot, "simulated", "", None), ports, _OPTIONS)
 
     def _projector(self):
-        site, kafka = self._opened(), self.kafka
+        site = self._opened()
+        kafka = self.kafka
 
         def tail(records):
             return (index_of(records[-1].headers) or 0) if records else 0

@@ -211,10 +211,13 @@ async def _call_now(function, *arguments, **options):
 
 class _SynchronousSender(kafka.Client):
     def __init__(self, name, route=None):
-        self._route, self._answer, self.is_away = route, None, False
+        self._route = route
+        self._answer = None
+        self.is_away = False
 
     def give(self, post):
-        self._answer, self.is_away = http_post(post, 20, self._route), True
+        self._answer = http_post(post, 20, self._route)
+        self.is_away = True
 
     def answer(self, wait_s):
         answer, self._answer, self.is_away = self._answer, None, False

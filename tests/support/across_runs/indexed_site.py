@@ -41,19 +41,23 @@ class IndexedSite:
         self.in_flight: list[tuple[int, bytes, bytes]] = []
         self.latest_entries: dict[str, dict] = {}
         self.entries: list[dict] = []
-        self.time, self.error, self._failed = 0, "", {}
+        self.time = 0
+        self.error = ""
+        self._failed = {}
         self.sender: EvidenceSender | None = None
 
     def start_validator(self) -> None:
         self.sender = EvidenceSender(self.jobs, self, self)
 
     def kill_validator(self) -> None:
-        self.sender, self.in_flight = None, []
+        self.sender = None
+        self.in_flight = []
 
     def fold(self, partition: int, kind: bytes, value: bytes) -> None:
         self.log.append((partition, kind, value))
         part = self.parts[partition]
-        first, entries = part.fold.state.index + 1, part.record(kind, value)
+        first = part.fold.state.index + 1
+        entries = part.record(kind, value)
         self.time = max(self.time, part.fold.state.log_time)
         for number, entry in enumerate(entries, first):
             certified = CertifiedEntry(number, part.position, 0, encode(entry), b"", b"", 0, 1, 1, ())

@@ -59,7 +59,8 @@ class MorningPipelineSite(IndexedSite):
         return Visitor("other", "viewer", frozenset({"other"})) if "x-other" in headers else EVERYBODY
 
     def app(self):
-        changes, applied = Changes(), [Applied(one, 1) for one in self.applied]
+        changes = Changes()
+        applied = [Applied(one, 1) for one in self.applied]
         changes.begin("ab", {0: 0})
         given = api_dependencies(self.jobs, changes, contracts=lambda: applied, ticks=lambda: True)
         return build_app(given, self, [alert_routes(self, Listing()), session_routes(GateCase(is_local=True).gate)])

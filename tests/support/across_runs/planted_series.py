@@ -58,8 +58,10 @@ class GeneratedSeries(NamedTuple):
             if rng.random() < faults:
                 continue
             took = self.usual * rng.lognormvariate(0, 0.15) * (10 if rng.random() < faults else 1)
-            begun, end = str(int(start) * 10**9), str(int(start + took) * 10**9)
-            job, rows = f"default/canonical/default/run/{self.name}-{begun}", str(int(rng.gauss(5000, 300)))
+            begun = str(int(start) * 10**9)
+            end = str(int(start + took) * 10**9)
+            job = f"default/canonical/default/run/{self.name}-{begun}"
+            rows = str(int(rng.gauss(5000, 300)))
             times = {"created": begun, "start": begun, "at": end, "end": end}
             events.append(Event(job=job, series=self.name, phase="SUCCEEDED", metrics={"rows": rows}, **times))
         return events

@@ -35,7 +35,8 @@ from support.across_runs.indexed_site import IndexedSite
 from support.api.api_case import api_dependencies
 from support.api.gate_case import GateCase
 
-HOUR, DAY = 60 * MINUTE, 24 * 60 * MINUTE
+HOUR = 60 * MINUTE
+DAY = 24 * 60 * MINUTE
 
 
 class InlineExecutor(Executor):
@@ -119,7 +120,9 @@ def served_rollout(folder):
         site.tick(time.time_ns())
         site.load(120, slow=3, failed=6)
         site.wait(MINUTE)
-        labels, noted, changes = {"app": "<b>billing"}, NoteStore(), Changes()
+        labels = {"app": "<b>billing"}
+        noted = NoteStore()
+        changes = Changes()
         consumer = BundleConsumer(
             tenant="default", id="5f1c9a7e", by="w", labels=labels, revision="0a", error="", seen_ms=site.time // 10**6
         )

@@ -24,7 +24,8 @@ from support.across_runs.dependent_runs import MINUTE, SECOND, run
 from support.across_runs.indexed_site import IndexedSite
 from support.api.alert_case import AlertCase
 
-HOUR, DAY = 60 * MINUTE, 24 * 60 * MINUTE
+HOUR = 60 * MINUTE
+DAY = 24 * 60 * MINUTE
 MIDNIGHT = 20_000 * DAY
 
 
@@ -34,7 +35,8 @@ class WatchedSite(IndexedSite):
     def __init__(self, folder, monkeypatch, contracts, fold=FOLD_VERSION):
         super().__init__(folder / "index", contracts, 1, fold=fold)
         self.kafka, self.names, self.genesis = None, Names(), SimpleNamespace(partitions=1)
-        self.case, self._count = AlertCase("webhook"), 0
+        self.case = AlertCase("webhook")
+        self._count = 0
         self.removed_at = 0  # the time at which alerting considers all contracts removed
         self._stored = []  # the time of each input record
         self.tick(MIDNIGHT)
@@ -50,7 +52,8 @@ class WatchedSite(IndexedSite):
         """Kill alerting, and start it again with these further receivers."""
         self.case.receivers |= receivers
         self.case.restart()
-        named, alerting = {one.name: one for one in self._contracts}, self.case.alerting
+        named = {one.name: one for one in self._contracts}
+        alerting = self.case.alerting
         self.problems = Problems(
             self.jobs,
             alerting,

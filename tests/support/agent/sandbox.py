@@ -69,7 +69,8 @@ class Sandbox:
         assert all((CGROUP_ROOT / role).is_dir() for role in CONTROLLERS), (
             "these tests need cgroup v1 with a v2 hierarchy"
         )
-        self.folder, self.name = folder, f"finality-test-{secrets.token_hex(6)}"
+        self.folder = folder
+        self.name = f"finality-test-{secrets.token_hex(6)}"
         self.cores = sorted(os.sched_getaffinity(0))[-cores:]
         self.variables = {"PATH": os.environ["PATH"], "FINALITY_URL": url, "FINALITY_TOKEN": token}
         self.variables |= {"FINALITY_AGENT": f"{folder}/sock", "FINALITY_SPOOL": f"{folder}/spool"}

@@ -23,7 +23,8 @@ from support.web.alert_receivers import (
 
 __all__ = ["HOUR", "KINDS", "MINUTE", "AlertCase", "open_many", "problem"]
 
-MINUTE, HOUR = 60_000, 3_600_000
+MINUTE = 60_000
+HOUR = 3_600_000
 ROUTING_KEY = "0123456789abcdef" * 2
 KINDS: Mapping[str, Callable[[Callable[[], int]], Receiver]] = {
     "pagerduty": PagerDutyServer,

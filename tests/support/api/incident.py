@@ -59,10 +59,14 @@ def run_events(
 
 def _report(number: int, zero: int) -> Iterator[Event]:
     """A run with three children. The last one waits for 9 minutes with six other runs, and transforms slowly."""
-    key, begin, wait, work = key_of(f"report-{number}"), 3_000 * number, 0.2, 60
+    key = key_of(f"report-{number}")
+    begin = 3_000 * number
+    wait = 0.2
+    work = 60
     queue = {"queue": "reports"}
     if key == SLOW:
-        wait, work = 540, 300
+        wait = 540
+        work = 300
         for other in range(6):
             times = (begin + other, begin + 400 + other, begin + 430)
             yield from run_events(key_of(f"export-{other}"), times, zero=zero, series="export", labels=queue)

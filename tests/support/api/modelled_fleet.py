@@ -27,7 +27,9 @@ DAY_S = 86_400
 STARTUP_S = 60  # the time that a worker needs to start
 MAX_WORKERS = 400
 MAX_DURATION_S = 7_200  # Anything longer is a service rather than a job.
-_SUBMIT, _SCHEDULE, _ENDS = 0, 1, (3, 4)
+_SUBMIT = 0
+_SCHEDULE = 1
+_ENDS = (3, 4)
 
 
 class FleetSnapshot(NamedTuple):
@@ -62,7 +64,8 @@ def day_of_jobs(number: int) -> Day:
     first = 600 + number * DAY_S
     with gzip.open(packaged("borg-jobs.csv.gz"), "rt") as lines:
         for at, _, job, event, *_ in csv.reader(lines):
-            second, kind = int(at) // 10**6, int(event)
+            second = int(at) // 10**6
+            kind = int(event)
             if kind == _SUBMIT:
                 arrived[job] = second
             elif kind == _SCHEDULE:
@@ -74,8 +77,12 @@ def day_of_jobs(number: int) -> Day:
 
 def simulate_day(day: Day, rule: Rule, slack: int) -> Result:
     """Simulate one day under one scaling rule."""
-    there, coming, running = 1, deque[int](), list[tuple[int, int, int]]()
-    line, ended, sizes = deque[tuple[int, int]](), deque[tuple[int, bool]](), []
+    there = 1
+    coming = deque[int]()
+    running = list[tuple[int, int, int]]()
+    line = deque[tuple[int, int]]()
+    ended = deque[tuple[int, bool]]()
+    sizes = []
     met = missed = spent = 0
     jobs = deque(day)
     for second in range(DAY_S):
@@ -85,7 +92,8 @@ def simulate_day(day: Day, rule: Rule, slack: int) -> Result:
         while running and running[0][0] <= second:
             _, arrived, takes = heapq.heappop(running)
             is_met = second <= arrived + takes + slack
-            met, missed = met + is_met, missed + (not is_met)
+            met = met + is_met
+            missed = missed + (not is_met)
             ended.append((second, is_met))
         while jobs and jobs[0][0] <= second:
             line.append(jobs.popleft())

@@ -19,7 +19,8 @@ _ACTUAL = {"metrics.accuracy": "0.907", "metrics.throughput": "MISSING", "phase"
 
 def job(key: str, outcome: str = "", unmet: Iterable[str] = (), **other: Any) -> Job:
     """A job with these unmet requirements. other: further fields."""
-    parts, group = parse_job_key(key), other.get("group", "")
+    parts = parse_job_key(key)
+    group = other.get("group", "")
     made: dict[str, Any] = {
         "key": key,
         "tenant": parts.tenant,

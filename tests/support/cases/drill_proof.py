@@ -27,5 +27,6 @@ def assert_tampering_is_detected(folder: Path, key: str, around: Path) -> None:
     rows = gzip.decompress(packed)
     raw.write_bytes(gzip.compress(rows[:-20] + bytes([rows[-20] ^ 1]) + rows[-19:]))
     found = finality("drills", "verify", folder, "--key", key, folder=around)
-    assert (found.code, "raw/dr/log.ndjson.gz" in found.err) == (4, True), found
+    assert found.code == 4, found
+    assert "raw/dr/log.ndjson.gz" in found.err, found
     raw.write_bytes(packed)

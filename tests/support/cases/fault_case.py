@@ -212,7 +212,8 @@ class Case:
         record of what was sent before.
         """
         if session is not None:
-            self._before, self._base = {}, session
+            self._before = {}
+            self._base = session
         for offset in rows:
             for ordinal, event in enumerate(work.events_of(work.rows[offset])):
                 key = json.loads(event)["job"].encode()
@@ -355,7 +356,8 @@ class Case:
 
     def _check_logs(self) -> tuple[dict[int, list[Record]], list[LogReport]]:
         inputs = {partition: self.records("input", partition) for partition in range(self.site.genesis.partitions)}
-        genesis, home = self.site.genesis_value, self.site.home
+        genesis = self.site.genesis_value
+        home = self.site.home
         return inputs, [check_log(genesis, one, home, inputs[one], self.records("log", one)) for one in inputs]
 
     def _unread(self, work: Workload) -> list[Finding]:

@@ -28,7 +28,8 @@ def differences(case: Case) -> list[str]:
     """One line for each output partition that differs from the projection of the log."""
     found = []
     for partition in range(case.site.genesis.partitions):
-        wanted, actual = expected_records(case, partition), read_output_topics(case, partition)
+        wanted = expected_records(case, partition)
+        actual = read_output_topics(case, partition)
         for topic in _TOPICS:
             seen = [(row.index, row.type, row.entry or row.value) for row in actual[topic]]
             if seen != wanted[topic]:

@@ -134,7 +134,8 @@ class LyingAppender(Wrapper):
         """See `Appender.append`."""
         block = decode_log_record(value)
         if isinstance(block, Block):
-            stream, chain = stream_id(self._genesis, partition), bytes.fromhex(block.previous)
+            stream = stream_id(self._genesis, partition)
+            chain = bytes.fromhex(block.previous)
             rows = [BlockRow(row.position, row.ordinal, Raw(_changed(bytes(row.entry)))) for row in block.entries]
             for index, row in enumerate(rows, block.first):
                 chain = chain_next(stream, index, chain, row.position, row.ordinal, block.fold, bytes(row.entry))

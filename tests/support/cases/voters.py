@@ -102,9 +102,11 @@ class Voters:
 
     def await_blocks(self, count: int, load: Load, what: str = "") -> float:
         """Wait for `count` more blocks, and return the seconds until the first one arrived."""
-        watch, started = self.here.watch, time.monotonic()
+        watch = self.here.watch
+        started = time.monotonic()
         watch.read()
-        before, first = watch.blocks, 0.0
+        before = watch.blocks
+        first = 0.0
 
         def has_enough() -> bool:
             nonlocal first

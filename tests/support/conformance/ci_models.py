@@ -15,7 +15,8 @@ JsonObject = dict[str, Any]
 
 def _github_run(now: RunSnapshot) -> JsonObject:
     """The workflow sets `run-name`, so every run has its own title."""
-    is_open, title = now.word in ("queued", "waiting", "in_progress"), f"Deploy {now.uuid}"
+    is_open = now.word in ("queued", "waiting", "in_progress")
+    title = f"Deploy {now.uuid}"
     return {
         **{"id": now.number, "workflow_id": JOBS.index(now.job) + 1, "path": f".github/workflows/{now.job}.yml"},
         **{"name": title, "display_title": title, "event": "schedule", "run_attempt": len(now.times("queued"))},
@@ -38,7 +39,8 @@ def show_github(api: GitHubApi, now: RunSnapshot) -> None:
 def _gitlab_objects(now: RunSnapshot, ref: str) -> tuple[JsonObject, list[JsonObject]]:
     """A merge request's pipeline and every try of its one job."""
     state = {"status": now.word, "ref": ref, "finished_at": None if now.word in ("pending", "running") else now.time}
-    starts, ends = now.times("running"), now.times("success", "failed", "canceled")
+    starts = now.times("running")
+    ends = now.times("success", "failed", "canceled")
     jobs = [
         {"id": now.number * 100 + place, "name": "test", "stage": "test", "status": "failed", "ref": ref}
         | {"created_at": iso_time(created), "runner": {"description": "runner-1"}, "user": {"username": "kim"}}

@@ -29,7 +29,8 @@ def _prefect(now: RunSnapshot) -> JsonObject:
 
 def _prefect_task(now: RunSnapshot) -> JsonObject:
     """Both flows have a task of the same name. The run's name, its tags and the hash of the code vary."""
-    event, tags = _prefect(now), ["nightly"] * (now.number % 3 == 0)
+    event = _prefect(now)
+    tags = ["nightly"] * (now.number % 3 == 0)
     own = {"prefect.resource.id": f"prefect.task-run.{now.uuid}", "prefect.resource.name": f"load-{now.number:03x}"}
     roles = [*(("tag", tag) for tag in tags), ("flow-run", f"parent-{now.number}"), ("flow", now.job)]
     related = [
@@ -93,7 +94,8 @@ def _glue(now: RunSnapshot) -> JsonObject:
 
 
 def _step_functions(now: RunSnapshot) -> JsonObject:
-    machine, redrives = f"arn:aws:states:eu-west-1:1:stateMachine:{now.job}", len(now.times("RUNNING")) - 1
+    machine = f"arn:aws:states:eu-west-1:1:stateMachine:{now.job}"
+    redrives = len(now.times("RUNNING")) - 1
     detail = {"executionArn": now.uuid, "stateMachineArn": machine, "status": now.word, "redriveCount": redrives}
     detail |= {"startDate": now.created * 1000, "redriveDate": now.last("RUNNING") * 1000 if redrives else None}
     return _aws(now, "Step Functions Execution Status Change", detail)

@@ -92,7 +92,8 @@ def _openlineage(now: RunSnapshot) -> JsonObject:
 
 
 def _slurm(now: RunSnapshot) -> Reading:
-    submit, start = now.last("PENDING"), now.last("RUNNING") or 0
+    submit = now.last("PENDING")
+    start = now.last("RUNNING") or 0
     end = "Unknown" if now.word in ("PENDING", "RUNNING") else now.at
     row = f"{now.number}|birch|{now.word}|{submit}|{start if start > submit else 'Unknown'}|{end}|{now.job}"
     titles = b"JobID|Cluster|State|Submit|Start|End|JobName|Partition|User"
@@ -103,7 +104,8 @@ def slurm_message(now: RunSnapshot) -> JsonObject | None:
     """What `jobcomp/kafka` sends: a message without a state at the start, and one at the end."""
     if now.word == "PENDING":
         return None
-    submit, start = now.last("PENDING"), now.last("RUNNING") or 0
+    submit = now.last("PENDING")
+    start = now.last("RUNNING") or 0
     times = {"@submit": submit, "@start": start if start > submit else now.at}
     message = {"jobid": now.number, "cluster": "birch", "job_name": now.job, "partition": "batch", "username": "kim"}
     if now.word != "RUNNING":

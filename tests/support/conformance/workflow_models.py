@@ -39,7 +39,8 @@ def _argo(now: RunSnapshot) -> JsonObject:
 
 def _argo_node(now: RunSnapshot) -> JsonObject:
     """A step with a `retryStrategy`. Each try is a child of its node."""
-    starts, ends = now.times("try"), now.times("backoff", *_ENDINGS)
+    starts = now.times("try")
+    ends = now.times("backoff", *_ENDINGS)
     tries = {}
     for place, start in enumerate(starts):
         is_last = place == len(starts) - 1

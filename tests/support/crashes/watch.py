@@ -45,10 +45,15 @@ class WatchedProcess:
     """A process, the signals that it was sent, and the part of its log that has not been read."""
 
     def __init__(self, process, words: list[str], errors) -> None:
-        self.process, self.words, self.sent = process, words, set(FROM_TERMINALS)
+        self.process = process
+        self.words = words
+        self.sent = set(FROM_TERMINALS)
         if any(word.endswith(":kill") for word in words):  # The launcher kills itself at that step.
             self.sent.add(signal.SIGKILL)
-        self.unread, self._log, self._has_traceback, self._last = "", None, False, ""
+        self.unread = ""
+        self._log = None
+        self._has_traceback = False
+        self._last = ""
         with suppress(OSError, AttributeError, ValueError):
             descriptor = errors if isinstance(errors, int) else errors.fileno()
             if stat.S_ISREG(os.fstat(descriptor).st_mode):  # Our own descriptor outlives the file's deletion.

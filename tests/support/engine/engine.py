@@ -130,7 +130,8 @@ def running_engine() -> Iterator[Engine]:
 
 def _raise_cpu_weight(name: str) -> None:
     """Raise the engine's CPU weight. By default, all containers together get the share of one outside process."""
-    old, new = CGROUPS / "cpu" / name / "cpu.shares", CGROUPS / name / "cpu.weight"
+    old = CGROUPS / "cpu" / name / "cpu.shares"
+    new = CGROUPS / name / "cpu.weight"
     place, share = (old, 8 * 1024) if old.parent.parent.exists() else (new, 8 * 100)
     with suppress(OSError):  # The kernel may not have the CPU controller.
         place.parent.mkdir()

@@ -115,7 +115,8 @@ def _read(options: Options, places: list[str]) -> Iterable[str]:
     """A consumer is denied either when it requests the topic's metadata or when it fetches."""
     consumer = Consumer({**options, "group.id": "finality.attempt"})
     found = {place: consumer.list_topics(place, TIMEOUT_S).topics[place].error for place in places}
-    open_ones, until = {place for place, error in found.items() if not _is_denied(error)}, time.monotonic() + TIMEOUT_S
+    open_ones = {place for place, error in found.items() if not _is_denied(error)}
+    until = time.monotonic() + TIMEOUT_S
     consumer.assign([TopicPartition(place, 0, 0) for place in open_ones])
     while open_ones and time.monotonic() < until:
         message = consumer.poll(1)

@@ -28,7 +28,8 @@ from support.records.drawn_events import JOBS, event_of
 
 HOME = Home("primary", 1)
 CONTRACTS = ("one", "two", "three")
-_LEAP, _DAY = 300 * 10**9, 86_400 * 10**9
+_LEAP = 300 * 10**9
+_DAY = 86_400 * 10**9
 
 seeds = st.integers(0, 2**32 - 1)
 
@@ -135,7 +136,8 @@ class _Writer:
         if dice < 0.3:
             return self._numbered({"fold": 3, "op": "fold"})
         if dice < 0.45:
-            name, seconds = rng.choice((*["act0\nann"] * 4, "act0", "a b\nann")), rng.choice((9, 9, 9, 0))
+            name = rng.choice((*["act0\nann"] * 4, "act0", "a b\nann"))
+            seconds = rng.choice((9, 9, 9, 0))
             return self._numbered({"job": self.favourite, "name": name, "op": "rerun", "upto": seconds})
         if dice < 0.7:
             jobs = [self.favourite, *rng.choices((*JOBS, "", "é"), k=3)]

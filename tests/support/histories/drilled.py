@@ -22,7 +22,8 @@ __all__ = ["EVENTS", "START_MS", "build_drill"]
 
 START_MS = 1_700_000_000_000
 EVENTS = 16
-_FORCED_AT, _BACK_AT = START_MS + 150, START_MS + 400
+_FORCED_AT = START_MS + 150
+_BACK_AT = START_MS + 400
 
 
 def build_drill(path: Path) -> tuple[DrillFolder, dict[str, Any]]:

@@ -53,7 +53,8 @@ def report(
         for site in (sites.old, sites.new)
     }
     takeover = takeover_of(GENESIS_VALUE, [*sites.commands, *given], epoch)
-    old, new = stretches[takeover.sides.old], stretches[takeover.sides.new]
+    old = stretches[takeover.sides.old]
+    new = stretches[takeover.sides.new]
     histories = Histories(
         GENESIS_VALUE,
         lambda kind, partition: new[kind],

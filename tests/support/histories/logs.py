@@ -14,7 +14,8 @@ from finality.core.log.genesis import Genesis, Parameters, Voters, encode_genesi
 from finality.core.quorum.replica import Replica
 from finality.core.records import COMMAND, COPY, EVENT, GENESIS, KIND, TICK, Headers, Record
 
-PRIMARY, DR = Home("primary", 1), Home("dr", 1)
+PRIMARY = Home("primary", 1)
+DR = Home("dr", 1)
 VOTERS = {"primary": ("p1", "p2", "p3"), "dr": ("d1", "d2", "d3")}
 
 
@@ -48,14 +49,16 @@ def input_record(rng: Random, genesis: bytes, position: int, number: int) -> Rec
     value: bytes | None = json.dumps({"job": f"t/s/i/k/{rng.randrange(9)}", "phase": "SUCCEEDED", "at": "1"}).encode()
     kind: bytes | None = EVENT
     if dice < 0.1:
-        kind, value = GENESIS, rng.choice((genesis, b"{}", None, b'{"site":"dr","generation":1}'))
+        kind = GENESIS
+        value = rng.choice((genesis, b"{}", None, b'{"site":"dr","generation":1}'))
     elif dice < 0.25:
         kind = COMMAND
         target = rng.choice((PRIMARY, DR, Home("dr", 2)))
         value = epoch_command(rng.choice((1, 2, 3, 4, 2**53)), target, rng.choice((0, 0, 0, 1)))
         value = rng.choice((value, value, value.replace(b" ", b""), value[:-1] + b',"x":1}', b"{", b"\xff"))
     elif dice < 0.3:
-        kind, value = TICK, b'{"at":"5"}'
+        kind = TICK
+        value = b'{"at":"5"}'
     elif dice < 0.35:
         kind = rng.choice((None, b""))
     headers: list[tuple[str, bytes | None]] = [("traceparent", b"t"), (KIND, kind)]

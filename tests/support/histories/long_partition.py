@@ -12,7 +12,9 @@ from finality.verify.refold.state_machine import Folding
 from support.histories.small_partition import Partition
 
 SECOND = 10**9
-MINUTE, HOUR, DAY = 60 * SECOND, 3600 * SECOND, 86_400 * SECOND
+MINUTE = 60 * SECOND
+HOUR = 3600 * SECOND
+DAY = 86_400 * SECOND
 YEAR = 365 * DAY
 START = 1_800_000_000 * SECOND
 

@@ -41,7 +41,8 @@ class MemoryPartition:
 
     def __init__(self, records: Sequence[Record], start: int = 0) -> None:
         self.records = list(records)
-        self.start, self.end = start, len(records)
+        self.start = start
+        self.end = len(records)
         self.read_count = 0
 
     def at(self, offset: int) -> Record:
@@ -126,7 +127,8 @@ class TwoSites:
     """The old site is active, and the new one has what `copy` has replicated. commands: the epoch commands so far."""
 
     def __init__(self, old: MemorySite, new: MemorySite, commands: Sequence[Numbered] = ()) -> None:
-        self.old, self.new = old, new
+        self.old = old
+        self.new = new
         self.commands = list(commands)
         first = first_tip(old.genesis, decode_genesis(old.genesis), 0)
         tails: dict[str, tuple[Tail, Tail]] = {

@@ -86,7 +86,10 @@ def evidence(rng, entry, number):
 
 def timed_history(seed, length=200, log_time="ticks", version=4, draw_contract=contract, draw_event=event):
     """The history and its entries. One in four starts a version earlier, and one in three has no rare features."""
-    rng, now, rare, entries = Random(seed), 10**15, 0.2 * (seed % 3 > 0), []
+    rng = Random(seed)
+    now = 10**15
+    rare = 0.2 * (seed % 3 > 0)
+    entries = []
     parameters = Parameters(digest_every=50, settle="0", log_time=log_time)
     voters = (Voters(1, "primary", ("r1",)),)
     first = version - (seed % 4 == 0)
@@ -102,7 +105,8 @@ def timed_history(seed, length=200, log_time="ticks", version=4, draw_contract=c
         replica.window.clear()
 
     for number in range(length):
-        dice, drawn = rng.random(), draw_event(rng, number // 8 + rng.randrange(4), now, rare)
+        dice = rng.random()
+        drawn = draw_event(rng, number // 8 + rng.randrange(4), now, rare)
         requests = [entry["id"] for entry in entries[-15:] if entry["kind"] == "command"]
         if number == length // 4:
             add(COMMAND, {"op": "fold", "fold": version})

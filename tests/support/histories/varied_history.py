@@ -86,7 +86,8 @@ def varied_records(seed: int, events: int) -> list[Record]:
 
 
 def _event(draw: StableRandom, now: int) -> dict[str, Any]:
-    source, kind = "abcd"[draw.below(4)], ("run", "step")[draw.below(2)]
+    source = "abcd"[draw.below(4)]
+    kind = ("run", "step")[draw.below(2)]
     number = now // (40 * SECOND) % 100 * 3 + draw.below(12)
     event: dict[str, Any] = {"job": f"default/{source}/main/{kind}/{number}"}
     at = now - draw.below(30) * SECOND

@@ -10,7 +10,9 @@ __all__ = ["PICTURE", "documented_results", "render_svg"]
 
 PICTURE = ROOT / "docs" / "images" / "placement.svg"
 _CLASSES = ("Gold", "Silver", "Bronze")
-_WIDTH, _HEIGHT, _BAR = 290, 130, 26
+_WIDTH = 290
+_HEIGHT = 130
+_BAR = 26
 _STYLE = """
 text { font: 12px system-ui, sans-serif; fill: #1b2026 } .title { font-weight: 600; font-size: 13px }
 .ground { fill: #fff } line { stroke: #8a939e } .r0 { fill: #0a58a6 } .r1 { fill: #d68a00 } .r2 { fill: #aab2bc }
@@ -41,14 +43,16 @@ def render_svg(table):
         parts.append(f'<rect class="r{number}" x="{16 + 130 * number}" y="12" width="12" height="12"/>')
         parts.append(_text(34 + 130 * number, 22, rule, ""))
     for measure, title in enumerate(("tasks missed, %", "CPU used, %")):
-        base, most = 205 + 205 * measure, max(cell[measure] for cells in table.values() for cell in cells)
+        base = 205 + 205 * measure
+        most = max(cell[measure] for cells in table.values() for cell in cells)
         for column, scene in enumerate(scenes):
             left = 16 + (_WIDTH + 16) * column
             parts.append(_text(left, base - _HEIGHT - 22, f"{scene.capitalize()}: {title}", 'class="title"'))
             for group, name in enumerate(_CLASSES):
                 parts.append(_text(left + 96 * group + 48, base + 16, name))
                 for number, rule in enumerate(rules):
-                    value, x = table[scene, rule][group][measure], left + 96 * group + 7 + (_BAR + 2) * number
+                    value = table[scene, rule][group][measure]
+                    x = left + 96 * group + 7 + (_BAR + 2) * number
                     high = _HEIGHT * value / most
                     parts.append(
                         f'<rect class="r{number}" x="{x}" y="{base - high:.1f}" width="{_BAR}" height="{high:.1f}"/>'

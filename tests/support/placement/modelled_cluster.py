@@ -25,7 +25,9 @@ class ModelledCluster:
     """nodes: the labels of each node; the labels `zone` and `cluster` place it. Set `now` to let time pass."""
 
     def __init__(self, nodes, *policies, **options):
-        self.engine, self.now, self._ids = Engine(msgspec.convert(options, PlacementOptions)), 1.8e9, count()
+        self.engine = Engine(msgspec.convert(options, PlacementOptions))
+        self.now = 1.8e9
+        self._ids = count()
         self.engine.policies = {"t": policies}
         for name, labels in nodes.items():
             size = Use(4_000, 16 << 30)

@@ -52,7 +52,8 @@ def jobs_of(source: Declared, records: list[Any], folder: Path) -> dict[str, dic
         path = folder / "records.ndjson"
         path.write_text("".join(json.dumps(record) + "\n" for record in ordered))
         found = check_file(source, path)
-        assert (found["first_rejections"], found["unknown_words"]) == ({}, {})
+        assert found["first_rejections"] == {}
+        assert found["unknown_words"] == {}
         results.append({job["id"]: job for job in found["jobs"]})
     assert results[0] == results[1]
     return results[0]

@@ -107,9 +107,11 @@ def table_status(wording: str) -> str:
 
 def openlineage_job(row: dict[str, str]) -> str:
     """Key of a row of the runs' table: a run by its id, but a task of Airflow by its DAG run and its own id."""
-    kind, ident = "run", row["runId"]
+    kind = "run"
+    ident = row["runId"]
     if row["namespaces"] == "airflow" and row["parent_runId"]:
-        kind, ident = "task", f"{row['parent_runId']}/{row['jobs'].partition('.')[2]}"
+        kind = "task"
+        ident = f"{row['parent_runId']}/{row['jobs'].partition('.')[2]}"
     return f"default/openlineage/default/{kind}/{quote(ident, safe='')}"
 
 
@@ -118,7 +120,8 @@ def _openlineage() -> dict[str, str]:
 
 
 def _dbt() -> dict[str, str]:
-    folder, begin = DATA / "dbt", "default/dbt/default/"
+    folder = DATA / "dbt"
+    begin = "default/dbt/default/"
     nodes = {
         f"{begin}node/{row['invocation_id']}%2F{row['unique_id']}": row["expected"]
         for row in read_table(folder / "nodes.expected.tsv")

@@ -87,7 +87,8 @@ class GroupProcess:
     def __init__(self, group: Group, root: Path, folder: Path, times: Path) -> None:
         self.group = group
         self._started = time.monotonic()
-        self._output, self._results = folder / f"{group.name}.log", folder / f"{group.name}.results"
+        self._output = folder / f"{group.name}.log"
+        self._results = folder / f"{group.name}.results"
         command = list(group.command)
         if group.tests:
             command += [f"--results={self._results}", f"-n{group.workers if group.workers > 1 else 0}", *group.tests]
@@ -110,7 +111,8 @@ class GroupProcess:
 
     def poll(self) -> GroupResult | None:
         """The result, or None while the group runs. A group that exceeds its time limit is killed."""
-        wall_s, before = time.monotonic() - self._started, os.times()
+        wall_s = time.monotonic() - self._started
+        before = os.times()
         code = self._process.poll()
         if code is None and wall_s < self.group.minutes * 60:
             return None
@@ -197,7 +199,9 @@ class GroupRunner:
         return [json.loads(line) for path in self._times.iterdir() for line in path.read_text("utf-8").splitlines()]
 
     def _run_concurrently(self, groups: Sequence[Group]) -> list[GroupResult]:
-        waiting, running, ended = list(groups), [], []
+        waiting = list(groups)
+        running = []
+        ended = []
         try:
             while waiting or running:
                 unfinished = {group.name for group in (*waiting, *(one.group for one in running))}

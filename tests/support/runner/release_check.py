@@ -31,10 +31,15 @@ class ReleaseCheck(Listener):
     """The check of the git checkout `root`. `folder` holds `results.json`, and a folder of logs for each run."""
 
     def __init__(self, root: Path, folder: Path, parts: Sequence[Group], suites_record: Path = RECORD) -> None:
-        self._root, self._folder, self._parts, self._suites_record = root, folder, parts, suites_record
+        self._root = root
+        self._folder = folder
+        self._parts = parts
+        self._suites_record = suites_record
         self._file = folder / "results.json"
         self._digests: dict[str, str] = {}
-        self._logs, self._left, self._reported = folder, 0, time.monotonic()
+        self._logs = folder
+        self._left = 0
+        self._reported = time.monotonic()
 
     def results(self) -> dict[str, dict[str, Any]]:
         """The latest result of each part that has been started."""
@@ -107,13 +112,17 @@ class ReleaseCheck(Listener):
 
     def table(self) -> str:
         """Every part with its commit and result, followed by the tests that need attention."""
-        results, head = self.results(), self._git("rev-parse", "HEAD")
-        lines, details, passes = ["", f"{'part':20}  {'commit':17}  minutes  result"], [], []
+        results = self.results()
+        head = self._git("rev-parse", "HEAD")
+        lines = ["", f"{'part':20}  {'commit':17}  minutes  result"]
+        details = []
+        passes = []
         for name in (part.name for part in self._parts):
             if (row := results.get(name)) is None:
                 lines.append(f"{name:20}  {'-':17}  {'-':>7}  not run")
                 continue
-            commit, result = row["commit"].removesuffix(MODIFIED), row["result"]
+            commit = row["commit"].removesuffix(MODIFIED)
+            result = row["result"]
             if result == PASSED:
                 passes.append(row["commit"])
                 result += " at an older commit" * (commit != head) + " with modified files" * (commit != row["commit"])

@@ -15,7 +15,9 @@ from support.runner.suites import suite_groups
 __all__ = ["LAST_RELEASE", "first_seed", "release_parts"]
 
 MINUTES = 58
-SIMULATOR_SEEDS, PROMISE_SEEDS = (5, 1_000), (10, 30)  # the number of parts, and the seeds in each
+# the number of parts, and the seeds in each
+SIMULATOR_SEEDS = (5, 1_000)
+PROMISE_SEEDS = (10, 30)
 PLANTED_PARTS = 4
 _SIMULATOR_BUG = "tests/simulation/test_simulation.py::test_every_slip_is_noticed"
 _OTHER_BUGS = (
@@ -82,10 +84,8 @@ def _chaos_with_servers() -> list[Group]:
 def _seeds() -> list[Group]:
     simulate = [sys.executable, "-m", "finality", "simulate", "--first"]
     promises = ["env", "PYTHONPATH=tests", sys.executable, "-m", "promises.run", "--seed"]
-    first, kinds = (
-        first_seed(__version__),
-        (("simulator", simulate, SIMULATOR_SEEDS), ("promises", promises, PROMISE_SEEDS)),
-    )
+    first = first_seed(__version__)
+    kinds = (("simulator", simulate, SIMULATOR_SEEDS), ("promises", promises, PROMISE_SEEDS))
     return [
         Group(f"{name}-{number + 1}", [*command, str(first + number * size), "--seeds", str(size)], MINUTES)
         for name, command, (parts, size) in kinds

@@ -173,7 +173,8 @@ def suite_groups() -> list[Group]:
 
 def digest_of(root: Path, name: str) -> str:
     """A hash of the names and contents of a suite's files. Tidying a Python file does not change it."""
-    suite, digest = SUITES[name], sha256()
+    suite = SUITES[name]
+    digest = sha256()
     for place in (*suite.tests, *(f"services/finality/{path}" for path in suite.code)):
         for file in sorted([root / place, *(root / place).rglob("*")]):
             if file.is_file() and "__pycache__" not in file.parts:

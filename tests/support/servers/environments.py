@@ -40,7 +40,8 @@ def programs_of(producer: str) -> Path:
     """The `bin` folder of a producer's environment, which is created if it is missing."""
     lock = LOCKS / f"{producer}.txt"
     home = HOME / producer
-    ready, wanted = home / ".lock", sha256(lock.read_bytes()).hexdigest()
+    ready = home / ".lock"
+    wanted = sha256(lock.read_bytes()).hexdigest()
     with machine_lock(f"environment-{producer}"):
         if not ready.exists() or ready.read_text() != wanted:
             shutil.rmtree(home, ignore_errors=True)

@@ -128,11 +128,9 @@ class KafkaConformance:
         appender = world.appender(topic)
         tickets = {appender.append(n % 2, b"k%d" % n, b"%d" % n, (("h", b"x"),)): n for n in range(20)}
         for report in reports(world, appender, 20):
-            assert (report.partition, report.offset, report.error) == (
-                tickets[report.ticket] % 2,
-                tickets[report.ticket] // 2,
-                "",
-            )
+            assert report.partition == tickets[report.ticket] % 2
+            assert report.offset == tickets[report.ticket] // 2
+            assert report.error == ""
         reader = world.reader(topic, {0: 0, 1: 0})
         found = read(world, reader, 20)
         for partition in (0, 1):
@@ -160,7 +158,8 @@ class KafkaConformance:
     def test_a_fresh_end_offset_covers_acknowledged_records(self, world: World) -> None:
         """A leader relies on this when it does not know whether its append succeeded."""
         topic = world.topic(1)
-        appender, reader = world.appender(topic), world.reader(topic, {0: 0})
+        appender = world.appender(topic)
+        reader = world.reader(topic, {0: 0})
         appender.append(0, None, b"x", ())
         reports(world, appender, 1)
         since = world.now()
@@ -241,7 +240,8 @@ class KafkaConformance:
         """A reader never skips deleted records silently. It raises a specific fault."""
         topic = world.topic(1)
         fill(world, topic, [(None, b"%d" % number) for number in range(6)])
-        behind, member = world.reader(topic, {0: 4}), world.member(topic)
+        behind = world.reader(topic, {0: 4})
+        member = world.member(topic)
         rows = read(world, member, 2)
         member.commit([(rows[0].place, 2)])
         member.close()

@@ -80,16 +80,19 @@ class LedgerConformance:
     # lease
 
     def test_a_free_lease_goes_to_the_first_and_everybody_sees_it(self, world: World) -> None:
-        first, second = world.ledger("r1"), world.ledger("r2")
+        first = world.ledger("r1")
+        second = world.ledger("r2")
         lease = exchange(first, LeaseWrite(0, "acquire", 60_000)).lease
         assert isinstance(lease, LeaderLease)
-        assert (lease.owner, lease.boot) == ("r1", "b1")
+        assert lease.owner == "r1"
+        assert lease.boot == "b1"
         assert 0 < lease.remaining_ms <= 60_000
         assert owner(exchange(second, LeaseWrite(0, "acquire", 60_000))) == ("r1", "b1")
         assert owner(exchange(second, LeaseWrite(1, "acquire", 60_000), partition=1)) == ("r2", "b1")
 
     def test_a_lease_that_is_held_is_prolonged_by_its_owner_only(self, world: World) -> None:
-        first, second = world.ledger("r1"), world.ledger("r2")
+        first = world.ledger("r1")
+        second = world.ledger("r2")
         exchange(first, LeaseWrite(0, "acquire", 60_000))
         lease = exchange(second, LeaseWrite(0, "renew", 600_000)).lease
         assert lease is not None
@@ -104,14 +107,16 @@ class LedgerConformance:
         assert exchange(world.ledger("r1"), LeaseWrite(0, "renew", 60_000)).lease is None
 
     def test_a_released_lease_is_free(self, world: World) -> None:
-        first, second = world.ledger("r1"), world.ledger("r2")
+        first = world.ledger("r1")
+        second = world.ledger("r2")
         exchange(first, LeaseWrite(0, "acquire", 60_000))
         assert owner(exchange(second, LeaseWrite(0, "release"))) == ("r1", "b1")
         assert exchange(first, LeaseWrite(0, "release")).lease is None
         assert owner(exchange(second, LeaseWrite(0, "acquire", 60_000))) == ("r2", "b1")
 
     def test_another_boot_of_the_same_replica_is_another_owner(self, world: World) -> None:
-        first, second = world.ledger("r1", "b1"), world.ledger("r1", "b2")
+        first = world.ledger("r1", "b1")
+        second = world.ledger("r1", "b2")
         exchange(first, LeaseWrite(0, "acquire", 60_000))
         for verb in ("acquire", "renew", "release"):
             lease = exchange(second, LeaseWrite(0, verb, 600_000)).lease
@@ -120,7 +125,8 @@ class LedgerConformance:
             assert lease.remaining_ms <= 60_000
 
     def test_a_lease_that_is_not_renewed_expires(self, world: World) -> None:
-        first, second = world.ledger("r1"), world.ledger("r2")
+        first = world.ledger("r1")
+        second = world.ledger("r2")
         exchange(first, LeaseWrite(0, "acquire", 50))
         _until(world, lambda: exchange(second).lease is None)
         assert owner(exchange(second, LeaseWrite(0, "acquire", 60_000))) == ("r2", "b1")

@@ -31,10 +31,12 @@ class Postgres:
             install_packages(["postgresql"])
         self._programs = max(_INSTALLED.glob("*/bin/initdb")).parent
         self._folder = folder = Path(tempfile.mkdtemp(prefix="finality-database-"))
-        self._daemons, self._data = Daemons(folder, {"PATH": os.defpath, "LC_ALL": "C"}), folder / "data"
+        self._daemons = Daemons(folder, {"PATH": os.defpath, "LC_ALL": "C"})
+        self._data = folder / "data"
         with socket.create_server((host, 0)) as probe:
             port = probe.getsockname()[1]
-        self.url, self.password = f"postgresql://finality@{host}:{port}/postgres", secrets.token_hex(12)
+        self.url = f"postgresql://finality@{host}:{port}/postgres"
+        self.password = secrets.token_hex(12)
         self._options = ("-h", host, "-p", str(port), "-k", folder, *options)
         if _USER:
             os.chown(folder, 65534, 65534)

@@ -30,7 +30,8 @@ def _path_and_query(request: Received) -> tuple[str, dict[str, str]]:
 def _page(request: Received, rows: list[JsonObject]) -> tuple[list[JsonObject], list[str]]:
     """The requested page and its Link header."""
     path, query = _path_and_query(request)
-    size, page = min(int(query.get("per_page", 20)), 100), int(query.get("page", 1))
+    size = min(int(query.get("per_page", 20)), 100)
+    page = int(query.get("page", 1))
     url = f"http://{request.headers['host']}{path}?"
     link = f'Link: <{url}page=1>; rel="first", <{url}{urlencode(query | {"page": page + 1})}>; rel="next"'
     return rows[(page - 1) * size : page * size], [link] if page * size < len(rows) else []

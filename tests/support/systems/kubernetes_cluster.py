@@ -42,10 +42,12 @@ class Cluster:
     """url, ca_file: of the API server. kubeconfig: the administrator's. http: a client with that login."""
 
     def __init__(self, folder: Path, flags: tuple[str, ...], host: str = "127.0.0.1", port: int = 0) -> None:
-        self.folder, self.authority = folder, Authority(folder, "cluster-ca")
+        self.folder = folder
+        self.authority = Authority(folder, "cluster-ca")
         self._etcd, self._peer, free = choose_ports(3)
         port = port or free
-        self.url, self.ca_file = f"https://{host}:{port}", self.authority.file
+        self.url = f"https://{host}:{port}"
+        self.ca_file = self.authority.file
         self.kubeconfig = self.write_kubeconfig("admin", {"token": _ADMIN})
         self._servers = conda_programs("kubernetes-server", "1.34")
         self._daemons = Daemons(folder, clean_variables())
@@ -59,7 +61,8 @@ class Cluster:
             *(f"--service-account-issuer={self.url}", f"--service-account-key-file={cert}"),
             *(f"--service-account-signing-key-file={key}", *flags),
         ]
-        login, trusted = {"Authorization": f"Bearer {_ADMIN}"}, ssl.create_default_context(cafile=self.ca_file)
+        login = {"Authorization": f"Bearer {_ADMIN}"}
+        trusted = ssl.create_default_context(cafile=self.ca_file)
         self.http = httpx.Client(base_url=self.url, verify=trusted, headers=login, trust_env=False, timeout=60)
 
     def start(self, controllers: str = _CONTROLLERS) -> None:

@@ -138,7 +138,8 @@ class PagerDutyServer(Receiver):
     def take(self, body: bytes, headers: Any) -> None:
         """See `Receiver`."""
         event = json.loads(body)
-        key, action = event.get("dedup_key", ""), event.get("event_action")
+        key = event.get("dedup_key", "")
+        action = event.get("event_action")
         if len(event.get("routing_key", "")) != 32 or action not in ("trigger", "resolve") or not 0 < len(key) <= 255:
             raise RequestRejected(400, f"Event object is invalid for {event.get('routing_key')}")
         if action == "trigger":
@@ -251,7 +252,8 @@ class WebhookServer(Receiver):
 
     def take(self, body: bytes, headers: Any) -> None:
         """See `Receiver`."""
-        ident, second = headers["webhook-id"], headers["webhook-timestamp"]
+        ident = headers["webhook-id"]
+        second = headers["webhook-timestamp"]
         wanted = hmac.digest(b64decode(SECRET.removeprefix("whsec_")), f"{ident}.{second}.".encode() + body, sha256)
         if headers["webhook-signature"] != f"v1,{b64encode(wanted).decode()}" or "." in ident:
             raise RequestRejected(401, "no signature of ours")

@@ -58,7 +58,8 @@ class DashboardServer(ThreadingHTTPServer):
     def control(self, wanted: Mapping[str, Any]) -> None:
         """Apply the body of a `POST /control` request."""
         if "case" in wanted:
-            self.answers, self.down = CASES[wanted["case"]], 0
+            self.answers = CASES[wanted["case"]]
+            self.down = 0
         self.answers = {**self.answers, **wanted.get("answers", {})}
         self.down = wanted.get("down", self.down)
         for stream in list(self.streams):

@@ -5,7 +5,10 @@ from email import message_from_bytes, policy
 
 class Inbox:
     def __init__(self):
-        self.messages, self.recipients, self.replies, self.refusals = [], [], [], {}
+        self.messages = []
+        self.recipients = []
+        self.replies = []
+        self.refusals = {}
 
     async def handle_RCPT(self, server, session, envelope, address, options):  # noqa: N802
         envelope.rcpt_tos += [] if address in self.refusals else [address]

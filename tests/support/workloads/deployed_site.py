@@ -45,7 +45,8 @@ class OutsideSystems:
     """One server that is a Jenkins for GET requests, and accepts every POST. It listens at an address of the host."""
 
     def __init__(self, host, port):
-        self.jenkins, self._server = JenkinsApi(), RawServer()
+        self.jenkins = JenkinsApi()
+        self._server = RawServer()
         self.jenkins.builds["etl"] = []
         self._server.reply = lambda request: self.jenkins(request) if request.method == "GET" else response(200, b"{}")
         self._relay = Relay((host, port), lambda: ("127.0.0.1", self._server.port))
@@ -63,7 +64,9 @@ class DeployedSite:
     """url: of the API. logs: gives what a failed wait reports."""
 
     def __init__(self, url, token, logs):
-        self.url, self.token, self.logs = url, token, logs
+        self.url = url
+        self.token = token
+        self.logs = logs
 
     def ask(self, method, path, body=None):
         """The JSON response, or None while the API is unreachable, is catching up or does not know the token yet."""
