@@ -233,11 +233,23 @@ def test_a_tip_from_a_damaged_block_gives_the_same_answer(field):
         view.read(record)
 
 
+def test_packed_rows_compare_and_slice_like_a_list():
+    records = certified(history_of(1), 1)
+    value = next(record.value for record in records if packed_rows_of(read_log_record(record.value)))
+    packed = read_log_record(value)
+    plain = decode_log_record(value)
+    assert packed == plain
+    assert packed == read_log_record(value)
+    assert packed.entries[1:] == plain.entries[1:]
+    assert packed.entries[::-1] == plain.entries[::-1]
+    assert packed.entries != plain.entries[1:]
+
+
 def test_small_blocks_count_with_their_memory_against_the_limit():
     recent = RecentBlocks(25_000)
     for number in range(100):
         recent.keep(number, Mock(value=b"x"))
-    assert [number for number in range(100) if recent.find(number, b"x")] == list(range(91, 100))
+    assert [number for number in range(100) if recent.find(number, b"x")] == list(range(92, 100))
 
 
 @pytest.mark.parametrize("count", [1, 2, 3, 15, 16, 17, 300])

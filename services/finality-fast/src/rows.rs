@@ -4,12 +4,12 @@
 //! `core/log/check_block_entries.py`.
 
 use crate::chain::{ChainEnd, PlacedEntry};
-use crate::indices::place_of;
+use crate::indices::{place_of, Subscript};
 use crate::json::{Reader, LIST};
 use crate::summary::{Span, Summary};
 use crate::window::Window;
 use pyo3::prelude::*;
-use pyo3::types::PyBytes;
+use pyo3::types::{PyBytes, PyList};
 
 const MAX_ENTRY: usize = 65_536;
 const MAX_POSITION: u64 = (1 << 53) - 1;
@@ -72,6 +72,15 @@ impl Rows {
         Self { source, list: Span::new(0, out.len()), rows, summaries: Vec::new(), row_type }.checked(py)
     }
 
+    fn row<'py>(&self, py: Python<'py>, at: usize) -> PyResult<Bound<'py, PyAny>> {
+        let entry = PyBytes::new(py, self.entry(py, at));
+        self.row_type.bind(py).call1((self.rows[at].position, self.rows[at].ordinal, entry))
+    }
+
+    fn as_list<'py>(&self, py: Python<'py>) -> PyResult<Bound<'py, PyList>> {
+        PyList::new(py, (0..self.rows.len()).map(|at| self.row(py, at)).collect::<PyResult<Vec<_>>>()?)
+    }
+
     fn checked(self, py: Python) -> Option<Self> {
         let is_usual = self.rows.last()?.position <= MAX_POSITION
             && self.rows.windows(2).all(|two| two[1].follows(&two[0]))
@@ -110,9 +119,15 @@ impl Rows {
         self.rows.len()
     }
 
-    fn __getitem__(&self, py: Python, index: isize) -> PyResult<Py<PyAny>> {
-        let at = place_of(index, self.rows.len())?;
-        self.row_type.call1(py, (self.rows[at].position, self.rows[at].ordinal, PyBytes::new(py, self.entry(py, at))))
+    fn __getitem__<'py>(&self, py: Python<'py>, subscript: Subscript<'py>) -> PyResult<Bound<'py, PyAny>> {
+        match subscript {
+            Subscript::One(index) => self.row(py, place_of(index, self.rows.len())?),
+            Subscript::Some(slice) => self.as_list(py)?.as_any().get_item(slice),
+        }
+    }
+
+    fn __eq__(&self, other: &Bound<PyAny>) -> PyResult<bool> {
+        self.as_list(other.py())?.eq(other)
     }
 
     /// A collision-resistant hash of the bytes from which the rows were read.

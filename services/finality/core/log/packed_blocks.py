@@ -6,8 +6,6 @@ output topics and the job table need.
 
 from __future__ import annotations
 
-from collections import OrderedDict
-from threading import Lock
 from typing import Any, NamedTuple
 
 from finality.core.log.accept_blocks import Block, LogTip
@@ -40,27 +38,33 @@ class RecentBlocks:
     """The blocks that this process has accepted last, up to about `limit` bytes. Any thread may use it.
 
     With it, the projector, the job table and the job index read and check a block once between them.
+
+    It keeps two generations of half the limit each, and drops the older one when the newer one is full. That needs no
+    lock: a race between two threads only loses a block or its count, until the next generation starts.
     """
 
     def __init__(self, limit: int = 2_000_000) -> None:
         self._limit = limit
         self._size = 0
-        self._blocks: OrderedDict[_Before, PackedBlock] = OrderedDict()
-        self._lock = Lock()
+        self._newer: dict[_Before, PackedBlock] = {}
+        self._older: dict[_Before, PackedBlock] = {}
 
     def find(self, before: _Before, value: bytes | None) -> PackedBlock | None:
         """Return the block if another reader has accepted the same bytes at the same point."""
-        known = self._blocks.get(before)
+        known = self._newer.get(before) or self._older.get(before)
         return known if known is not None and known.value == value else None
 
     def keep(self, before: _Before, block: PackedBlock) -> None:
-        """Add a block, and remove the oldest ones beyond the limit."""
-        with self._lock:
-            if self._blocks.setdefault(before, block) is block:
-                self._size += len(block.value) + _OVERHEAD
-            while self._size > self._limit:
-                _, oldest = self._blocks.popitem(last=False)
-                self._size -= len(oldest.value) + _OVERHEAD
+        """Add a block, unless it is larger than a generation."""
+        size = len(block.value) + _OVERHEAD
+        if size > self._limit // 2:
+            return
+        if self._size + size > self._limit // 2:
+            self._older = self._newer
+            self._newer = {}
+            self._size = 0
+        self._newer[before] = block
+        self._size += size
 
 
 RECENT = RecentBlocks()
