@@ -101,13 +101,7 @@ def test_every_rejection_has_its_line() -> None:
 
 def test_every_alert_has_its_line() -> None:
     compare("Alerts", first_words("Alert", "_alert") | {*FAILURE_NAMES, *MONITOR_NAMES}, written("Alerts"))
-    causes = {
-        code
-        for node in nodes()
-        if isinstance(node, ast.Assign) and isinstance(node.targets[0], ast.Tuple) and isinstance(node.value, ast.Tuple)
-        if getattr(node.targets[0].elts[0], "id", "") == "cause"
-        for code in codes(node.value.elts[0])
-    }
+    causes = {code for node in nodes() if isinstance(node, ast.Assign) for code in _assigned_cause(node)}
     causes |= {code for node in nodes() if isinstance(node, ast.Call) for code in _of_quarantine(node)}
     alerts = [node for node in nodes() if isinstance(node, ast.Call) and getattr(node.func, "attr", "") == "_alert"]
     causes |= {code for node in alerts if len(node.args) > 1 for code in codes(node.args[1])}
@@ -132,6 +126,15 @@ def test_every_state_that_services_tell_has_its_line() -> None:
 def _of_quarantine(node: ast.Call) -> Iterator[str]:
     if getattr(node.func, "id", "") == "Quarantine" and len(node.args) == 3:
         yield from codes(node.args[2])
+
+
+def _assigned_cause(node: ast.Assign) -> Iterator[str]:
+    """`cause = A` or `cause, why = A, …`."""
+    match node.targets[0], node.value:
+        case ast.Name(id="cause"), ast.Constant():
+            yield from codes(node.value)
+        case ast.Tuple(elts=[ast.Name(id="cause"), *_]), ast.Tuple(elts=[first, *_]):
+            yield from codes(first)
 
 
 def _chosen_cause(node: ast.Assign) -> Iterator[str]:

@@ -103,6 +103,7 @@ THREADS = {
     "features/run_output/writer.py": "a report must not wait for the store of outputs",
     "api/operations/run_output.py": "a semaphore: a store that hangs must not occupy every thread",
     "tests/unit/features/run_output/test_output_routes.py": "requests wait for a store that hangs",
+    "tests/bench/bench_floors.py": "a new thread has a heap that is not fragmented",
     "tests/bench/bench_pings.py": "the application is a coroutine",
     "api/analysis/pool.py": "requests wait for a free worker process",
     "api/analysis/worker.py": "the connection to a worker process",
