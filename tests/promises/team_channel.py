@@ -67,7 +67,9 @@ def play(teams):
     teams.run("acme", "load", 3, "FAILED")
     assert [one.colour for one in teams.slack.channels["#data"]] == ["grey", "green", "red"]
     assert teams.slack.channels["#all"] == [copy]
-    assert copy.edits == 0
+    assert copy.edits == 1  # A channel that was taken away gets only the redaction.
+    assert copy.colour == "red"
+    assert "hunter2" not in str(copy.arguments)
     assert copy.replies == []
     assert [row for row in teams.sent("operations") if "#all of tenant acme" in row["data"]["summary"]]
     beats = sum(name == "heartbeat" for name, _ in teams.posts)
