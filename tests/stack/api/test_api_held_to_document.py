@@ -48,12 +48,12 @@ parameters = { "query.site" = "primary" }
 checks.positive_data_acceptance.enabled = false
 
 [[operations]]  # These need a known series, a valid schedule, and a destination that the site allows.
-include-path-regex = "^/api/v1/(destinations|monitors)/"
+include-path-regex = "^/api/v1/(destinations|monitors|summaries)/"
 parameters = { "query.site" = "primary" }
 checks.positive_data_acceptance.enabled = false
 
 [[operations]]  # A label must have the form name=value.
-include-path = "/api/v1/series"
+include-path-regex = "^/api/v1/series(/metrics)?$"
 parameters = { "query.label" = "team=data" }
 
 [[operations]]  # The agent's report is internal, so the document gives only an example.
