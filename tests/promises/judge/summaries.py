@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from promises.exemptions import exempt
 from promises.judge.evidence import MINUTE, Violation
 
 _CATCH_UP_S = 3 * MINUTE  # After a long stop, up to seven summaries follow each other.
@@ -45,8 +46,15 @@ def counts_equal_the_report(judge):
         counts = summary.data["runs"] | {"without_contract": summary.data["without_contract"]}
         counts = {name: count for name, count in counts.items() if count}
         readings = judge.seen.report_counts.get(summary.period, [])
-        if readings and counts not in readings:
+        if readings and counts not in readings and not exempt("summary-without-api", _is_outdated(judge, summary)):
             yield Violation(9, "summary differs from the report", None, summary.at, f"{counts}, not {readings[-1]}")
+
+
+def _is_outdated(judge, summary):
+    """Whether the API was down when a summary arrived, and took further reports before the manager could read again."""
+    returns = [gap.end for gap in judge.gaps_between(summary.at, summary.at)]
+    reports = (report for run in judge.company.runs for attempt in run.attempts for report in attempt.reports)
+    return bool(returns) and any(summary.at < report.arrived <= max(returns) + 1 for report in reports)
 
 
 CHECKS = (each_period_is_summarized, repeats_keep_their_id, counts_equal_the_report)
