@@ -15,6 +15,7 @@ FIELDS = {
 }
 PHASES = {}
 RECEIVERS = {
+    "apprise": "Each of its services has a request of its own, which the judge cannot read. A real ntfy tests it.",
     "plugin": "A plugin is a process of its own, which cannot run in virtual time. It gets the payload of a webhook.",
 }
 _READS = "It changes nothing, although its method is POST."
