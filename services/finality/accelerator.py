@@ -8,7 +8,7 @@ from typing import Any
 
 __all__ = ["ACCELERATOR", "Accelerator"]
 
-_INTERFACE = 7
+_INTERFACE = 6
 
 
 class Accelerator:
@@ -25,8 +25,7 @@ class Accelerator:
             self.status = "not installed" if isinstance(error, ModuleNotFoundError) else f"cannot be loaded: {error}"
             return
         if getattr(module, "INTERFACE", None) == _INTERFACE:
-            self.module = module
-            self.status = "in use"
+            self.module, self.status = module, "in use"
         else:
             self.status = "not in use, because it was built for another release"
 

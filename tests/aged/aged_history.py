@@ -46,8 +46,7 @@ class AgedHistory:
         self.entries = self._replica.tip.index
 
     def _fold(self) -> list[tuple[CommitRecord, list[bytes]]]:
-        replica = self._replica
-        states = []
+        replica, states = self._replica, []
         for record in self.input:
             replica.feed(record)
             if replica.marker is not None and replica.marker.offset == record.offset:

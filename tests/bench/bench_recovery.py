@@ -101,8 +101,7 @@ def _publish(site: OpenSite, replica: Replica) -> None:
         block = replica.block(replica.number, voters)
         if block is None:
             break
-        value = encode_log_record(block)
-        offset = offset + 1
+        value, offset = encode_log_record(block), offset + 1
     assert appender.flush(60) == 0
     appender.close()
 

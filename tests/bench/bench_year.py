@@ -12,8 +12,7 @@ _JOBS = 1_000_000
 
 def year() -> list[Table]:
     """Fails if a job is lost or rejected, or if the state grows by more than 5% after the first month."""
-    run = Year(_JOBS)
-    sizes = []
+    run, sizes = Year(_JOBS), []
     for size in run.run():
         print(f"year: day {size.day}, {size.items:,} items", flush=True)
         sizes.append(size)

@@ -10,8 +10,7 @@ from support.waiting import until
 
 
 def test_an_open_transaction_holds_log_time_until_it_ends(kafka: KafkaCase) -> None:
-    prefix = f"{fresh_name()}.raw."
-    group = fresh_name()
+    prefix, group = f"{fresh_name()}.raw.", fresh_name()
     topic = kafka.create(f"{prefix}a", 1, {"message.timestamp.type": "LogAppendTime"})
     kafka.fill(topic, [b"a"])
     consumer = Consumer({**kafka.settings.options, "group.id": group})

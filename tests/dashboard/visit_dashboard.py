@@ -75,8 +75,7 @@ def usual(browser: Browser, base: str) -> list[str]:
 
 def empty(browser: Browser, base: str) -> list[str]:
     """A new installation shows the line that reports a first job."""
-    found = every_page(browser, base, "empty")
-    visitor = Visitor(browser, base)
+    found, visitor = every_page(browser, base, "empty"), Visitor(browser, base)
     visitor.open("/")
     expect(visitor.page.locator(".welcome pre")).to_contain_text(f"FINALITY_URL={base} finality exec --name")
     return found + visitor.wrong
@@ -151,8 +150,7 @@ def bad(browser: Browser, base: str) -> list[str]:
 
 def keyboard(browser: Browser, base: str) -> list[str]:
     """Everything is reached by keys, in order and visibly; the job's button works by them."""
-    visitor = Visitor(browser, base)
-    found = []
+    visitor, found = Visitor(browser, base), []
     visitor.control(case="usual")
     page = visitor.page
     for path in PAGES:
@@ -191,8 +189,7 @@ def live(browser: Browser, base: str) -> list[str]:
     visitor.control(case="usual")
     page = visitor.page
     visitor.open("/jobs")
-    state = page.locator("#live")
-    rows = page.locator("tbody tr")
+    state, rows = page.locator("#live"), page.locator("tbody tr")
     expect(state).to_have_text("Live")
     before = rows.count()
     jobs = visitor.context.request.get(f"{base}/api/v1/jobs").json()
@@ -264,8 +261,7 @@ def filters(browser: Browser, base: str) -> list[str]:
 
 def zones(browser: Browser, base: str) -> list[str]:
     """One moment for readers in four zones: as it is shown and typed, before and after the switch to UTC."""
-    moment = "2026-05-04T03:00:00Z"
-    found = []
+    moment, found = "2026-05-04T03:00:00Z", []
     for zone, shown in {
         "UTC": "2026-05-04 03:00:00",
         "Asia/Kathmandu": "2026-05-04 08:45:00",
@@ -274,8 +270,7 @@ def zones(browser: Browser, base: str) -> list[str]:
     }.items():
         visitor = Visitor(browser, base, zone=zone)
         visitor.control(case="usual")
-        page = visitor.page
-        jobs = visitor.context.request.get(f"{base}/api/v1/jobs").json()
+        page, jobs = visitor.page, visitor.context.request.get(f"{base}/api/v1/jobs").json()
         visitor.control(answers={"/jobs": jobs | {"jobs": [jobs["jobs"][0] | {"time": moment}]}})
         visitor.open(f"/jobs?until={moment}")
         expect(page.locator(f"tbody time[datetime='{moment}']").first).to_have_text(shown)

@@ -53,8 +53,7 @@ class Served:
         """Wait for such a line."""
 
         def found():
-            code = self.process.code
-            lines = self.events(event, **fields)
+            code, lines = self.process.code, self.events(event, **fields)
             assert lines or code is None, f"{self.process} exited with {code}"
             return lines
 

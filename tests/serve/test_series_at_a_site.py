@@ -13,8 +13,7 @@ from support.web.alert_receivers import SECRET, WebhookServer
 
 class Team:
     def __init__(self, served, config):
-        self.served = served
-        self._config = config
+        self.served, self._config = served, config
 
     def command(self, *words):
         done = finality("--config", self._config, *words, folder=self._config.parent)

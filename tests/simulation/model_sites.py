@@ -145,8 +145,7 @@ class TwoSites:
         after = self._accept(record, before, "D", copied)
         if after == before:
             return name, now, ""
-        own = self.own(now)
-        violation = ""
+        own, violation = self.own(now), ""
         if after.epoch == 2 and not now.command:
             violation = "I4: an epoch began that no quorum had folded"
         elif after.author == "C":

@@ -91,8 +91,7 @@ def small(record: attested.Leader | attested.Block, boot: str, me: str) -> Recor
     author = "A" if boot == me else "B"
     if isinstance(record, attested.Leader):
         return Leader(record.term, author)
-    before = "a" * (record.first - 1)
-    chain = "a" * record.last
+    before, chain = "a" * (record.first - 1), "a" * record.last
     return Block(record.term, record.first, before, chain[record.first - 1 :], chain, "AB", author)
 
 

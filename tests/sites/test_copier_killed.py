@@ -37,17 +37,16 @@ def test_a_copier_that_wakes_up_beside_another_repeats_and_changes_nothing(sites
     load = here.feed_load(work, each=5)
     sleeper = here.copier("--at", "copy.submit:5:stop")
     half = len(work.rows) // 2  # the rest is for both, however long the first one takes to begin
-    sleeper.wait_until_suspended(meanwhile=lambda: load.step(half))
+    sleeper.stands_still(meanwhile=lambda: load.step(half))
     other = here.copier()
-    other.wait_for_line("ready")
+    other.says("ready")
     load.step()
     sleeper.signal(signal.SIGCONT)
     here.await_outcomes(work, load)
     assert sleeper.code is None, f"{sleeper} gave up"
     assert other.code is None, f"{other} gave up"
     here.judge(work)
-    first = here.copier()
-    second = here.copier()
+    first, second = here.copier(), here.copier()
     repeats = here.await_copy()
     assert first.code is None, f"{first} gave up"
     assert second.code is None, f"{second} gave up"
@@ -64,7 +63,7 @@ def test_a_cluster_that_goes_and_comes_back_costs_nothing_but_time(
     here.launch("reconciler", "--lease-ms", "1000")
     copier = here.copier()
     load = here.feed_load(work, each=2)
-    copier.wait_for_line("ready", meanwhile=load.step)
+    copier.says("ready", meanwhile=load.step)
     broker = stack1.brokers(site)[0]
     broker.kill()
     gone_at = time.monotonic()
@@ -89,7 +88,7 @@ def test_each_of_three_brokers_dies_while_it_is_copied_from(
     here.launch("reconciler", "--lease-ms", "1000")
     copier = here.copier()
     load = here.feed_load(work, each=1)
-    copier.wait_for_line("ready", meanwhile=load.step)
+    copier.says("ready", meanwhile=load.step)
     for broker in stack3.brokers():
         until(here.is_in_sync, "three replicas in sync", load.step)
         broker.kill()

@@ -1,6 +1,6 @@
-"""The generated parts of `docs/internals/FOLD.md`: the job lifecycle diagram, and one example of each entry.
+"""The generated parts of `docs/internals/FOLD.md`: the diagram of a job's life, and one example of each entry.
 
-Run this module as a program to rewrite them.
+Run as a program it writes them again.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ _STATES = re.compile(r"\b(open|settling|compensating|quarantined|final)\b")
 
 
 def diagram() -> str:
-    """The lifecycle table as a Mermaid state diagram, with one arrow for each pair of states."""
+    """The table of life as a mermaid state diagram, one arrow for each pair of states."""
     arrows: dict[str, list[str]] = {}
     for begin, when, end in LIFE:
         for source in _STATES.findall(begin) or ["[*]"]:
@@ -41,15 +41,14 @@ def examples() -> str:
     part.event("DONE", "default/s/i/run/3")
     part.event("RUNNING", at=4)
     part.event("RUNNING", at=5)
-    first = {entry["kind"]: entry for entry in reversed(part.entries)}
+    first = {entry["kind"]: entry for entry in reversed(part.said)}
     return "\n".join(["```json", *[canonical(first[kind]).decode() for kind in RANKS], "```"])
 
 
-def regenerate(text: str) -> str:
-    """The document with its generated parts regenerated."""
+def current(text: str) -> str:
+    """The document with its made parts made again."""
     for name, made in (("life", diagram()), ("examples", examples())):
-        begin = f"<!-- made: {name} -->"
-        end = "<!-- end -->"
+        begin, end = f"<!-- made: {name} -->", "<!-- end -->"
         head, _, rest = text.partition(begin)
         _, _, tail = rest.partition(end)
         text = f"{head}{begin}\n\n{made}\n\n{end}{tail}"
@@ -57,11 +56,11 @@ def regenerate(text: str) -> str:
 
 
 def quoted_json(text: str) -> list[object]:
-    """Every JSON document in the text's code blocks, which have one per line."""
+    """Every JSON document in the text's code blocks, one a line."""
     blocks = re.findall(r"```json\n(.*?)\n```", text, re.DOTALL)
     return [json.loads(line) for block in blocks for line in block.splitlines()]
 
 
 if __name__ == "__main__":
-    DOCUMENT.write_text(regenerate(DOCUMENT.read_text()))
+    DOCUMENT.write_text(current(DOCUMENT.read_text()))
     sys.stdout.write(f"wrote {DOCUMENT.name}\n")

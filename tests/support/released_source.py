@@ -12,9 +12,7 @@ from pathlib import Path
 from support.cases.running import Running
 from support.tree import ROOT
 
-__all__ = ["LAST_RELEASE", "start_released", "unpack_source"]
-
-LAST_RELEASE = "13ee16f7"
+__all__ = ["start_released", "unpack_source"]
 
 
 def unpack_source(commit: str, folder: Path, *more: str) -> Path:

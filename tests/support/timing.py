@@ -47,8 +47,7 @@ def pytest_runtest_protocol(item: pytest.Item) -> Generator[None, object, object
     folder = os.environ.get(VARIABLE)
     if not folder:
         return (yield)
-    wall = time.monotonic()
-    cpu = cpu_seconds()
+    wall, cpu = time.monotonic(), cpu_seconds()
     try:
         return (yield)
     finally:

@@ -93,8 +93,7 @@ def restore(
     """
     from finality.api.access.tokens import TOKENS
 
-    context = context_of(ctx)
-    store = open_store(archive_options(ctx, location))
+    context, store = context_of(ctx), open_store(archive_options(ctx, location))
     versions = report_versions(store)
     if not accept_deleted:
         versions.require_intact(store.location)

@@ -39,7 +39,6 @@ class _Kind(StrEnum):
     REPLAY = "replay"
     INTERFACE = "interface"
     GAP = "gap"
-    SUMMARY = "summary"
 
 
 @with_target(site=False)

@@ -230,8 +230,7 @@ def _own_stack(keep: bool) -> Iterator[Stack]:
     With `keep`, it is stored where `finality stack` finds it.
     """
     with ended_by_signals():
-        folder = DIRECTORY if keep else Path(".finality/demo")
-        name = f"demo-{secrets.token_hex(3)}"
+        folder, name = DIRECTORY if keep else Path(".finality/demo"), f"demo-{secrets.token_hex(3)}"
         try:
             stack = Stack.start(folder, name, with_dr=False, tied=not keep, progress=note)
         except KeyboardInterrupt:  # A failed start keeps its logs, but an interrupted one does not need them.
@@ -290,8 +289,7 @@ def _what_is_wrong(report: Report) -> str:
 
 
 def _print(report: Report) -> None:
-    figures = report.figures
-    truth = report.truth
+    figures, truth = report.figures, report.truth
     typer.echo(
         f"\n{figures['events_in']:,} events of {figures['jobs']:,} Google Borg jobs; contract: SUCCEEDED within 1 h"
     )

@@ -49,7 +49,6 @@ PANELS: Mapping[str, Mapping[str, tuple[str, str]]] = {
         "actions": ("actions", "app"),
         "causes": ("causes", "causes"),
         "report": ("report", "report"),
-        "summaries": ("summaries", "app"),
     },
     "Capacity": {
         "agent": ("agent", "agent"),

@@ -36,8 +36,7 @@ def check(context: Context) -> None:
 
 def build(launch: Launch) -> Loop:
     """Build the collectors. They wait while another site is active."""
-    shared = launch.shared
-    options = launch.shared.context.collectors
+    shared, options = launch.shared, launch.shared.context.collectors
     site = open_site(shared.context, shared.site)
     with ExitStack() as on_failure:
         notes = shared.notes()

@@ -53,8 +53,7 @@ def await_command(
     if not wait:
         return {}
     topic = site.names.topic("log")
-    firsts = start_offsets(site.kafka, topic, partitions)
-    ends = end_offsets(site.kafka, topic, partitions)
+    firsts, ends = start_offsets(site.kafka, topic, partitions), end_offsets(site.kafka, topic, partitions)
     starts: dict[int, LogStart | None] = {}
     passed: set[int] = set()
     for partition in partitions:

@@ -47,9 +47,7 @@ def close_gap(site: OpenSite, source: str, partition: int) -> dict[str, Any]:
 
 def record_gap(site: OpenSite, gap: dict[str, Any], topic_id: str) -> dict[str, Any]:
     """Append the command that accepts the loss of a range of source offsets, unless the range is empty."""
-    partition = gap["partition"]
-    since = gap["since"]
-    upto = gap["upto"]
+    partition, since, upto = gap["partition"], gap["since"], gap["upto"]
     if since >= upto:
         return gap
     give_command(

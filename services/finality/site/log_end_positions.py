@@ -27,8 +27,7 @@ from finality.site.open_site import OpenSite
 
 __all__ = ["tails_of", "tips_of"]
 
-_TAIL = 200  # records
-_SHORT_TAIL = 12  # records
+_TAIL, _SHORT_TAIL = 200, 12  # records
 _RULES = 4  # The number of voter changes that the tail may span.
 _MAX_LOGS = 16
 
@@ -76,8 +75,7 @@ class _Log:
     """
 
     def __init__(self, site: OpenSite) -> None:
-        self._site = site
-        self.topic = site.names.topic("log")
+        self._site, self.topic = site, site.names.topic("log")
         self._homes, self._rules = _ruling(site)
         ruling = (*self._homes.items(), *self._rules)
         self.key = (self.topic, site.genesis_value, site.home, *site.kafka.options.items(), *ruling)
@@ -129,8 +127,7 @@ def _ruling(site: OpenSite) -> tuple[dict[int, Home], list[tuple[Voters, ...]]]:
     A standby's control topic may lack the commands that were given at the active site, so its saved state is read too.
     """
     control = read_control(site.kafka, site.names)
-    homes = control.homes
-    rules = control.rules[-_RULES:]
+    homes, rules = control.homes, control.rules[-_RULES:]
     if control.active != site.home:
         with suppress(UsageError):  # This user may not read the saved state.
             commit = last_commit(site.kafka, site.names, 0)

@@ -67,8 +67,7 @@ class FarLog:
             block = self._at(hint)
             if block is not None and block.first <= index <= block.last:
                 return block
-        low = self._start
-        high = self._end
+        low, high = self._start, self._end
         while low < high:
             middle = (low + high) // 2
             place = next((offset for offset in range(middle, high) if self._at(offset) is not None), high)
@@ -115,8 +114,7 @@ def compare_logs(near: LogTail, records: Iterable[Record], far: FarLog) -> dict[
     """
     blocks: list[_Near] = []
     end = CopyEnd()
-    start = near.tip.index
-    far_first = far.first()
+    start, far_first = near.tip.index, far.first()
     for record in records:
         before = near.tip.index
         if near.take(record):

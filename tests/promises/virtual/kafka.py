@@ -1,7 +1,6 @@
-"""Substitutes for the product's Kafka clients, on the simulator's clusters.
+"""The product's Kafka clients on the simulator's clusters.
 
-One thread runs all services, so no client blocks. A call succeeds immediately, or fails immediately while its cluster
-is unreachable.
+One thread runs all services, so no client waits: a call succeeds at once, or fails at once while its cluster is away.
 """
 
 from __future__ import annotations
@@ -22,8 +21,8 @@ PARTITIONS = 2
 RAW = ("finality.raw.canonical", "finality.raw.openlineage")
 
 
-class VirtualCluster(ModelCluster):
-    """A simulated cluster. `work_count` counts the records that need processing. A blocking client calls `wait`."""
+class Cluster(ModelCluster):
+    """`news` counts the records that give some service work. `wait` is called by a client that would block."""
 
     def __init__(self, world, name, wait, skips_idle_time):
         self._idle_topics = ("finality.processes",) if skips_idle_time else ()
@@ -31,9 +30,7 @@ class VirtualCluster(ModelCluster):
         own |= dict.fromkeys(("control", "notes", "alerts", "processes"), 1)
         super().__init__(world, own | dict.fromkeys((*RAW, TOPIC), 1))
         self.topics |= {f"finality.{topic}": self.topics[topic] for topic in own}
-        self.name = name
-        self.wait = wait
-        self.work_count = 0
+        self.name, self.wait, self.news = name, wait, 0
         self.link = NetworkLink(world, name, 100)
         self.coordinator = Coordinator(self)
         self.groups = {"raw": ModelGroup(self, RAW), "existing": ModelGroup(self, (TOPIC,))}
@@ -41,7 +38,7 @@ class VirtualCluster(ModelCluster):
             group.places = [place._replace(topic_id=self.describe(place.topic)[0]) for place in group.places]
 
     def append(self, topic, partition, key, value, headers, author=""):
-        self.work_count += (KIND, TICK) not in headers and topic not in self._idle_topics
+        self.news += (KIND, TICK) not in headers and topic not in self._idle_topics
         return super().append(topic, partition, key, value, headers, author)
 
     def greet(self, *_):
@@ -81,13 +78,11 @@ class Client:
 
 
 class Reader(Client):
-    """A substitute for `RecordReader`."""
+    """See `RecordReader`."""
 
     def __init__(self, cluster, topic, starts, *_, **__):
         cluster.greet()
-        self._cluster = cluster
-        self._topic = cluster.topics[topic]
-        self._ends = {}
+        self._cluster, self._topic, self._ends = cluster, cluster.topics[topic], {}
         self._positions = {number: 0 if start == "beginning" else start for number, start in starts.items()}
 
     def poll(self, limit, timeout_s):
@@ -120,28 +115,25 @@ class Reader(Client):
 
 
 class Picker(Client):
-    """A substitute for `RecordPicker`."""
+    """See `RecordPicker`."""
 
     def __init__(self, cluster, topic, partition):
         self.read = lambda offset: cluster.records(topic, partition)[offset]
 
 
 class Appender(Client):
-    """A substitute for the product's `Appender`."""
+    """See `Appender`."""
 
     events = SimpleNamespace(fatal="")
 
     def __init__(self, cluster, topic, **_):
-        self._cluster = cluster
-        self._topic = topic
-        self._ticket = 0
-        self._reports = []
+        self._cluster, self._topic, self._ticket, self._reports = cluster, topic, 0, []
 
     def append(self, partition, key, value, headers, timestamp=0):
         self._ticket += 1
-        is_unreachable = self._cluster.link.is_cut
-        offset = -1 if is_unreachable else self._cluster.append(self._topic, partition, key, value, headers)
-        self._reports.append(Delivery(self._ticket, partition, offset, "TIMED_OUT" * is_unreachable))
+        is_away = self._cluster.link.is_cut
+        offset = -1 if is_away else self._cluster.append(self._topic, partition, key, value, headers)
+        self._reports.append(Delivery(self._ticket, partition, offset, "TIMED_OUT" * is_away))
         return self._ticket
 
     def poll(self):
@@ -171,7 +163,7 @@ class Consumer(Client):
 
 
 class NoSubscription(Client):
-    """A substitute for `Subscription` that never shares a consumer, as all virtual processes are in one real one."""
+    """See `Subscription`. The virtual processes live in one real process, and must not share a consumer."""
 
     is_active = False
 
@@ -202,7 +194,7 @@ class _Message:
 
 
 class GroupReader(ModelGroupReader):
-    """A substitute for `KafkaGroupReader` and `ExistingTopicReader`."""
+    """See `KafkaGroupReader` and `ExistingTopicReader`."""
 
     def __init__(self, cluster, group):
         super().__init__(group, cluster.link)

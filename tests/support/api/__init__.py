@@ -1,1 +1,1 @@
-"""Test harnesses for the API, alerts, action requests and fleets."""
+"""Cases of whatever answers people and programs: the API, alerts, orders, fleets."""

@@ -1,4 +1,4 @@
-"""In-memory notes, for tests that write or read notes without a broker."""
+"""Notes that lie in memory, for whoever needs no broker to say or read them."""
 
 from __future__ import annotations
 
@@ -9,25 +9,25 @@ __all__ = ["KeptNotes"]
 
 
 class KeptNotes:
-    """Notes with a single writer. trouble: the error that writes fail with, or "" if they succeed."""
+    """Notes that nobody else says anything to. trouble: why nothing can be kept, "" while it can."""
 
     def __init__(self) -> None:
         self.notes = Notes()
         self.trouble = ""
 
     def follow(self) -> None:
-        """Do nothing, because there are no other writers."""
+        """Nothing comes."""
 
     def settle(self, timeout_s: float) -> None:
-        """Raise `DependencyError` if `trouble` is set, as `FollowedNotes` does when a write fails."""
+        """As `FollowedNotes` does."""
         if self.trouble:
             raise DependencyError(self.trouble)
 
     def close(self) -> None:
-        """Do nothing, because there is no connection."""
+        """Nothing is open."""
 
     def read_again(self, now: int) -> KeptNotes:
-        """The notes that a new process would read from the records written here."""
+        """What another process reads: the records of all that was said here."""
         other = KeptNotes()
         for key, value in self.notes.lacking("elsewhere", now).items():
             other.notes.read("here", key, value)

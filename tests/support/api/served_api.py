@@ -1,6 +1,6 @@
-"""The API of `api_case` behind its real HTTP server. A test can stop it, and can make its site active or standby.
+"""The API of `api_case` behind its real server, for whoever asks over a network: it can be away, and a site can lead.
 
-`run_in_background` runs a client's call while the test continues.
+`beside` runs a call of a client while the test goes on.
 """
 
 from __future__ import annotations
@@ -17,30 +17,30 @@ from finality.api.http.serve import Server
 from finality.lab.stack.tcp_ports import choose_ports
 from finality.runtime.telemetry.http_endpoints import Address
 from support.api.api_case import CONTRACT, ApiCase
-from support.histories.borg_history import EncodedEvent
+from support.histories.borg_history import Written
 
-__all__ = ["TOKEN", "FixedResponseServer", "ServedApi", "run_in_background"]
+__all__ = ["TOKEN", "Elsewhere", "ServedApi", "beside"]
 
 T = TypeVar("T")
 TOKEN = "finality_0123456789ab_" + "c" * 64
 
 
 class ServedApi(ApiCase):
-    """An API that accepts only `TOKEN`. epoch: the site's epoch, or 0 for a standby. port: 0 picks a free one."""
+    """Only `TOKEN` is let in. epoch: of its site while that leads, 0 = it does not. port: 0 = any that is free."""
 
     def __init__(
         self,
         folder: Path,
-        events: Iterable[EncodedEvent],
+        events: Iterable[Written],
         site: str = "primary",
         epoch: int = 1,
         port: int = 0,
         contract: object = CONTRACT,
     ) -> None:
         self.epoch = epoch
-        self.asked: list[str] = []  # the Authorization header of each request
+        self.asked: list[str] = []  # whatever was shown as a token
         super().__init__(folder, events, 1, contract=contract, site=site, sites=lambda patience_s: [self._status(site)])
-        self.port = port or choose_ports(1)[0]  # No outgoing connection can take this port while the server is stopped.
+        self.port = port or choose_ports(1)[0]  # none that an outgoing connection may take while it is away
         self._server: Server | None = None
         self.start()
 
@@ -51,23 +51,23 @@ class ServedApi(ApiCase):
 
     @property
     def url(self) -> str:
-        """The base URL, which stays the same after a restart."""
+        """The same after each start."""
         return f"http://127.0.0.1:{self.port}"
 
     def start(self) -> None:
-        """Start the server."""
+        """Answer from now on."""
         self.changes.ended = False
         self._server = Server(self.app, Address("127.0.0.1", self.port))
 
     def stop(self) -> None:
-        """Stop the server, so that connections fail."""
+        """Be away."""
         if self._server is not None:
             self.changes.end()
             self._server.close()
             self._server = None
 
     def close(self) -> None:
-        """Stop the server and close the index."""
+        """Stop, and free the files."""
         self.stop()
         super().close()
 
@@ -85,8 +85,8 @@ class ServedApi(ApiCase):
         }
 
 
-class FixedResponseServer(ThreadingHTTPServer):
-    """A server other than Finality's. It sends the same response to every request, and records the requests."""
+class Elsewhere(ThreadingHTTPServer):
+    """A server that is not Finality's: it gives each request the same answer, and keeps what was sent."""
 
     daemon_threads = True
 
@@ -98,7 +98,7 @@ class FixedResponseServer(ThreadingHTTPServer):
 
     @property
     def url(self) -> str:
-        """The base URL."""
+        """Where it answers."""
         return f"http://127.0.0.1:{self.server_port}"
 
     def __exit__(self, *_: object) -> None:
@@ -107,7 +107,7 @@ class FixedResponseServer(ThreadingHTTPServer):
 
 
 class _Handler(BaseHTTPRequestHandler):
-    server: FixedResponseServer
+    server: Elsewhere
 
     def do_GET(self) -> None:
         self._take()
@@ -116,21 +116,21 @@ class _Handler(BaseHTTPRequestHandler):
         self._take()
 
     def log_message(self, *_: object) -> None:
-        """Suppress the request log."""
+        """Says nothing."""
 
     def _take(self) -> None:
         body = self.rfile.read(int(self.headers.get("content-length", 0)))
-        self.server.requests.append((self.path, {name.lower(): value for name, value in self.headers.items()}, body))
+        self.server.requests.append((self.path, {name.lower(): said for name, said in self.headers.items()}, body))
         status, content, headers = self.server.answer
         self.send_response(status)
-        for name, value in {"content-length": str(len(content)), **headers}.items():
-            self.send_header(name, value)
+        for name, said in {"content-length": str(len(content)), **headers}.items():
+            self.send_header(name, said)
         self.end_headers()
         self.wfile.write(content)
 
 
-def run_in_background(call: Callable[[], T]) -> Future[T]:
-    """Run the call on a daemon thread, which does not keep the process from exiting."""
+def beside(call: Callable[[], T]) -> Future[T]:
+    """Run it on a thread of its own, which holds up nobody's end."""
     answer: Future[T] = Future()
 
     def run() -> None:

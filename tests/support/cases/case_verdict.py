@@ -10,11 +10,11 @@ from finality.site.open_site import OpenSite
 from finality.verify import Finding, LogReport
 from finality.verify.refold import Refold
 
-__all__ = ["Verdict", "count_entries"]
+__all__ = ["Verdict", "entries_of"]
 
 
-def count_entries(site: OpenSite, partition: int, records: Iterable[Record]) -> int:
-    """The number of entries that these input records produce, according to the refold."""
+def entries_of(site: OpenSite, partition: int, records: Iterable[Record]) -> int:
+    """How many entries these input records make, according to the refold."""
     refold = Refold(site.genesis_value, partition, site.home.site, site.home.generation)
     for record in records:
         refold.feed_input(record.key, record.value, record.headers)
@@ -22,7 +22,7 @@ def count_entries(site: OpenSite, partition: int, records: Iterable[Record]) -> 
 
 
 class Verdict:
-    """The checkers' results for a case."""
+    """What the checkers said about a case."""
 
     def __init__(self, findings: list[Finding], logs: list[LogReport], dropped: Counter[str]) -> None:
         self.findings = findings
@@ -31,10 +31,10 @@ class Verdict:
 
     @property
     def ignored(self) -> Counter[str]:
-        """The number of ignored log records, by reason."""
+        """Log records that do not count, by reason."""
         return sum((report.ignored for report in self.logs), Counter())
 
     @property
     def writers(self) -> Counter[str]:
-        """The number of accepted terms, by boot ID."""
+        """Accepted terms by boot."""
         return sum((report.writers for report in self.logs), Counter())

@@ -1,6 +1,6 @@
-"""A third-party consumer of the output topics, which uses `read_committed` and none of Finality's code.
+"""A foreign consumer of the plain topics: `read_committed`, and no code of ours.
 
-It knows only what any subscriber would know: the topic names, and the header that holds the index.
+It knows only what a person who subscribes would know: topic names, and that a header gives the index.
 """
 
 from __future__ import annotations
@@ -9,11 +9,11 @@ from typing import NamedTuple
 
 from confluent_kafka import Consumer, TopicPartition
 
-__all__ = ["OutputRecord", "read_output_topic"]
+__all__ = ["PlainRecord", "read_plain"]
 
 
-class OutputRecord(NamedTuple):
-    """One record as a third-party consumer sees it."""
+class PlainRecord(NamedTuple):
+    """One record as a foreign consumer sees it."""
 
     index: int
     type: str
@@ -22,7 +22,7 @@ class OutputRecord(NamedTuple):
     entry: bytes
 
 
-def read_output_topic(servers: str, topic: str, partition: int) -> list[OutputRecord]:
+def read_plain(servers: str, topic: str, partition: int) -> list[PlainRecord]:
     """Every committed record of a partition, up to its last stable offset."""
     consumer = Consumer(
         {
@@ -46,7 +46,7 @@ def read_output_topic(servers: str, topic: str, partition: int) -> list[OutputRe
                 return found
             headers = dict(message.headers() or [])
             found.append(
-                OutputRecord(
+                PlainRecord(
                     int(headers["fn-index"]),
                     headers["ce_type"].decode(),
                     message.key(),

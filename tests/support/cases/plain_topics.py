@@ -1,4 +1,4 @@
-"""Compares the output topics with the content that the certified log implies for them."""
+"""What the plain topics must hold, from the certified log, and where they hold something else."""
 
 from __future__ import annotations
 
@@ -6,10 +6,10 @@ import json
 
 from finality.core.log.read_entries import LogView
 from support.cases.fault_case import Case
-from support.cases.plain_reader import OutputRecord, read_output_topic
+from support.cases.plain_reader import PlainRecord, read_plain
 from support.waiting import until
 
-__all__ = ["await_output_topics", "differences", "expected_records", "read_output_topics"]
+__all__ = ["await_plain", "differences", "expected", "plain"]
 
 _TOPICS = {
     "deltas": ("delta",),
@@ -19,38 +19,37 @@ _TOPICS = {
 }
 
 
-def read_output_topics(case: Case, partition: int) -> dict[str, list[OutputRecord]]:
-    """One partition of each output topic, as a third-party consumer reads it."""
-    return {topic: read_output_topic(case.kafka.servers, case.site.names.topic(topic), partition) for topic in _TOPICS}
+def plain(case: Case, partition: int) -> dict[str, list[PlainRecord]]:
+    """Each plain topic's partition, as a foreign consumer reads it."""
+    return {topic: read_plain(case.kafka.servers, case.site.names.topic(topic), partition) for topic in _TOPICS}
 
 
 def differences(case: Case) -> list[str]:
-    """One line for each output partition that differs from the projection of the log."""
+    """Where the plain topics are not the projection of the log, as lines."""
     found = []
     for partition in range(case.site.genesis.partitions):
-        wanted = expected_records(case, partition)
-        actual = read_output_topics(case, partition)
+        wanted, there = expected(case, partition), plain(case, partition)
         for topic in _TOPICS:
-            seen = [(row.index, row.type, row.entry or row.value) for row in actual[topic]]
+            seen = [(row.index, row.type, row.entry or row.value) for row in there[topic]]
             if seen != wanted[topic]:
                 found.append(f"{topic} {partition}: {len(seen)} records, {len(wanted[topic])} wanted")
     return found
 
 
-def await_output_topics(case: Case) -> None:
-    """Wait until the output topics equal the projection: in order, without losses or duplicates."""
+def await_plain(case: Case) -> None:
+    """Wait until the plain topics are exactly the projection: nothing lost, nothing twice, in order."""
     until(lambda: not differences(case), lambda: "; ".join(differences(case)))
 
 
-def expected_records(case: Case, partition: int) -> dict[str, list[tuple[int, str, bytes]]]:
-    """The expected (index, type, entry) rows of each output topic, derived from the certified log."""
+def expected(case: Case, partition: int) -> dict[str, list[tuple[int, str, bytes]]]:
+    """(index, type, entry) of each plain topic, from the certified log."""
     view = LogView(case.site.genesis_value, partition, case.site.home)
     rows: dict[str, list[tuple[int, str, bytes]]] = {topic: [] for topic in _TOPICS}
     for record in case.records("log", partition):
-        for certified in view.read(record):
-            kind = json.loads(certified.entry)["kind"]
+        for attested in view.read(record):
+            kind = json.loads(attested.entry)["kind"]
             for topic, kinds in _TOPICS.items():
                 if kind in kinds or kind == "digest":
-                    type_name = "mark" if kind == "digest" else kind
-                    rows[topic].append((certified.number, f"dev.finality.{type_name}.v1", certified.entry))
+                    said = "mark" if kind == "digest" else kind
+                    rows[topic].append((attested.number, f"dev.finality.{said}.v1", attested.entry))
     return rows

@@ -1,6 +1,7 @@
-"""Runs the `finality` command and the service launcher as background processes, and captures their output.
+"""Processes of a test: the product's command and the launcher, with what they print, and waiting on conditions.
 
-Nothing here sleeps for a fixed time. `until` polls a condition, and reports what it waited for if it times out.
+Nothing here sleeps for a fixed time to hope that something has happened: `until` asks again and again, and says what
+it waited for when its generous time is over.
 """
 
 from __future__ import annotations
@@ -17,10 +18,9 @@ __all__ = ["Running", "finality", "launch"]
 
 
 class Running:
-    """A process whose output goes to a file.
+    """A process whose output goes to a file. name: for messages; folder, variables: this process's by default.
 
-    name: used in failure messages. folder, variables: default to those of the current process. The `finality` command
-    and the launcher are forked, unless `fresh` requests a new interpreter.
+    The product's command and the launcher are forked, unless `fresh` asks for a new Python.
     """
 
     def __init__(
@@ -44,50 +44,50 @@ class Running:
 
     @property
     def code(self) -> int | None:
-        """The exit code (-9 after SIGKILL), or None while the process runs."""
+        """Exit code (-9 after SIGKILL), None while it runs."""
         return self._process.poll()
 
     @property
     def said(self) -> str:
-        """The output of the process so far."""
+        """All that it has printed so far."""
         return self.log.read_text(errors="replace")
 
-    def wait_for_line(self, line: str, meanwhile: Callable[[], object] = lambda: None) -> None:
-        """Wait until the process has printed a line that starts with `line`."""
+    def says(self, line: str, meanwhile: Callable[[], object] = lambda: None) -> None:
+        """Wait until it has printed a line that begins so."""
 
         def found() -> bool:
             code = self.code  # Read this first: the process may print the line and exit between the two reads.
-            has_line = any(row.startswith(line) for row in self.said.splitlines())
-            assert has_line or code is None, f"{self} ended with {code}"
-            return has_line
+            there = any(row.startswith(line) for row in self.said.splitlines())
+            assert there or code is None, f"{self} ended with {code}"
+            return there
 
         until(found, lambda: f"{line!r} of {self}", meanwhile)
 
     def ends(self, code: int, meanwhile: Callable[[], object] = lambda: None) -> None:
-        """Wait until the process exits, and assert its exit code."""
+        """Wait for its end, which must be this one."""
         until(lambda: self.code is not None, lambda: f"the end of {self}", meanwhile)
         assert self.code == code, f"{self} ended with {self.code}"
 
-    def wait_until_suspended(self, meanwhile: Callable[[], object] = lambda: None) -> None:
-        """Wait until SIGSTOP has suspended the process."""
-        command = ["ps", "-o", "state=", "-p", str(self.pid)]
+    def stands_still(self, meanwhile: Callable[[], object] = lambda: None) -> None:
+        """Wait until SIGSTOP has stopped it."""
+        ask = ["ps", "-o", "state=", "-p", str(self.pid)]
         until(
-            lambda: subprocess.run(command, check=False, capture_output=True).stdout.startswith(b"T"),
+            lambda: subprocess.run(ask, check=False, capture_output=True).stdout.startswith(b"T"),
             lambda: f"the stop of {self}",
             meanwhile,
         )
 
     def signal(self, number: signal.Signals) -> None:
-        """Send a signal if the process is still running."""
+        """Send a signal, if it still runs."""
         self._process.send_signal(number)
 
     def kill(self) -> None:
-        """Send SIGKILL and wait for the process to exit."""
+        """SIGKILL, and wait for the end."""
         self.signal(signal.SIGKILL)
         self._process.wait()
 
     def stop(self) -> None:
-        """Send SIGTERM and wait for the process to exit. After 30 seconds, kill it and fail."""
+        """SIGTERM, and wait for the end; SIGKILL when it takes too long."""
         self.signal(signal.SIGTERM)
         self.signal(signal.SIGCONT)
         try:
@@ -101,11 +101,11 @@ class Running:
 
 
 def launch(log: Path, service: str, config: Path, *words: str) -> Running:
-    """Start a service under the launcher. See `launch.py`."""
+    """A service under the launcher, see `launch.py`."""
     command = [*LAUNCHER, service, "--config", str(config), *words]
     return Running(service, command, log)
 
 
 def finality(log: Path, config: Path, *words: str, fresh: bool = False) -> Running:
-    """Start a `finality` command."""
+    """The product's own command."""
     return Running(" ".join(words[:2]), [*COMMAND, "--config", str(config), *words], log, fresh=fresh)

@@ -5,18 +5,17 @@ from __future__ import annotations
 from typing import Any
 
 from finality.features.collectors.systems.base import iso_time
-from support.conformance.lifecycle import JOBS, Model, RunSnapshot
+from support.conformance.lifecycle import JOBS, Model, Moment
 from support.systems.ci_stand_ins import GitHubApi, GitLabApi, JenkinsApi
 
 __all__ = ["GITHUB", "GITLAB", "JENKINS", "show_github", "show_gitlab", "show_jenkins"]
 
-JsonObject = dict[str, Any]
+Box = dict[str, Any]
 
 
-def _github_run(now: RunSnapshot) -> JsonObject:
+def _github_run(now: Moment) -> Box:
     """The workflow sets `run-name`, so every run has its own title."""
-    is_open = now.word in ("queued", "waiting", "in_progress")
-    title = f"Deploy {now.uuid}"
+    is_open, title = now.word in ("queued", "waiting", "in_progress"), f"Deploy {now.uuid}"
     return {
         **{"id": now.number, "workflow_id": JOBS.index(now.job) + 1, "path": f".github/workflows/{now.job}.yml"},
         **{"name": title, "display_title": title, "event": "schedule", "run_attempt": len(now.times("queued"))},
@@ -25,22 +24,21 @@ def _github_run(now: RunSnapshot) -> JsonObject:
     }
 
 
-def _github(now: RunSnapshot) -> JsonObject:
+def _github(now: Moment) -> Box:
     home = {"repository": {"full_name": "acme/shop"}, "workflow": {"name": now.job}}
     return {"action": "requested", "workflow_run": _github_run(now), **home}
 
 
-def show_github(api: GitHubApi, now: RunSnapshot) -> None:
+def show_github(api: GitHubApi, now: Moment) -> None:
     """Make the API return this state."""
     api.runs[now.number] = _github_run(now)
     api.workflows[JOBS.index(now.job) + 1] = {"name": now.job}
 
 
-def _gitlab_objects(now: RunSnapshot, ref: str) -> tuple[JsonObject, list[JsonObject]]:
+def _gitlab_objects(now: Moment, ref: str) -> tuple[Box, list[Box]]:
     """A merge request's pipeline and every try of its one job."""
     state = {"status": now.word, "ref": ref, "finished_at": None if now.word in ("pending", "running") else now.time}
-    starts = now.times("running")
-    ends = now.times("success", "failed", "canceled")
+    starts, ends = now.times("running"), now.times("success", "failed", "canceled")
     jobs = [
         {"id": now.number * 100 + place, "name": "test", "stage": "test", "status": "failed", "ref": ref}
         | {"created_at": iso_time(created), "runner": {"description": "runner-1"}, "user": {"username": "kim"}}
@@ -53,13 +51,13 @@ def _gitlab_objects(now: RunSnapshot, ref: str) -> tuple[JsonObject, list[JsonOb
     return {"id": now.number, "source": "merge_request_event", "sha": "c0ffee", **times, **state}, jobs
 
 
-def _gitlab(now: RunSnapshot) -> JsonObject:
+def _gitlab(now: Moment) -> Box:
     pipeline, jobs = _gitlab_objects(now, now.job)
     home = {"project": {"path_with_namespace": "acme/data/etl"}}
     return {"object_kind": "pipeline", "object_attributes": pipeline, "builds": jobs[-1:], **home}
 
 
-def show_gitlab(api: GitLabApi, now: RunSnapshot) -> None:
+def show_gitlab(api: GitLabApi, now: Moment) -> None:
     """Make the API return this state."""
     request = JOBS.index(now.job) + 1
     pipeline, api.jobs[now.number] = _gitlab_objects(now, f"refs/merge-requests/{request}/head")
@@ -67,12 +65,12 @@ def show_gitlab(api: GitLabApi, now: RunSnapshot) -> None:
     api.merge_requests[request] = {"source_branch": now.job}
 
 
-def _jenkins_build(now: RunSnapshot) -> JsonObject:
+def _jenkins_build(now: Moment) -> Box:
     took = (now.at - now.created) * 1000
     return {"number": now.number, "url": f"https://ci.example.com/job/{now.job}/{now.number}/", "duration": took}
 
 
-def _jenkins(now: RunSnapshot) -> JsonObject:
+def _jenkins(now: Moment) -> Box:
     """One job is set to notify of COMPLETED, and the other of FINALIZED."""
     ending = {"phase": "COMPLETED" if now.job == JOBS[0] else "FINALIZED", "status": now.word}
     state = {"phase": "STARTED"} if now.word == "STARTED" else ending
@@ -83,7 +81,7 @@ def _jenkins(now: RunSnapshot) -> JsonObject:
     }
 
 
-def show_jenkins(api: JenkinsApi, now: RunSnapshot) -> None:
+def show_jenkins(api: JenkinsApi, now: Moment) -> None:
     """Make the API return this state."""
     state = {"building": now.word == "STARTED", "result": None if now.word == "STARTED" else now.word}
     others = [build for build in api.builds.get(now.job, []) if build["number"] != now.number]

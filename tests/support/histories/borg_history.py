@@ -1,7 +1,6 @@
-"""The Borg sample as the input of one partition: the genesis, at most one contract, and one record per event.
+"""The Borg sample as accepted input of one partition: genesis, at most one contract, then one record an event.
 
-The records are built as ingest builds them, but without a broker: the headers hold the kind and the source coordinates,
-and the record key is the job's key.
+Built as ingest builds it (kind and source coordinates in headers, the job's key as record key), without any broker.
 """
 
 from __future__ import annotations
@@ -41,15 +40,15 @@ CONTRACT = {
 }
 
 
-class EncodedEvent(NamedTuple):
-    """One event as the key and value of a record."""
+class Written(NamedTuple):
+    """One event as it goes into a record: key and value."""
 
     key: bytes
     value: bytes
 
 
-class ReplicaSummary(NamedTuple):
-    """A replica's result for a history: its hash chain, its counts, and the final outcome of each job."""
+class Told(NamedTuple):
+    """What a replica said of a history: its chain, its counts, and what it says of each job in the end."""
 
     chain: str
     entries: int
@@ -59,27 +58,26 @@ class ReplicaSummary(NamedTuple):
     jobs: dict[str, tuple[str, str]]  # job -> (phase, effective outcome), open jobs left out
 
 
-def sample_events(revisions: bool = True, limit: int | None = None) -> list[EncodedEvent]:
+def sample_events(revisions: bool = True, limit: int | None = None) -> list[Written]:
     """The events of the sample in file order: all of them, or the first `limit`, which is much faster.
 
-    revisions: without them, these are exactly the bytes that stores of format version 1 hold.
+    revisions: without them, these are the very bytes that stores of format version 1 hold.
     """
     source = GoogleBorg(SourceSettings())
     rows = gzip.decompress(SAMPLE.read_bytes()).splitlines()
     events = (event for row in rows for event in source.map(row, ()).events)
     return [
-        encoded_event(event if revisions else msgspec.structs.replace(event, revision=""))
-        for event in islice(events, limit)
+        written(event if revisions else msgspec.structs.replace(event, revision="")) for event in islice(events, limit)
     ]
 
 
-def encoded_event(event: Event) -> EncodedEvent:
-    """Encode an event as ingest does."""
-    return EncodedEvent(event.job.encode(), encode_event(event))
+def written(event: Event) -> Written:
+    """An event as ingest writes it."""
+    return Written(event.job.encode(), encode_event(event))
 
 
 def genesis(log_time: str = "events", fold_version: int = 1, **more: object) -> bytes:
-    """A genesis with one partition and one voter, under which finished jobs are never forgotten."""
+    """A genesis of one partition and one voter, with a memory that forgets nothing."""
     parameters = msgspec.convert({"log_time": log_time, "memory": str(3650 * 86_400 * 10**9), **more}, Parameters)
     sites = (Voters(1, "primary", ("r1",)), Voters(1, "dr", ("r1",)))
     return encode_genesis(
@@ -97,18 +95,18 @@ def genesis(log_time: str = "events", fold_version: int = 1, **more: object) -> 
 
 
 def command(number: int, document: object) -> Record:
-    """A command that applies a contract. number: its number in the control topic."""
+    """A contract command, to be numbered by the control topic."""
     value = encode({"document": document, "epoch": 1, "number": number, "op": "contract"})
     return Record(0, 0, None, value, [(KIND, COMMAND)])
 
 
-def initial_records(first: bytes, contract: object | None = None) -> list[Record]:
-    """The genesis record, followed by the contract if there is one."""
+def head(first: bytes, contract: object | None = None) -> list[Record]:
+    """Genesis, and the contract where there is one."""
     begin = [Record(0, 0, None, first, [(KIND, GENESIS)])]
     return begin if contract is None else [*begin, command(1, contract)]
 
 
-def event_records(events: Iterable[EncodedEvent], offset: int = 0) -> list[Record]:
+def event_records(events: Iterable[Written], offset: int = 0) -> list[Record]:
     """Events with source coordinates of one source partition, from `offset` on."""
     records = []
     before: Coordinate | None = None
@@ -120,7 +118,7 @@ def event_records(events: Iterable[EncodedEvent], offset: int = 0) -> list[Recor
     return records
 
 
-def pack_records(events: Sequence[EncodedEvent], size: int = 500, offset: int = 0) -> list[Record]:
+def pack_records(events: Sequence[Written], size: int = 500, offset: int = 0) -> list[Record]:
     """The same events in packs, as ingest writes them when it has many."""
     records = []
     before: Coordinate | None = None
@@ -134,11 +132,8 @@ def pack_records(events: Sequence[EncodedEvent], size: int = 500, offset: int = 
     return records
 
 
-def feed_and_summarize(replica: Replica, first: bytes, records: Sequence[Record]) -> ReplicaSummary:
-    """Feed the records to the replica and summarize the result.
-
-    first: the genesis that the replica was created with.
-    """
+def tell(replica: Replica, first: bytes, records: Sequence[Record]) -> Told:
+    """Feed records and say what came of it. first: the genesis that the replica was made with."""
     assert replica.genesis == msgspec.json.decode(first, type=Genesis)
     for record in records:
         replica.feed(record)
@@ -151,4 +146,4 @@ def feed_and_summarize(replica: Replica, first: bytes, records: Sequence[Record]
             jobs[entry["job"]] = (entry["phase"], entry["outcome"])
     digest, _ = replica.fold.state.digest()
     outcomes = Counter(outcome for _, outcome in jobs.values())
-    return ReplicaSummary(replica.chain.hex(), replica.number, digest, kinds, outcomes, jobs)
+    return Told(replica.chain.hex(), replica.number, digest, kinds, outcomes, jobs)

@@ -1,1 +1,1 @@
-"""Source records and their expected results."""
+"""Records of sources, and what must come of them."""

@@ -1,1 +1,1 @@
-"""Real servers for tests, fault-injecting proxies for them, and third-party programs that use them."""
+"""Servers, what stands between them and us, and other programs that use them."""

@@ -1,11 +1,11 @@
-"""A proxy for a Kafka broker that delays or drops the responses to selected request types.
+"""A proxy before a Kafka broker that knows requests by their kind, and spoils the answers to those that a test names.
 
-With it, a transaction can commit without its client learning of it, or a block can be in the log while its leader still
-waits. The broker must advertise the proxy's port. `proxied_stack` starts such a cluster, with one proxy per broker.
-Traffic between brokers bypasses the proxies.
+So a transaction is committed and its client never learns of it, or a block lies in the log while its leader still
+waits. What the broker advertises must be the proxy's port: `proxied_stack` brings such a cluster up, one proxy for each
+broker. Brokers speak among each other past the proxies.
 
-Source: Kafka protocol guide. A request header has size, API key, API version and correlation ID. A response header has
-size and correlation ID.
+Source: Kafka protocol guide, request and response headers: size, api key, api version, correlation id; size,
+correlation id.
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ _ANSWER = struct.Struct(">i")
 
 
 class Api(IntEnum):
-    """The request types that tests can select."""
+    """Kinds of requests that tests name."""
 
     PRODUCE = 0
     FETCH = 1
@@ -39,38 +39,35 @@ class Api(IntEnum):
 
 
 class BrokerProxy(FaultProxy):
-    """fault_counts: the number of delayed or dropped responses of each type."""
+    """See the module's head. spoilt: how many answers of each kind were delayed or dropped."""
 
     def __init__(self, target: int = 0) -> None:
         super().__init__(target)
-        self.fault_counts: Counter[Api] = Counter()
+        self.spoilt: Counter[Api] = Counter()
         self._faults: dict[int, float] = {}
-        self._pending: dict[Pair, dict[int, int]] = {}  # correlation id -> api key, for each connection
+        self._asked: dict[Pair, dict[int, int]] = {}  # correlation id -> api key, for each connection
 
-    def delay_or_drop(self, api: Api, delay_s: float = DROPPED) -> None:
-        """From now on, delay or drop the responses of this type.
-
-        A delay also holds up the connection's later responses.
-        """
+    def spoil(self, api: Api, delay_s: float = DROPPED) -> None:
+        """From now on answers of this kind come so much later, or never. Later answers of a connection wait too."""
         self._faults[api] = delay_s
 
     def heal(self) -> None:
-        """Stop delaying and dropping responses."""
+        """Answers pass again."""
         self._faults = {}
 
-    def rewrite_response(self, api: int, frame: bytes) -> bytes:
-        """Return the response frame to forward. A subclass may change its content, but not its length."""
+    def answered(self, api: int, frame: bytes) -> bytes:
+        """An answer of a kind, as it is passed on; a subclass may change it, but not its length."""
         return frame
 
     async def read(self, reader: asyncio.StreamReader, pair: Pair, is_answer: bool) -> bytes:
-        """The next complete frame to forward."""
-        asked = self._pending.setdefault(pair, {})
+        """The next whole frame that is to be passed on."""
+        asked = self._asked.setdefault(pair, {})
         while True:
             try:
                 size = await reader.readexactly(4)
                 frame = await reader.readexactly(int.from_bytes(size, "big"))
             except asyncio.IncompleteReadError:
-                self._pending.pop(pair, None)
+                self._asked.pop(pair, None)
                 return b""
             if not is_answer:
                 api, _, correlation = _REQUEST.unpack_from(frame)
@@ -79,8 +76,8 @@ class BrokerProxy(FaultProxy):
             api = asked.pop(_ANSWER.unpack_from(frame)[0], -1)
             delay_s = self._faults.get(api)
             if delay_s is None:
-                return size + self.rewrite_response(api, frame)
-            self.fault_counts[Api(api)] += 1
+                return size + self.answered(api, frame)
+            self.spoilt[Api(api)] += 1
             if delay_s != DROPPED:
                 await asyncio.sleep(delay_s)
                 return size + frame
@@ -90,7 +87,7 @@ class BrokerProxy(FaultProxy):
 def proxied_stack(
     folder: Path, brokers: int = 1, deadline_s: float = 180.0
 ) -> Iterator[tuple[Stack, list[BrokerProxy]]]:
-    """Yield a one-site stack whose clients reach every broker through a proxy. It is deleted afterwards."""
+    """A stack of one site whose clients reach every broker through a proxy; deleted at the end."""
     with ExitStack() as held:
         proxies = {f"primary-{node}": held.enter_context(BrokerProxy()) for node in range(1, brokers + 1)}
         stack = held.enter_context(

@@ -15,23 +15,22 @@ from support.web.raw_servers import Received, response
 
 __all__ = ["GitHubApi", "GitLabApi", "JenkinsApi"]
 
-JsonObject = dict[str, Any]
+Box = dict[str, Any]
 
 
 def _json(document: object, *headers: str) -> list[bytes]:
     return response(404, b"{}") if document is None else response(200, json.dumps(document).encode(), *headers)
 
 
-def _path_and_query(request: Received) -> tuple[str, dict[str, str]]:
+def _asked(request: Received) -> tuple[str, dict[str, str]]:
     parts = urlsplit(request.target)
     return parts.path, dict(parse_qsl(parts.query))
 
 
-def _page(request: Received, rows: list[JsonObject]) -> tuple[list[JsonObject], list[str]]:
+def _page(request: Received, rows: list[Box]) -> tuple[list[Box], list[str]]:
     """The requested page and its Link header."""
-    path, query = _path_and_query(request)
-    size = min(int(query.get("per_page", 20)), 100)
-    page = int(query.get("page", 1))
+    path, query = _asked(request)
+    size, page = min(int(query.get("per_page", 20)), 100), int(query.get("page", 1))
     url = f"http://{request.headers['host']}{path}?"
     link = f'Link: <{url}page=1>; rel="first", <{url}{urlencode(query | {"page": page + 1})}>; rel="next"'
     return rows[(page - 1) * size : page * size], [link] if page * size < len(rows) else []
@@ -41,9 +40,9 @@ class GitHubApi:
     """The repository acme/shop. unindexed: runs that a filtered listing omits. charged: responses other than 304."""
 
     def __init__(self) -> None:
-        self.runs: dict[int, JsonObject] = {}
-        self.jobs: list[JsonObject] = []
-        self.workflows: dict[int, JsonObject] = {}
+        self.runs: dict[int, Box] = {}
+        self.jobs: list[Box] = []
+        self.workflows: dict[int, Box] = {}
         self.unindexed: set[int] = set()
         self.charged = 0
 
@@ -55,7 +54,7 @@ class GitHubApi:
         return self._answer(request, f"ETag: {etag}")
 
     def _answer(self, request: Received, etag: str) -> list[bytes]:
-        path, query = _path_and_query(request)
+        path, query = _asked(request)
         if workflow := re.fullmatch(r"/repos/acme/shop/actions/workflows/(\d+)", path):
             return _json(self.workflows.get(int(workflow[1])), etag)
         match = re.fullmatch(r"/repos/acme/shop/actions/runs(?:/(\d+)(/jobs)?)?", path)
@@ -78,12 +77,12 @@ class GitLabApi:
     """The project acme/data/etl. jobs: by pipeline."""
 
     def __init__(self) -> None:
-        self.pipelines: dict[int, JsonObject] = {}
-        self.jobs: dict[int, list[JsonObject]] = {}
-        self.merge_requests: dict[int, JsonObject] = {}
+        self.pipelines: dict[int, Box] = {}
+        self.jobs: dict[int, list[Box]] = {}
+        self.merge_requests: dict[int, Box] = {}
 
     def __call__(self, request: Received) -> list[bytes]:
-        path, query = _path_and_query(request)
+        path, query = _asked(request)
         if asked := re.fullmatch(r"/api/v4/projects/acme%2Fdata%2Fetl/merge_requests/(\d+)", path):
             return _json(self.merge_requests.get(int(asked[1])))
         match = re.fullmatch(r"/api/v4/projects/acme%2Fdata%2Fetl/pipelines(?:/(\d+)(/jobs)?)?", path)
@@ -108,10 +107,10 @@ class JenkinsApi:
     """builds: by the full name of their job, the oldest first."""
 
     def __init__(self) -> None:
-        self.builds: dict[str, list[JsonObject]] = {}
+        self.builds: dict[str, list[Box]] = {}
 
     def __call__(self, request: Received) -> list[bytes]:
-        path, query = _path_and_query(request)
+        path, query = _asked(request)
         match = re.fullmatch(r"/((?:job/[^/]+/)*)(?:(\d+)/)?api/json", path)
         assert match is not None
         name = "/".join(map(unquote, match[1].split("/")[1::2]))
@@ -121,7 +120,7 @@ class JenkinsApi:
             return _json({"allBuilds": self.builds[name][::-1][int(span[1]) : int(span[2])]})
         return _json(self._item(name))
 
-    def _item(self, name: str) -> JsonObject | None:
+    def _item(self, name: str) -> Box | None:
         own = {"name": name.rpartition("/")[2]}
         if name in self.builds:
             return own | {"lastBuild": self.builds[name][-1] if self.builds[name] else None}

@@ -1,1 +1,1 @@
-"""HTTP servers for tests, and the browser."""
+"""Servers of the tests that speak HTTP, and the browser."""

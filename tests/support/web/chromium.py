@@ -1,4 +1,4 @@
-"""The browser that tests the pages."""
+"""The browser in which pages are tried."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ __all__ = ["chromium"]
 
 
 def chromium() -> str:
-    """The path of Chromium, which is installed if it is missing."""
+    """Its path; it is installed where there is none."""
     if not shutil.which("chromium"):
         install_packages(["chromium"])
     found = shutil.which("chromium")

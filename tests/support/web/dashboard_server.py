@@ -1,6 +1,6 @@
-"""Serves the dashboard's files with stub API responses, so that the pages work without Kafka.
+"""Serves the dashboard's files with answers of the tests, to see the pages without Kafka.
 
-To view them: PYTHONPATH=tests python -m support.web.dashboard_server 8600
+By hand, to look at them: PYTHONPATH=tests python -m support.web.dashboard_server 8600
 """
 
 from __future__ import annotations
@@ -17,20 +17,17 @@ from urllib.parse import unquote, urlsplit
 import msgspec
 
 from finality.api.pages import page_files
-from support.api.dashboard_answers import EMPTY, HOSTILE_RESPONSES, USUAL
+from support.api.dashboard_answers import EMPTY, STRANGE_ANSWERS, USUAL
 
 __all__ = ["DashboardServer"]
 
-CASES = {"usual": USUAL, "empty": EMPTY, "strange": HOSTILE_RESPONSES}
+CASES = {"usual": USUAL, "empty": EMPTY, "strange": STRANGE_ANSWERS}
 TOKEN = "the-token-of-this-test"
 
 
 class DashboardServer(ThreadingHTTPServer):
-    """A stub server that `POST /control` reconfigures.
-
-    `{case}` selects a set of responses, `{answers: {path: response}}` overrides some, `{down: status}` makes requests
-    fail, `{event: job}` sends an event, and `{drop: true}` closes the event streams.
-    """
+    """See the module's head. `POST /control` changes what it says: {case}, {answers: {path: answer}}, {down: status},
+    {event: job}, {drop: true} ends the streams."""
 
     daemon_threads = True
 
@@ -52,14 +49,13 @@ class DashboardServer(ThreadingHTTPServer):
 
     @property
     def address(self) -> str:
-        """The base URL."""
+        """Where pages find it."""
         return f"http://127.0.0.1:{self.server_port}"
 
     def control(self, wanted: Mapping[str, Any]) -> None:
-        """Apply the body of a `POST /control` request."""
+        """See the class."""
         if "case" in wanted:
-            self.answers = CASES[wanted["case"]]
-            self.down = 0
+            self.answers, self.down = CASES[wanted["case"]], 0
         self.answers = {**self.answers, **wanted.get("answers", {})}
         self.down = wanted.get("down", self.down)
         for stream in list(self.streams):
@@ -103,7 +99,7 @@ class _Handler(BaseHTTPRequestHandler):
             self._api(unquote(path.removeprefix("/api/v1")))
 
     def log_message(self, *_: object) -> None:
-        """Suppress the request log. The tests read the browser's console instead."""
+        """Says nothing: the tests read what the browser says."""
 
     def _api(self, path: str) -> None:
         if self.server.down:
@@ -144,7 +140,7 @@ class _Handler(BaseHTTPRequestHandler):
             while (event := events.get()) is not None:
                 self.wfile.write(b"event: job\ndata: " + msgspec.json.encode(event) + b"\n\n")
         except OSError:
-            pass  # The browser has left the page.
+            pass  # the page was left
         finally:
             self.server.streams.remove(events)
 

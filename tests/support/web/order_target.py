@@ -1,4 +1,4 @@
-"""A local target for action requests that honours idempotency keys and records every request."""
+"""A target of orders on this machine that knows idempotency keys, and notes every request."""
 
 from __future__ import annotations
 
@@ -8,10 +8,10 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from threading import Thread
 from typing import Any, NamedTuple
 
-__all__ = ["ActionTarget", "ReceivedRequest"]
+__all__ = ["OrderTarget", "Seen"]
 
 
-class ReceivedRequest(NamedTuple):
+class Seen(NamedTuple):
     """A request. headers: names in lower case."""
 
     method: str
@@ -20,16 +20,15 @@ class ReceivedRequest(NamedTuple):
     body: Any
 
 
-class ActionTarget:
-    """An HTTP server with configurable responses.
+class OrderTarget:
+    """answer: status, document and optionally headers for a request. The default is 200, and 0 hangs up.
 
-    answer: returns the status, the document and optionally the headers for a request. The default status is 200, and 0
-    closes the connection. effects: the body of the first successful request for each idempotency key.
+    effects: what was done, by key, once.
     """
 
-    def __init__(self, answer: Callable[[ReceivedRequest], tuple[Any, ...]] = lambda seen: (200, {"ok": True})) -> None:
+    def __init__(self, answer: Callable[[Seen], tuple[Any, ...]] = lambda seen: (200, {"ok": True})) -> None:
         self.answer = answer
-        self.seen: list[ReceivedRequest] = []
+        self.seen: list[Seen] = []
         self.effects: dict[str, Any] = {}
         target = self
 
@@ -37,7 +36,7 @@ class ActionTarget:
             def respond(self) -> None:
                 length = int(self.headers.get("Content-Length", 0))
                 body = json.loads(self.rfile.read(length)) if length else None
-                seen = ReceivedRequest(self.command, self.path, {k.lower(): v for k, v in self.headers.items()}, body)
+                seen = Seen(self.command, self.path, {k.lower(): v for k, v in self.headers.items()}, body)
                 target.seen.append(seen)
                 status, document, *headers = target.answer(seen)
                 if status < 300 and "idempotency-key" in seen.headers:
@@ -52,16 +51,16 @@ class ActionTarget:
                 self.end_headers()
                 self.wfile.write(content)
 
-            do_GET = do_POST = do_PUT = do_PATCH = respond  # noqa: N815  # The base class requires these names.
+            do_GET = do_POST = do_PUT = do_PATCH = respond  # noqa: N815  # the base class calls them so
 
             def log_message(self, *_: Any) -> None:
-                """Suppress the request log."""
+                """Quietly."""
 
         self._server = ThreadingHTTPServer(("127.0.0.1", 0), Handler)
         self.url = f"http://127.0.0.1:{self._server.server_port}"
         Thread(target=self._server.serve_forever, args=(0.02,), daemon=True).start()
 
     def close(self) -> None:
-        """Stop the server."""
+        """Free the address."""
         self._server.shutdown()
         self._server.server_close()

@@ -1,4 +1,4 @@
-"""Runs a browser scenario of `dashboard/visit_dashboard.py` in the environment that has the browser."""
+"""Starts a visit of `dashboard/visit_dashboard.py`, in the environment that has the browser."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ _VISIT = ROOT / "tests" / "dashboard" / "visit_dashboard.py"
 
 
 def visited(name: str, address: str, pictures: Path | None = None) -> list[str]:
-    """Run a scenario, and return the problems that it finds. pictures: the folder for its screenshots."""
+    """What a visit finds wrong. pictures: the folder for those that it takes."""
     command = [programs_of("browser") / "python", _VISIT, chromium(), address, name]
     done = subprocess.run(
         command, cwd=pictures, env=clean_variables(), check=False, capture_output=True, text=True, timeout=540

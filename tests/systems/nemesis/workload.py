@@ -128,8 +128,7 @@ class Workload:
             try:
                 status, text = request(f"{self._url}/api/v1/events/canonical", event, self._token)
             except (OSError, HTTPException):
-                status = 503
-                text = ""
+                status, text = 503, ""
             if status == 202:
                 return True
             if status != 503:

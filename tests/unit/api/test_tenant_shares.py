@@ -55,9 +55,7 @@ def test_streams(tmp_path):
 
 @pytest.mark.parametrize("route", ["export", "verify"])
 def test_slow_requests(tmp_path, monkeypatch, route):
-    started = Event()
-    finish = Event()
-    calls = []
+    started, finish, calls = Event(), Event(), []
 
     def work(*_):
         calls.append(route)

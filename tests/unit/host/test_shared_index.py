@@ -76,8 +76,7 @@ def index(follower, tmp_path):
 
 
 def test_a_caller_that_arrives_during_a_step_receives_its_error(follower, index):
-    inside = Event()
-    release = Event()
+    inside, release = Event(), Event()
 
     def slow():
         inside.set()
@@ -98,8 +97,7 @@ def test_a_caller_that_arrives_during_a_step_receives_its_error(follower, index)
 
 
 def test_subscribers_learn_where_they_start_also_after_the_index_started_over(follower, index):
-    early = Calls()
-    late = Calls()
+    early, late = Calls(), Calls()
     index.subscribe(early)
     index.step()
     index.subscribe(late)

@@ -50,8 +50,7 @@ def missed_slot(minute, *reruns, rule="calendar", **fields):
 )
 def test_the_deciding_attempt_gives_the_category_and_the_time(results, category, missed_minute):
     verdict = judge(execution("a", *results))
-    assert verdict.category == category
-    assert (verdict.miss and verdict.miss.at // MINUTE) == missed_minute
+    assert (verdict.category, verdict.miss and verdict.miss.at // MINUTE) == (category, missed_minute)
 
 
 @pytest.mark.parametrize(

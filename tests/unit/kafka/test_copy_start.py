@@ -14,8 +14,7 @@ IGNORED = None  # a record that has no place, such as a repetition
 
 
 class Tail:
-    place = 0
-    home = SimpleNamespace(site="dr")
+    place, home = 0, SimpleNamespace(site="dr")
 
     def take(self, record):
         self.place += 1

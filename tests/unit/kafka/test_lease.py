@@ -14,9 +14,7 @@ from finality.kafka.lease import Lease
 
 class Topic:
     def __init__(self):
-        self.records = []
-        self.end = 0
-        self.now = 0
+        self.records, self.end, self.now = [], 0, 0
 
     def monotonic_ns(self):
         return self.now
@@ -34,10 +32,7 @@ class Topic:
 
 class Process:
     def __init__(self, topic):
-        self.topic = topic
-        self.is_cut = False
-        self._next = 0
-        self._end = None
+        self.topic, self.is_cut, self._next, self._end = topic, False, 0, None
         self.writer = Writer(self)
         self.lease = Lease(b"lease/test", lambda: self, self.writer, topic)
 
@@ -62,8 +57,7 @@ class Writer:
     poll = close = list
 
     def __init__(self, process):
-        self._process = process
-        self._queued = []
+        self._process, self._queued = process, []
 
     def append(self, partition, key, value, headers):
         self._queued.append((key, value))
@@ -78,15 +72,13 @@ class Writer:
 @pytest.fixture
 def pair():
     topic = Topic()
-    first = Process(topic)
-    second = Process(topic)
+    first, second = Process(topic), Process(topic)
     assert topic.run(65, first, second) == [True, False]
     return topic, first, second
 
 
 def test_a_single_holder_writes_one_record_that_is_not_replicated():
-    topic = Topic()
-    notes = Notes()
+    topic, notes = Topic(), Notes()
     assert topic.run(600, Process(topic)) == [True]
     (record,) = topic.records
     notes.read("primary", record.key, record.value)
@@ -128,8 +120,7 @@ def test_the_holder_rests_during_an_outage_of_kafka(pair):
 
 @pytest.mark.parametrize("seed", range(20))
 def test_pauses_partitions_and_late_writes_never_give_two_holders(seed):
-    topic = Topic()
-    dice = Random(seed)
+    topic, dice = Topic(), Random(seed)
     processes = [Process(topic) for _ in range(3)]
     for _ in range(80):
         for one in processes:

@@ -11,8 +11,7 @@ from finality.core.log.partition_copy import InputTail, LogTail
 from finality.runtime.run_loop import SystemClock
 from finality.workers.copier import Copier, CopierInterfaces, Tails
 
-PRIMARY = Home("primary", 1)
-DR = Home("dr", 1)
+PRIMARY, DR = Home("primary", 1), Home("dr", 1)
 
 
 def copier_to_dr(*epochs):

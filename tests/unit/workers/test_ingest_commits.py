@@ -18,11 +18,8 @@ class Group:
     """A member that holds one partition, in a group that refuses commits while it rebalances."""
 
     def __init__(self):
-        self.is_rebalancing = True
-        self.offsets = []
-        self.records = []
-        self.gained = [(PLACE, 0)]
-        self.lost = []
+        self.is_rebalancing, self.offsets = True, []
+        self.records, self.gained, self.lost = [], [(PLACE, 0)], []
 
     def poll(self, limit, timeout_s):
         records, self.records = self.records, []

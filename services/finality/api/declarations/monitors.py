@@ -5,7 +5,6 @@ from typing import Annotated
 import msgspec
 
 from finality.api.declarations.operation import Wait, documented, operation
-from finality.formats.moment import Moment
 
 __all__ = [
     "MAX_LENGTHS",
@@ -30,17 +29,10 @@ _Metrics = Annotated[dict[str, str], documented(maxProperties=MAX_METRICS)]
 
 
 class PastMiss(msgspec.Struct, kw_only=True):
-    """A past run or an empty slot that the contract would have reported.
-
-    `what` is the reason in words. It consists of `member`, which has the run's `splitBy` labels, and of the two
-    `wordings` `what` and `detail`, each a list of texts and times.
-    """
+    """A past run or an empty slot that the contract would have reported. what: the reason, in words."""
 
     time: str
     what: str
-    member: str = ""
-    state: str = ""
-    wordings: dict[str, list[str | Moment]] = {}
 
 
 class OfferedSplit(msgspec.Struct, kw_only=True):

@@ -110,9 +110,7 @@ class Changes:
             self._loop.call_soon_threadsafe(what)
 
     def _begin(self, history: str, numbers: dict[int, int], epoch: int) -> None:
-        self.history = history
-        self.numbers = numbers
-        self.epoch = epoch
+        self.history, self.numbers, self.epoch = history, numbers, epoch
         self._newest.clear()
         self.count += 1
         self._wake()
@@ -216,8 +214,7 @@ async def news_of(
             if changes.epoch > epoch:
                 reached = changes.epoch
                 sent = await asyncio.to_thread(missed.rewind, epoch, sent)
-                epoch = reached
-                seen = -1
+                epoch, seen = reached, -1
             told = changes.behind(seen) if seen >= 0 else None
             if told is None:
                 count = changes.count

@@ -29,7 +29,6 @@ from finality.api.http.ping_arrival_time import arrival_of
 from finality.api.http.security_schemes import SENDERS
 from finality.api.intake.admission import Admission, refusals
 from finality.api.intake.bodies import BODY
-from finality.api.intake.ping_names import Contracts, series_of_ping
 from finality.api.intake.ping_pairing import OpenRuns, Started
 from finality.api.intake.request_to_records import Foreign
 from finality.api.intake.retries_by_hand import attempt_numbers
@@ -75,7 +74,6 @@ class _Intake(NamedTuple):
     runs: OpenRuns
     scrub: Scrubber
     outputs: OutputWriter | None
-    contracts: Contracts | None
 
 
 def script_routes(
@@ -84,7 +82,6 @@ def script_routes(
     rules: RuleSettings | None = None,
     index: IndexReader | None = None,
     outputs: OutputWriter | None = None,
-    contracts: Contracts | None = None,
 ) -> Router:
     """Return the routes for script reports and pings, which authenticate their callers themselves."""
     scrub = EventRules("canonical", rules or RuleSettings()).scrub_message
@@ -115,7 +112,7 @@ def script_routes(
         await admission.send("openlineage", [row for one in failed for row in application_records(tenant, one)], sender)
         return ReportsAccepted(len(records), outputs is not None)
 
-    intake = _Intake(admission, runs, scrub, outputs, contracts)
+    intake = _Intake(admission, runs, scrub, outputs)
     output = output_handler(admission, outputs, _tenant_of)
     successes = _ping_handlers(intake, "/ping/{name:str}", "success", "Report that a run has succeeded")
     summary = "Report `start`, `fail`, `log` or an exit code of a run"
@@ -179,7 +176,7 @@ def _message_of(output: str, scrub: Scrubber) -> str:
 
 
 async def _ping(intake: _Intake, request: _Request, rid: str, tenant: str, order: str) -> str:
-    admission, runs, scrub, outputs, contracts = intake
+    admission, runs, scrub, outputs = intake
     name, event = request.path_params["name"], request.path_params.get("event", "")
     if _is_from_a_page(request.headers):
         raise PermissionDeniedException("a web page cannot send pings; use a program such as curl")
@@ -192,7 +189,7 @@ async def _ping(intake: _Intake, request: _Request, rid: str, tenant: str, order
         raise ClientException("order must be empty, or the 32 hex digits of an action request; pass $FINALITY_ORDER")
     rid = rid or order
     with refusals():
-        name = await series_of_ping(contracts, tenant, check_name(name))
+        check_name(name)
         if event == "log":  # It does not change the run's state.
             if (body := await _body_of(request)) and outputs:
                 await _add_log(outputs, runs, tenant, name, rid, arrival_of(request.scope), body)

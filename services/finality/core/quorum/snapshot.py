@@ -72,8 +72,7 @@ def read_snapshot(data: bytes, origin: str) -> Snapshot | Unreadable:
 
 
 def _lines(data: bytes) -> Iterator[bytes]:
-    unpacker = zlib.decompressobj(_GZIP)
-    rest = b""
+    unpacker, rest = zlib.decompressobj(_GZIP), b""
     for at in range(0, len(data), _CHUNK):
         try:
             *lines, rest = (rest + unpacker.decompress(data[at : at + _CHUNK])).split(b"\n")

@@ -37,11 +37,7 @@ class WatchedJobs:
     def __init__(
         self, tree: OwnTree, discovery: Discovery, outbox: Outbox, probe: WriteProbe | None, poller: select.epoll
     ) -> None:
-        self._tree = tree
-        self._discovery = discovery
-        self._outbox = outbox
-        self._probe = probe
-        self._poller = poller
+        self._tree, self._discovery, self._outbox, self._probe, self._poller = tree, discovery, outbox, probe, poller
         self.own: dict[str, WatchedJob] = {}
         self.foreign: dict[str, WatchedJob] = {}
         self.totals: Counter[str] = Counter(oom_kills=0, write_errors=0)
@@ -93,8 +89,7 @@ class WatchedJobs:
             unit.before = job.usage.before
         job.unit, job.usage.before = unit, unit.before
         if self._probe is not None and (ident := _id_of(cgroup)) and self._probe.watch_one(ident):
-            job.cgroup_id = ident
-            job.is_probed_fully = is_new
+            job.cgroup_id, job.is_probed_fully = ident, is_new
         return job
 
     def in_unit(self, path: str) -> list[WatchedJob]:
@@ -125,8 +120,7 @@ class WatchedJobs:
 
     def sample_all(self) -> None:
         """Sample every job, and notice those that have ended."""
-        counts = self._counts()
-        now = time.monotonic()
+        counts, now = self._counts(), time.monotonic()
         self._rounds += 1
         for job in self.all():
             if not job.is_own:
@@ -247,8 +241,7 @@ class WatchedJobs:
         for job in self.all() if self._probe.is_full else ():
             if job.unit is not None:
                 self._probe.forget_one(job.cgroup_id)
-            job.is_probed_fully = False
-            job.cgroup_id = 0
+            job.is_probed_fully, job.cgroup_id = False, 0
         return counts
 
     def _sample(
@@ -256,8 +249,7 @@ class WatchedJobs:
     ) -> bool:
         if job.is_over or (job.unit is not None and not job.unit.is_running()):
             return False
-        kills = job.usage.values.get("oom_kills", 0)
-        errors = job.write_errors
+        kills, errors = job.usage.values.get("oom_kills", 0), job.write_errors
         has_run = job.sample(now, counts.get(job.cgroup_id, {}), is_final)
         self.totals["oom_kills"] += int(job.usage.values.get("oom_kills", 0) - kills)
         self.totals["write_errors"] += job.write_errors - errors

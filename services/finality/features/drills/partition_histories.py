@@ -115,8 +115,7 @@ class LogHistory:
         view = LogView(genesis, partition, home, LogStart(since.log, 0) if since is not None else None)
         self.chain = Chain(view.tip.index, view.tip.chain)
         for record in records:
-            leaders = view.leaders
-            blocks = view.blocks
+            leaders, blocks = view.leaders, view.blocks
             entries = view.read(record)
             is_copy = any(name == COPY for name, _ in record.headers)
             if not is_copy and view.leaders > leaders:
@@ -138,8 +137,7 @@ class LogHistory:
 
     def _hear(self, entry: dict[str, Any]) -> None:
         if entry["kind"] in ("delta", "outcome", "amendment"):
-            job = str(entry["job"])
-            outcome = str(entry.get("outcome", ""))
+            job, outcome = str(entry["job"]), str(entry.get("outcome", ""))
             self.said[job] = (str(entry.get("phase", "")) if outcome else "", outcome)
             if entry["kind"] == "outcome":
                 self.outcomes[job] = self.outcomes.get(job, 0) + 1

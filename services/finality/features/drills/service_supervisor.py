@@ -17,9 +17,7 @@ from finality.lab.stack.server_process import ServerProcess
 
 __all__ = ["Command", "Services"]
 
-# The delays between two starts of a service that fails.
-_AGAIN_S = 3.0
-_LONGEST_S = 60.0
+_AGAIN_S, _LONGEST_S = 3.0, 60.0  # between two starts of a service that fails
 
 
 def _environment() -> dict[str, str]:
@@ -122,8 +120,7 @@ class Services:
         return site in self._down
 
     def _launch(self, kept: _Kept) -> None:
-        kept.due = 0.0
-        kept.again = False
+        kept.due, kept.again = 0.0, False
         site = kept.process.name.partition(".")[0]
         command = [sys.executable, "-m", "finality", "--config", str(self._place.config_at(site)), *kept.words]
         kept.process.launch(command, _environment(), Path.cwd())

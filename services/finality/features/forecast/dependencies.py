@@ -25,8 +25,7 @@ def dependencies_of(
     """
     judged = contracts_by_series(contracts, series)
     edges = [edge for later, contract in judged.items() for edge in _edges(later, contract)]
-    columns = {name: 0}
-    is_truncated = False
+    columns, is_truncated = {name: 0}, False
     for step in (-1, 1):
         reached = {name}
         for distance in range(1, _DEPTH + 2):

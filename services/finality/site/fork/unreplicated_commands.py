@@ -50,8 +50,7 @@ def find_commands(orphans: Iterable[Orphan], before: Sequence[Numbered], given: 
     started.
     """
     for orphan in orphans:
-        command = bare(orphan.value)
-        placed = decode_command(orphan.value)
+        command, placed = bare(orphan.value), decode_command(orphan.value)
         if command is None or placed is None:
             continue
         matter = matter_of(command)

@@ -9,9 +9,8 @@ A controller that reprocesses an old pod writes a start time later than the fini
 
 A stopped workflow has `spec.shutdown` set. Nodes that were ended by the stop show this only in their message.
 
-Large workflows store their nodes in `compressedNodes` or in Argo's database (`offloadNodeStatusVersion`). gzip and zstd
-are unpacked here within limits. Other nodes, such as those compressed with Brotli, are reported as unreadable. The
-workflow's own state is always plain text, so it is never lost with them.
+Large workflows store their nodes in `compressedNodes`, which is unpacked here within limits, or in Argo's database
+(`offloadNodeStatusVersion`). Offloaded nodes are not in the object, and are reported as unreadable.
 
 Source: Argo Workflows `pkg/apis/workflow/v1alpha1/workflow_types.go`.
 """
@@ -19,7 +18,7 @@ Source: Argo Workflows `pkg/apis/workflow/v1alpha1/workflow_types.go`.
 from __future__ import annotations
 
 import base64
-import sys
+import binascii
 import zlib
 from collections.abc import Iterator
 
@@ -32,7 +31,6 @@ __all__ = ["Node", "nodes_of", "workflow"]
 _WAITS = ("Suspend",)
 # message prefixes of nodes ended by a workflow stop
 _STOPPED = ("Stopped with strategy ", "workflow shutdown with strategy")
-_ZSTD = b"\x28\xb5\x2f\xfd"
 _MOST_NODES = 16_384  # This is more than the number of real nodes, at about 300 bytes each, that fit into a payload.
 
 
@@ -83,15 +81,12 @@ def _state(box: Box) -> State:
 
 
 def nodes_of(box: Box) -> tuple[list[Node], list[str]]:
-    """Return the nodes and notes on what was unreadable."""
+    """Return the nodes and notes on what was unreadable. Raises `Rejected` (BAD_NODES) if decompression fails."""
     status = object_at(box, "status")
     rows = object_at(status, "nodes")
     unknown: list[str] = []
     if not rows and text_at(status, "compressedNodes"):
-        try:
-            rows = json_object(_unpacked(base64.b64decode(text_at(status, "compressedNodes"), validate=True)))
-        except (Rejected, ValueError, zlib.error):
-            unknown.append("nodes:unreadable")
+        rows = _unpacked(text_at(status, "compressedNodes"))
     elif not rows and text_at(status, "offloadNodeStatusVersion"):
         unknown.append("nodes:offloaded")
     # Each node becomes an event with the workflow's labels, so many tiny nodes could expand to gigabytes.
@@ -133,18 +128,14 @@ def _retry(state: State, children: list[Box]) -> State:
     return state._replace(attempt=max(len(children), 1))
 
 
-def _unpacked(packed: bytes) -> bytes:
-    """Decompress gzip or zstd, and stop just beyond the payload limit. Raises `ValueError` or `zlib.error`."""
-    if not packed.startswith(_ZSTD):
-        return zlib.decompressobj(wbits=31).decompress(packed, MAX_BYTES + 1)
+def _unpacked(text: str) -> Box:
+    """Decode base64-encoded, gzipped nodes.
+
+    Decompression stops at the payload limit, and larger content is rejected.
+    """
     try:
-        if sys.version_info >= (3, 14):
-            from compression import zstd
-        else:
-            from backports import zstd
-    except ImportError as error:  # Python 3.14 can be built without it.
-        raise ValueError(error) from None
-    try:
-        return zstd.ZstdDecompressor().decompress(packed, MAX_BYTES + 1)
-    except zstd.ZstdError as error:
-        raise ValueError(error) from None
+        unpacker = zlib.decompressobj(wbits=31)
+        content = unpacker.decompress(base64.b64decode(text, validate=True), MAX_BYTES + 1)
+    except (binascii.Error, ValueError, zlib.error):
+        raise Rejected("BAD_NODES", "status.compressedNodes does not unpack") from None
+    return json_object(content)

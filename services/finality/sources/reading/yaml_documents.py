@@ -96,8 +96,7 @@ def _documents(text: str) -> Iterator[tuple[int, Any]]:
             raise _Unread(f"line {event.start_mark.line + 1}: an alias, *{event.anchor[:40]}")
         else:
             if kind is yaml.DocumentStartEvent:
-                line = event.start_mark.line + 1
-                whole = None
+                line, whole = event.start_mark.line + 1, None
             elif kind is yaml.DocumentEndEvent:
                 yield line, whole
             continue

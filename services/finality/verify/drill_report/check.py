@@ -76,8 +76,7 @@ def _read(path: Path, packed: bytes) -> dict[str, Any]:
     if report.keys() != _STATED | _COMPUTED:
         names = ", ".join(sorted(map(repr, report.keys() ^ (_STATED | _COMPUTED)))[:5])
         raise UsageError(f"{path} is not a drill report: these keys are missing or unexpected: {names:.200}")
-    goals = report["goals"]
-    files = report["files"]
+    goals, files = report["goals"], report["files"]
     sound = {
         "id": isinstance(report["id"], str),
         "key": isinstance(report["key"], str),

@@ -54,8 +54,7 @@ class Journal:
             raise Failed(f"{JOURNAL}: the drill lasted longer than the limit of {LONGEST} seconds")
 
     def _read(self, line: dict[str, Any]) -> None:
-        at = _whole(line["at"])
-        what = line["do"]
+        at, what = _whole(line["at"]), line["do"]
         self.witnessed.read(line)
         is_fault = line.get("fault") is True
         if is_fault:

@@ -131,8 +131,7 @@ class Partition:
             try:
                 rows = self._refold.feed_input(record.key, record.value, record.headers)
             except ValueError:  # The input starts with a different genesis.
-                self.is_equal = False
-                rows = []
+                self.is_equal, rows = False, []
             for row in rows:
                 if row["entry"].startswith(b'{"digest":'):
                     self._site.count_digest(row["entry"])
@@ -161,8 +160,7 @@ class Partition:
         answer = accept_log(record.value, self.log, self._site.home, bool(copies))
         if isinstance(answer, str):
             return
-        before = self.log
-        (self.log, rows) = answer
+        before, (self.log, rows) = self.log, answer
         self._log_records += 1
         for row in rows:
             self._log_chain.add(row.chain)

@@ -51,8 +51,7 @@ class PartitionContext:
 
         Waiting for a block to be read back does not count, unless the leader already has entries for the next one.
         """
-        seat = self.seat
-        flusher = self.flusher
+        seat, flusher = self.seat, self.flusher
         return (
             self.has_news
             or (seat.role is Role.LEADER and seat.has_more)

@@ -88,6 +88,5 @@ def test_damaged_and_oversized_gzip_is_rejected_in_bounded_memory(case, path):
         peak = tracemalloc.get_traced_memory()[1]
     finally:
         tracemalloc.stop()
-    assert statuses == list(bodies.values())
-    assert case.events == []
+    assert (statuses, case.events) == (list(bodies.values()), [])
     assert peak < 8 * BODY

@@ -25,8 +25,7 @@ def test_other_text_stays_one_value(text):
 
 
 def table_of(seed, bad):
-    dice = Random(seed)
-    runs = []
+    dice, runs = Random(seed), []
     for number in range(200):
         nodes = sorted(dice.sample(range(1, 17), 3))
         miss = Miss(str(number)) if bad in nodes or dice.random() < 0.06 else None

@@ -88,8 +88,7 @@ def version_by(read, error):
 
 
 def test_both_folds_accept_the_same_schedules():
-    dice = Random(1)
-    accepted = 0
+    dice, accepted = Random(1), 0
     odd = [
         None,
         "",

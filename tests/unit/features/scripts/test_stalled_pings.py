@@ -38,9 +38,7 @@ def ping_and_leave(case, path):
 
 @contextmanager
 def stalled(case):
-    began = threading.Event()
-    ends = threading.Event()
-    send = case.send
+    began, ends, send = threading.Event(), threading.Event(), case.send
 
     async def block(*_):
         case.send = send

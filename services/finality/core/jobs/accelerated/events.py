@@ -2,11 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, MutableSequence, Sequence
-from functools import partial
+from collections.abc import Callable, Sequence
 from typing import Any, NamedTuple
 
-from finality.accelerator import ACCELERATOR
 from finality.core.jobs.accelerated.state import FastState
 from finality.core.jobs.accelerated.translate_contracts import Shapes
 from finality.core.jobs.compensation import imported_before
@@ -24,27 +22,20 @@ class Settled(NamedTuple):
 
 
 class FastEvents:
-    """Folds events with the accelerator. `accelerated` and `fallbacks` count the events folded by it and by Python.
-
-    `new_entries` makes the stand-in for a list to which the accelerator appends entries.
-    """
+    """Folds events with the accelerator. `accelerated` and `fallbacks` count the events folded by it and by Python."""
 
     def __init__(self, state: FastState, rules: JobRules, usual: UsualEvents) -> None:
-        self._state = state
-        self._rules = rules
-        self._usual = usual
+        self._state, self._rules, self._usual = state, rules, usual
         self._shapes = Shapes(rules)
         self._limited = set(state.tenants.limits)
         self.accelerated = self.fallbacks = 0
-        self.new_entries = partial(ACCELERATOR.module.Emitted, EmittedEntry)
 
-    def fold(self, values: Sequence[bytes], number: int, made: MutableSequence[EmittedEntry]) -> int:
+    def fold(self, values: Sequence[bytes], number: int, made: list[EmittedEntry]) -> int:
         """Fold the events in `values` from index `number` on, and append their entries to `made`.
 
         Return the index of the first event that needs the general rules.
         """
-        state = self._state
-        first = number
+        state, first = self._state, number
         if state.fold_version < 3:
             number = self._usual.fold(values, number, made)
             self.fallbacks += number - first + (number < len(values))
@@ -52,8 +43,7 @@ class FastEvents:
         scene = self._scene()
         while number < len(values):
             finished: dict[str, bytes] = {}
-            first = number
-            known = len(made)
+            first, known = number, len(made)
             number = state.store.fold(scene, values, number, state.index, made, finished)
             state.index += len(made) - known
             self.accelerated += number - first
@@ -61,7 +51,7 @@ class FastEvents:
                 state.tombstones.put_all(finished)
             if number < len(values):
                 self.fallbacks += 1
-                if not self._usual.fold((values[number],), 0, made):
+                if not self._usual.fold(values[number : number + 1], 0, made):
                     break
                 number += 1
         return number
@@ -76,8 +66,7 @@ class FastEvents:
 
     def fire_timers(self, previous: int, settled: Callable[[Settled], None]) -> None:
         """Start the timers that waited for this tick, and fire the accelerator's and Python's timers in one order."""
-        state = self._state
-        timers = self._state.timers
+        state, timers = self._state, self._state.timers
         state.store.arm(previous, state.log_time)
         if timers.waiting:
             self._rules.arm(previous)

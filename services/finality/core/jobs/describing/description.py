@@ -112,11 +112,7 @@ def import_description(row: list[Any]) -> Description:
 
 def describe(known: Description | None, event: _Describing, order: _Order, at: int) -> Description | None:
     """Merge an event into a description, which may be changed in place. None means that nothing is known yet."""
-    name = event.name
-    series = event.series
-    parent = event.parent
-    url = event.url
-    labels = event.labels
+    name, series, parent, url, labels = event.name, event.series, event.parent, event.url, event.labels
     old = _EMPTY if known is None else known.whole
     if not labels:
         labels = _NO_LABELS
@@ -136,12 +132,10 @@ def describe(known: Description | None, event: _Describing, order: _Order, at: i
             and (url or not old.url)
             and (labels is old.labels or labels.keys() >= old.labels.keys())
         ):
-            known.whole = layer
-            known.layers = ()
+            known.whole, known.layers = layer, ()
         else:
             _regroup(known, [*(known.layers or (old,)), layer])
-    slot = event.slot
-    message = event.message
+    slot, message = event.slot, event.message
     if slot or message:
         known = known or Description(_EMPTY)
         if slot and slot != known.slot and (not known.slot or int(slot) > int(known.slot)):

@@ -97,8 +97,7 @@ class _Drill:
 
     def run(self) -> str:
         """Run the drill, without writing the report. Return why it could not finish, or ""."""
-        steps = Steps(self._plan, self._journal)
-        trouble = ""
+        steps, trouble = Steps(self._plan, self._journal), ""
         self._look("before")
         try:
             self._begin()

@@ -75,8 +75,7 @@ def _crash(site: SimulatedSite, name: str, span: int) -> None:
 
 
 def _strike_one(site: SimulatedSite, fault: Fault, span: int) -> None:
-    process = site.processes[fault.target]
-    world = site.world
+    process, world = site.processes[fault.target], site.world
     if fault.kind == "crash":
         _crash(site, fault.target, span)
     elif fault.kind == "pause" and process.task is not None:
@@ -111,8 +110,7 @@ def _strike_one(site: SimulatedSite, fault: Fault, span: int) -> None:
 
 def _strike_all(site: SimulatedSite, fault: Fault, span: int) -> None:
     """Inject a fault that has no single target. It is undone at the end of its span, or by `heal`."""
-    world = site.world
-    cluster = site.cluster
+    world, cluster = site.world, site.cluster
     memories = [held for place in site.places for held in (place.store, place.rows)]
     if fault.kind == "disk-slow":
         _slow_down(site, 50.0)

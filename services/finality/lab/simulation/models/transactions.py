@@ -72,8 +72,7 @@ class ModelSink:
         assert self.ready
         self._under_way = True
         self._due = self._world.now + _DEADLINE
-        attempt = self._attempt
-        batch = list(records)
+        attempt, batch = self._attempt, list(records)
         epoch = self._epoch
 
         def commit() -> None:

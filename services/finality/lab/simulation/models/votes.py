@@ -86,8 +86,7 @@ class ModelStore:
 
     def view(self, partition: int, voters: Collection[str]) -> PartitionView:
         """Return a reader's view of a partition."""
-        now = self.world.now
-        content = self._now
+        now, content = self.world.now, self._now
         owner, boot, until = content.leases.get(partition, ("", "", 0))
         lease = LeaderLease(owner, boot, (until - now + MS - 1) // MS) if until > now else None
         proposal, end = content.proposals.get(partition, (None, 0))
@@ -95,8 +94,7 @@ class ModelStore:
         return PartitionView(lease, proposal if end > now else None, rows)
 
     def _lease(self, write: LeaseWrite, replica: str, boot: str) -> None:
-        now = self.world.now
-        leases = self._now.leases
+        now, leases = self.world.now, self._now.leases
         owner, holder, until = leases.get(write.partition, ("", "", 0))
         is_free = until <= now
         is_mine = not is_free and (owner, holder) == (replica, boot)
@@ -150,8 +148,7 @@ class ModelVoteStore:
         """Apply writes to the modelled vote store, and return a view of each partition, or None if the response is
         lost.
         """
-        store = self._store
-        world = self._world
+        store, world = self._store, self._world
         if self._link.is_cut or self._dice.random() < store.lost:
             # The request arrived, but its response was lost or the server executes it after a stall.
             if self._dice.random() < 0.5:

@@ -36,10 +36,7 @@ SCHEMAS = {
 
 class Site:
     def __init__(self):
-        self.now = 1.0
-        self.asked = []
-        self.logged = []
-        self.is_down = False
+        self.now, self.asked, self.logged, self.is_down = 1.0, [], [], False
         self.responds = threading.Event()
         self.responds.set()
         self.watch = schema_checks.SchemaWatch({"default": None}, lambda: self.now)
@@ -98,7 +95,6 @@ def test_ingest_does_not_wait_for_the_registry_and_the_check_is_repeated(site):
     site.meet(2)
     assert site.asked == []
     site.responds.set()
-    assert site.breaks(2, 2) is None
-    assert site.asked == [2]
+    assert (site.breaks(2, 2), site.asked) == (None, [2])
     site.is_down, site.now = False, site.now + 60
     assert site.breaks(2) == 1
