@@ -8,7 +8,7 @@ INSTALL := $(BIN)/pip install --quiet --disable-pip-version-check
 LOCKED := --require-hashes -r
 RARELY_IMPORTED := site-packages/(faker|mypyc?|pip|setuptools|pygments/lexers|holidays/countries)/
 
-.PHONY: setup demo test lint promises bench chaos release-check dist screenshots gallery clean
+.PHONY: setup demo test lint promises bench chaos release-check docs dist screenshots gallery clean
 
 setup: $(READY)
 
@@ -64,6 +64,9 @@ chaos: $(READY)
 release-check: export FINALITY_DATA ?= $(abspath $(wildcard ../shared/data))
 release-check: $(READY)
 	@set -f; $(BIN)/python tests/run.py release $(PARTS) $(if $(AT_ONCE),--at-once $(AT_ONCE)) $(if $(TABLE),--table)
+
+docs: $(STAMP)
+	@PYTHONPATH=tests $(BIN)/python -m manual.website build/website
 
 dist: $(STAMP)
 	@deploy/release/build dist

@@ -5,7 +5,7 @@ from __future__ import annotations
 from hypothesis import settings
 
 from support.failures import failures
-from support.histories.fuzz import draw_alike_everywhere
+from support.histories.fuzz import disable_source_constants
 from support.outside_data import outside_data, pytest_collection_modifyitems, pytest_configure, pytest_terminal_summary
 from support.servers.stack_fixture import (
     broker_pid,
@@ -32,5 +32,5 @@ __all__ = [
     "stack3",
 ]
 
-draw_alike_everywhere()
+disable_source_constants()
 settings.load_profile("ci")  # This profile has fixed examples and no time limits, so a slow machine fails no test.

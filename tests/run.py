@@ -17,7 +17,7 @@ from collections import Counter
 from pathlib import Path
 
 from support.runner.chaos_slices import VARIABLE, chosen_slice
-from support.runner.groups import NEVER_RETRIED, Group, Run, pytest
+from support.runner.groups import NEVER_RETRIED, Group, GroupRunner, pytest
 from support.runner.ordering import DURATIONS, file_of
 from support.runner.release_check import ReleaseCheck
 from support.runner.release_parts import release_parts
@@ -27,7 +27,9 @@ BIN = Path(sys.executable).parent
 ROOT = Path(__file__).resolve().parent.parent
 CORES = len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count() or 1
 SERVER_WORKERS = 3  # With four, each test lasts longer, and its idle services use more CPU time than is gained.
-YIELDING, LAST = 8, 15  # These nice values give a sixth and a thirtieth of the usual share of the CPU.
+# These nice values give a sixth and a thirtieth of the usual share of the CPU.
+YIELDING = 8
+LAST = 15
 
 UNITS = ("tests/unit", "tests/property")
 ONE_JOB = "tests/stack/test_testing_module.py::test_on_a_stack_of_its_own"
@@ -37,6 +39,8 @@ APART = (  # These tests use none of the shared servers, so they need not wait f
     "tests/stack/test_stored.py",
     "tests/stack/redis/test_ledger_model.py",
     "tests/manual/test_client_install.py",
+    "tests/manual/test_recipes.py",
+    "tests/manual/test_website.py",
     "tests/containers/test_chart_cluster.py",
     "tests/containers/test_chart_placer.py",
     "tests/containers/test_image_packages.py",
@@ -69,7 +73,8 @@ def ci() -> list[Group]:
     name = chosen_slice()
     print(f"Chaos slice: {name} (set {VARIABLE} to choose another)", flush=True)
     option = f"--chaos-slice={name}"
-    usual, slow = pytest("not chaos or in_slice", option), pytest("(slow and not chaos) or in_slice", option)
+    usual = pytest("not chaos or in_slice", option)
+    slow = pytest("(slow and not chaos) or in_slice", option)
     patient = pytest("not chaos", hung_s=4500)
     due = chosen_suites(ROOT)
     print(f"Heavy suites: {', '.join(f'{name} ({why})' for name, why in due.items()) or 'none'}", flush=True)
@@ -108,7 +113,7 @@ def chaos() -> list[Group]:
 PLANS = {"fast": fast, "ci": ci, "suites": suite_groups, "chaos": chaos}
 
 
-def record_durations(run: Run) -> None:
+def record_durations(run: GroupRunner) -> None:
     """Update the expected seconds of the files that ran, and drop the files that no longer exist."""
     measured: Counter[str] = Counter()
     for row in run.times():
@@ -118,7 +123,7 @@ def record_durations(run: Run) -> None:
     DURATIONS.write_text(json.dumps(kept, indent=0) + "\n", "utf-8")
 
 
-def record_suites(run: Run, digests: dict[str, str]) -> None:
+def record_suites(run: GroupRunner, digests: dict[str, str]) -> None:
     """Record the suites that ran. One that needed a retry has not passed."""
     for name, suite in SUITES.items():
         if (verdict := run.verdict_of(suite.tests)) is True:
@@ -178,10 +183,11 @@ def main() -> int:
         parser.error(f"{chosen.plan} has no group {min(unknown)!r}: choose from {', '.join(groups)}")
     prepare()
     with tempfile.TemporaryDirectory(prefix="finality-tests-") as folder:
-        run = Run(ROOT, Path(folder), (chosen.at_once or SUITES_AT_ONCE) if is_suites else len(groups))
-        digests = {name: digest_of(ROOT, name) for name in SUITES}
+        run = GroupRunner(ROOT, Path(folder), (chosen.at_once or SUITES_AT_ONCE) if is_suites else len(groups))
+        is_recording = is_suites or chosen.record
+        digests = {name: digest_of(ROOT, name) for name in SUITES if is_recording}  # This takes some seconds.
         passed = run.all([groups[name] for name in dict.fromkeys(chosen.groups or groups)])
-        if is_suites or chosen.record:
+        if is_recording:
             record_suites(run, digests)
         if chosen.record:
             record_durations(run)

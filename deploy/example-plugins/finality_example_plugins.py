@@ -20,7 +20,9 @@ class Backups(SourcePlugin):
     def map(self, value: bytes, headers: Mapping[str, bytes]) -> Iterator[JobEvent]:
         try:
             record = json.loads(value)
-            backup, status, size = str(record["backup"]), str(record["status"]), int(record.get("bytes", 0))
+            backup = str(record["backup"])
+            status = str(record["status"])
+            size = int(record.get("bytes", 0))
         except (ValueError, KeyError, TypeError):
             raise Reject("the record must be a JSON object with backup and status") from None
         self.bytes += size

@@ -8,7 +8,7 @@ from typing import Any
 
 __all__ = ["ACCELERATOR", "Accelerator"]
 
-_INTERFACE = 6
+_INTERFACE = 7
 
 
 class Accelerator:
@@ -25,7 +25,8 @@ class Accelerator:
             self.status = "not installed" if isinstance(error, ModuleNotFoundError) else f"cannot be loaded: {error}"
             return
         if getattr(module, "INTERFACE", None) == _INTERFACE:
-            self.module, self.status = module, "in use"
+            self.module = module
+            self.status = "in use"
         else:
             self.status = "not in use, because it was built for another release"
 

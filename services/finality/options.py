@@ -16,6 +16,7 @@ __all__ = [
     "MAIL_ADDRESS",
     "PAGERDUTY_URL",
     "SLACK_CHANNEL",
+    "SLACK_CHANNEL_ID",
     "SLACK_URL",
     "ActionOptions",
     "AlertOptions",
@@ -45,7 +46,10 @@ GITHUB_URL = "https://api.github.com"  # for a collector that specifies no url
 CALLBACK_PATH = "/api/v1/sign-in/callback"
 PAGERDUTY_URL = "https://events.pagerduty.com/v2/enqueue"  # for a receiver that specifies no url
 SLACK_URL = "https://slack.com/api"  # for a receiver with a bot token that specifies no url
-SLACK_CHANNEL = re.compile(r"#[\w.-]{1,80}")
+# Slack's channel names have no capital letters, so an ID is unambiguous with or without the `#`.
+SLACK_CHANNEL_ID = re.compile(r"#?[CG](?=[A-Z]*[0-9])[A-Z0-9]{8,20}")
+_MARKS = r"\u0300-\u036f\u05b0-\u05c7\u064b-\u0670\u0900-\u109f\u1780-\u17d3\u3099\u309a"  # `\w` omits vowel signs.
+SLACK_CHANNEL = re.compile(rf"#[\w{_MARKS}.-]{{1,80}}|{SLACK_CHANNEL_ID.pattern}")
 # A team's address cannot contain % or !, with which a mail server would forward it to another domain.
 MAIL_ADDRESS = re.compile(r"(?=.{1,64}@)[\w+'-]+(?:\.[\w+'-]+)*@(?=.{1,253}$)[\w-]+(?:\.[\w-]+)*", re.ASCII)
 
@@ -335,6 +339,7 @@ _Cause = Literal[
     "SYSTEM",
     "APPROVAL",
     "NOT_JUDGED",
+    "SUMMARY",
 ]
 
 
@@ -344,15 +349,19 @@ class ReceiverOptions(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     An empty `url` means PagerDuty's default endpoint. The key comes from `key` or `key_file`. It is PagerDuty's routing
     key, or the secret that signs a webhook. For email, `url` is the SMTP server, the key is its password, and `sender`
     and `recipients` are addresses. For Slack, the key is a bot token, and `recipients` has at most one channel.
+    For Apprise, `url` is the URL of one of its services.
 
     `tenants`, `contracts` (patterns) and `causes` filter the alerts, and () matches all. Only a receiver that lists the
     cause CHANGE gets the audit trail. A series must have one of the `owners` and all of the `labels`.
 
     `allow` lists, by tenant, the channels or mail domains that its teams may choose as destinations. The filters do not
     apply to those.
+
+    `summary` is when it gets a summary, such as `Mon 08:00` in `summary_zone`. With only the cause SUMMARY, it gets
+    nothing else.
     """
 
-    kind: Literal["pagerduty", "alertmanager", "slack", "webhook", "teams", "email", "plugin"]
+    kind: Literal["pagerduty", "alertmanager", "slack", "webhook", "teams", "email", "apprise", "plugin"]
     url: str = ""
     key: str = ""
     key_file: str = ""
@@ -365,6 +374,8 @@ class ReceiverOptions(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     owners: tuple[str, ...] = ()
     labels: dict[str, str] = {}
     allow: dict[str, tuple[str, ...]] = {}
+    summary: str = ""
+    summary_zone: str = "UTC"
 
     @property
     def is_slack_bot(self) -> bool:

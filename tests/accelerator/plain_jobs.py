@@ -72,7 +72,9 @@ def event(rng: Random, number: int, now: int) -> dict:
 
 
 def plain_history(seed: int, length: int = 300, version: int = 3) -> History:
-    rng, now, commands = Random(seed), 10 * DAY, 0
+    rng = Random(seed)
+    now = 10 * DAY
+    commands = 0
     parameters = Parameters(digest_every=rng.choice((7, 50)), max_finished=rng.choice((3, 10**6)), settle="0")
     genesis = Genesis(1, str(now), "n", parameters, 1, "primary", (Voters(1, "primary", ("r1",)),), version)
     history = History(encode_genesis(genesis))
@@ -82,7 +84,8 @@ def plain_history(seed: int, length: int = 300, version: int = 3) -> History:
         history.records.append(Record(0, 0, None, value, ((KIND, kind),)))
 
     for number in range(length):
-        dice, last = rng.random(), None
+        dice = rng.random()
+        last = None
         if number < 3 or dice < 0.03:
             job = event(rng, number, now)["job"]
             others = (

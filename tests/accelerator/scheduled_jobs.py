@@ -8,7 +8,7 @@ from random import Random
 from finality.core.log.genesis import Genesis, Parameters, Voters, encode_genesis
 from finality.core.records import COMMAND, EVENT, KIND, TICK, Record
 from support.histories.drawn import History
-from support.histories.timed_runs import some, tick
+from support.histories.timed_runs import random_subset, tick
 
 STEP = 5 * 10**9
 PHASES = ("PENDING", "RUNNING", "RUNNING", "SUCCEEDED", "SUCCEEDED", "FAILED", "CANCELLED", "SKIPPED", "", "")
@@ -17,14 +17,14 @@ PHASES = ("PENDING", "RUNNING", "RUNNING", "SUCCEEDED", "SUCCEEDED", "FAILED", "
 def contract(rng, name):
     usual = {
         "deadline": rng.choice(("20s", "2m", "1h")),
-        "expect": {"cron": "0 * * * *", **some(rng, 0.4, {"reports": "end"})},
+        "expect": {"cron": "0 * * * *", **random_subset(rng, 0.4, {"reports": "end"})},
     }
     further = {
         "limits": rng.choice(({"runTime": "40s"}, {"latency": "90s"})),
         "targetState": {"phase": rng.choice((["SUCCEEDED", "SKIPPED"], ["CANCELLED", "SUCCEEDED"], ["FAILED"]))},
         "compensations": [{"on": "VIOLATED", "action": "again", "expires": "2m"}],
     }
-    spec = some(rng, 0.85, usual) | some(rng, 0.35, further)
+    spec = random_subset(rng, 0.85, usual) | random_subset(rng, 0.35, further)
     spec |= {"selector": {"kind": name}, "settle": rng.choice(("none", "5s", "10s", "20s"))}
     return {"apiVersion": "finality.dev/v1alpha1", "kind": "StatefulJob", "metadata": {"name": name}, "spec": spec}
 
@@ -38,9 +38,9 @@ def event(rng, job, now):
         return str(now + STEP * (rng.randint(-6, 1) - (0, 0, 0, 20, 2_000)[job % 5]))
 
     if rng.random() < 0.06:
-        return {"job": key(job - job % 4), "ends_children": True, **some(rng, 0.8, {"at": time()})}
+        return {"job": key(job - job % 4), "ends_children": True, **random_subset(rng, 0.8, {"at": time()})}
     if rng.random() < 0.15:
-        return {"job": key(job), "slot": time(), **some(rng, 0.7, {"stored": str(now)})}
+        return {"job": key(job), "slot": time(), **random_subset(rng, 0.7, {"stored": str(now)})}
     usual = {"start": time(), "end": time(), "slot": time(), "parent": key(job - job % 4 + 4), "name": "a"}
     rare = {
         "created": time(),
@@ -49,9 +49,11 @@ def event(rng, job, now):
         "metrics": {"rows": "1"},
         "attempt": rng.randint(1, 2),
     }
-    arrival = some(rng, 0.8 if job % 2 else 0.05, {"history": True, "stored": str(now + rng.choice((0, 0, STEP)))})
-    head = {"job": key(job), "phase": rng.choice(PHASES), **some(rng, 0.9, {"at": time()})}
-    return head | some(rng, 0.25, usual) | some(rng, 0.08, rare) | arrival
+    arrival = random_subset(
+        rng, 0.8 if job % 2 else 0.05, {"history": True, "stored": str(now + rng.choice((0, 0, STEP)))}
+    )
+    head = {"job": key(job), "phase": rng.choice(PHASES), **random_subset(rng, 0.9, {"at": time()})}
+    return head | random_subset(rng, 0.25, usual) | random_subset(rng, 0.08, rare) | arrival
 
 
 def scheduled_history(seed, length=300, version=4):

@@ -38,18 +38,20 @@ def compare(history: History, rng: Random) -> tuple[int, int]:
     fast = Replica(history.genesis, 0, HOME)
     with python_alone():
         slow = Replica(history.genesis, 0, HOME)
-    fast.fold.state.changed, slow.fold.state.changed, counts = {}, {}, [0, 0]
+    fast.fold.state.changed = {}
+    slow.fold.state.changed = {}
+    counts = [0, 0]
     for record in history.all:
         assert fast.feed(record) == slow.feed(record), record
         assert list(fast.window) == list(slow.window), record
         fast.window.clear(), slow.window.clear()
-        state, reference = fast.fold.state, slow.fold.state
+        state = fast.fold.state
+        reference = slow.fold.state
         if rng.random() < 0.05:
-            assert (sorted(state.items()), list(state.tombstones)) == (
-                sorted(reference.items()),
-                list(reference.tombstones),
-            )
-            assert (state.changed, len(state.jobs)) == (reference.changed, len(reference.jobs))
+            assert sorted(state.items()) == sorted(reference.items())
+            assert list(state.tombstones) == list(reference.tombstones)
+            assert state.changed == reference.changed
+            assert len(state.jobs) == len(reference.jobs)
             assert {key: state.at_digest(key) for key in list(state.keys())} == {
                 key: reference.at_digest(key) for key in list(reference.keys())
             }
@@ -59,7 +61,8 @@ def compare(history: History, rng: Random) -> tuple[int, int]:
             rng.shuffle(items)
             fast.fold = Fold(fast.genesis, FastState.restore(fast.genesis, items, state.index))
             assert fast.fold.state.digest() == reference.digest()
-            fast.fold.state.changed, reference.changed = {}, {}
+            fast.fold.state.changed = {}
+            reference.changed = {}
     return counts[0] + fast.fold.fast.accelerated, counts[1] + fast.fold.fast.fallbacks
 
 
@@ -105,7 +108,8 @@ def damaged(value: bytes, rng: Random) -> bytes:
 @pytest.mark.parametrize("first", [round_ * 20 for round_ in ROUNDS])
 def test_damaged_events_are_read_or_rejected_alike(first):
     for seed in range(first, first + 20):
-        rng, history = Random(seed), plain_history(seed, version=3 + seed % 3)
+        rng = Random(seed)
+        history = plain_history(seed, version=3 + seed % 3)
         records = [
             replace(row, value=damaged(row.value, rng)) if (KIND, EVENT) in row.headers else row
             for row in history.records
@@ -116,14 +120,17 @@ def test_damaged_events_are_read_or_rejected_alike(first):
 @pytest.mark.parametrize("version", [3, 4, 5])
 @pytest.mark.parametrize("seed", ROUNDS)
 def test_a_damaged_item_never_gives_the_saved_digest(seed, version):
-    rng, history = Random(seed), plain_history(seed, 120, version=version)
+    rng = Random(seed)
+    history = plain_history(seed, 120, version=version)
     replica = Replica(history.genesis, 0, HOME)
     for record in history.all:
         replica.feed(record)
-    items, saved = list(replica.fold.state.items()), replica.fold.state.digest()
+    items = list(replica.fold.state.items())
+    saved = replica.fold.state.digest()
     jobs = [at for at, item in enumerate(items) if item.startswith(b"j/")]
     for _ in range(600):
-        changed, at = list(items), rng.choice(jobs)
+        changed = list(items)
+        at = rng.choice(jobs)
         changed[at] = damaged(items[at], rng)
         try:
             assert (FastState.restore(replica.genesis, changed, 0).digest() == saved) == (changed == items)
@@ -142,13 +149,17 @@ def test_the_sum_over_items_is_that_of_hashlib():
 @pytest.mark.parametrize("seed", range(5))
 def test_the_state_topic_is_read_alike_also_when_python_takes_over(monkeypatch, seed, most):
     monkeypatch.setattr(accelerated_state_loading, "_MOST_BYTES", most)
-    rng, fast, slow = Random(seed), accelerated_state_loading.FastContents(), Contents()
+    rng = Random(seed)
+    fast = accelerated_state_loading.FastContents()
+    slow = Contents()
     for number in range(400):
         key = rng.choice((MARKER, *[b"j/%d" % rng.randrange(40)] * 8, b"t"))
         value = rng.choice((None, *[b"7 [%d,1]" % rng.choice((0, number))] * 4)) if key != MARKER else b"%d" % number
         fast.read_all([(key, value)]), slow.read(key, value)
     items = list(fast.items())
-    assert (sorted(items), fast.marker, fast.records) == (sorted(slow.items()), slow.marker, slow.records)
+    assert sorted(items) == sorted(slow.items())
+    assert fast.marker == slow.marker
+    assert fast.records == slow.records
     finals = [int(item.split(b"[")[1][:-3]) for item in items if item.startswith(b"j/")]
     assert fast.is_ordered == (most > 300) == (finals == sorted(finals))
     assert list(fast.rows()) == list(slow.rows())

@@ -14,13 +14,14 @@ from accelerator.plain_jobs import event, python_alone
 from accelerator.test_same_fold import damaged
 from bench.workloads import write_workload
 from finality.core.interfaces import RawRecord, SourcePartition
-from finality.core.records import HISTORY, TRACE, Record
+from finality.core.records import HISTORY, SENDER, TRACE, Record
 from finality.options import RedactOptions
 from finality.sources.canonical_parsing.times import TIMES
 from finality.sources.event_rules import RuleSettings, with_rules
 from finality.sources.registry import source_by_name
 from finality.workers.ingest import map_batch
 from finality.workers.ingest.delays import Delays
+from finality.workers.ingest.identify_senders import Senders
 from finality.workers.ingest.map_batch import BatchMapper, Session, by_job, by_root
 from support.histories.borg_history import SAMPLE
 
@@ -32,22 +33,34 @@ SEEDS = range(2 * (int(os.environ.get("FINALITY_EFFORT", "0")) or 1))
 def written(name, values, rng, redact=None, damage=0.1):
     """The share of the records that the accelerator mapped."""
     source = with_rules(source_by_name(name), RuleSettings(redact or RedactOptions()))
-    records, offset = [], 0
+    records = []
+    offset = 0
     for value in values:
         offset += rng.choice((1,) * 30 + (0, 2_000))
         headers = ((TRACE, b"00-ab-cd-01"),) if rng.random() < damage / 10 else ()
         headers += rng.choice(((), (), ((HISTORY, b"true"),)))
         headers += ((HISTORY, rng.choice((b"false", None))),) if rng.random() < damage / 10 else ()
-        stored = NOW // 10**6 - (700_000 if rng.random() < damage / 10 else 0)
+        headers += ((SENDER, rng.choice((b"token a", b"token b", b""))),) if rng.random() < 0.2 else ()
+        stored = NOW // 10**6 - (700_000 if rng.random() < damage / 10 else offset // 7 % 3)
         stored = -1 if rng.random() < damage / 5 else stored
         value = damaged(value, rng) if rng.random() < damage else value
         records.append(RawRecord(PLACE, Record(0, offset, None, value, headers, stored, offset // 9_000)))
     keys = {"raw": rng.choice((by_job, by_root))}
+    senders = Senders(lambda signed: [raw.record.headers[-1][1] for raw in signed], rng.choice((None, lambda: NOW)))
 
     def mapped():
-        counts, sessions, delays = Counter(), {PLACE: Session(0)}, Delays(lambda: NOW, lambda: True)
+        counts = Counter()
+        sessions = {PLACE: Session(0)}
+        delays = Delays(lambda: NOW, lambda: True)
         mapper = BatchMapper(
-            2, lambda *_: source, keys, 10**6, counts, delays=delays, has_version_4=lambda: redact is None
+            2,
+            lambda *_: source,
+            keys,
+            10**6,
+            counts,
+            delays=delays,
+            has_version_4=lambda: redact is None,
+            senders=senders,
         )
         outs = [
             out for at in range(0, len(records), 2_500) for out in mapper.map(records[at : at + 2_500], sessions, True)
@@ -100,7 +113,8 @@ def some_number(rng):
 @pytest.mark.parametrize("seed", SEEDS)
 def test_times_and_numbers_as_programs_write_them(seed, monkeypatch):
     monkeypatch.setattr(map_batch, "_UNUSUAL", 1)  # The accelerator then tries every record.
-    rng, values = Random(seed), []
+    rng = Random(seed)
+    values = []
     for value in own_events(rng, 12_000):
         fields = {name: one for name, one in json.loads(value).items() if name not in TIMES or rng.random() < 0.05}
         fields = {"job": "a/b/c/d/e"} if rng.random() < 0.5 else fields
@@ -119,7 +133,8 @@ def test_the_benchmark_events_take_the_fast_path(tmp_path):
 
 @pytest.mark.parametrize("seed", SEEDS)
 def test_borg_rows(seed):
-    rng, rows = Random(seed), [row.value for row in islice(source_by_name("google-borg").read(SAMPLE), 5_000)]
+    rng = Random(seed)
+    rows = [row.value for row in islice(source_by_name("google-borg").read(SAMPLE), 5_000)]
     assert written("google-borg", rows, rng, damage=0) > 0.9
     times = (0, 5, 2**58, 2**63 // 1_000, 2**63 // 1_000 + 1, 2**63 - 1, *range(6_000, 6_030))
     wide = [

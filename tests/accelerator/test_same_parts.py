@@ -16,7 +16,7 @@ from finality.accelerator import ACCELERATOR
 from finality.core.errors import Rejected
 from finality.sources import openlineage
 from finality.sources.base import SourceSettings
-from finality.sources.reading.limits import MAX_DEPTH
+from finality.sources.reading.limits import MAX_DEPTH, MAX_PARTS
 from finality.sources.reading.lineage_facets import WANTED
 from finality.sources.reading.payload import PartReader, json_object
 from support.records.lineage_samples import lineage_samples, wanted_parts
@@ -40,7 +40,7 @@ ODD = [
 
 def is_read(value, wanted):
     """Whether the accelerator reads the document. If it does, it must agree with Python, also in types and order."""
-    found = ACCELERATOR.module.Parts(wanted, MAX_DEPTH).read(value)
+    found = ACCELERATOR.module.Parts(wanted, MAX_DEPTH, MAX_PARTS).read(value)
     if found is not None:
         assert repr(found) == repr(wanted_parts(json_object(value), wanted))
     return found is not None

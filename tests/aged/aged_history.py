@@ -46,7 +46,8 @@ class AgedHistory:
         self.entries = self._replica.tip.index
 
     def _fold(self) -> list[tuple[CommitRecord, list[bytes]]]:
-        replica, states = self._replica, []
+        replica = self._replica
+        states = []
         for record in self.input:
             replica.feed(record)
             if replica.marker is not None and replica.marker.offset == record.offset:

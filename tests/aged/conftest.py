@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from finality.lab.stack import Stack
-from support.cases.case_fixtures import cases, cases_on
+from support.cases.case_fixtures import case_factory, case_factory_on
 from support.cases.fault_case import Case
 from support.cases.site_case import SiteCase
 
@@ -16,10 +16,10 @@ from support.cases.site_case import SiteCase
 @pytest.fixture
 def case(stack1: Stack, tmp_path: Path) -> Iterator[Callable[..., Case]]:
     """Makes installations with one site."""
-    yield from cases_on(stack1, tmp_path)
+    yield from case_factory_on(stack1, tmp_path)
 
 
 @pytest.fixture
 def sites(stack1: Stack, tmp_path: Path) -> Iterator[Callable[..., SiteCase]]:
     """Makes installations with two sites."""
-    yield from cases(tmp_path, lambda own, **options: SiteCase(own, stack1, **options))
+    yield from case_factory(tmp_path, lambda own, **options: SiteCase(own, stack1, **options))

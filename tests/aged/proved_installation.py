@@ -23,7 +23,7 @@ from finality.settings import load_context
 from finality.site.open_site import OpenSite, open_site
 from serve.served import OPTIONS, Served, request
 from support.cases.site_case import SiteCase
-from support.command import Ended, faults_of, finality
+from support.command import CommandResult, faults_of, finality
 from support.servers.aging import Mark, mark
 from support.servers.kafka_case import KafkaCase
 from support.waiting import until
@@ -110,7 +110,7 @@ class Installation:
                 until(is_there, f"a snapshot of partition {partition} at {name}")
         return ends
 
-    def run(self, *words: object, config: Path | None = None) -> Ended:
+    def run(self, *words: object, config: Path | None = None) -> CommandResult:
         """Run a command with the installation's configuration, or with another."""
         return finality("--config", config or self.case.config, *words, folder=self.folder)
 
@@ -135,7 +135,8 @@ class Installation:
 
     def clone(self, name: str, change: Callable[[str, Record], Record]) -> OpenSite:
         """A copy of the first site, with the same offsets, in which `change` has replaced records by kind of topic."""
-        site, config = self.case.site, self.config(name, "primary", ArchiveOptions())
+        site = self.case.site
+        config = self.config(name, "primary", ArchiveOptions())
         target = Refill(site.kafka, site.names._replace(namespace=f"{self.case.namespace}.{name}"))
         target.create_topics(len(PARTITIONS), ())
         for kind in ("snapshots", "log", "input"):

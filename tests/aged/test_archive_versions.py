@@ -15,7 +15,8 @@ def test_delete_markers_and_replacements(tmp_path):
     archive = Archive(tmp_path / "files")
     with running_minio(tmp_path, is_locked=True) as options:
         store = BucketStore(options)
-        client, rule = store._client, {"DefaultRetention": {"Mode": "COMPLIANCE", "Days": 1}}
+        client = store._client
+        rule = {"DefaultRetention": {"Mode": "COMPLIANCE", "Days": 1}}
         client.put_object_lock_configuration(
             Bucket="audit", ObjectLockConfiguration={"ObjectLockEnabled": "Enabled", "Rule": rule}
         )

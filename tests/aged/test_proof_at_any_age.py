@@ -30,7 +30,7 @@ from finality.settings import load_context
 from finality.site.open_site import open_site
 from finality.site.verify import verify_partition
 from serve.served import Served, request
-from support.cases.drill_proof import is_proved
+from support.cases.drill_proof import assert_report_verifies
 from support.command import faults_of, finality
 from support.servers.aging import DAYS, age, mark
 from support.servers.minio import running_minio
@@ -66,7 +66,8 @@ def flipped(data: bytes, at: int) -> bytes:
 
 def await_archive(here: Installation, site: str) -> None:
     """Wait until the running archivers have everything that a site's log holds now."""
-    store, opened = FolderStore(here.archive), here.sites[site]
+    store = FolderStore(here.archive)
+    opened = here.sites[site]
     ends = mark(opened)
 
     def has_all() -> bool:
@@ -78,7 +79,8 @@ def await_archive(here: Installation, site: str) -> None:
 
 def test_on_day_1_everything_is_recomputed(here: Installation) -> None:
     done = here.run("verify", "--partition", 0)
-    assert (done.code, done.err.splitlines()[-1]) == (0, "every certified entry of primary matches its input")
+    assert done.code == 0
+    assert done.err.splitlines()[-1] == "every certified entry of primary matches its input"
 
 
 def test_a_writer_that_is_killed_after_any_file_leaves_no_gap_and_no_duplicate(here: Installation) -> None:
@@ -125,10 +127,13 @@ def test_on_day_8_a_flipped_byte_in_an_old_block_or_a_snapshot_is_found(here: In
     old = here.old["primary"]
     age(clone, 8, {(clone.names.topic("input"), at): old[here.case.site.names.topic("input"), at] for at in PARTITIONS})
     done = here.run("verify", "--json", config=Path(clone.context.path))
-    assert (done.code, faults_of("verify", done.document)) == (4, [])
+    assert done.code == 4
+    assert faults_of("verify", done.document) == []
     block, snapshot = (row["difference"] for row in done.document["partitions"])
-    assert (block["class"], block["index"]) == ("LOG", blocks[0])
-    assert (snapshot["class"], "offset 0 of" in snapshot["detail"]) == ("SNAPSHOT", True)
+    assert block["class"] == "LOG"
+    assert block["index"] == blocks[0]
+    assert snapshot["class"] == "SNAPSHOT"
+    assert "offset 0 of" in snapshot["detail"]
     assert "CHAIN_DIFFERS" in done.err
     here.delete_topics(clone, f"{prefix}.")
 
@@ -148,15 +153,20 @@ def test_services_restart_and_everything_that_is_retained_is_verified(here: Inst
         first = here.old[name][site.names.topic("input"), 0]
         oldest = min(row.marker.index for row in here.snapshots(name, 0) if row.marker.offset + 1 >= first)
         assert checks(verdict) == ["chain", "recomputed"]
-        assert (verdict["ranges"][1]["first"], verdict["ranges"][1]["last"]) == (oldest + 1, verdict["entries"])
-        assert (verdict["expired"] > 0, verdict["note"]) == (day == 401, "")
+        assert verdict["ranges"][1]["first"] == oldest + 1
+        assert verdict["ranges"][1]["last"] == verdict["entries"]
+        assert (verdict["expired"] > 0) == (day == 401)
+        assert verdict["note"] == ""
 
     done = here.run("verify", "--partition", 1)
-    assert (done.code, "only by hash chain" in done.err, "every certified entry" in done.err) == (0, True, False), done
+    assert done.code == 0, done
+    assert "only by hash chain" in done.err, done
+    assert "every certified entry" not in done.err, done
     assert ("no longer holds" in done.err) == (day == 401)
 
     status, text = request(f"{here.served['primary'].url}/api/v1/jobs/{here.jobs[-1]}/verify", {})
-    assert (status, checks(json.loads(text))) == (200, ["chain", "recomputed"]), text
+    assert status == 200, text
+    assert checks(json.loads(text)) == ["chain", "recomputed"], text
 
     for row in here.document("verify-against", "verify", "--against", "dr")["partitions"]:
         assert (0 < row["compared"] < row["index"]) if day == 401 else (row["compared"] == row["index"] > 0)
@@ -164,7 +174,8 @@ def test_services_restart_and_everything_that_is_retained_is_verified(here: Inst
     until(lambda: '"event":"compared"' in learner.said.replace(" ", ""), lambda: f"the comparison of {learner}")
     learner.stop()
     compared = [json.loads(line) for line in learner.said.splitlines() if '"compared"' in line][-1]
-    assert (compared["entries"] == compared["equal"] > 0, compared["skipped"] > 0) == (True, True)
+    assert compared["entries"] == compared["equal"] > 0
+    assert compared["skipped"] > 0
 
 
 def test_acceptance_can_start_at_the_oldest_retained_block(here: Installation) -> None:
@@ -180,7 +191,8 @@ def test_the_archive_alone_recomputes_what_kafka_has_lost(here: Installation, tm
     await_archive(here, "primary")
     shutil.copytree(here.archive, tmp_path / "copy", ignore=shutil.ignore_patterns(".*"))
     done = finality("verify", "--archive", "copy", "--json", folder=tmp_path)
-    assert (done.code, faults_of("verify-archive", done.document)) == (0, []), done
+    assert done.code == 0, done
+    assert faults_of("verify-archive", done.document) == [], done
     (stream,) = done.document["streams"]
     assert [(checks(row), row["expired"]) for row in stream["partitions"]] == [(["recomputed"], 0)] * 2
     assert all(row["snapshots"] for row in stream["partitions"])
@@ -192,14 +204,17 @@ def test_the_archive_alone_recomputes_what_kafka_has_lost(here: Installation, tm
         sound = file.read_bytes()
         file.write_bytes(flipped(sound, len(sound) // 2))
         done = finality("verify", "--archive", "copy", "--partition", 0, folder=tmp_path)
-        assert (done.code, "ARCHIVE_DAMAGED" in done.err, file.name in done.err) == (4, True, True), done
+        assert done.code == 4, done
+        assert "ARCHIVE_DAMAGED" in done.err, done
+        assert file.name in done.err, done
         file.write_bytes(sound)
 
 
 def test_an_archive_that_retention_overtook_reports_its_gap_and_continues(here: Installation) -> None:
     config = here.config("neglected", "primary", ArchiveOptions("neglected"), here.case.namespace)
     done = here.run("archive", "write", "--once", config=config)
-    assert (done.code, "before they were archived" in done.err) == (1, True), done
+    assert done.code == 1, done
+    assert "before they were archived" in done.err, done
     assert here.run("archive", "write", "--once", config=config).code == 0
     continuous = Served(here.case.finality("archive", "write", config=config))
     continuous.logs("running", service="archive")
@@ -210,7 +225,8 @@ def test_an_archive_that_retention_overtook_reports_its_gap_and_continues(here: 
     assert lost == {kind: here.old["primary"][here.case.site.names.topic(kind), 0] for kind in ("input", "log")}
     verified = here.document("verify-archive", "verify", "--archive", "neglected", "--partition", 0)
     (verdict,) = verified["streams"][0]["partitions"]
-    assert (checks(verdict), verdict["expired"] > 0) == (["recomputed", "chain", "recomputed"], True)
+    assert checks(verdict) == ["recomputed", "chain", "recomputed"]
+    assert verdict["expired"] > 0
     assert "gaps" in verdict["note"]
 
 
@@ -224,9 +240,10 @@ def test_a_drill_on_day_401_is_proved_and_the_archive_follows_the_failover(here:
     (path,) = out.glob("*/report.json")
     report = json.loads(path.read_bytes())
     assert (report["trouble"], report["equal"], report["leads"]["site"]) == ("", True, "dr")
-    assert ("since" in report["ground"], "raw/dr/state.ndjson.gz" in report["files"]) == (True, True)
+    assert "since" in report["ground"]
+    assert "raw/dr/state.ndjson.gz" in report["files"]
     assert "computation from the last checkpoint" in path.with_suffix(".html").read_text()
-    is_proved(path.parent, report["key"], tmp_path)
+    assert_report_verifies(path.parent, report["key"], tmp_path)
 
     here.work(here.served["dr"])
     await_archive(here, "dr")
@@ -243,7 +260,9 @@ def test_a_site_is_restored_from_a_bucket_and_continues(here: Installation, tmp_
         assert here.run("archive", "write", "--once", config=source).err.endswith(": 0 new bytes\n")
         denied = here.config("denied", "dr", replace(bucket, secret_access_key="not-the-secret"), here.case.namespace)
         done = here.run("archive", "status", config=denied)
-        assert (done.code, "SignatureDoesNotMatch" in done.err, "not-the-secret" in done.err) == (2, True, False), done
+        assert done.code == 2, done
+        assert "SignatureDoesNotMatch" in done.err, done
+        assert "not-the-secret" not in done.err, done
         assert "already holds a site" in here.run("archive", "restore", config=source).err
 
         target = here.config("restored", "dr", bucket)
@@ -281,5 +300,6 @@ def test_a_site_without_the_snapshots_topic_recomputes_less_and_says_so(here: In
     with pytest.raises(Failed, match="run 'finality setup apply'"):
         keep_snapshot(site, 0)
     done = here.run("verify", "--site", "dr", "--partition", 0)
-    assert (done.code, "only the newest checkpoint could be used" in done.err) == (0, True), done
+    assert done.code == 0, done
+    assert "only the newest checkpoint could be used" in done.err, done
     assert verify_partition(site.context, "dr", 0)["recomputed"] < with_snapshots["recomputed"]

@@ -50,7 +50,7 @@ def finish(here, name, count=40):
 
     def are_decided():
         here.watch.read()
-        return all(here.watch.said.get(job) == ("FAILED", "VIOLATED") for job in jobs)
+        return all(here.watch.latest_outcomes.get(job) == ("FAILED", "VIOLATED") for job in jobs)
 
     until(are_decided, lambda: f"the outcomes of {name}: {read_alerts(here.kafka, here.site.names)}")
 
@@ -65,7 +65,8 @@ def refusal(here, *words):
 def test_a_site_stays_on_version_2_until_its_last_old_voter_is_upgraded(case, released_voter, tmp_path):
     here = case(voters=("r1", "r2"), sources=("canonical",), fold_version=2, digest_every=10, partitions=1)
     here.finality("run", "ingest")
-    new, old = here.finality("run", "reconciler", "--replica", "r1"), released_voter(here.config)
+    new = here.finality("run", "reconciler", "--replica", "r1")
+    old = released_voter(here.config)
     finish(here, "mixed")
     assert "r2" in refusal(here, "site", "fold", "3")
     assert "finality site fold 3" in refusal(here, "jobs", "close", JOB + "mixed-0")
@@ -78,7 +79,8 @@ def test_a_site_stays_on_version_2_until_its_last_old_voter_is_upgraded(case, re
     until(lambda: here.marker(0), "a saved state")
     for voter in (new, old):
         voter.stop()
-    new, old = here.finality("run", "reconciler", "--replica", "r1"), released_voter(here.config)
+    new = here.finality("run", "reconciler", "--replica", "r1")
+    old = released_voter(here.config)
     until(lambda: "1 from the state" in old.said, lambda: f"the start of {old}")  # It reads what r1 has saved.
     finish(here, "restarted")
 
@@ -92,7 +94,8 @@ def test_a_site_stays_on_version_2_until_its_last_old_voter_is_upgraded(case, re
     here.finality("verify").ends(0)
     late = released_voter(here.config)
     until(lambda: late.code is not None, lambda: f"the end of {late}")
-    assert (late.code, "install a newer release" in late.said) == (2, True)
+    assert late.code == 2
+    assert "install a newer release" in late.said
 
 
 def send(here, *events):
@@ -104,7 +107,7 @@ def send(here, *events):
 
 def outcome_of(here, job):
     here.watch.read()
-    return here.watch.said.get(job, ("", ""))[1]
+    return here.watch.latest_outcomes.get(job, ("", ""))[1]
 
 
 @pytest.mark.parametrize("released_voter", ["5c6b0b2b"], indirect=True)
@@ -114,7 +117,8 @@ def test_a_site_on_version_3_switches_with_open_jobs(case, released_voter, tmp_p
     here.finality("run", "reconciler", "--replica", "r1")
     old = released_voter(here.config)
     finish(here, "mixed")
-    contract, history = tmp_path / "train.json", tmp_path / "history.ndjson"
+    contract = tmp_path / "train.json"
+    history = tmp_path / "history.ndjson"
     head = {
         "apiVersion": "finality.dev/v1alpha1",
         "kind": "StatefulJob",
@@ -142,7 +146,7 @@ def test_a_site_on_version_3_switches_with_open_jobs(case, released_voter, tmp_p
     send(here, {"job": JOB + "open", **end})
     until(
         lambda: {outcome_of(here, JOB + name) for name in ("open", "imported")} == {"UNPROVEN"},
-        lambda: f"the new outcomes in {list(here.watch.said.items())[-3:]}",
+        lambda: f"the new outcomes in {list(here.watch.latest_outcomes.items())[-3:]}",
     )
     shown = here.finality("jobs", "show", JOB + "imported", "--json")
     until(lambda: "HISTORY" in shown.said, lambda: f"the mark in {shown}")

@@ -29,7 +29,7 @@ def _is_said(here: Case, work: Workload) -> bool:
     """The log was read as far as it goes, and says of every job what it must come to."""
     before = here.watch.blocks
     here.watch.read()
-    return here.watch.blocks == before and not check_outcomes(work.outcomes, here.watch.said)
+    return here.watch.blocks == before and not check_outcomes(work.outcomes, here.watch.latest_outcomes)
 
 
 @pytest.mark.parametrize(

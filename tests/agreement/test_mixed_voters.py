@@ -19,8 +19,10 @@ RUNS = 2_400
 
 def test_they_agree_through_kills_and_load_each_others_checkpoints(case, tmp_path):
     here = case(voters=("r1", "r2"), sources=("canonical",), digest_every=200, partitions=1)
-    work, producer = write_workload("realistic", tmp_path, RUNS), Producer({"bootstrap.servers": here.kafka.servers})
-    events, running = work.events.read_bytes().splitlines(), {}
+    work = write_workload("realistic", tmp_path, RUNS)
+    producer = Producer({"bootstrap.servers": here.kafka.servers})
+    events = work.events.read_bytes().splitlines()
+    running = {}
 
     def start(name, is_fast, number):
         words = ("--config", str(here.config), "run", "reconciler", "--replica", name)
@@ -31,7 +33,7 @@ def test_they_agree_through_kills_and_load_each_others_checkpoints(case, tmp_pat
 
     def outcomes():
         here.watch.read()
-        return Counter(outcome for _, outcome in here.watch.said.values() if outcome)
+        return Counter(outcome for _, outcome in here.watch.latest_outcomes.values() if outcome)
 
     def send(part):
         position = here.marker(0)

@@ -48,7 +48,7 @@ def test_a_minority_may_die_and_a_majority_stalls_until_one_is_back(case: Callab
     load = here.feed_load(work, each=1)
     with Voters(here, names) as voters:
         voters.start_all(names)
-        drip = voters.drip(load)
+        drip = voters.throttled_step(load)
         voters.await_blocks(5, load, "of all voters")
         first = voters.leader()
         minority = [first, *[name for name in names if name != first]][: count // 2]
@@ -89,9 +89,9 @@ def test_voters_and_fold_version_change_under_load(case: Callable[..., Case]) ->
     here = case(voters=names, partitions=2, fold_version=1)
     load = here.feed_load(work, each=1)
     with Voters(here, (*names, "r4")) as voters:
-        drip = voters.drip(load)
+        drip = voters.throttled_step(load)
         for name, slot in (("r1", "0/1"), ("r2", "0/2"), ("r2", "1/2"), ("r3", "0/1"), ("r4", "0/1")):
-            voters.start(name, "--slot", slot).says("ready", drip)
+            voters.start(name, "--slot", slot).wait_for_line("ready", drip)
         voters.await_blocks(5, load, "of the first voters")
         config = voters.config("r4")
         here.finality("site", "voters", "r2", "r3", "r9", "r8", "--wait", "60", config=config).ends(1, drip)
@@ -112,7 +112,9 @@ def test_voters_and_fold_version_change_under_load(case: Callable[..., Case]) ->
         document = json.loads(_told(here, config, 0, "site", "status", "--json"))
         assert faults_of("site-status", document) == []
         site = document["sites"][0]
-        assert (site["fold"], site["quorum"], site["unreachable"]) == (3, 2, [])
+        assert site["fold"] == 3
+        assert site["quorum"] == 2
+        assert site["unreachable"] == []
         assert [row["voter"] for row in site["voters"]] == ["r2", "r3", "r4"]
         assert any(row["lives"] for row in site["voters"])
     here.voters = ("r2", "r3", "r4")
@@ -128,7 +130,7 @@ def test_another_leads_after_a_clean_stop_and_after_a_kill(case: Callable[..., C
     load = here.feed_load(work, each=1)
     with Voters(here, names, lease_ms=5_000) as voters:
         voters.start_all(names)
-        drip = voters.drip(load)
+        drip = voters.throttled_step(load)
         voters.await_blocks(3, load)
         for how in ("clean stop", "kill"):
             took = []
@@ -140,7 +142,7 @@ def test_another_leads_after_a_clean_stop_and_after_a_kill(case: Callable[..., C
                     began = time.monotonic()
                 until(lambda gone=leader: voters.leader() != gone, "another leader", drip, 180)
                 took.append(time.monotonic() - began)
-                voters.start(leader).says("ready", drip)
+                voters.start(leader).wait_for_line("ready", drip)
                 voters.await_blocks(2, load)
             marks = quantiles(took, n=20, method="inclusive")
             print(f"leader change after a {how}: p50 {marks[9]:.2f} s, p95 {marks[18]:.2f} s over {count}")

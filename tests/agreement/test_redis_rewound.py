@@ -40,13 +40,13 @@ def test_a_redis_that_freezes_forgets_or_remembers_too_much_harms_nobody(
     load = here.feed_load(work, each=1)
     with Voters(here, names) as voters:
         voters.start_all(names)
-        drip = voters.drip(load)
+        drip = voters.throttled_step(load)
         voters.await_blocks(5, load, "at first")
         old = until(lambda: whole(voters.redis.admin()), "a lease, a proposal, three rows", drip)
         leader = voters.leader()
         voters.running[leader].kill()
         until(lambda: voters.leader() != leader, "another leader", drip, 180)
-        voters.start(leader).says("ready", drip)
+        voters.start(leader).wait_for_line("ready", drip)
         for key, left, value in old:
             voters.redis.admin().restore(key, left, value, replace=True)
         print(f"rewound: next block after {voters.await_blocks(5, load, 'after the rewind'):.2f} s")

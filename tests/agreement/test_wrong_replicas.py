@@ -68,11 +68,15 @@ def test_wrong_replicas_are_outvoted_and_named(case: Callable[..., Case]) -> Non
     rows = certified(here, 0)
     newest = next(row.decoded()["version"] for row in reversed(rows) if row.decoded().get("op") == "contract")
     first = next(row for row in rows if row.decoded().get("contract") == ["any", newest])
-    assert (orders.cause, orders.index, orders.position) == ("FOLD", first.number, first.position)
+    assert orders.cause == "FOLD"
+    assert orders.index == first.number
+    assert orders.position == first.position
     inputs = here.records("input", 0)
     bad = next(row.offset + 1 for row in inputs[149:] if dict(row.headers)[KIND] == EVENT)
     before = sum(row.position < bad for row in rows)
-    assert (reads.cause, reads.index, reads.position) == ("INPUT", before + 1, bad)
+    assert reads.cause == "INPUT"
+    assert reads.index == before + 1
+    assert reads.position == bad
     assert max(ticks(here)) <= time.time_ns(), "no fast clock moved it"
 
 
@@ -80,7 +84,7 @@ def test_a_learner_says_what_it_would_say_otherwise(case: Callable[..., Case]) -
     """It takes the older of two contract versions, never votes, and goes on after the first difference."""
     work = Workload(borg_rows(300))
     here = case(partitions=1)
-    here.launch("reconciler").says("ready")
+    here.launch("reconciler").wait_for_line("ready")
     for days in (3_000, 3_600):
         path = here.folder / f"{days}.yaml"
         path.write_text(CONTRACT % days)
@@ -88,9 +92,9 @@ def test_a_learner_says_what_it_would_say_otherwise(case: Callable[..., Case]) -
     here.await_outcomes(work, here.feed_load(work))
     sound = here.launch("learner", "--replica", "sound")
     wrong = here.launch("learner", "--replica", "wrong", "--plant", "contracts")
-    wrong.says("DIFFERS: primary partition 0, wrong")
-    wrong.says("wrong compared ")
-    sound.says("sound compared ")
+    wrong.wait_for_line("DIFFERS: primary partition 0, wrong")
+    wrong.wait_for_line("wrong compared ")
+    sound.wait_for_line("sound compared ")
     said = next(row for row in sound.said.splitlines() if row.startswith("sound compared "))
     assert re.fullmatch(r"sound compared ([0-9,]+) entries with the quorum's: EQUAL \1", said), said
     here.judge(work)
@@ -98,7 +102,9 @@ def test_a_learner_says_what_it_would_say_otherwise(case: Callable[..., Case]) -
     rows = certified(here, 0)
     newest = next(row.decoded()["version"] for row in reversed(rows) if row.decoded().get("op") == "contract")
     first = next(row for row in rows if row.decoded().get("contract") == ["any", newest])
-    assert (only.alert.name, only.alert.replica, only.alert.index) == ("DIFFERS", "wrong", first.number)
+    assert only.alert.name == "DIFFERS"
+    assert only.alert.replica == "wrong"
+    assert only.alert.index == first.number
     assert only.alert.cause.endswith(": contract")
 
 
@@ -117,7 +123,9 @@ def test_the_right_one_of_three_cannot_know_it(case: Callable[..., Case]) -> Non
         here.flush()
     assert "majority may be wrong" in alert.text
     first = next(row for row in certified(here, 0) if row.position >= 100)
-    assert (alert.cause, alert.index, alert.position) == ("FOLD", first.number, first.position)
+    assert alert.cause == "FOLD"
+    assert alert.index == first.number
+    assert alert.position == first.position
     verify = here.finality("verify")
     verify.ends(4)
     assert f"index {first.number} (input position {first.position})" in verify.said
@@ -136,7 +144,7 @@ def test_a_leader_that_cannot_serve_gives_way(case: Callable[..., Case], fault: 
         until(lambda: voters.leader() == "r1", lambda: f"{voters.running['r1']} to lead")
         voters.start_all(names[1:])
         began = time.monotonic()
-        until(lambda: voters.leader() in ("r2", "r3"), "another leader", voters.drip(load), 180)
+        until(lambda: voters.leader() in ("r2", "r3"), "another leader", voters.throttled_step(load), 180)
         print(f"{fault}: another led after {time.monotonic() - began:.1f} s")
         voters.await_blocks(3, load, "of the next leader")
         load.each = 50

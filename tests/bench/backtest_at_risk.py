@@ -18,7 +18,8 @@ from statistics import median
 from finality.features.forecast.at_risk import HISTORY, LEAST, Durations
 
 FACTORS = (1.5, 3)  # the deadline as a multiple of the median
-CHECK_S, SHORTEST_S = 30, 300
+CHECK_S = 30
+SHORTEST_S = 300
 Runs = list[tuple[float, float, str]]  # start and end in seconds, and series
 
 
@@ -48,11 +49,13 @@ def slurm_runs(data: Path) -> Runs:
 
 def scored_runs(runs: Runs, factor: float) -> Iterator[tuple[float, float, Durations]]:
     """The duration, the deadline and the known history of each run in the second half."""
-    split, by_series = median(start for start, _, _ in runs), defaultdict(list)
+    split = median(start for start, _, _ in runs)
+    by_series = defaultdict(list)
     for start, end, series in sorted(runs, key=lambda run: run[1]):
         by_series[series].append((start, end))
     for own in by_series.values():
-        ends, early = [end for _, end in own], [end - start for start, end in own if end < split]
+        ends = [end for _, end in own]
+        early = [end - start for start, end in own if end < split]
         for start, end in own if len(early) >= LEAST else ():
             if start >= split:
                 known = sorted(own[: bisect_right(ends, start)][-4 * HISTORY :])[-HISTORY:]
@@ -61,7 +64,8 @@ def scored_runs(runs: Runs, factor: float) -> Iterator[tuple[float, float, Durat
 
 def score(runs: list[tuple[float, float, Durations]], warns: Callable[[Durations, float, float], bool]) -> list[str]:
     """Warnings, precision, recall and the median lead time."""
-    leads, false = [], 0
+    leads = []
+    false = 0
     for took, deadline, history in runs:
         checks = range(CHECK_S, int(min(took, deadline)), CHECK_S)
         first = next((elapsed for elapsed in checks if warns(history, elapsed, deadline)), None)

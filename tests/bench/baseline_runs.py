@@ -23,7 +23,8 @@ class BaselineRuns:
     has_ticks = True
 
     def __init__(self, file: Path, site: Any, contracts: list[Contract]) -> None:
-        self._site, self._contracts = site, {one.name: one for one in contracts}
+        self._site = site
+        self._contracts = {one.name: one for one in contracts}
         self._writer = IndexWriter(open_tables(file, "bench"))
         self._open: dict[str, dict[str, Any]] = {}
         self._entries: list[dict[str, Any]] = []

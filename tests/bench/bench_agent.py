@@ -16,12 +16,15 @@ from tempfile import TemporaryDirectory
 
 from bench.bench_rows import Row, Table, cpu_s_of
 from support.agent.reported_site import ReportedSite
-from support.agent.sandbox import MB, MOUNTED, PYTHON, ROLES, Sandbox
+from support.agent.sandbox import CGROUP_ROOT, CONTROLLERS, MB, PYTHON, Sandbox
 from support.waiting import until
 
 __all__ = ["agent"]
 
-RUNS, HOGS, JOBS, WATCH_S = 40, 6, 200, 30
+RUNS = 40
+HOGS = 6
+JOBS = 200
+WATCH_S = 30
 CRITICAL = "import time\nkept = b'x' * (120 << 20)\nwhile time.process_time() < 0.25: pass"
 HOG = """
 import time
@@ -53,7 +56,7 @@ for number in range(int(sys.argv[1])):
 
 def agent() -> list[Table]:
     """Both tables, or none on a machine that cannot create the cgroups."""
-    if os.geteuid() or not all((MOUNTED / role).is_dir() for role in ROLES):
+    if os.geteuid() or not all((CGROUP_ROOT / role).is_dir() for role in CONTROLLERS):
         print("agent: not measured, because it needs root and cgroup v1 with a v2 hierarchy")
         return []
     rows = [row for guard in ("off", "on") for row in _beside_hogs(guard)]
@@ -85,7 +88,8 @@ def _beside_hogs(guard: str) -> list[Row]:
             box.exec("critical", *PYTHON, CRITICAL).wait(60)
         for hog in hogs:
             hog.wait(240)
-        runs, batch = site.runs("critical")[1:], site.runs("hog")
+        runs = site.runs("critical")[1:]
+        batch = site.runs("hog")
     took = sorted(run.took / 1e6 for run in runs)
     finished = [run.took / 1e9 for run in batch if run.outcome == "SATISFIED"]
     return [
@@ -110,7 +114,7 @@ def _cost() -> Table:
             site.event(f"default/script/default/run/many@{number:016x}", "RUNNING", series="many")
         running = box.agent("--guard=on")
         box.start(*PYTHON, MANY, str(JOBS))
-        until(lambda: len(site.decisions("many")) == JOBS, lambda: f"{JOBS} jobs: {running.said[-500:]}")
+        until(lambda: len(site.decisions("many")) == JOBS, lambda: f"{JOBS} jobs: {running.output[-500:]}")
         probe = "with eBPF" if running.metric("finality_agent_ebpf") else "without eBPF"
         rows = _watched(running.process.pid, f"API reachable, {probe}")
         site.close()

@@ -29,13 +29,15 @@ from finality.index.read_index import IndexReader
 from finality.index.tables import open_tables
 from finality.index.write_index import Change, IndexWriter, Mark, change_of
 from finality.runtime.telemetry.http_endpoints import Address
-from support.api.api_case import given_of
+from support.api.api_case import api_dependencies
 
 __all__ = ["api", "written_run"]
 
 _JOBS = 1_000_000
 _SERIES = 5_000
-_RATE, _SECONDS, _ASKERS = 200, 10, 8
+_RATE = 200
+_SECONDS = 10
+_ASKERS = 8
 _PAGES = 20
 _STREAMS = 500
 _FIRST_MS = int(time.time()) * 1_000  # One job ended in each second before this, so the last 24 hours are full.
@@ -101,7 +103,7 @@ class _Everybody:
 def _serve(path: Path) -> None:
     """Serve until the input ends; the first line says where."""
     changes = Changes()
-    given = given_of(IndexReader(path), changes)
+    given = api_dependencies(IndexReader(path), changes)
     server = Server(build_app(given, _Everybody()), Address("127.0.0.1", 0))
     changes.begin("ab", dict.fromkeys(range(8), _JOBS))
     print(server.address, flush=True)
@@ -138,7 +140,8 @@ def _asked(address: str, paths: Iterator[str], every_s: float, seconds: float) -
 
 def _page(address: str, name: str, paths: tuple[str, ...]) -> Row:
     """The time for all requests of a page, one after the other. Each round shows another series."""
-    connection, took = HTTPConnection(address, timeout=60), []
+    connection = HTTPConnection(address, timeout=60)
+    took = []
     for turn in range(_PAGES):
         began = time.monotonic()
         for path in paths:

@@ -26,7 +26,7 @@ from finality.kafka.client.reader import KafkaReader
 from finality.lab.stack import Stack
 from finality.site.open_site import OpenSite
 from support.histories.borg_history import sample_events
-from support.servers.appending import append_patiently
+from support.servers.appending import append_with_retry
 
 __all__ = ["backlog"]
 
@@ -44,7 +44,7 @@ def _fill(site: OpenSite) -> None:
             name = b"t%d/" % tenant
             job = key.replace(b"default/", name, 1)
             event = value.replace(b'"default/', b'"' + name, 1)
-            append_patiently(appender, partition_of(job, PARTITIONS), job, event, ((KIND, EVENT),))
+            append_with_retry(appender, partition_of(job, PARTITIONS), job, event, ((KIND, EVENT),))
         appender.poll()
     assert appender.flush(60) == 0
     assert all(not report.error for report in appender.poll())
@@ -58,7 +58,8 @@ def _await_end(site: OpenSite, voters: VoterProcesses, began: float) -> float:
     last = heard = began
     while last == began or time.time() - heard < _SILENCE_S:
         for record in reader.poll(100, 0.5):
-            last, heard = max(last, record.timestamp / 1000), time.time()
+            last = max(last, record.timestamp / 1000)
+            heard = time.time()
         voters.check()
         if time.time() - began > _PATIENCE_S:
             raise Failed(f"bench: the backlog is not done after {_PATIENCE_S:.0f} s")

@@ -13,12 +13,12 @@ from typing import Any, NamedTuple
 
 from finality.accelerator import ACCELERATOR
 from support.cases.running import Running
-from support.released_source import unpack_source
+from support.released_source import LAST_RELEASE, unpack_source
 from support.tree import ROOT
 
 __all__ = ["FAST", "PYTHON", "RELEASE", "Build", "builds_in", "python_build", "this_build"]
 
-RELEASE = "53d7e4ed"
+RELEASE = LAST_RELEASE
 PYTHON = "Python alone"
 FAST = "this build"
 _COMPILED = ROOT / "build" / f"accelerator-{RELEASE}"

@@ -31,7 +31,8 @@ from support.histories.planted_causes import SECOND, START, planted_runs
 
 __all__ = ["causes"]
 
-_RUNS, _AT_ONCE = 1_000_000, 500
+_RUNS = 1_000_000
+_AT_ONCE = 500
 _VALUES = {
     "node": 20,
     "zone": 3,
@@ -43,7 +44,8 @@ _VALUES = {
     "pool": 4,
     "tier": 2,
 }
-_TARGET_S, _TARGET_MB = 3, 500
+_TARGET_S = 3
+_TARGET_MB = 500
 
 
 class _Generator:
@@ -54,7 +56,8 @@ class _Generator:
         self.seconds = 0.0
 
     def __iter__(self) -> Iterator[Observation]:
-        dice, parts = Random(1), list[list[Observation]]()
+        dice = Random(1)
+        parts = list[list[Observation]]()
         values = {name: [f"{name}-{number}" for number in range(count)] for name, count in _VALUES.items()}
         for first in range(0, _RUNS, _AT_ONCE):
             began = time.process_time()
@@ -72,10 +75,12 @@ class _Generator:
 
 def _analysed(commits: int) -> tuple[float, float]:
     """CPU seconds, and the peak memory of the whole process in MB."""
-    runs, began = _Generator(commits), time.process_time()
+    runs = _Generator(commits)
+    began = time.process_time()
     report = report_of_table(RunTable(runs, _RUNS))
     seconds = time.process_time() - began - runs.seconds
-    assert (report.jobs, [cause.when for cause in report.causes]) == (_RUNS, [{"labels.node": "node-3"}])
+    assert report.jobs == _RUNS
+    assert [cause.when for cause in report.causes] == [{"labels.node": "node-3"}]
     return seconds, resource.getrusage(resource.RUSAGE_SELF).ru_maxrss / (1e6 if sys.platform == "darwin" else 1e3)
 
 

@@ -33,7 +33,7 @@ from finality.settings import load_context
 from finality.site.open_site import OpenSite, open_site
 from support.cases.running import Running, launch
 from support.servers.mirror_maker import mirror_maker
-from support.servers.proxy import Distance
+from support.servers.proxy import LatencyProxy
 
 __all__ = ["Copying", "copy_ratios", "copying", "distance"]
 
@@ -105,7 +105,8 @@ class Copying:
         """CPU and wall seconds for records that were written while the process stood still."""
         self.process.signal(signal.SIGSTOP)
         self.send(count, size)
-        cpu, wall = self.cpu_s(), time.monotonic()
+        cpu = self.cpu_s()
+        wall = time.monotonic()
         self.process.signal(signal.SIGCONT)
         self.finish()
         return self.cpu_s() - cpu, time.monotonic() - wall
@@ -180,7 +181,7 @@ def _age(folder: Path) -> list[Row]:
     """Age of copies by distance."""
     rows = []
     with (
-        Distance(0, 0.0) as proxy,
+        LatencyProxy(0, 0.0) as proxy,
         Stack.start(folder, "far", jvm=LARGE_JVM, advertised={"dr-1": proxy.port}, tied=True) as stack,
     ):
         proxy.target = stack.brokers("dr")[0].port

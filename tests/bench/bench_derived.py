@@ -20,7 +20,7 @@ from finality.core.records import EVENT, GENESIS, KIND, Headers, Out, Record
 from finality.workers.copier import Copier, CopierInterfaces, Tails
 from finality.workers.projector import Projector
 from support.histories.borg_history import HOME, event_records, sample_events
-from support.histories.log_history import MemoryLog, attested_log
+from support.histories.log_history import MemoryLog, certified_log
 
 __all__ = ["derived"]
 
@@ -103,7 +103,8 @@ def _project(first: bytes, log: Sequence[Record]) -> int:
 def _copy(first: bytes, records: Sequence[Record]) -> int:
     """Every input record through a copier; how many it read back."""
     tails = Tails(InputTail(_DR, chained=False), LogTail(_DR, first_tip(first, decode_genesis(first), 0)))
-    inputs, logs = _Appender(), _Appender()
+    inputs = _Appender()
+    logs = _Appender()
     readers = (_Source(records), _Source([]), _Source(inputs.records), _Source(logs.records))
     loop = Copier(HOME, {0: tails}, CopierInterfaces(*readers, inputs, logs, lambda: None, Clock(), NoStepHook()))
     while tails.input.place < len(records):
@@ -114,7 +115,7 @@ def _copy(first: bytes, records: Sequence[Record]) -> int:
 def derived(bare: float) -> Table:
     """The rows. bare: µs of the bare loop for an event."""
     events = sample_events()[:_EVENTS]
-    first, log = attested_log(events, each=_EACH)
+    first, log = certified_log(events, each=_EACH)
     records = [Record(0, 0, None, first, [(KIND, GENESIS)], 1)]
     records += [
         Record(0, number, row.key, row.value, [(KIND, EVENT), *row.headers[1:]], 1)

@@ -21,7 +21,8 @@ EXEC = [str(Path(sys.executable).with_name("finality")), "exec", "--name", "benc
 
 def starting() -> list[Table]:
     """Medians of the time until the command's first line arrives, and until the process has exited."""
-    case, rows = IntakeCase(), []
+    case = IntakeCase()
+    rows = []
     with TemporaryDirectory() as spool, socket.create_server(("127.0.0.1", 0)) as silent:
         hanging = f"http://127.0.0.1:{silent.getsockname()[1]}"
         variables = {**os.environ, "FINALITY_SPOOL": spool, "FINALITY_TOKEN": case.access.add("producer").text}

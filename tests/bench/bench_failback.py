@@ -23,7 +23,7 @@ from finality.site.open_site import open_site
 from support.cases.running import Running
 from support.released_source import unpack_source
 from support.servers.kafka_case import fresh_name
-from support.servers.proxy import Distance
+from support.servers.proxy import LatencyProxy
 from support.tree import ROOT
 
 __all__ = ["failback"]
@@ -111,10 +111,10 @@ def measure(name: str, source: Path, folder: Path) -> dict[str, float]:
     """The times of the build in `source`, on servers of its own. Neither build uses the accelerator."""
     build = Build(name, {**os.environ, "PYTHONPATH": str(source / "services"), "FINALITY_FAST": "off"})
     with ExitStack() as held:
-        lines = {site: held.enter_context(Distance(0, _ROUND_TRIP_S / 2)) for site in _SITES}
+        lines = {site: held.enter_context(LatencyProxy(0, _ROUND_TRIP_S / 2)) for site in _SITES}
         advertised = {f"{site}-1": line.port for site, line in lines.items()}
         stack = held.enter_context(Stack.start(folder, "distant", far=advertised, tied=True))
-        redis = held.enter_context(Distance(stack.plan.redis.port, _ROUND_TRIP_S / 2))
+        redis = held.enter_context(LatencyProxy(stack.plan.redis.port, _ROUND_TRIP_S / 2))
         for site, line in lines.items():
             line.target = stack.plan.of_site(site)[0].far_port
         far = {site: (line.port, redis.port) for site, line in lines.items()}

@@ -45,7 +45,8 @@ def _table(scenario: str) -> Table:
     for number in range(_ROUNDS):
         print(f"{scenario}: round {number + 1} of {_ROUNDS}", flush=True)
         reports.append(_drill(scenario))
-    takeovers, rows = [takeover for report in reports for takeover in report["takeovers"]], []
+    takeovers = [takeover for report in reports for takeover in report["takeovers"]]
+    rows = []
     for figure, (name, unit) in _FIGURES.items():
         if values := [takeover[figure] for takeover in takeovers if takeover[figure] is not None]:
             rows.append(_row(name, unit, values))

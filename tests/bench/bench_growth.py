@@ -20,7 +20,7 @@ from bench.bench_site import PARTITIONS, new_site
 from finality.lab.stack import Stack
 from finality.lab.stack.broker import LARGE_JVM
 from finality.site.replay import send_files
-from support.histories.borg_history import Written, sample_events
+from support.histories.borg_history import EncodedEvent, sample_events
 
 __all__ = ["growth"]
 
@@ -31,7 +31,7 @@ _SHAPES = {_PLAIN: (1, 1), "ten times the partitions": (10, 1), "ten times the r
 _DATE = 1_304_208_000 * 10**9  # the trace's times count from zero, and would be taken for another unit
 
 
-def _write(path: Path, events: list[Written], times: int) -> Path:
+def _write(path: Path, events: list[EncodedEvent], times: int) -> Path:
     rng = random.Random(0)
     with path.open("wb") as file:
         for _, value in events:

@@ -29,7 +29,8 @@ def kubernetes() -> list[Table]:
     """Starts its own cluster and stack, and leaves nothing behind."""
     with ExitStack() as started:
         folder = Path(started.enter_context(tempfile.TemporaryDirectory()))
-        cluster, stack = started.enter_context(running_cluster(folder)), started.enter_context(running_stack("kube", 1))
+        cluster = started.enter_context(running_cluster(folder))
+        stack = started.enter_context(running_stack("kube", 1))
         config = write_config(
             folder, stack, more=f'[kubernetes]\nenabled = true\nkubeconfig = "{cluster.kubeconfig}"\n'
         )

@@ -46,7 +46,17 @@ from finality.site.open_site import OpenSite
 from finality.site.replay import send_files
 from support.histories.borg_history import SAMPLE, event_records, sample_events
 
-__all__ = ["OUTCOMES", "check_log", "fold_line", "line", "outcomes_in", "reconcile"]
+__all__ = [
+    "OUTCOMES",
+    "check_log",
+    "fold_input",
+    "fold_line",
+    "ingest_all",
+    "line",
+    "outcomes_in",
+    "project",
+    "reconcile",
+]
 
 OUTCOMES = {"SATISFIED": 29_782, "CANCELLED": 19_570, "VIOLATED": 682}
 _ROUNDS = 5
@@ -63,15 +73,25 @@ class _Said(msgspec.Struct):
 
 def fold_line(site: OpenSite, rounds: Rounds, contracts: int = 0) -> None:
     """One round of our own services on filled raw topics. With contracts, it lasts until all jobs have settled."""
-    _project(site, reconcile(site, rounds, contracts), rounds, contracts)
+    project(site, reconcile(site, rounds, contracts), rounds, contracts)
 
 
 def reconcile(site: OpenSite, rounds: Rounds, contracts: int) -> dict[int, int]:
     """Run ingest and then the reconciler. Return the index of each partition's last entry."""
+    ingest_all(site, rounds)
+    return fold_input(site, rounds, contracts)
+
+
+def ingest_all(site: OpenSite, rounds: Rounds) -> None:
+    """Run ingest until it has written all events of a round."""
     ingest = ingest_of(site)
     rounds.add(INGEST, drive(ingest.step, lambda: ingest.counts["events"] >= rounds.events, "ingest"))
     ingest.close()
     assert ingest.counts["rejected"] == 0
+
+
+def fold_input(site: OpenSite, rounds: Rounds, contracts: int) -> dict[int, int]:
+    """Run the reconciler to the end of its input. Return the index of each partition's last entry."""
     ends = end_offsets(site.kafka, site.names.topic("input"), list(range(site.genesis.partitions)))
     loop = reconciler_of(site, "r1", "0/1")
     replicas = [seat.replica for seat in loop.seats.values()]
@@ -86,7 +106,7 @@ def reconcile(site: OpenSite, rounds: Rounds, contracts: int) -> dict[int, int]:
     return {replica.partition: replica.tip.index for replica in replicas}
 
 
-def _project(site: OpenSite, ends: dict[int, int], rounds: Rounds, contracts: int) -> None:
+def project(site: OpenSite, ends: dict[int, int], rounds: Rounds, contracts: int) -> None:
     """The published log as output topics, in transactions, and as the table of jobs; each alone."""
     loop = plain_projector_of(site, "0/1")
 
@@ -225,6 +245,8 @@ class _Peers:
 
 def line() -> list[Table]:
     """The whole line. Starts a stack of its own and leaves nothing behind."""
+    from bench.bench_floors import add_floors  # The last release also imports this module, but not that one.
+
     with (
         tempfile.TemporaryDirectory(prefix="finality-bench-") as folder,
         Stack.start(Path(folder), "bench", with_dr=False, jvm=LARGE_JVM, tied=True) as stack,
@@ -244,6 +266,7 @@ def line() -> list[Table]:
                 assert sent == rounds.events
                 log = site.names.topic("input")
                 fold_line(site, rounds)
+                add_floors(site, "google-borg", rounds)
                 rounds.add(BARE, _fold_bare(kafka, events, new_topic(kafka, f"bare{number}"), sent))
                 if peers and not number:
                     peers.warm_up(log)

@@ -15,22 +15,26 @@ from finality.core.records import EVENT
 
 __all__ = ["names"]
 
-_JOBS, _SERIES = 10_000, 200
+_JOBS = 10_000
+_SERIES = 200
 _START = 1_800_000_000 * 10**9
 _ERROR = "psycopg.OperationalError: connection to server at db-{}.internal, port 5432 failed: timeout expired"
 
 
 def _events(is_named: bool) -> list[bytes]:
     """Three events for each run of a scheduler's tasks, of which one in twenty fails, as ingest writes them."""
-    dice, found = Random(1), []
+    dice = Random(1)
+    found = []
     for number in range(_JOBS):
-        run, at = f"{dice.getrandbits(128):032x}", _START + number * 10**7 + dice.randrange(10**6)
+        run = f"{dice.getrandbits(128):032x}"
+        at = _START + number * 10**7 + dice.randrange(10**6)
         series = f"prod.pipeline_{dice.randrange(_SERIES)}.load_orders"
         has_failed = dice.random() < 0.05
         event = Event(job=f"default/openlineage/prod/task/{run}%2Fload_orders", attempt=1)
         if is_named:
             labels = {"integration": "AIRFLOW", "type": "TASK", "team": "data", "trigger": "scheduled"}
-            parent, url = f"default/openlineage/prod/run/{run}", f"https://airflow.example.com/dags/{series}/runs/{run}"
+            parent = f"default/openlineage/prod/run/{run}"
+            url = f"https://airflow.example.com/dags/{series}/runs/{run}"
             event = msgspec.structs.replace(event, name=series, series=series, labels=labels, parent=parent, url=url)
         for step, phase in enumerate(("PENDING", "RUNNING", "FAILED" if has_failed else "SUCCEEDED")):
             time = str(at + step * 10**6)
@@ -53,7 +57,8 @@ def _folded(events: list[bytes], sizes: dict[str, int] | None = None) -> Fold:
 
 
 def _rows(is_named: bool) -> list[Row]:
-    events, sizes = _events(is_named), dict[str, int]()
+    events = _events(is_named)
+    sizes = dict[str, int]()
     label = "named events" if is_named else "plain events"
     cost = cpu_us(lambda: _folded(events).state.position - 1)
     tracemalloc.start()

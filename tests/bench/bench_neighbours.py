@@ -48,7 +48,8 @@ def _compare(name: str, ours: Work, other: Work, other_name: str) -> tuple[Row, 
 
 
 def _pattern() -> tuple[Row, Ratio]:
-    source, data = r"name.matches(r'^[\pL\pN_-]{1,64}$')", {"name": "nightly-etl_7"}
+    source = r"name.matches(r'^[\pL\pN_-]{1,64}$')"
+    data = {"name": "nightly-etl_7"}
     ours = partial(compile_predicate(source).judge, Facts(data, {}, False, {}, {}, False, frozenset()))
     plain = cel.NewEnv(variables={"name": cel.Type.STRING}).compile(source)
     return _compare("one pattern", (ours, 5_000), (lambda: plain.eval(data=data), 3), "the CEL library alone")

@@ -27,13 +27,13 @@ from finality.runtime.run_loop import spare_collector
 from support.histories.borg_history import (
     CONTRACT,
     HOME,
-    Written,
+    EncodedEvent,
     event_records,
+    feed_and_summarize,
     genesis,
-    head,
+    initial_records,
     pack_records,
     sample_events,
-    tell,
 )
 
 __all__ = ["bare_cost", "parts"]
@@ -63,7 +63,7 @@ class _Parts:
         self._first = first
         self._records = records
         self.replica = Replica(first, 0, HOME)
-        for record in head(first, CONTRACT):
+        for record in initial_records(first, CONTRACT):
             self.replica.feed(record)
         self._tip = self.replica.input
         self._events = [decode_event(record.value or b"") for record in records]
@@ -123,7 +123,8 @@ class _Parts:
         """Cut, encode and accept the whole window; µs per entry."""
         replica = self.replica
         tip = _led(self._first)
-        count, rows = 0, list(replica.window)
+        count = 0
+        rows = list(replica.window)
         while replica.window:
             replica.tip = tip
             block = replica.block(replica.number, (VoterRow("r1", "b1"),))
@@ -131,10 +132,10 @@ class _Parts:
             answer = accept_log(encode_log_record(block), tip, HOME)
             assert isinstance(answer, LogTip), answer
             tip = answer
-            for _ in range(len(block.entries)):
-                replica.window.popleft()
+            replica.window.drop_first(len(block.entries))
             count += len(block.entries)
-        replica.window.extend(rows)
+        for row in rows:
+            replica.window.append(row)
         replica.tip = _empty(self._first)
         return count
 
@@ -186,17 +187,18 @@ def parts() -> list[Table]:
     return [Table("Parts, in memory, real Borg events", rows + whole), derived(bare), watching(whole[0].value)]
 
 
-def _in_packs(events: list[Written], bare: float) -> Row:
+def _in_packs(events: list[EncodedEvent], bare: float) -> Row:
     """The same events as ingest writes them when it has many; the outcomes must be the known ones."""
     first = msgspec.json.encode(msgspec.json.decode(genesis()) | {"fold_version": 2}, order="sorted")
-    replica, packs = Replica(first, 0, HOME), pack_records(events)
-    for record in head(first, CONTRACT):
+    replica = Replica(first, 0, HOME)
+    packs = pack_records(events)
+    for record in initial_records(first, CONTRACT):
         replica.feed(record)
     begin = time.process_time_ns()
     for record in packs:
         replica.feed(record)
     cost = (time.process_time_ns() - begin) / 1000 / len(events)
-    assert tell(replica, first, []).outcomes == Counter(OUTCOMES)
+    assert feed_and_summarize(replica, first, []).outcomes == Counter(OUTCOMES)
     return Row("the whole, in packs", cost, "µs/event", cost / bare, f"{len(packs)} records")
 
 
@@ -215,13 +217,13 @@ def _whole(first: bytes, records: list[Record], bare: float) -> list[Row]:
         return answer
 
     state.digest = timed  # type: ignore[method-assign]
-    for record in head(first, CONTRACT):
+    for record in initial_records(first, CONTRACT):
         replica.feed(record)
     begin = time.process_time_ns()
     for record in records:
         replica.feed(record)
     cost = (time.process_time_ns() - begin) / 1000 / len(records)
-    told = tell(replica, first, [])
+    told = feed_and_summarize(replica, first, [])
     assert told.outcomes == Counter(OUTCOMES), f"the outcomes are not the known ones: {told.outcomes}"
     share = told.entries / len(records)
     return [

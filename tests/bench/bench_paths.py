@@ -51,7 +51,8 @@ def paths(rounds: int = _ROUNDS) -> list[Table]:
 
 
 def _growth(few: list[float], many: list[float]) -> Table:
-    before, after = statistics.median(few), statistics.median(many)
+    before = statistics.median(few)
+    after = statistics.median(many)
     note = f"{after / before:.2f} times as much; 1 is linear"
     rows = [
         Row(f"{_ATTEMPTS:,} attempts for each job", before, "µs/event"),

@@ -36,7 +36,8 @@ from support.placement.served_placer import serving
 __all__ = ["borg", "placement"]
 
 _NODES = [f"ip-10-0-{number // 250}-{number % 250}.eu-west-1.compute.internal" for number in range(1_000)]
-_PODS, _TARGET_MS = 2_000, 20.0
+_PODS = 2_000
+_TARGET_MS = 20.0
 _ACTIONS = [{"type": "topology_aware_placement", "param": "nvlink"}, {"type": "preemptible_fallback", "timeout_sec": 3}]
 _STABLE = {"finality.dev/require-stable-resources": "true", "finality.dev/exclude-node-if-cpu-drift-above": "0.5"}
 
@@ -44,8 +45,10 @@ _STABLE = {"finality.dev/require-stable-resources": "true", "finality.dev/exclud
 def _busy_desk() -> PlacerState:
     """Nodes with reports and ten Pods each, zone and tenant quotas, a policy, and 500 runs of the series."""
     tenants = {"t": "gold", **{f"t{number}": "silver" for number in range(20)}}
-    desk, chance = PlacerState(PlacementOptions(tenants=tenants, zones={"a": ZoneOptions(0.9, 100_000)})), Random(1)
-    engine, now = desk.engine, time.time()
+    desk = PlacerState(PlacementOptions(tenants=tenants, zones={"a": ZoneOptions(0.9, 100_000)}))
+    chance = Random(1)
+    engine = desk.engine
+    now = time.time()
     for number, name in enumerate(_NODES):
         labels = {"finality.dev/class": f"c{number % 8}", "nvlink": str(number % 4 == 0).lower()}
         engine.book.set_node(node_of("default", name, "abc"[number % 3], Use(32_000, 128 << 30), labels))
@@ -65,7 +68,8 @@ def _both_verbs(connection: HTTPConnection, number: int) -> tuple[float, float]:
     metadata = {"namespace": "t", "name": f"p{number}", "uid": f"u{number}"}
     metadata["annotations"] = _STABLE | {"finality.dev/series": "s"}
     pod = {"metadata": metadata, "spec": {"containers": [{"resources": {"requests": {"cpu": "1", "memory": "1Gi"}}}]}}
-    body, began = orjson.dumps({"Pod": pod, "NodeNames": _NODES}), time.perf_counter()
+    body = orjson.dumps({"Pod": pod, "NodeNames": _NODES})
+    began = time.perf_counter()
     spent = time.process_time()
     for verb in ("filter", "prioritize"):
         connection.request("POST", f"/extender/{verb}", body)
@@ -77,7 +81,8 @@ def _both_verbs(connection: HTTPConnection, number: int) -> tuple[float, float]:
 
 def placement() -> list[Table]:
     """The extender beside a port that decides nothing, in turns. Before each Pod, a new outcome arrives."""
-    desk, scores = _busy_desk(), [{"Host": name, "Score": 10} for name in _NODES]
+    desk = _busy_desk()
+    scores = [{"Host": name, "Score": 10} for name in _NODES]
     idle = {
         "/extender/filter": lambda asked: {"NodeNames": asked["NodeNames"]},
         "/extender/prioritize": lambda _: scores,
@@ -121,7 +126,8 @@ def borg() -> list[Table]:
     """The table of docs/reference/EVIDENCE.md: the mean of three seeds. It needs FINALITY_DATA."""
     if not os.environ.get("FINALITY_DATA"):
         sys.exit("this bench reads the Borg task sample; set FINALITY_DATA to the folder with google-borg-2011")
-    tasks, rows = read_tasks(Path(os.environ["FINALITY_DATA"])), []
+    tasks = read_tasks(Path(os.environ["FINALITY_DATA"]))
+    rows = []
     for scene, (size, bad) in SCENES.items():
         for rule in RULES:
             print(f"replaying {scene}: {rule}", file=sys.stderr)

@@ -34,7 +34,8 @@ __all__ = ["postgres"]
 
 _SIZES = (300_000, 3_000_000)
 _WRITTEN = 30_000  # One run ends in each second.
-_ROUNDS, _TIMES = 5, 5
+_ROUNDS = 5
+_TIMES = 5
 _PAGES = {
     "overview": OVERVIEW,
     "jobs": ("jobs", "jobs?outcome=VIOLATED"),
@@ -123,7 +124,8 @@ def postgres() -> list[Table]:
         configs = [_new_config(stack, server, runs) for runs in _SIZES]
         sizes = [_fill(server, f"runs{runs}_primary", runs) for runs in _SIZES]
         rounds = [[_measure(config) for config in configs] for _ in range(_ROUNDS)]
-    rows, ratios = [Row("the index", sizes[-1] / _SIZES[-1], "bytes for each run")], []
+    rows = [Row("the index", sizes[-1] / _SIZES[-1], "bytes for each run")]
+    ratios = []
     for name in rounds[0][0]:
         times = [[found[at][name] for found in rounds] for at in range(len(_SIZES))]
         for runs, own in zip(_SIZES, times, strict=True):

@@ -23,7 +23,7 @@ from finality.lab.stack import Stack
 from finality.site.open_site import OpenSite
 from serve.served import OPTIONS, write_config
 from support.cases.running import Running, finality
-from support.histories.borg_history import Written, sample_events
+from support.histories.borg_history import EncodedEvent, sample_events
 
 __all__ = ["LIGHT_RATE", "light_load_us", "quiet"]
 
@@ -36,11 +36,12 @@ LIGHT_RATE = 400
 _BURST = 40  # events that come together
 
 
-def light_load_us(site: OpenSite, reconciler: Running, events: Iterator[Written]) -> float:
+def light_load_us(site: OpenSite, reconciler: Running, events: Iterator[EncodedEvent]) -> float:
     """Send the next events for ten seconds, and return the reconciler's CPU microseconds for each."""
     count = LIGHT_RATE * _SECONDS
     with closing(KafkaAppender(site.kafka, site.names.topic("input"))) as appender:
-        began, used = time.monotonic(), cpu_s_of(reconciler.pid)
+        began = time.monotonic()
+        used = cpu_s_of(reconciler.pid)
         for sent in range(_BURST, count + 1, _BURST):
             for key, value in islice(events, _BURST):
                 appender.append(partition_of(key, _PARTITIONS), key, value, [(KIND, EVENT)])
@@ -83,7 +84,8 @@ def quiet() -> list[Table]:
         running = {name: finality(folder / f"{name}.log", config, "run", name) for name in _SERVICES}
         for one in running.values():
             opened.callback(one.kill)
-        idle, events = _idle_shares(running), iter(sample_events())
+        idle = _idle_shares(running)
+        events = iter(sample_events())
         busy = statistics.median(light_load_us(site, running["reconciler"], events) for _ in range(_ROUNDS))
         assert opened.enter_context(closing(Follower(site))).count(), "no job got an outcome"
     idle["all five"] = [sum(shares) for shares in zip(*idle.values(), strict=True)]

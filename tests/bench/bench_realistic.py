@@ -5,7 +5,6 @@ from __future__ import annotations
 import tempfile
 from contextlib import ExitStack, closing
 from pathlib import Path
-from unittest.mock import patch
 
 from bench.bench_line import check_log, fold_line, outcomes_in
 from bench.bench_ratios import ratio_of
@@ -14,8 +13,6 @@ from bench.bench_rows import Table
 from bench.bench_site import drive, new_site
 from bench.peer.bench_streams import StreamsPeer, compile_peers
 from bench.workloads import WORKLOADS, Workload, write_workload
-from finality.accelerator import ACCELERATOR
-from finality.core.jobs.state import State
 from finality.features.contracts.apply import apply_contract
 from finality.lab.stack import Stack
 from finality.lab.stack.broker import LARGE_JVM
@@ -47,15 +44,14 @@ def _round(stack: Stack, namespace: str, workload: Workload, rounds: Rounds) -> 
 
 
 def _measure(stack: Stack, name: str, workload: Workload, peer: StreamsPeer | None) -> Table:
+    from bench.bench_floors import add_floors  # The last release also imports this module, but not that one.
+
     rounds = Rounds(workload.events.read_bytes().count(b"\n"))
-    kernels = Rounds(rounds.events) if name == "realistic" and ACCELERATOR.module is not None else None
     steps = rounds.events + workload.outcomes.total()  # a settle window concludes each job
     for number in range(_ROUNDS):
         print(f"{name}: round {number + 1} of {_ROUNDS}", flush=True)
-        if kernels is not None:
-            with patch("finality.core.jobs.accelerated.state.FastState", State):  # Python then holds the jobs.
-                _round(stack, f"kernels{number}", workload, kernels)
         site = _round(stack, f"{name}{number}", workload, rounds)
+        add_floors(site, workload.source, rounds)
         if peer is not None:
             for _ in range(1 if number else WARM_ROUNDS + 1):
                 written = peer.begin(site.names.topic("input"), steps)
@@ -65,11 +61,8 @@ def _measure(stack: Stack, name: str, workload: Workload, peer: StreamsPeer | No
     ratios = []
     if peer is not None:
         assert outcomes_in(site.kafka, written) == workload.outcomes, f"the outcomes of {SAME} are wrong"
-    for short, parts in (("reconciler", (RECONCILER,)), ("line", LINE)):
-        if peer is not None:
+        for short, parts in (("reconciler", (RECONCILER,)), ("line", LINE)):
             ratios.append(ratio_of(f"{name}_{short}_to_warm_same_work", rounds.costs(*parts), rounds.costs(SAME)))
-        if kernels is not None:
-            ratios.append(ratio_of(f"{name}_{short}_to_kernels_alone", rounds.costs(*parts), kernels.costs(*parts)))
     return Table(f"The {name} workload, {rounds.events:,} events", rounds.rows(), tuple(ratios))
 
 

@@ -101,7 +101,8 @@ def _publish(site: OpenSite, replica: Replica) -> None:
         block = replica.block(replica.number, voters)
         if block is None:
             break
-        value, offset = encode_log_record(block), offset + 1
+        value = encode_log_record(block)
+        offset = offset + 1
     assert appender.flush(60) == 0
     appender.close()
 

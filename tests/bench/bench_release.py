@@ -1,4 +1,4 @@
-"""This checkout beside release 53d7e4ed, with and without the accelerator. The builds take turns on the same brokers.
+"""This checkout beside the last release, with and without the accelerator. The builds take turns on the same brokers.
 
 Each build sets up its own sites, so each uses its default fold version, and log time comes from ticks. A ratio is the
 release's cost divided by this checkout's, so higher is better. The release has its own accelerator in every ratio.
@@ -6,6 +6,7 @@ release's cost divided by this checkout's, so higher is better. The release has 
 
 from __future__ import annotations
 
+import re
 import statistics
 import tempfile
 import time
@@ -19,11 +20,13 @@ from types import SimpleNamespace
 from bench import bench_recovery
 from bench.bench_builds import FAST, PYTHON, RELEASE, Build, builds_in
 from bench.bench_copy import Copying
-from bench.bench_line import OUTCOMES, check_log, fold_line
-from bench.bench_ratios import ratio_of
-from bench.bench_rounds import LINE, RECONCILER, Rounds
+from bench.bench_line import OUTCOMES, check_log, fold_input, ingest_all, project
+from bench.bench_ratios import Ratio, ratio_of
+from bench.bench_realistic import apply_contracts
+from bench.bench_rounds import INGEST, RECONCILER, TABLE, TOPICS, Rounds
 from bench.bench_rows import Row, Table
 from bench.bench_site import PARTITIONS, Follower, new_site
+from bench.workloads import write_workload
 from finality.lab.stack import Stack
 from finality.lab.stack.broker import LARGE_JVM
 from finality.settings import load_context
@@ -43,6 +46,8 @@ __all__ = [
 
 _ROUNDS = 5
 _SUFFIXES = {FAST: "", PYTHON: "_in_python"}
+_STAGES = {INGEST: "ingest", RECONCILER: "reconciler", TOPICS: "output_topics", TABLE: "job_table"}
+_LINEAGE_RUNS = 25_000
 Costs = dict[str, list[float]]  # of each round, by build
 
 
@@ -52,14 +57,48 @@ def set_up(home: str, context: str, namespace: str, partitions: int) -> str:
     return str(new_site(stack, namespace, partitions=partitions, log_time="ticks")[1])
 
 
-def run_line(config: str) -> dict[str, float]:
-    """CPU microseconds for each Borg event. This runs under a build."""
+def fill(config: str, workload: str) -> tuple[int, int]:
+    """Write a workload to a site. Return the numbers of its events and its contracts. This runs under a build."""
     site = site_of(config)
-    *_, sent = send_files(site, "google-borg", [SAMPLE])
-    rounds = Rounds(sent)
-    fold_line(site, rounds)
-    check_log(site, Counter(OUTCOMES))
-    return {"reconciler": rounds.costs(RECONCILER)[0], "line": rounds.costs(*LINE)[0]}
+    if workload == "borg":
+        *_, sent = send_files(site, "google-borg", [SAMPLE])
+        return sent, 0
+    files = write_workload(workload, Path(config).parent, _LINEAGE_RUNS)
+    apply_contracts(site, files.contracts)
+    *_, sent = send_files(site, files.source, [files.events])
+    return sent, len(files.contracts)
+
+
+def run_service(config: str, service: str, events: int, contracts: int, ends: list[int]) -> tuple[dict, list[int]]:
+    """Run one service on its backlog. This runs under a build.
+
+    Return the CPU microseconds of its stages for each event, with its peak memory in MB. The reconciler also returns
+    the index of each partition's last entry, which the projector needs as `ends`.
+    """
+    site = site_of(config)
+    rounds = Rounds(events)
+    if service == "ingest":
+        ingest_all(site, rounds)
+    elif service == "reconciler":
+        ends = [index for _, index in sorted(fold_input(site, rounds, contracts).items())]
+    else:
+        project(site, dict(enumerate(ends)), rounds, contracts)
+    costs = {_STAGES[row.name]: row.value for row in rounds.rows()}
+    peak_kb = re.findall(r"VmHWM:\s+(\d+)", Path("/proc/self/status").read_text())[0]
+    return costs | {f"{service}_memory": int(peak_kb) * 1024 / 1e6}, ends
+
+
+def run_line(build: Build, config: str, workload: str) -> dict[str, float]:
+    """Run each service in a process of its own, and return all their figures."""
+    events, contracts = build.call(fill, config, workload)
+    figures: dict[str, float] = {}
+    ends: list[int] = []
+    for service in ("ingest", "reconciler", "projector"):
+        found, ends = build.call(run_service, config, service, events, contracts, ends)
+        figures |= found
+    if workload == "borg":
+        check_log(site_of(config), Counter(OUTCOMES))
+    return figures
 
 
 def save_state(config: str, kind: str) -> float:
@@ -103,15 +142,26 @@ def costs_table(heading: str, name: str, unit: str, costs: Costs) -> Table:
 
 
 def release_line() -> list[Table]:
-    """The pipeline on a backlog of the Borg events."""
+    """Each stage's CPU time and each service's peak memory, on backlogs of Borg and OpenLineage events."""
     with stage() as (builds, new_config):
-        found = _in_turn("pipeline", builds, lambda build: build.call(run_line, str(new_config(build))))
-    return [
-        costs_table(
-            f"The {part} on a backlog", part, "µs/event", {name: [row[part] for row in found[name]] for name in found}
-        )
-        for part in ("reconciler", "line")
-    ]
+        builds = [build for build in builds if build.name != PYTHON]
+        return [_stages_table(workload, builds, new_config) for workload in ("borg", "openlineage")]
+
+
+def _stages_table(workload: str, builds: list[Build], new_config: Callable[..., Path]) -> Table:
+    found = _in_turn(workload, builds, lambda build: run_line(build, str(new_config(build)), workload))
+    rows = []
+    ratios = []
+    for name in found[FAST][0]:
+        ours, theirs = ([figures[name] for figures in found[build]] for build in (FAST, RELEASE))
+        is_memory = name.endswith("_memory")
+        note = f"{RELEASE}: {statistics.median(theirs):,.1f}"
+        rows.append(Row(name, statistics.median(ours), "MB" if is_memory else "µs/event", note=note))
+        if is_memory:
+            ratios.append(Ratio(f"{workload}_{name}_share", ratio_of(name, theirs, ours).rounds))
+        else:
+            ratios.append(ratio_of(f"{workload}_{name}_to_release", ours, theirs))
+    return Table(f"The stages on a backlog of the workload {workload}", rows, tuple(ratios))
 
 
 def release_start() -> list[Table]:
@@ -156,7 +206,8 @@ def release_load() -> list[Table]:
 def release_copy() -> list[Table]:
     """The copier on records of 300 bytes. See `bench_copy.py` for the method."""
     with stage(with_dr=True) as (builds, new_config), ExitStack() as opened:
-        builds, copiers = [build for build in builds if build.name != PYTHON], {}
+        builds = [build for build in builds if build.name != PYTHON]
+        copiers = {}
         for build in builds:
             config = new_config(build)
             copying = Copying(config, build.service(config, "copier", "--site", "dr"))

@@ -8,7 +8,19 @@ from bench.bench_ratios import Ratio, ratio_of
 from bench.bench_rows import Row
 from bench.bench_site import Spent
 
-__all__ = ["BARE", "INGEST", "LINE", "MINIMAL", "RECONCILER", "SAME", "TABLE", "TOPICS", "WARM_ROUNDS", "Rounds"]
+__all__ = [
+    "BARE",
+    "INGEST",
+    "LINE",
+    "MINIMAL",
+    "RECONCILER",
+    "SAME",
+    "TABLE",
+    "TOPICS",
+    "WARM_ROUNDS",
+    "Rounds",
+    "floor_of",
+]
 
 WARM_ROUNDS = 3  # of Kafka Streams, while its JVM compiles
 
@@ -20,6 +32,11 @@ LINE = (INGEST, RECONCILER, TOPICS, TABLE)
 BARE = "bare loop"
 MINIMAL = "Kafka Streams, last phase only"
 SAME = "Kafka Streams, same work"
+
+
+def floor_of(stage: str) -> str:
+    """The name of a stage's floor; see `bench_floors.py`."""
+    return f"{stage}, floor"
 
 
 class Rounds:
@@ -67,7 +84,8 @@ class Rounds:
         found = []
         for short, peer in (("streams", MINIMAL), ("same_work", SAME)):
             for name, parts in (("reconciler", (RECONCILER,)), ("line", LINE)):
-                warm, theirs = self.costs(*parts), self.costs(peer)
+                warm = self.costs(*parts)
+                theirs = self.costs(peer)
                 new = [cost + start * len(parts) for cost in warm]
                 found.append(ratio_of(f"{name}_to_{short}", new, [self.starting[peer]] * len(new)))
                 found.append(ratio_of(f"{name}_to_warm_{short}", warm, theirs))

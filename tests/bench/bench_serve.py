@@ -77,7 +77,9 @@ def _measure(stack: Stack, namespace: str, commands: list[tuple[str, ...]]) -> _
     try:
         until(lambda: all(part.page("/readyz")[0] == 200 for part in parts), "readiness")
         time.sleep(_IDLE_S)
-        idle_mb, cpu_s, began = sum(map(megabytes, pids)), sum(map(cpu_s_of, pids)), time.monotonic()
+        idle_mb = sum(map(megabytes, pids))
+        cpu_s = sum(map(cpu_s_of, pids))
+        began = time.monotonic()
         *_, events = send_files(site, "google-borg", [SAMPLE])
         until(lambda: _is_done(parts), "all outcomes", lambda: time.sleep(0.5), 600)
         return _Run(events, time.monotonic() - began, sum(map(cpu_s_of, pids)) - cpu_s, idle_mb)
@@ -88,7 +90,8 @@ def _measure(stack: Stack, namespace: str, commands: list[tuple[str, ...]]) -> _
 
 def _first_outcome_s(folder: Path) -> float:
     folder.mkdir()
-    began, job = time.monotonic(), "acme/canonical/prod/nightly/1"
+    began = time.monotonic()
+    job = "acme/canonical/prod/nightly/1"
     local = start(folder, "local", "serve", "--local")
     try:
         local.send(job, "FAILED")

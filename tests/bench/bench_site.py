@@ -58,7 +58,8 @@ def spare_garbage() -> None:
 def drive(step: Callable[[], object], done: Callable[[], bool], what: str) -> Spent:
     """Call `step` until `done`, and say what that took. Raises `Failed` after two minutes."""
     spare_garbage()
-    cpu, wall = time.process_time(), time.monotonic()
+    cpu = time.process_time()
+    wall = time.monotonic()
     while not done():
         if step() == 0:
             time.sleep(0.001)  # as the services do

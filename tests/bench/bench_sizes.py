@@ -57,10 +57,14 @@ class _Site:
             self.config = Path(build.call(set_up, str(stack.home), str(stack.context_path), self._folder.name, 8))
             self.site = site_of(self.config)
             self.config.write_text(self.config.read_text() + _NO_WATCHDOG)
-        self.index, self._changes, self.runs = self._folder / "index.sqlite", count(1), 0
+        self.index = self._folder / "index.sqlite"
+        self._changes = count(1)
+        self.runs = 0
         words = ("--config", str(self.config), "serve", "--index", str(self.index))
         self.served = start(self._folder, "serve", *words, variables=self._variables)
-        self._days, self.idle, self.import_s = days, 0.0, 0.0
+        self._days = days
+        self.idle = 0.0
+        self.import_s = 0.0
 
     def fill(self) -> None:
         until(lambda: self.served.page("/readyz")[0] == 200, "readiness")
@@ -74,7 +78,8 @@ class _Site:
         self._send(self._events(0))
 
     def apply(self, contracts: int = 10) -> None:
-        slot, change = time.gmtime(self._slot_s), next(self._changes)
+        slot = time.gmtime(self._slot_s)
+        change = next(self._changes)
         documents = daily_contracts(contracts, slot.tm_min, slot.tm_hour, 120 + change)
         (self._folder / "contracts.yaml").write_text("\n---\n".join(map(json.dumps, documents)))
         self.command("contracts", "apply", "contracts.yaml", "--wait", "600")
@@ -112,7 +117,8 @@ class _Site:
         def total() -> float:
             return cpu_s_of(self.served.process.pid) + sum(resource.getrusage(resource.RUSAGE_CHILDREN)[:2])
 
-        before, began = total(), time.monotonic()
+        before = total()
+        began = time.monotonic()
         for _ in range(times):
             work()
         return (total() - before - self.idle * (time.monotonic() - began)) / times
@@ -150,7 +156,8 @@ _REQUESTS: dict[str, tuple[Callable[[_Site], None], int]] = {
 def filled_sites(opened: ExitStack, shapes: list[tuple[int, int]]) -> tuple[Path, list[_Site]]:
     home = Path(opened.enter_context(tempfile.TemporaryDirectory(prefix="finality-bench-")))
     stack = opened.enter_context(Stack.start(home, "bench", with_dr=False, jvm=LARGE_JVM, tied=True))
-    slot_s, sites = (int(time.time()) // 60 + 2) * 60, []
+    slot_s = (int(time.time()) // 60 + 2) * 60
+    sites = []
     for series, days in shapes:
         print(f"filling a site with {series:,} contracts and {series * days:,} runs", flush=True)
         sites.append(_Site(stack, series, days, slot_s))
@@ -182,7 +189,8 @@ def sizes() -> list[Table]:
         tables = [Table(f"A site with {site.series:,} contracts", _footprint(home, site)) for site in sites]
         for site in sites:
             site.measure_idle()
-        rows, ratios = [], []
+        rows = []
+        ratios = []
         for name, (work, times) in _REQUESTS.items():
             print(f"sizes: {name}", flush=True)
             rounds = [[site.cpu_s(lambda: work(site), times) for site in sites] for _ in range(_ROUNDS)]  # noqa: B023

@@ -26,12 +26,13 @@ from finality.sources.registry import source_by_name
 from support.histories.borg_history import event_records, sample_events
 from support.records.mapped_files import map_file
 from support.records.reduce_events import reduce_events
-from support.records.truth_tables import SETS, table_word, truth_of
+from support.records.truth_tables import SETS, table_status, truth_of
 
 __all__ = ["sources"]
 
 _SOME = 20_000
-_ROUNDS, _GOAL = 15, 1.5
+_ROUNDS = 15
+_GOAL = 1.5
 _MAPPING = """
 apiVersion: finality.dev/v1alpha1
 kind: Source
@@ -78,7 +79,7 @@ def _recorded() -> dict[str, list[Reading]]:
     for one in SETS:
         source = source_by_name(one.source)
         events = [event for file in one.files for event in map_file(source, file).events]
-        told = {job: table_word(state.wording) for job, state in reduce_events(events).items()}
+        told = {job: table_status(state.table_phase) for job, state in reduce_events(events).items()}
         assert told == truth_of(one), f"{one.source} does not say what its table says"
         found[one.source] = [reading for file in one.files for reading in source.read(file)][-_SOME:]
     return found
@@ -117,7 +118,8 @@ def sources() -> list[Table]:
 def _declared() -> Table:
     """A path-only mapping against `canonical`, on records that give the same events. The two take turns."""
     mapping = compile_source(load_source_documents(_MAPPING, "bench")[0])
-    canonical, rows = source_by_name("canonical"), []
+    canonical = source_by_name("canonical")
+    rows = []
     times = {
         "milliseconds": lambda number: 1_796_075_725_532 + number,
         "RFC 3339": lambda number: datetime.fromtimestamp(1_796_075_725.532 + number, UTC).isoformat(),
@@ -131,7 +133,8 @@ def _declared() -> Table:
             (cpu_us(partial(_map, mapping, theirs), 1), cpu_us(partial(_map, canonical, ours), 1))
             for _ in range(_ROUNDS)
         ]
-        cost, ratio = median(one for one, _ in rounds), median(one / other for one, other in rounds)
+        cost = median(one for one, _ in rounds)
+        ratio = median(one / other for one, other in rounds)
         note = f"{ratio:.2f} times canonical (the goal is at most {_GOAL})"
         rows.append(Row(f"path-only mapping, times in {spelling}", cost, "µs/record", None, note))
     return Table("A declared source against canonical", rows)

@@ -22,7 +22,7 @@ from finality.core.jobs.fold import Fold
 from finality.core.jobs.job import Job
 from finality.core.log.genesis import decode_genesis
 from finality.core.records import COMMAND, EVENT
-from support.histories.borg_history import Written, command, event_records, genesis, written
+from support.histories.borg_history import EncodedEvent, command, encoded_event, event_records, genesis
 
 __all__ = ["memory", "sizes"]
 
@@ -75,7 +75,7 @@ class _Full:
         for number in range(jobs):
             event = _event(number, "PENDING", 1)
             if number in measured:
-                self._feed(written(event))
+                self._feed(encoded_event(event))
                 continue
             job = Job(event.job, contract)
             job.merge(event, SECOND)
@@ -88,14 +88,14 @@ class _Full:
         self._position += 1
         return len(self.fold.step(self._position, kind, key, value, headers))  # type: ignore[arg-type]
 
-    def _feed(self, one: Written) -> None:
+    def _feed(self, one: EncodedEvent) -> None:
         (record,) = event_records([one], self._offset)
         self._offset += 1
         self._step(EVENT, record.key, record.value or b"", record.headers)
 
     def round(self, phase: str, at: int) -> tuple[float, float]:
         """One event for each measured job: (µs/event, entries/event)."""
-        records = event_records([written(_event(number, phase, at)) for number in self._numbers], self._offset)
+        records = event_records([encoded_event(_event(number, phase, at)) for number in self._numbers], self._offset)
         self._offset += len(records)
         gc.collect()
         made = 0
@@ -133,7 +133,7 @@ def sizes(bare: float, many: int = 1_000_000) -> Table:
     return Table("Fold alone (decode, check, fold, encode), without acceptance and hashes", rows)
 
 
-def _runs(jobs: int) -> list[Written]:
+def _runs(jobs: int) -> list[EncodedEvent]:
     """Events of jobs that run for a minute at most, in the order of their times. Keys and times are as those of real
     ones: nothing in them repeats."""
     dice = random.Random(jobs)
@@ -147,7 +147,7 @@ def _runs(jobs: int) -> list[Written]:
             text = str(time_us * 1000)
             given = {"PENDING": {"created": text}, "RUNNING": {"start": text}, "SUCCEEDED": {"end": text}}[phase]
             event = Event(at=text, job=key, phase=phase, word=phase.title(), **given)
-            events.append((time_us, written(event)))
+            events.append((time_us, encoded_event(event)))
     return [event for _, event in sorted(events)]
 
 

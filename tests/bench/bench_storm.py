@@ -22,7 +22,9 @@ from support.web.alert_receivers import SECRET, WebhookServer
 
 __all__ = ["storm"]
 
-_FAILURES, _SECONDS, _BATCH = 10_000, 60, 20
+_FAILURES = 10_000
+_SECONDS = 60
+_BATCH = 20
 
 
 def _failure(tenant, number):
@@ -40,7 +42,9 @@ def _announced(receiver):
 
 def _send_storm(sender, receiver):
     """Return the time from the first failure to the first notification."""
-    began, first_s, before = time.monotonic(), float("inf"), len(receiver.bodies)
+    began = time.monotonic()
+    first_s = float("inf")
+    before = len(receiver.bodies)
     for start in range(0, _FAILURES, _BATCH):
         time.sleep(max(0.0, began + start * _SECONDS / _FAILURES - time.monotonic()))
         sender.send([_failure("storm", number) for number in range(start, start + _BATCH)])
@@ -68,7 +72,9 @@ def storm() -> list[Table]:
             began = time.monotonic()
             sender.send([_failure("calm", number)])
             until(lambda count=number: len(receiver.bodies) == count, "the notification")
-        one_s, idle_mb, cpu_s = time.monotonic() - began, _peak_mb(process.pid), cpu_s_of(process.pid)
+        one_s = time.monotonic() - began
+        idle_mb = _peak_mb(process.pid)
+        cpu_s = cpu_s_of(process.pid)
         print(f"storm: sending {_FAILURES:,} failures in {_SECONDS} s", flush=True)
         first_s = _send_storm(sender, receiver)
         until(lambda: _announced(receiver) == _FAILURES + 2, lambda: f"all series, not {_announced(receiver)}")
@@ -76,7 +82,8 @@ def storm() -> list[Table]:
         active = leading_site(site.context)
         misses = MISSES.all(read_notes({active.name: active.kafka}, active.names)[0], time.time_ns()).values()
         assert sum(bool(miss.receipts["hook"].at) for miss in misses) == _FAILURES + 2
-        peak_mb, cpu_s = _peak_mb(process.pid), cpu_s_of(process.pid) - cpu_s
+        peak_mb = _peak_mb(process.pid)
+        cpu_s = cpu_s_of(process.pid) - cpu_s
     rows = [
         Row("a single failure, until its notification", one_s, "s"),
         Row("first notification", first_s, "s", note=f"{first_s / one_s:.2f} times that of a single failure"),

@@ -27,7 +27,8 @@ from support.web.alert_receivers import SECRET, WebhookServer
 
 __all__ = ["tenants"]
 
-_ROUNDS, _RUNS = 7, 5_000
+_ROUNDS = 7
+_RUNS = 5_000
 
 
 def _event(tenant, name, phase):
@@ -61,7 +62,8 @@ def _latencies(sender, receiver, token, url):
     """Each failure has its own tenant, so that no summary delays a notification."""
     found = []
     for _ in range(_ROUNDS):
-        began, count = time.monotonic(), len(receiver.bodies)
+        began = time.monotonic()
+        count = len(receiver.bodies)
         sender.send([_event(f"blue{count}", "job", "FAILED")])
         until(lambda count=count: len(receiver.bodies) > count, "the notification")
         found.append(time.monotonic() - began)
@@ -79,7 +81,8 @@ def tenants() -> list[Table]:
         config.write_text(config.read_text() + settings)
         red, blue = (Tokens(site.context).create(TokenRequest(one, "operator", [one])).token for one in ("red", "blue"))
         command = [sys.executable, "-m", "finality", "--config", str(config), "serve", *OPTIONS]
-        threads, over = running.enter_context(ThreadPoolExecutor(16)), Event()
+        threads = running.enter_context(ThreadPoolExecutor(16))
+        over = Event()
         served = Served(Running("serve", command, stack.home / "serve.log", stack.home, fresh=True))
         running.callback(served.process.stop)
         running.callback(over.set)

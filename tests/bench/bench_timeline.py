@@ -24,7 +24,7 @@ from finality.clock import rfc3339
 from finality.features.contracts.apply import Applied
 from finality.index.read_index import IndexReader
 from support.across_runs.dependent_runs import contract
-from support.api.api_case import given_of
+from support.api.api_case import api_dependencies
 from support.api.written_runs import HOUR, T0, index_runs, run_entry
 
 __all__ = ["timeline"]
@@ -66,7 +66,7 @@ def _client(opened: ExitStack, path: Path, shape: _Shape) -> TestClient:
     )
     index_runs(path, entries, 1, contracts)
     applied = [Applied(one, 1) for one in contracts]
-    backend = given_of(opened.enter_context(closing(IndexReader(path))), Changes(), contracts=lambda: applied)
+    backend = api_dependencies(opened.enter_context(closing(IndexReader(path))), Changes(), contracts=lambda: applied)
     return opened.enter_context(TestClient(build_app(backend, _Everybody())))
 
 

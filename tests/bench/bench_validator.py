@@ -50,8 +50,11 @@ class _Site:
     """An input log of one partition, with its reader and its clock. sent: the validator's events."""
 
     def __init__(self) -> None:
-        self.kafka, self.names, self.genesis = None, Names(), SimpleNamespace(partitions=1)
-        self.now, self.notes = _START, KeptNotes()
+        self.kafka = None
+        self.names = Names()
+        self.genesis = SimpleNamespace(partitions=1)
+        self.now = _START
+        self.notes = KeptNotes()
         self.unread: list[Record] = []
         self.sent: list[dict[str, Any]] = []
 
@@ -75,9 +78,11 @@ class _Site:
 
 
 def _contracts(is_hourly: bool) -> list[Contract]:
-    dice, found = Random(1), []
+    dice = Random(1)
+    found = []
     for number in range(_CONTRACTS):
-        minute, hour = dice.randrange(60), "*" if is_hourly else dice.randrange(24)
+        minute = dice.randrange(60)
+        hour = "*" if is_hourly else dice.randrange(24)
         expect = dice.choice(
             (
                 {"cron": f"{minute} {hour} * * *"},
@@ -119,7 +124,8 @@ def _runs(contracts: list[Contract]) -> dict[int, list[str]]:
 
 
 def _rows(label: str, contracts: list[Contract]) -> list[Row]:
-    site, runs = _Site(), _runs(contracts)
+    site = _Site()
+    runs = _runs(contracts)
     with _parts(site) as parts, TemporaryDirectory() as folder:
         baselines = BaselineRuns(Path(folder) / "index", site, contracts)
         parts += [Part("job index", len, baselines.write), Part("baselines", len, baselines.sender.step)]

@@ -38,7 +38,9 @@ from support.histories.drawn import HOME
 
 __all__ = ["versions"]
 
-_RUNS, _PACK, _ROUNDS = 5_000, 250, 5
+_RUNS = 5_000
+_PACK = 250
+_ROUNDS = 5
 _RUNS_ON_A_BROKER = 20_000
 _START = 1_790_000_000 * 10**9
 _CASES = ((4, False), (5, False), (5, True))  # the version, and whether runs are retried
@@ -70,7 +72,8 @@ def _with_retries(lines):
 def _input(has_retries):
     """The realistic workload, whose contracts have a metric, a run time and a deadline."""
     with TemporaryDirectory() as folder:
-        workload, source = write_workload("realistic", Path(folder), _RUNS), source_by_name("canonical")
+        workload = write_workload("realistic", Path(folder), _RUNS)
+        source = source_by_name("canonical")
         lines = workload.events.read_bytes().splitlines()
         events = [
             encode_event(source.map(line, ()).events[0]) for line in (_with_retries(lines) if has_retries else lines)
@@ -81,7 +84,8 @@ def _input(has_retries):
             COMMAND, json.dumps({"document": document, "epoch": 1, "number": number, "op": "contract"}).encode()
         )
     for at in range(0, len(events), _PACK):
-        place, steps = b"t 0 0 %d.0 ^0" % at, b" ".join([b"1"] * (_PACK - 1))
+        place = b"t 0 0 %d.0 ^0" % at
+        steps = b" ".join([b"1"] * (_PACK - 1))
         yield _record(PACK, b"\n".join(events[at : at + _PACK]), (SOURCE, place), (STEPS, steps))
         yield _record(TICK, b'{"at":"%d"}' % (_START + at * 10**7))
 

@@ -16,7 +16,9 @@ from finality.runtime.telemetry.health import Pulse
 
 __all__ = ["watching"]
 
-_EVENTS, _STEPS, _EVERY_S = 2_000, 200, 15
+_EVENTS = 2_000
+_STEPS = 200
+_EVERY_S = 15
 _PARTITIONS = 8
 
 
@@ -51,7 +53,8 @@ def watching(event_us: float) -> Table:
             generate_latest(registry)
         return 50
 
-    step, scrape = cpu_us(steps), cpu_us(scrapes)
+    step = cpu_us(steps)
+    scrape = cpu_us(scrapes)
     share = (step * _STEPS + scrape / _EVERY_S) / (event_us * _EVENTS)
     return Table(
         "Logs, health and metrics, beside the fold of 2,000 events/s",

@@ -1,4 +1,4 @@
-"""The complete `finality serve` beside release 53d7e4ed. Each measurement ends when its outcomes can be queried."""
+"""The complete `finality serve` beside the last release. Each measurement ends when its outcomes can be queried."""
 
 from __future__ import annotations
 
@@ -24,7 +24,8 @@ from support.waiting import until
 
 __all__ = ["release_serve"]
 
-_CLIENTS, _EACH = 8, 250
+_CLIENTS = 8
+_EACH = 250
 
 
 def _post_events(served: Served) -> int:
@@ -37,7 +38,8 @@ def _post_events(served: Served) -> int:
                 event = json.dumps({"job": f"acme/canonical/prod/run/{client}-{number}", "phase": "SUCCEEDED"})
                 connection.request("POST", "/api/v1/events/canonical", event, {"Content-Type": "application/json"})
                 answer = connection.getresponse()
-                assert (answer.status, answer.read()) == (202, b'{"records":1}')
+                assert answer.status == 202
+                assert answer.read() == b'{"records":1}'
 
     with ThreadPoolExecutor(_CLIENTS) as pool:
         list(pool.map(post, range(_CLIENTS)))
@@ -46,7 +48,8 @@ def _post_events(served: Served) -> int:
 
 def _costs(build: Build, config: Path, together: Barrier) -> tuple[float, float]:
     """CPU microseconds for each event that is posted alone, and for each event of a backlog."""
-    index, words = config.with_suffix(".sqlite"), ("--config", str(config), "serve", "--index")
+    index = config.with_suffix(".sqlite")
+    words = ("--config", str(config), "serve", "--index")
     served = start(config.parent, config.stem, *words, str(index), variables=build.variables)
 
     def pause() -> None:
@@ -56,7 +59,8 @@ def _costs(build: Build, config: Path, together: Barrier) -> tuple[float, float]
 
     def cost(send: Callable[[], int], outcomes: int) -> float:
         together.wait()
-        before, events = cpu_s_of(served.process.pid), send()
+        before = cpu_s_of(served.process.pid)
+        events = send()
         until(lambda: indexed_outcomes(index) >= outcomes, "the outcomes", pause, 600)
         return (cpu_s_of(served.process.pid) - before) / events * 1e6
 
@@ -78,7 +82,8 @@ def release_serve(rounds: int = 3) -> list[Table]:
         builds = [build for build in builds if build.name != PYTHON]
         for number in range(rounds):
             print(f"serve: round {number + 1} of {rounds}", flush=True)
-            configs, together = [new_config(build, 8) for build in builds], Barrier(len(builds), timeout=900)
+            configs = [new_config(build, 8) for build in builds]
+            together = Barrier(len(builds), timeout=900)
             found.append(list(pool.map(_costs, builds, configs, repeat(together))))
     parts = {"single_events": "One event in each HTTP request", "serve": "A backlog of Borg events"}
     tables = []

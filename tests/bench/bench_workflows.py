@@ -19,7 +19,9 @@ from finality.features.kubernetes.streams import Item, Stream
 from support.systems.argo_api import collecting, workflow
 from support.waiting import until
 
-WORKFLOWS, STEPS, UPDATES = 250, 500, 100
+WORKFLOWS = 250
+STEPS = 500
+UPDATES = 100
 MOST_MB = 300
 
 
@@ -34,7 +36,8 @@ def workflows() -> list[Table]:
         tempfile.TemporaryDirectory() as folder,
         collecting(Path(folder), WORKFLOWS, lambda n: workflow(n, STEPS), send) as (context, client, collector),
     ):
-        idle, total = _peak_mb(), WORKFLOWS * (STEPS + 1)
+        idle = _peak_mb()
+        total = WORKFLOWS * (STEPS + 1)
         term = Term(context.kubernetes, client, collector, has_site=False)
         try:
             until(lambda: term.step(lambda: True) >= 0 and collector.sent == total, "all events", patience_s=600)

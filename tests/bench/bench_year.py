@@ -12,7 +12,8 @@ _JOBS = 1_000_000
 
 def year() -> list[Table]:
     """Fails if a job is lost or rejected, or if the state grows by more than 5% after the first month."""
-    run, sizes = Year(_JOBS), []
+    run = Year(_JOBS)
+    sizes = []
     for size in run.run():
         print(f"year: day {size.day}, {size.items:,} items", flush=True)
         sizes.append(size)

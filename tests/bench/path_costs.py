@@ -35,7 +35,8 @@ def ingest_cost(path: str) -> tuple[float, object]:
     """For each record, from a polled batch to the packs for the producer, under the build's newest fold version."""
     rows = pickle.loads(Path(path).read_bytes())
     records = [RawRecord(_PLACE, Record(0, at, None, value, (), stored)) for at, (value, stored) in enumerate(rows)]
-    sources, options = build(), IngestOptions()
+    sources = build()
+    options = IngestOptions()
     ruled = {name: with_rules(source, RuleSettings(), FOLD_VERSION) for name, source in sources.items()}
     counts: Counter[str] = Counter()
     newer = {"has_version_4": lambda: True} if "has_version_4" in inspect.signature(BatchMapper).parameters else {}

@@ -20,7 +20,15 @@ from finality.core.quorum.replica import Replica
 from finality.core.records import BLOCK, KIND, LEADER, TICK, Record
 from finality.sources.reading.times import iso
 from finality.sources.registry import source_by_name
-from support.histories.borg_history import CONTRACT, HOME, Written, command, head, pack_records, sample_events
+from support.histories.borg_history import (
+    CONTRACT,
+    HOME,
+    EncodedEvent,
+    command,
+    initial_records,
+    pack_records,
+    sample_events,
+)
 from support.tree import ROOT
 
 __all__ = ["borg_log", "lineage_records", "retried_log", "site_log"]
@@ -80,9 +88,11 @@ def _suggested(series: int) -> dict[str, Any]:
 
 
 def _run(number: int, series: int, fails: bool) -> Iterator[Event]:
-    start, name = _START + number * 7 * _SECOND, f"load_{series}"
+    start = _START + number * 7 * _SECOND
+    name = f"load_{series}"
     labels = {"team": f"team-{series % 7}", "env": "prod", "node": f"node-{number % 40}", "trigger": "scheduled"}
-    job, end = f"default/batch/main/run/{number}", str(start + (60 + number % 300) * _SECOND)
+    job = f"default/batch/main/run/{number}"
+    end = str(start + (60 + number % 300) * _SECOND)
     begun = Event(job=job, at=str(start), start=str(start), phase="RUNNING", name=name, series=name, labels=labels)
     yield begun
     if fails:
@@ -91,20 +101,21 @@ def _run(number: int, series: int, fails: bool) -> Iterator[Event]:
         yield replace(begun, at=end, end=end, phase="SUCCEEDED", metrics={"rows": str(number)})
 
 
-def _written(events: Sequence[Event]) -> list[Written]:
-    return [Written(event.job.encode(), encode_event(event)) for event in events]
+def _written(events: Sequence[Event]) -> list[EncodedEvent]:
+    return [EncodedEvent(event.job.encode(), encode_event(event)) for event in events]
 
 
-def _log(contracts: Sequence[object], events: Sequence[Written]) -> Log:
+def _log(contracts: Sequence[object], events: Sequence[EncodedEvent]) -> Log:
     """The input, in packs with a tick before each, and the blocks that one voter certifies for it."""
     voters = (Voters(1, HOME.site, ("r1",)),)
     genesis = encode_genesis(Genesis(1, "0", "bench", Parameters(log_time="ticks"), 1, HOME.site, voters, 3))
-    inputs = [*head(genesis), *(command(number, one) for number, one in enumerate(contracts, 1))]
+    inputs = [*initial_records(genesis), *(command(number, one) for number, one in enumerate(contracts, 1))]
     for event, pack in zip(events[::_PACK], pack_records(events, _PACK), strict=True):
         tick = json.dumps({"at": json.loads(event.value).get("at", "0")}).encode()
         inputs += [Record(0, 0, None, tick, [(KIND, TICK)]), pack]
     inputs = [replace(record, offset=offset) for offset, record in enumerate(inputs)]
-    replica, log = Replica(genesis, 0, HOME), []
+    replica = Replica(genesis, 0, HOME)
+    log = []
 
     def append(record: Any, kind: bytes) -> None:
         log.append(Record(0, len(log), None, encode_log_record(record), ((KIND, kind),)))

@@ -46,6 +46,7 @@ BENCHES = {
     "tenants": "bench_tenants:tenants",
     "dependants": "bench_dependants:dependants",
     "storm": "bench_storm:storm",
+    "delays": "bench_delays:delays",
     "validator": "bench_validator:validator",
     "exec": "bench_exec:starting",
     "pings": "bench_pings:pings",
@@ -101,6 +102,7 @@ USUAL = (
     "causes",
     "validator",
     "storm",
+    "delays",
     "tenants",
     "dependants",
     "agent",
@@ -205,7 +207,8 @@ def main(words: list[str]) -> int:
         parser.error(f"{chosen.json}: there is no such folder")
     here = where()
     print(", ".join(f"{name} {value}" for name, value in here.items()) + "\n")
-    names, ratios = [name for word in chosen.benches for name in (EVIDENCE if word == "evidence" else [word])], []
+    names = [name for word in chosen.benches for name in (EVIDENCE if word == "evidence" else [word])]
+    ratios = []
     for name in names or USUAL:  # Each result is printed at once, so that a later failure does not lose it.
         for table in run(name):
             print("\n".join([*table.lines(), *(ratio_lines(table.ratios) if table.ratios else ())]), flush=True)

@@ -21,7 +21,7 @@ from finality.core.quorum.replica import Replica
 from finality.core.records import GENESIS, KIND, TICK, Record
 from finality.sources.base import SourceSettings
 from finality.sources.canonical import Canonical
-from support.histories.borg_history import HOME, Written, command, pack_records, written
+from support.histories.borg_history import HOME, EncodedEvent, command, encoded_event, pack_records
 
 __all__ = ["PARTITIONS", "SavedLog", "daily_contracts", "daily_events", "save_backlog", "save_import"]
 
@@ -81,7 +81,7 @@ def _save(path: Path, contracts: list[dict[str, object]], lines: Iterable[bytes]
     source = Canonical(SourceSettings())
     mapped = (event for line in lines for event in source.map(line, ()).events)
     stamped = enumerate(mapped, _NOW_S * 10**9)  # Ingest notes the arrival of each event that is not recent.
-    events = (written(replace(event, stored=str(stored_ns))) for stored_ns, event in stamped)
+    events = (encoded_event(replace(event, stored=str(stored_ns))) for stored_ns, event in stamped)
     while some := list(islice(events, _AT_ONCE)):
         site.ingest(some)
     while any(replica.fold.state.jobs for replica in site.replicas):
@@ -103,7 +103,7 @@ class _Site:
             self._append(replica, encode_log_record(Leader("boot", "b", 1, 1, None, "r1", "s", HOME.site, 1)))
             replica.feed(Record(replica.partition, 0, None, self.genesis, [(KIND, GENESIS)]))
 
-    def ingest(self, events: list[Written]) -> None:
+    def ingest(self, events: list[EncodedEvent]) -> None:
         for partition in range(PARTITIONS):
             own = [event for event in events if zlib.crc32(event.key) % PARTITIONS == partition]
             self.feed(partition, pack_records(own, offset=self._offsets[partition]))

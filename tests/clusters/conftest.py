@@ -10,7 +10,7 @@ import pytest
 from clusters import secured as servers
 from clusters.secured import Secured
 from finality.kafka.client.connection import KafkaSettings
-from support.cases.case_fixtures import cases
+from support.cases.case_fixtures import case_factory
 from support.cases.fault_case import Case
 from support.cases.site_case import SiteCase
 from support.servers.kafka_case import KafkaCase
@@ -37,10 +37,10 @@ def case(secured: Secured, tmp_path: Path) -> Iterator[Callable[..., Case]]:
     def begin(folder: Path, servers: str = "", redis: str = "", **options: object) -> Case:
         return Case(folder, servers or secured.open_address, redis or secured.stack.redis_url, **options)
 
-    yield from cases(tmp_path, begin)
+    yield from case_factory(tmp_path, begin)
 
 
 @pytest.fixture
 def sites(secured: Secured, tmp_path: Path) -> Iterator[Callable[..., SiteCase]]:
     """Cases on both clusters."""
-    yield from cases(tmp_path, lambda folder, **options: SiteCase(folder, secured.stack, **options))
+    yield from case_factory(tmp_path, lambda folder, **options: SiteCase(folder, secured.stack, **options))

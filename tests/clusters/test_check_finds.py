@@ -32,7 +32,8 @@ def test_a_server_s_own_words_are_judged(case: Callable[..., Case]) -> None:
     context = load_context(str(here.config))
     assert check_servers(context, "primary") == []
     (late,) = check_servers(context, "primary", lambda: time.time() + 60)
-    assert (late.topic, late.setting) == ("redis", "clock")
+    assert late.topic == "redis"
+    assert late.setting == "clock"
     assert re.fullmatch(r"-(59|60|61) s from this machine's", late.found)
     facts = facts_of(here.site.redis.all[0], redis_options(context, "primary"))
     assert facts.version >= (7, 0)

@@ -25,9 +25,9 @@ def _events(name: str, count: int) -> list[bytes]:
 def _await_jobs(here: Case, count: int, *services: object) -> None:
     def came() -> bool:
         here.watch.read()
-        return len(here.watch.said) >= count
+        return len(here.watch.latest_outcomes) >= count
 
-    until(came, lambda: f"{count} jobs, there are {len(here.watch.said)}; {services}")
+    until(came, lambda: f"{count} jobs, there are {len(here.watch.latest_outcomes)}; {services}")
 
 
 def test_without_topic_ids_every_source_counts_and_an_upgrade_ends_nothing(
@@ -53,7 +53,8 @@ def test_without_topic_ids_every_source_counts_and_an_upgrade_ends_nothing(
 def _read_all(here: Case) -> None:
     """Let ingest read what is there, and stop it."""
     ingest = here.launch("ingest")
-    topic, group = here.site.names.raw(SOURCE), here.site.names.group("ingest")
+    topic = here.site.names.raw(SOURCE)
+    group = here.site.names.group("ingest")
     ends = end_offsets(here.kafka, topic)
     until(
         lambda: {one: progress_of(here.kafka, group, topic, one).committed for one in ends} == ends,
@@ -81,7 +82,8 @@ def test_offsets_that_brokers_forgot_are_no_loss(kafka: KafkaCase, case: Callabl
 
 def test_a_loss_is_named_also_when_the_offset_is_forgotten(kafka: KafkaCase, case: Callable[..., Case]) -> None:
     here = case(sources=(SOURCE,), partitions=1)
-    topic, group = here.site.names.raw(SOURCE), here.site.names.group("ingest")
+    topic = here.site.names.raw(SOURCE)
+    group = here.site.names.group("ingest")
     kafka.fill(topic, _events("early", 20))
     _read_all(here)
     kafka.admin.delete_consumer_groups([group])[group].result(60)
@@ -103,4 +105,4 @@ def test_a_first_start_begins_where_the_topic_does(left: int, kafka: KafkaCase, 
     services = [here.launch("ingest"), here.launch("reconciler")]
     kafka.fill(here.site.names.raw(SOURCE), _events("late", 5))
     _await_jobs(here, left + 5, *services)
-    assert len(here.watch.said) == left + 5
+    assert len(here.watch.latest_outcomes) == left + 5

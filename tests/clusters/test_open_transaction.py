@@ -10,7 +10,8 @@ from support.waiting import until
 
 
 def test_an_open_transaction_holds_log_time_until_it_ends(kafka: KafkaCase) -> None:
-    prefix, group = f"{fresh_name()}.raw.", fresh_name()
+    prefix = f"{fresh_name()}.raw."
+    group = fresh_name()
     topic = kafka.create(f"{prefix}a", 1, {"message.timestamp.type": "LogAppendTime"})
     kafka.fill(topic, [b"a"])
     consumer = Consumer({**kafka.settings.options, "group.id": group})

@@ -38,7 +38,8 @@ def now_ms():
 
 
 def test_services_keep_working_and_the_status_names_what_is_missing(secured, sites, monkeypatch, request):
-    here, receiver = sites(sources=("google-borg", "canonical")), WebhookServer(now_ms)
+    here = sites(sources=("google-borg", "canonical"))
+    receiver = WebhookServer(now_ms)
     request.addfinalizer(receiver.close)
     # A site of that release runs no indexer, which is off until it is configured.
     principals = {service: user for service, user in PRINCIPALS.items() if service != "indexer"}
@@ -60,7 +61,8 @@ def test_services_keep_working_and_the_status_names_what_is_missing(secured, sit
         path.write_text(path.read_text() + more)
         return path
 
-    people, validator = config("people"), config("validator")
+    people = config("people")
+    validator = config("validator")
     for user in ("reconciler", "ingest", "projector", "executor", "archive"):
         here.finality("run", user, *("--replica", "r1") * (user == "reconciler"), config=config(user))
     first, _ = (

@@ -82,7 +82,7 @@ def test_every_service_does_all_its_work_with_its_rights(secured: Secured, sites
         here.expire("input", partition, marker.offset)
         here.expire("log", partition, marker.block_offset)
     running.append(here.launch("copier", "--site", "dr", config=configs["copier"]))
-    running[-1].says("ready", load.step)
+    running[-1].wait_for_line("ready", load.step)
     assert "dr starts from its verified state" in running[-1].said
     running.append(here.launch("reconciler", "--site", "dr", "--flush-ms", "0", config=configs["standby"]))
     here.write_input(0, b"\xff", ((KIND, REJECTED), (CAUSE, b"BROKEN")))
@@ -122,7 +122,8 @@ def _a_collector_writes(here: SiteCase, config: Path) -> None:
     collector = here.finality("run", "collector", config=config)
 
     def has_written() -> bool:
-        kafka, names = here.site.kafka, here.site.names
+        kafka = here.site.kafka
+        names = here.site.names
         notes = [record.key for record in read_to_end(kafka, names.notes, 0)]
         alerts = "".join(read_alerts(kafka, names))
         records = any(end_offsets(kafka, names.raw("canonical")).values())

@@ -20,8 +20,8 @@ from finality.core.errors import DependencyError
 from finality.core.names import Names
 from finality.kafka.setup.create_topics import KafkaSite, apply
 from finality.kafka.setup.topic_plan import new_genesis
-from support.command import Ended, finality
-from support.servers.kafka_case import PATIENCE_S, KafkaCase, fresh_name
+from support.command import CommandResult, finality
+from support.servers.kafka_case import TIMEOUT_S, KafkaCase, fresh_name
 from support.waiting import until
 
 FILES = {"toml": "finality.toml", "pem": "signing.pem"}  # of a voter, by the ending of their keys
@@ -61,7 +61,8 @@ def test_a_site_is_rendered(
     kind: str, voters: dict[str, int], services: set[str], sites: dict[str, list[dict[str, Any]]]
 ) -> None:
     rows = sites[kind]
-    sets, deployments = of_kind(rows, "StatefulSet"), of_kind(rows, "Deployment")
+    sets = of_kind(rows, "StatefulSet")
+    deployments = of_kind(rows, "Deployment")
     assert {name: spec["replicas"] for name, spec in sets.items()} == voters
     assert deployments.keys() == services
     budgets = {name: spec["selector"] for name, spec in of_kind(rows, "PodDisruptionBudget").items()}
@@ -112,8 +113,10 @@ def test_the_small_setup_is_one_pod_behind_every_service(kind, sites):
 def test_a_persistent_index_is_on_a_volume_that_outlives_the_pod(kind, names, sites):
     for name in names:
         workload = of_kind(sites[kind], "StatefulSet")[name]
-        pod, (claim,) = workload["template"]["spec"], workload["volumeClaimTemplates"]
-        args, mounts = pod["containers"][0]["args"], pod["containers"][0]["volumeMounts"]
+        pod = workload["template"]["spec"]
+        (claim,) = workload["volumeClaimTemplates"]
+        args = pod["containers"][0]["args"]
+        mounts = pod["containers"][0]["volumeMounts"]
         folder = str(Path(args[args.index("--index") + 1]).parent)
         assert {"name": claim["metadata"]["name"], "mountPath": folder} in mounts
         assert claim["metadata"]["name"] not in [volume["name"] for volume in pod["volumes"]]
@@ -220,7 +223,8 @@ def test_each_voter_sees_its_own_files_only(sites: dict[str, list[dict[str, Any]
     rows = sites["large"]
     pod = of_kind(rows, "StatefulSet")["voter-1"]["template"]["spec"]
     mount = pod["containers"][0]["volumeMounts"][0]
-    assert (mount["mountPath"], mount["subPathExpr"]) == ("/etc/finality", "r$(INDEX)")
+    assert mount["mountPath"] == "/etc/finality"
+    assert mount["subPathExpr"] == "r$(INDEX)"
     files = [item for row in pod["volumes"][0]["projected"]["sources"] for item in row["secret"]["items"]]
     wanted = {f"r{i}.{kind}": f"r{i}/{name}" for i in range(3) for kind, name in FILES.items()}
     assert {item["key"]: item["path"] for item in files} == wanted
@@ -281,7 +285,7 @@ def test_strimzi_gets_all_topics_and_each_service_its_rights(
             assert user == f"{namespace}-{'reconciler' if kind == 'StatefulSet' else name.split('-')[0]}"
 
 
-def ask(folder: Path, *words: str) -> Ended:
+def ask(folder: Path, *words: str) -> CommandResult:
     """A command with `own.toml`; asked again while a starved broker does not answer (exit 3)."""
     return until(
         lambda: (found := finality("--config", "own.toml", *words, folder=folder)).code != 3 and found, " ".join(words)
@@ -304,7 +308,7 @@ def test_set_up_waits_for_strimzis_topics_and_takes_them(tmp_path: Path, kafka: 
         return f"topics {site.names.control} at" in str(refused.value) and "`finality setup plan`" in str(refused.value)
 
     until(named, "the missing topic by name")
-    assert not topics.keys() & kafka.admin.list_topics(timeout=PATIENCE_S).topics.keys()
+    assert not topics.keys() & kafka.admin.list_topics(timeout=TIMEOUT_S).topics.keys()
     try:
         for name, row in topics.items():
             kafka.create(name, row["partitions"], row["config"])

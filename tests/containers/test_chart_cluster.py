@@ -120,7 +120,8 @@ def test_the_defaults_for_reused_values_are_those_of_the_chart() -> None:
 
 def test_two_addresses_give_a_site_that_watches_the_cluster(releases: dict[str, Rows], tmp_path: Path) -> None:
     rows = releases["new"]
-    context, pods = configuration(rows, "config", tmp_path), pods_of(rows)
+    context = configuration(rows, "config", tmp_path)
+    pods = pods_of(rows)
     assert pods.keys() == {"voter", "ingest", "projector", "api", "validator", "kubernetes"}
     assert tuple(context.site("primary").voters) == ("r0", "r1", "r2")
     assert (context.kubernetes.enabled, context.kubernetes.finalizer) == (True, False)
@@ -148,7 +149,8 @@ def test_the_api_server_can_reach_and_trust_the_webhook(
 ) -> None:
     rows = releases[release]
     (hook,) = all_of(rows, "ValidatingWebhookConfiguration")[0]["webhooks"]
-    assert (hook["failurePolicy"], hook["timeoutSeconds"]) == ("Ignore", 3)
+    assert hook["failurePolicy"] == "Ignore"
+    assert hook["timeoutSeconds"] == 3
     (secret,) = [row for row in all_of(rows, "Secret") if "data" in row]
     served, trusted = (
         x509.load_pem_x509_certificate(base64.b64decode(text))
@@ -159,7 +161,8 @@ def test_the_api_server_can_reach_and_trust_the_webhook(
     assert names.get_values_for_type(x509.DNSName) == [
         "{name}.{namespace}.svc".format(**hook["clientConfig"]["service"])
     ]
-    options, pod = configuration(rows, "config", tmp_path).kubernetes, pods_of(rows)[host]
+    options = configuration(rows, "config", tmp_path).kubernetes
+    pod = pods_of(rows)[host]
     service = of_kind(rows, "Service")["webhook"]
     assert service["selector"] == pod["metadata"]["labels"]
     assert options.webhook_listen == f"0.0.0.0:{service['ports'][0]['targetPort']}"
@@ -173,7 +176,8 @@ def test_listed_namespaces_need_no_cluster_role(releases: dict[str, Rows], tmp_p
     rows = releases["one pod"]
     context = configuration(rows, "config", tmp_path)
     assert (list(pods_of(rows)), tuple(context.site("primary").voters)) == (["serve"], ("r0",))
-    assert (context.kubernetes.namespaces, context.kubernetes.tenant_of("etl")) == (("batch", "etl"), "acme")
+    assert context.kubernetes.namespaces == ("batch", "etl")
+    assert context.kubernetes.tenant_of("etl") == "acme"
     assert all_of(rows, "ClusterRole") == []
     granted = rights(rows, "serve")
     assert granted >= {("batch", "jobs", "create"), ("etl", "jobs", "patch"), ("etl", "sources", "watch")}
@@ -185,7 +189,8 @@ def test_uninstalling_releases_the_jobs_after_the_collector_is_gone(releases: di
     hooks = [row for row in releases["one pod"] if row["metadata"].get("annotations", {}).get("hook") == "post-delete"]
     pod = of_kind(hooks, "Job")["release"]["template"]["spec"]
     assert refusals(pod) == []
-    assert (pod["serviceAccountName"], pod["containers"][0]["args"]) == ("try-release", ["kubernetes", "release"])
+    assert pod["serviceAccountName"] == "try-release"
+    assert pod["containers"][0]["args"] == ["kubernetes", "release"]
     assert [volume["secret"]["secretName"] for volume in pod["volumes"]] == ["try-release"]
     assert configuration(hooks, "release", tmp_path).kubernetes.namespaces == ("batch", "etl")
     assert rights(hooks, "release") == {(name, "jobs", verb) for name in ("batch", "etl") for verb in ("list", "patch")}
@@ -195,7 +200,8 @@ def test_values_of_the_previous_chart_start_and_grant_nothing_new(releases: dict
     rows = releases["reused"]
     (test,) = all_of(rows, "Pod")
     assert test["metadata"]["annotations"]["hook"] == "test"
-    assert (refusals(test["spec"]), test["spec"]["restartPolicy"]) == ([], "Never")
+    assert refusals(test["spec"]) == []
+    assert test["spec"]["restartPolicy"] == "Never"
     kinds = {"Deployment", "Job", "NetworkPolicy", "Pod", "PodDisruptionBudget", "Secret", "Service", "StatefulSet"}
     assert {row["kind"] for row in rows} == kinds
     assert pods_of(rows).keys() == {"voter", "ingest", "projector"}
@@ -217,8 +223,10 @@ def test_autoscalers_ingress_and_monitoring(releases: dict[str, Rows]) -> None:
     rows = releases["options"]
     assert {name for name, spec in of_kind(rows, "Deployment").items() if "replicas" not in spec} == {"ingest", "api"}
     own, etl = (of_kind(rows, "ScaledObject")[name] for name in ("own", "etl"))
-    assert (own["scaleTargetRef"]["name"], etl["scaleTargetRef"]["name"]) == ("try-ingest", "workers")
-    assert (own["minReplicaCount"], etl["minReplicaCount"]) == (1, 0)
+    assert own["scaleTargetRef"]["name"] == "try-ingest"
+    assert etl["scaleTargetRef"]["name"] == "workers"
+    assert own["minReplicaCount"] == 1
+    assert etl["minReplicaCount"] == 0
     assert etl["triggers"][0]["metadata"] == {"scalerAddress": "try-scaler.own.svc:8091", "fleet": "etl"}
     assert '"try-api"' in json.dumps(of_kind(rows, "Ingress")["try"]["rules"])
     assert of_kind(rows, "PrometheusRule")["try"] == yaml.safe_load((CHART / "files" / "alerts.yaml").read_text())
@@ -233,6 +241,26 @@ def test_without_restart_on_change_other_settings_leave_the_pods_as_they_are() -
 
     assert pods(False, "") == pods(False, RECEIVER) != {}
     assert pods(True, "") != pods(True, RECEIVER)
+
+
+def test_the_network_policy_lets_each_receiver_and_sentinel_be_reached() -> None:
+    receivers = {
+        "slack": ('key = "xoxb-1"\nrecipients = ["#all"]', {443}),
+        "pagerduty": ('key = "k"', {443}),
+        "apprise": ('url = "tgram://123456:7654321/12345"', {443}),
+        "teams": ('url = "https://example.com/a"', {443}),
+        "email": ('url = "smtp://a%40b@mail.example.com"', {587}),
+        "webhook": ('url = "http://hooks:8081/a"', {8081}),
+        "alertmanager": ('url = "http://alertmanager:9094"', {9094}),
+    }
+    values = {
+        kind: ADDRESSES | {"extraConfig": f'[alerts.receivers.one]\nkind = "{kind}"\n{settings}\n'}
+        for kind, (settings, _) in receivers.items()
+    }
+    values["sentinel"] = ADDRESSES | {"redis": {"url": "sentinel://:word@one,two:26380,three/main/0"}}
+    usual = {9092, 9093, 6379, 19092, 29092, 16379}
+    added = {name: egress(rows, "try") - usual for name, rows in documents(**values).items()}
+    assert added == {kind: ports for kind, (_, ports) in receivers.items()} | {"sentinel": {26379, 26380}}
 
 
 def test_addresses_never_silently_replace_a_configuration() -> None:

@@ -178,7 +178,8 @@ def test_existing_accounts_are_used_and_bound_but_not_created(releases) -> None:
     own = {name: account for name, account in accounts_of(rows).items() if account != "shared"}
     assert own == {"kubernetes": "watcher", "archive": "try-archive", "agent": "node", "scheduler": "second"}
     (created,) = all_of(rows, "ServiceAccount")
-    assert (created["metadata"]["name"], annotations_of(created)) == ("try-archive", {"example.com/role": "bucket"})
+    assert created["metadata"]["name"] == "try-archive"
+    assert annotations_of(created) == {"example.com/role": "bucket"}
     bound = {row["metadata"]["name"][4:-4]: row["subjects"][0]["name"] for row in rows if "subjects" in row}
     wanted = {"kubernetes": "watcher", "leader": "watcher", "executor": "shared", "placer": "shared"}
     assert bound == wanted | {"kube-scheduler": "second", "volume-scheduler": "second"}
@@ -207,7 +208,8 @@ def test_with_postgresql_the_users_of_the_index_get_its_password_and_port_and_no
     assert [name for name, container in containers.items() if "--index" in container["args"]] == []
     assert list(of_kind(rows, "StatefulSet")) == ["voter"]
     options = configuration(rows, "config", tmp_path).index
-    assert (options.url, options.retention_days) == (EVERYTHING["index"]["url"], 40)
+    assert options.url == EVERYTHING["index"]["url"]
+    assert options.retention_days == 40
     assert egress(rows, "try") >= {6432, 5432}
     assert "indexer" not in Network(releases["served"]).pods
     assert "indexer" not in Network(releases["addresses"]).pods

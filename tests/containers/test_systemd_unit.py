@@ -50,7 +50,8 @@ def test_systemd_has_nothing_against_it(words: tuple[str, ...], unit: Path) -> N
 def test_its_command_exists(tmp_path: Path) -> None:
     words = setting("ExecStart").removeprefix(f"{OURS}finality ").replace("%i", "ingest").replace("$OPTIONS", "--help")
     done = finality(*words.split(), folder=tmp_path)
-    assert (done.code, "Usage: finality run" in done.out) == (0, True), done
+    assert done.code == 0, done
+    assert "Usage: finality run" in done.out, done
 
 
 def test_the_unit_of_a_whole_site_differs_only_in_its_command_and_its_state(tmp_path):
@@ -59,7 +60,8 @@ def test_the_unit_of_a_whole_site_differs_only_in_its_command_and_its_state(tmp_
     assert {"StateDirectory=finality", "WorkingDirectory=/var/lib/finality"} < own
     (command,) = [row for row in own if row.startswith("ExecStart=")]
     done = finality(*command.replace("$OPTIONS", "--help").split()[1:], folder=tmp_path)
-    assert (done.code, "Usage: finality serve" in done.out) == (0, True), done
+    assert done.code == 0, done
+    assert "Usage: finality serve" in done.out, done
 
 
 def test_each_instance_keeps_its_own_index_in_the_only_folder_that_it_may_write() -> None:

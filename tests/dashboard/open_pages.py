@@ -23,7 +23,8 @@ def opened(browser: Browser, path: Path, width: int, scheme: str, medium: str) -
     """The page, and what it asked for or complained of, or what does not fit."""
     context = browser.new_context(viewport={"width": width, "height": 900}, color_scheme=scheme, offline=True)
     context.set_default_timeout(0)  # who started this waits only so long; a busy machine may be slow
-    page, wrong = context.new_page(), []
+    page = context.new_page()
+    wrong = []
     page.on("console", lambda said: wrong.append(f"console: {said.text}"))
     page.on("pageerror", lambda error: wrong.append(f"error: {error}"))
     page.on("request", lambda asked: wrong.append(f"request: {asked.url}") if asked.url != path.as_uri() else None)

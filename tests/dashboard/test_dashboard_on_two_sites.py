@@ -39,7 +39,7 @@ def test_every_page_shows_what_the_sites_hold(stack1: Stack, tmp_path: Path) -> 
         site.services += [site.run("scaler", "--listen", "127.0.0.1:0")]
         site.start_validator()
         site.command("contracts", "apply", str(packaged("contracts/borg.yaml")))
-        site.fold_models()
+        site.replay_model_runs()
         site.command("replay", "--source", "google-borg", str(packaged("borg-jobs.csv.gz")))
         (tmp_path / "bad.ndjson").write_text('{"job": "acme/canonical/nightly/run/1", "phase": "SUCCESS"}\n')
         site.command("replay", "--source", "canonical", "bad.ndjson")

@@ -5,7 +5,8 @@ from visit_team import Member
 
 
 def audit(browser, base):
-    user, job = Member(browser, base), "beta/script/default/run/billing@1"
+    user = Member(browser, base)
+    job = "beta/script/default/run/billing@1"
     user.report("billing", "1", message="PRIVATE")
     user.report("billing", "1", "SUCCEEDED")
     for path, body in (

@@ -9,7 +9,8 @@ from playwright.sync_api import Browser, expect
 def many_contracts(browser: Browser, base: str) -> list[str]:
     """The list stays short, and paging, searching and old links each lead to a contract's own page."""
     visitor = Visitor(browser, base)
-    page, names = visitor.page, visitor.page.locator(".contracts tbody th a")
+    page = visitor.page
+    names = visitor.page.locator(".contracts tbody th a")
     visitor.open("/contracts")
     expect(page.locator("caption")).to_have_text("1 to 25 of 5,000 contracts")
     links = page.get_by_role("navigation", name="Pages").get_by_role("link")

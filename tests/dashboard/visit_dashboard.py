@@ -75,7 +75,8 @@ def usual(browser: Browser, base: str) -> list[str]:
 
 def empty(browser: Browser, base: str) -> list[str]:
     """A new installation shows the line that reports a first job."""
-    found, visitor = every_page(browser, base, "empty"), Visitor(browser, base)
+    found = every_page(browser, base, "empty")
+    visitor = Visitor(browser, base)
     visitor.open("/")
     expect(visitor.page.locator(".welcome pre")).to_contain_text(f"FINALITY_URL={base} finality exec --name")
     return found + visitor.wrong
@@ -150,7 +151,8 @@ def bad(browser: Browser, base: str) -> list[str]:
 
 def keyboard(browser: Browser, base: str) -> list[str]:
     """Everything is reached by keys, in order and visibly; the job's button works by them."""
-    visitor, found = Visitor(browser, base), []
+    visitor = Visitor(browser, base)
+    found = []
     visitor.control(case="usual")
     page = visitor.page
     for path in PAGES:
@@ -189,7 +191,8 @@ def live(browser: Browser, base: str) -> list[str]:
     visitor.control(case="usual")
     page = visitor.page
     visitor.open("/jobs")
-    state, rows = page.locator("#live"), page.locator("tbody tr")
+    state = page.locator("#live")
+    rows = page.locator("tbody tr")
     expect(state).to_have_text("Live")
     before = rows.count()
     jobs = visitor.context.request.get(f"{base}/api/v1/jobs").json()
@@ -261,7 +264,8 @@ def filters(browser: Browser, base: str) -> list[str]:
 
 def zones(browser: Browser, base: str) -> list[str]:
     """One moment for readers in four zones: as it is shown and typed, before and after the switch to UTC."""
-    moment, found = "2026-05-04T03:00:00Z", []
+    moment = "2026-05-04T03:00:00Z"
+    found = []
     for zone, shown in {
         "UTC": "2026-05-04 03:00:00",
         "Asia/Kathmandu": "2026-05-04 08:45:00",
@@ -270,7 +274,8 @@ def zones(browser: Browser, base: str) -> list[str]:
     }.items():
         visitor = Visitor(browser, base, zone=zone)
         visitor.control(case="usual")
-        page, jobs = visitor.page, visitor.context.request.get(f"{base}/api/v1/jobs").json()
+        page = visitor.page
+        jobs = visitor.context.request.get(f"{base}/api/v1/jobs").json()
         visitor.control(answers={"/jobs": jobs | {"jobs": [jobs["jobs"][0] | {"time": moment}]}})
         visitor.open(f"/jobs?until={moment}")
         expect(page.locator(f"tbody time[datetime='{moment}']").first).to_have_text(shown)

@@ -8,7 +8,8 @@ from playwright.sync_api import Browser, expect
 
 def editor(browser: Browser, base: str) -> list[str]:
     """A reader can only preview. An operator corrects an error, previews a change and applies it."""
-    reader, operator = Visitor(browser, base, 390, "dark"), Visitor(browser, base)
+    reader = Visitor(browser, base, 390, "dark")
+    operator = Visitor(browser, base)
     reader.page.route("**/api/v1/session", lambda route: route.fulfill(json={"name": "r", "role": "reader"}))
     for visitor in (reader, operator):
         _preview(visitor)
@@ -24,7 +25,8 @@ def _preview(visitor: Visitor) -> None:
     visitor.open("/contracts")
     page.get_by_role("link", name="import", exact=True).click()
     page.get_by_role("button", name="Edit").click()
-    area, check = page.get_by_label("Contract as YAML"), page.get_by_role("button", name="Check and preview")
+    area = page.get_by_label("Contract as YAML")
+    check = page.get_by_role("button", name="Check and preview")
     text = area.input_value()
     area.fill(text.replace("deadline: 6h", "deadline: soon"))
     check.click()
@@ -50,8 +52,10 @@ def _preview(visitor: Visitor) -> None:
 
 def _apply(visitor: Visitor) -> None:
     page = visitor.page
-    area, status = page.get_by_label("Contract as YAML"), page.locator("#editor-status")
-    check, apply = page.get_by_role("button", name="Check and preview"), page.get_by_role("button", name="Apply")
+    area = page.get_by_label("Contract as YAML")
+    status = page.locator("#editor-status")
+    check = page.get_by_role("button", name="Check and preview")
+    apply = page.get_by_role("button", name="Apply")
     area.fill(area.input_value().replace("82m", "2h"))
     expect(apply).to_be_disabled()
     check.click()

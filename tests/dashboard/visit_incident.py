@@ -33,10 +33,12 @@ def _read(visitor, width):
 
 def incident(browser, base):
     """Find the root and the receipts on both screens, then acknowledge, silence and close the whole incident."""
-    phone, visitor = Visitor(browser, base, 390), Visitor(browser, base)
+    phone = Visitor(browser, base, 390)
+    visitor = Visitor(browser, base)
     _read(phone, 390)
     _read(visitor, 1280)
-    page, rows = visitor.page, visitor.page.locator("#alerts li")
+    page = visitor.page
+    rows = visitor.page.locator("#alerts li")
     page.get_by_role("searchbox").fill("ANALYTICS-17")
     page.keyboard.press("Enter")
     expect(rows).to_have_count(1)

@@ -115,7 +115,8 @@ def _follow_a_job(user: Member) -> None:
     assert "Asia/Tokyo" in user.wait(0)["audit"]
     before = _slot(user, db1="SUCCEEDED", db2="SUCCEEDED")
     after = _slot(user, rows=9_400, db1="SUCCEEDED", db2="SUCCEEDED")
-    assert ("rows" in before[-1], "rows" in after[-1]) == (False, True), after
+    assert "rows" not in before[-1], after
+    assert "rows" in after[-1], after
 
     _slot(user, db1="SUCCEEDED", db2="SUCCEEDED")
     user.open(page)
@@ -134,4 +135,5 @@ def _follow_a_job(user: Member) -> None:
     user.look_at_both_widths("monitor-contract")
     user.press("Edit")
     text = user.page.get_by_label("Contract as YAML").input_value()
-    assert ("Asia/Tokyo" in text, "pinned" in text) == (True, False), text
+    assert "Asia/Tokyo" in text, text
+    assert "pinned" not in text, text

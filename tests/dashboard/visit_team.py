@@ -140,8 +140,10 @@ def team_day(browser: Browser, base: str) -> list[str]:
 
 def team_series(browser: Browser, base: str) -> list[str]:
     """An administrator describes, pauses and shares a series. A reader and another tenant see only their part."""
-    user, other = Member(browser, base), Member(browser, base, "acme")
-    reader, page = user.invite("viewer", "reader"), user.page
+    user = Member(browser, base)
+    other = Member(browser, base, "acme")
+    reader = user.invite("viewer", "reader")
+    page = user.page
     user.apply("billing", PROFILE + "  expect: {every: 6h}\n")
     user.apply("dunning", "  after: [{series: billing}]\n")
     for name in ("billing", "export"):
@@ -213,7 +215,8 @@ def settings(browser: Browser, base: str) -> list[str]:
     """An administrator invites a colleague, tests a receiver, and revokes the colleague's token."""
     admin = Member(browser, base)
     admin.report("billing", "1")
-    page, reader = admin.page, admin.invite("<b>viewer", "reader")
+    page = admin.page
+    reader = admin.invite("<b>viewer", "reader")
     expect(reader.page.get_by_role("link", name="Settings")).to_have_count(0)
     reader.open("/settings")
     reader.sees("#tokens", "Only administrators")

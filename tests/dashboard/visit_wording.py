@@ -1,4 +1,4 @@
-"""Calls the modules that word schedules, trends and the API's sentences, in a browser in Zurich."""
+"""Calls the modules that word schedules, trends and runs' problems, in a browser in Zurich."""
 
 from __future__ import annotations
 
@@ -23,10 +23,16 @@ SCHEDULES = {
     "H 3 * * * (UTC)": "on the schedule H 3 * * * (UTC)",
     "0 0 3 * * ? (UTC)": "on the schedule 0 0 3 * * ? (UTC)",
 }
-SENTENCES = [
-    ("missed its 23:30 UTC slot", "2026-01-05T00:10:00Z", "did not start at 00:30"),
-    ("no run had started by 03:00:30 UTC", "2026-07-05T03:01:00Z", "no run had started by 05:00:30"),
-    ("It was notified at 2026-07-05 23:10 UTC.", "", "It was notified at 2026-07-06 01:10."),
+SLOT = {"name": "slot", "at": "2026-01-04T23:30:00Z", "has_date": False}
+LIMIT = {"name": "limit", "at": "2026-07-05T03:00:30Z", "has_date": False}
+EXPIRY = {"name": "expiry", "at": "2026-07-05T23:10:00Z", "has_date": True}
+WORDINGS = [
+    ("whatHappened", [{"state": "missed", "wordings": {"what": ["missed its ", SLOT]}}], "did not start at 00:30"),
+    ("whatHappened", [{"state": "missed", "what": "missed its slot", "wordings": {}}], "did not start on time"),
+    ("whatHappened", [{"state": "overdue", "what": "is overdue", "what_earlier": "was overdue"}, True], "was overdue"),
+    ("textOf", [{"wordings": {"miss": ["no run had started by ", LIMIT]}}, "miss"], "no run had started by 05:00:30"),
+    ("textOf", [{"miss": "stored by 03:00 UTC", "wordings": {}}, "miss"], "stored by 03:00 UTC"),
+    ("written", [["needs approval by ", EXPIRY]], "needs approval by 2026-07-06 01:10"),
 ]
 PACES = [  # The durations are newest first.
     ([90, 90, 90, 60, 60, 60], "Getting slower: from 1\xa0min to 1\xa0min 30\xa0s"),
@@ -49,8 +55,8 @@ def wording(browser: Browser, base: str) -> list[str]:
     for schedule, words in SCHEDULES.items():
         said = call("shared/schedule_words.js", "scheduleSentence", schedule)
         assert said == f"A run is expected {words}.", said
-    for sentence, near, words in SENTENCES:
-        said = call("shared/sentences.js", "reworded", sentence, near)
+    for name, values, words in WORDINGS:
+        said = call("shared/wordings.js", name, *values)
         assert said == words, said
     for durations, words in PACES:
         pace = call("shared/pace.js", "paceOf", [{"state": "succeeded", "duration_s": took} for took in durations])

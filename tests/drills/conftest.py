@@ -8,11 +8,11 @@ from pathlib import Path
 import pytest
 
 from finality.lab.stack import Stack
-from support.cases.case_fixtures import cases
+from support.cases.case_fixtures import case_factory
 from support.cases.site_case import SiteCase
 
 
 @pytest.fixture
 def sites(stack1: Stack, tmp_path: Path) -> Iterator[Callable[..., SiteCase]]:
     """Cases on one broker a site."""
-    yield from cases(tmp_path, lambda own, **options: SiteCase(own, stack1, **options))
+    yield from case_factory(tmp_path, lambda own, **options: SiteCase(own, stack1, **options))

@@ -16,7 +16,7 @@ from finality.features.drills.scenario import shipped
 from finality.kafka.client.read_to_end import end_offsets
 from finality.kafka.setup.whole_namespace import group_names, remove_namespace, topic_names
 from finality.lab.stack import Stack
-from support.cases.drill_proof import a_changed_byte_is_found, is_proved
+from support.cases.drill_proof import assert_report_verifies, assert_tampering_is_detected
 from support.cases.site_case import SiteCase
 from support.cases.workload import Workload, borg_rows
 from support.command import faults_of, finality
@@ -48,7 +48,8 @@ def drilled(folder: Path, *words: object) -> tuple[dict[str, Any], Path]:
     assert faults_of("drills-run", done.document) == []
     report = done.document["report"]
     missed = [row for row in report["goals"] if not row["met"] and not row["figure"].endswith("_ms")]
-    assert (report["trouble"], missed) == ("", []), report
+    assert report["trouble"] == "", report
+    assert missed == [], report
     assert (done.code, report["verdict"]) in ((0, "met"), (1, "missed"))
     return report, folder / done.document["folder"]
 
@@ -63,7 +64,7 @@ def test_a_drill_meets_its_goals_and_a_stranger_can_prove_it(name: str, tmp_path
     found = {row["figure"]: row["found"] for row in report["goals"]}
     assert found["notified_ms"] > found["unnotified"] == found["not_rerun_once"] == found["healthy_touched"] == 0
     assert list((tmp_path / ".finality" / "drills" / "runs").iterdir()) == []
-    is_proved(folder, report["key"], tmp_path)
+    assert_report_verifies(folder, report["key"], tmp_path)
     if name == IN_CI:
         assert finality("drills", "key", folder=tmp_path).out.strip() == report["key"]
         changes_are_found(folder, report, tmp_path)
@@ -75,13 +76,15 @@ def changes_are_found(folder: Path, report: dict[str, Any], tmp_path: Path) -> N
 
     (folder / "report.json").write_text(text.replace('"lost":0', '"lost":1'))
     found = finality("drills", "verify", folder, "--key", report["key"], "--json", folder=tmp_path)
-    assert (found.code, {row["what"] for row in found.document["differences"]} >= {"signature", "lost"}) == (4, True)
+    assert found.code == 4
+    assert {row["what"] for row in found.document["differences"]} >= {"signature", "lost"}
     (folder / "report.json").write_text(text)
 
-    a_changed_byte_is_found(folder, report["key"], tmp_path)
+    assert_tampering_is_detected(folder, report["key"], tmp_path)
 
     found = finality("drills", "verify", folder, "--key", "0" * 64, folder=tmp_path)
-    assert (found.code, "signature" in found.err) == (4, True), found
+    assert found.code == 4, found
+    assert "signature" in found.err, found
 
 
 def test_a_drill_leaves_the_real_namespace_alone(sites: Callable[..., SiteCase]) -> None:
@@ -119,7 +122,7 @@ def test_a_drill_leaves_the_real_namespace_alone(sites: Callable[..., SiteCase])
     assert (document["untouched"], document["clean"], document["ground"]["killed"]) == (True, True, "services")
     here.await_outcomes(work)  # each event counts once, no other one does
     here.stop()
-    is_proved(report.parent, document["key"], here.folder)
+    assert_report_verifies(report.parent, document["key"], here.folder)
     counted = sum(here.watch.views[partition].tip.index > 0 for partition in here.watch.views)
     assert counted == len(here.watch.views)
     assert sum(end_offsets(here.kafka, here.site.names.raw("google-borg")).values()) == len(work.rows)
@@ -131,14 +134,14 @@ def test_the_next_drill_removes_what_a_killed_one_left(sites: Callable[..., Site
     out = str(here.folder / "drills")
     planned = str(small("planned", here.folder))
     killed = here.finality("drills", "run", planned, "--out", out)
-    killed.says("sending 200 events per second")
+    killed.wait_for_line("sending 200 events per second")
     left = f"{here.namespace}-drill-"
     until(lambda: any(b":vote:" in key for key in redis_keys(here, left)), "a vote")
     killed.kill()
     assert topic_names(here.kafka, left)
     until(lambda: not list((here.folder / "drills" / "runs").glob("*/")), "the end of its services")
     again = here.finality("drills", "run", planned, "--out", out)
-    again.says(f"removed the namespace {left}")
+    again.wait_for_line(f"removed the namespace {left}")
     assert "left over from a drill that was killed" in again.said
     until(lambda: again.code is not None, lambda: f"the end of {again}", patience_s=LONG_S)
     assert (topic_names(here.kafka, left), redis_keys(here, left)) == ([], set())
@@ -151,7 +154,7 @@ def test_a_drill_whose_server_dies_says_so_in_its_report(
 ) -> None:
     here = sites()
     drill = here.finality("drills", "run", str(small("planned", here.folder)), "--out", str(tmp_path))
-    drill.says("dr is a standby and ready to take over")
+    drill.wait_for_line("dr is a standby and ready to take over")
     server = stack1.brokers("dr")[0] if what == "broker" else stack1.redis
     assert server is not None
     server.kill()

@@ -12,7 +12,7 @@ import jsonschema_rs
 import pytest
 
 from finality.kafka.client.read_to_end import end_offsets
-from support.cases.drill_proof import a_changed_byte_is_found, is_proved
+from support.cases.drill_proof import assert_report_verifies, assert_tampering_is_detected
 from support.cases.fault_case import delete_records
 from support.cases.running import Running
 from support.cases.site_case import SiteCase
@@ -56,11 +56,11 @@ def the_wrong_name_changes_nothing(here: SiteCase, scenario: Path) -> None:
     try:
         person.until("will be active afterwards: ")
         person.type("dr\n")
-        assert person.end() == 2, person.said
+        assert person.end() == 2, person.output
     finally:
         person.close()
-    assert "primary is active now; the active role will move from primary to dr to primary" in person.said
-    assert "primary would be active afterwards, not dr; nothing was changed" in person.said
+    assert "primary is active now; the active role will move from primary to dr to primary" in person.output
+    assert "primary would be active afterwards, not dr; nothing was changed" in person.output
 
 
 @pytest.mark.chaos
@@ -68,7 +68,8 @@ def the_wrong_name_changes_nothing(here: SiteCase, scenario: Path) -> None:
 def test_sites_in_use_go_there_and_back_and_a_stranger_can_prove_it(
     is_whole: bool, sites: Callable[..., SiteCase], tmp_path: Path
 ) -> None:
-    here, out = sites(), tmp_path / "drills"
+    here = sites()
+    out = tmp_path / "drills"
     here.launch("reconciler", "--lease-ms", "1000")
     here.launch("ingest")
     here.copier()
@@ -106,8 +107,9 @@ def test_sites_in_use_go_there_and_back_and_a_stranger_can_prove_it(
     ]
     goals = {row["figure"]: row["met"] for row in report["goals"]}
     assert goals == dict.fromkeys(("missed", "lost", "doubled", "equal", "untouched", "clean", "unready"), True), report
-    assert (report["wrong"], report["load"]["records"] > 0) == (None, True)
-    is_proved(path.parent, report["key"], tmp_path)
-    a_changed_byte_is_found(path.parent, report["key"], tmp_path)
+    assert report["wrong"] is None
+    assert report["load"]["records"] > 0
+    assert_report_verifies(path.parent, report["key"], tmp_path)
+    assert_tampering_is_detected(path.parent, report["key"], tmp_path)
     (row,) = finality("drills", "list", "--out", out, "--json", folder=tmp_path).document["drills"]
     assert (row["scenario"], row["real"]) == ("switch", True)

@@ -8,11 +8,11 @@ from pathlib import Path
 import pytest
 
 from finality.lab.stack import Stack
-from support.cases.case_fixtures import cases_on
+from support.cases.case_fixtures import case_factory_on
 from support.cases.fault_case import Case
 
 
 @pytest.fixture
 def case(stack1: Stack, tmp_path: Path) -> Iterator[Callable[..., Case]]:
     """Makes cases that are ended and removed when the test is over."""
-    yield from cases_on(stack1, tmp_path)
+    yield from case_factory_on(stack1, tmp_path)

@@ -14,7 +14,7 @@ from pathlib import Path
 import pytest
 
 from support.cases.fault_case import Case
-from support.cases.plain_topics import await_plain
+from support.cases.plain_topics import await_output_topics
 from support.cases.running import Running
 from support.cases.workload import Workload, borg_rows
 from support.servers.broker_proxy import DROPPED, Api, BrokerProxy, proxied_stack
@@ -39,7 +39,7 @@ def test_late_and_lost_answers_lose_and_repeat_nothing(proxied: tuple[Case, Brok
     load = here.raw_load(Workload(borg_rows(20_000)), each=2)
     services = {name: here.launch(name) for name in SERVICES}
     for service in services.values():
-        service.says("ready")
+        service.wait_for_line("ready")
     ended: list[Running] = []
 
     def supervise() -> None:
@@ -58,10 +58,10 @@ def test_late_and_lost_answers_lose_and_repeat_nothing(proxied: tuple[Case, Brok
     def goes_on() -> bool:
         """Until answers of both kinds were hit: whether some come in a turn depends on how fast the services are."""
         late_s = time.monotonic() - over
-        return late_s < 0 or (late_s < 60 and not all(proxy.spoilt[api] for api in (Api.PRODUCE, Api.END_TXN)))
+        return late_s < 0 or (late_s < 60 and not all(proxy.fault_counts[api] for api in (Api.PRODUCE, Api.END_TXN)))
 
     while goes_on():
-        proxy.spoil(*chance.choice(FAULTS))
+        proxy.delay_or_drop(*chance.choice(FAULTS))
         turn = time.monotonic() + chance.uniform(0.5, 2.0)
         until(lambda turn=turn: time.monotonic() > turn, "the end of a turn", supervise)
         proxy.heal()
@@ -71,7 +71,7 @@ def test_late_and_lost_answers_lose_and_repeat_nothing(proxied: tuple[Case, Brok
     here.await_outcomes(work)
     here.judge(work)
     here.launch("projector")
-    await_plain(here)
-    print(f"spoilt {dict(proxy.spoilt)}, {len(ended)} services started again")
-    assert proxy.spoilt[Api.PRODUCE]
-    assert proxy.spoilt[Api.END_TXN]
+    await_output_topics(here)
+    print(f"spoilt {dict(proxy.fault_counts)}, {len(ended)} services started again")
+    assert proxy.fault_counts[Api.PRODUCE]
+    assert proxy.fault_counts[Api.END_TXN]

@@ -22,9 +22,9 @@ from confluent_kafka.admin import (  # type: ignore[attr-defined]
 from finality.core.names import PLAIN_TOPICS
 from finality.kafka.client.connection import open_admin
 from finality.lab.stack import Stack
-from support.cases.case_fixtures import case_on_brokers_that_return
+from support.cases.case_fixtures import case_with_broker_restart
 from support.cases.fault_case import Case
-from support.cases.plain_topics import await_plain
+from support.cases.plain_topics import await_output_topics
 from support.cases.running import Running
 from support.cases.workload import Workload, borg_rows
 from support.waiting import until
@@ -33,7 +33,7 @@ from support.waiting import until
 @pytest.fixture
 def whole(stack3: Stack, tmp_path: Path) -> Iterator[Case]:
     """A case on three brokers, all of which are running when it is over."""
-    with case_on_brokers_that_return(stack3, tmp_path, voters=("r1", "r2", "r3")) as here:
+    with case_with_broker_restart(stack3, tmp_path, voters=("r1", "r2", "r3")) as here:
         yield here
 
 
@@ -46,7 +46,7 @@ def test_each_broker_dies_in_turn_and_nothing_is_lost(whole: Case, stack3: Stack
     ingest: list[Running] = [here.launch("ingest")]
     projector = here.launch("projector")
     for one in (*voters, *ingest, projector):
-        one.says("ready")
+        one.wait_for_line("ready")
 
     def drip() -> None:
         load.step(limit=len(work.rows) - 200)  # the last ones come when all brokers are back
@@ -79,7 +79,7 @@ def test_each_broker_dies_in_turn_and_nothing_is_lost(whole: Case, stack3: Stack
     print(f"longest silence by broker killed: {', '.join(f'{row:.1f} s' for row in silences)}; ingest x{len(ingest)}")
     verdict = here.judge(work)
     here.launch("projector")
-    await_plain(here)
+    await_output_topics(here)
     print(f"ignored {dict(verdict.ignored)}, dropped {dict(verdict.dropped)}")
 
 
@@ -92,7 +92,7 @@ def test_too_few_replicas_in_sync_delay_and_nothing_else(whole: Case, stack3: St
     voters = [here.launch("reconciler", "--replica", name) for name in ("r1", "r2", "r3")]
     projector = here.launch("projector")
     for one in (*voters, projector):
-        one.says("ready")
+        one.wait_for_line("ready")
     client = open_admin(here.kafka, "test")
     wanted = [ConfigEntry("min.insync.replicas", "3", incremental_operation=AlterConfigOpType.SET)]
     names = [here.site.names.topic(kind) for kind in ("log", *PLAIN_TOPICS)]
@@ -120,6 +120,6 @@ def test_too_few_replicas_in_sync_delay_and_nothing_else(whole: Case, stack3: St
         assert service.code is None, f"{service} gave up"
     verdict = here.judge(work)
     here.launch("projector")
-    await_plain(here)
+    await_output_topics(here)
     print(f"ignored {dict(verdict.ignored)} after {seconds:g} s with too few replicas")
     assert verdict.ignored.total() < 100, "blocks were appended over and over"

@@ -23,7 +23,7 @@ def test_two_processes_of_one_replica_write_one_log(case: Callable[..., Case]) -
         for boot in ("twin-1", "twin-2")
     }
     for twin in twins.values():
-        twin.says("ready")
+        twin.wait_for_line("ready")
 
     def led_by(boots: set[str]) -> bool:
         here.watch.read()
@@ -53,7 +53,7 @@ def test_four_that_fight_for_leadership_write_one_log(case: Callable[..., Case],
         for number, boot in enumerate(boots)
     ]
     for fighter in fighters:
-        fighter.says("ready")
+        fighter.wait_for_line("ready")
     load = here.feed_load(work, each=2)
     over = time.monotonic() + seconds
 

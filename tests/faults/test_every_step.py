@@ -15,7 +15,7 @@ from collections.abc import Callable
 
 from finality.core.interfaces import StepHook
 from support.cases.fault_case import Case
-from support.cases.plain_topics import await_plain
+from support.cases.plain_topics import await_output_topics
 from support.cases.running import Running
 from support.cases.workload import Workload, borg_rows
 from support.waiting import until
@@ -110,4 +110,4 @@ def test_whatever_dies_at_whatever_step_nothing_is_lost_or_counted_twice(case: C
     here.await_outcomes(work)
     here.judge(work)
     here.launch("projector")
-    await_plain(here)
+    await_output_topics(here)

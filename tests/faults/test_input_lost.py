@@ -34,7 +34,7 @@ def events(name, count, phase="SUCCEEDED"):
 
 def outcomes(here):
     here.watch.read()
-    return sorted(job.removeprefix(JOB) for job, said in here.watch.said.items() if said)
+    return sorted(job.removeprefix(JOB) for job, said in here.watch.latest_outcomes.items() if said)
 
 
 def test_voters_of_fold_version_2_agree_after_an_accepted_loss(case):
@@ -54,7 +54,7 @@ def test_voters_of_fold_version_2_agree_after_an_accepted_loss(case):
     refused.ends(4)
     assert f"offsets 0 to {old[here.site.names.topic('input'), 0] - 1}" in refused.said
     here.finality("site", "accept-loss").ends(0)
-    here.launch("reconciler", "--replica", "r1", "--lease-ms", "1000").says("ready")
+    here.launch("reconciler", "--replica", "r1", "--lease-ms", "1000").wait_for_line("ready")
     end = end_offsets(here.kafka, here.site.names.topic("input"))[0]
     producer = Producer({"bootstrap.servers": here.kafka.servers})
     producer.produce(here.site.names.raw("canonical"), events("open", 1)[0], partition=0)

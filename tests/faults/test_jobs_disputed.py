@@ -7,11 +7,11 @@ from typing import Any
 
 from support.cases.fault_case import Case
 from support.cases.workload import Workload, borg_rows
-from support.command import Ended, faults_of, finality
+from support.command import CommandResult, faults_of, finality
 from support.waiting import until
 
 
-def ask(case: Case, *words: str) -> Ended:
+def ask(case: Case, *words: str) -> CommandResult:
     """A command of the product."""
     return finality(*words, folder=case.folder, FINALITY_CONFIG=str(case.config))
 
@@ -26,21 +26,26 @@ def test_a_quarantined_job_has_no_outcome_until_it_is_released(case: Callable[..
 
     def told() -> dict[str, Any]:
         done = ask(here, "jobs", "list", "--limit", "0", "--json")
-        assert (done.code, faults_of("jobs-list", done.document)) == (0, [])
+        assert done.code == 0
+        assert faults_of("jobs-list", done.document) == []
         return next((row for row in done.document["jobs"] if row["key"] == key), {})
 
     until(lambda: load.sent >= place, "the rows before its ending", lambda: load.step(place))
     until(told, "the job")
     done = ask(here, "jobs", "quarantine", key, "--json")
-    assert (done.code, faults_of("jobs-quarantine", done.document)) == (0, []), done
+    assert done.code == 0, done
+    assert faults_of("jobs-quarantine", done.document) == [], done
     load.finish()
     until(lambda: told()["phase"] == "SUCCEEDED", "its last event")
-    assert (told()["outcome"], told()["marks"]) == ("", ["QUARANTINED"])
+    assert told()["outcome"] == ""
+    assert told()["marks"] == ["QUARANTINED"]
     assert "quarantined" in ask(here, "jobs", "show", key).out
     assert ask(here, "jobs", "release", key).code == 0
     here.await_outcomes(work)
     late = ask(here, "jobs", "quarantine", key)
-    assert (late.code, "is final" in late.err) == (2, True), late
+    assert late.code == 2, late
+    assert "is final" in late.err, late
     unknown = ask(here, "jobs", "release", key + "0")
-    assert (unknown.code, "no open job" in unknown.err) == (2, True), unknown
+    assert unknown.code == 2, unknown
+    assert "no open job" in unknown.err, unknown
     here.judge(work)

@@ -37,11 +37,12 @@ def test_what_a_leader_sends_after_a_pause_is_ignored(case: Callable[..., Case])
     until(lambda: led_by("sleeper"), lambda: f"{sleeper} to lead")
     others = [here.launch("reconciler", "--replica", voter, "--boot", f"other-{voter}") for voter in VOTERS[1:]]
     for one in others:
-        one.says("ready")
-    sleeper.stands_still(meanwhile=drip)
+        one.wait_for_line("ready")
+    sleeper.wait_until_suspended(meanwhile=drip)
     stopped = time.monotonic()
     until(lambda: led_by("other"), "another to take over", drip)
-    term, blocks = here.watch.views[0].tip.term, here.watch.blocks
+    term = here.watch.views[0].tip.term
+    blocks = here.watch.blocks
     until(lambda: led_by("other") and here.watch.blocks > blocks + 5, "blocks of the new term", drip)
     until(lambda: time.monotonic() - stopped > PAUSE_S, "the end of the pause", drip)
     ignored = here.watch.views[0].ignored["TERM"]

@@ -11,7 +11,7 @@ from finality.core.results.job_table import LatestEntry, latest_entry_of
 from finality.lab.stack import Stack
 from finality.site.jobs import history_of, latest_entries
 from support.cases.fault_case import Case
-from support.cases.plain_topics import expected, plain
+from support.cases.plain_topics import expected_records, read_output_topics
 from support.cases.workload import Load, Workload, borg_rows
 from support.waiting import until
 
@@ -32,7 +32,7 @@ def last_words(here: Case) -> dict[str, tuple[int, LatestEntry]]:
 
 def plain_end(here: Case, partition: int) -> int:
     """The index up to which every plain topic was written, 0 while one is empty."""
-    return min(rows[-1].index if rows else 0 for rows in plain(here, partition).values())
+    return min(rows[-1].index if rows else 0 for rows in read_output_topics(here, partition).values())
 
 
 def publish(here: Case, load: Load, upto: int) -> None:
@@ -88,9 +88,9 @@ def test_what_is_derived_goes_on_without_the_logs_beginning(case: Callable[..., 
     def is_projected() -> bool:
         there = {
             kind: [(row.index, row.type, row.entry or row.value) for row in rows]
-            for kind, rows in plain(here, 0).items()
+            for kind, rows in read_output_topics(here, 0).items()
         }
-        return there == expected(here, 0)
+        return there == expected_records(here, 0)
 
     def is_modelled() -> bool:
         row = latest_entries(here.site).coverage[0]
@@ -103,11 +103,13 @@ def test_what_is_derived_goes_on_without_the_logs_beginning(case: Callable[..., 
 
 def must_list_all(here: Case) -> None:
     """Every job is listed as its last word says; of partition 1, which has no read model, the flushed state tells."""
-    words, wanted = latest_entries(here.site), last_words(here)
+    words = latest_entries(here.site)
+    wanted = last_words(here)
     assert [row.true_to > 0 for row in words.coverage] == [True, False]
     told = {job: (partition, word.phase, word.outcome, word.delta) for job, (partition, word) in words.jobs.items()}
     assert told == {job: (one, word.phase, word.outcome, word.delta) for job, (one, word) in wanted.items()}
     for partition in PARTITIONS:
         last = next(row for row in reversed(certified(here, partition)) if latest_entry_of(row)[0])
         found = history_of(here.site, latest_entry_of(last)[0], list(PARTITIONS))
-        assert (found[0], found[1][-1].number) == (partition, last.number)
+        assert found[0] == partition
+        assert found[1][-1].number == last.number

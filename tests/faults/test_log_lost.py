@@ -136,7 +136,7 @@ def test_a_log_without_its_beginning_is_named_at_the_start(case: Callable[..., C
 def _flushed(here: Case, load: Load) -> list[CommitRecord]:
     """Flush until each partition's state has seen a few blocks, and stop; the last markers."""
     service = here.launch("reconciler", "--flush-ms", "0")
-    service.says("ready")
+    service.wait_for_line("ready")
     partitions = range(here.site.genesis.partitions)
 
     def markers() -> list[CommitRecord]:
@@ -166,9 +166,9 @@ def test_a_log_that_lost_what_a_flush_had_seen_is_named_at_the_start(case: Calla
     log.create()
     log.put([[rows[0], *rows] for rows in saved])  # whole, each block one offset further on
     service = here.launch("reconciler")
-    service.says("recovered 2 partitions")
+    service.wait_for_line("recovered 2 partitions")
     assert "2 from the state" in service.said
-    here.watch_again()
+    here.restart_log_watcher()
     load.each = 50
     here.await_outcomes(work, load)
     here.judge(work)
@@ -216,5 +216,5 @@ def test_a_log_that_lost_what_nobody_had_seen_is_written_again_the_same(case: Ca
         return [tip[1:] for tip in log.tips()] == [tip[1:] for tip in tips]
 
     until(is_whole, "the log to be whole again")
-    here.watch_again()
+    here.restart_log_watcher()
     here.judge(work)

@@ -6,7 +6,7 @@ import json
 from collections.abc import Callable
 
 from support.cases.fault_case import Case
-from support.cases.plain_topics import await_plain, plain
+from support.cases.plain_topics import await_output_topics, read_output_topics
 from support.cases.workload import Workload, borg_rows
 from support.waiting import until
 
@@ -21,7 +21,7 @@ def test_two_projectors_at_once_write_everything_once(case: Callable[..., Case])
     here.await_outcomes(work, load)
     here.judge(work)
     here.launch("projector")
-    await_plain(here)
+    await_output_topics(here)
 
 
 def test_rejected_records_keep_their_bytes_and_their_neighbours(case: Callable[..., Case]) -> None:
@@ -36,7 +36,7 @@ def test_rejected_records_keep_their_bytes_and_their_neighbours(case: Callable[.
     here.await_outcomes(work, load)
 
     def letters() -> list[bytes | None]:
-        found = [row for p in range(2) for row in plain(here, p)["dead-letters"] if "mark" not in row.type]
+        found = [row for p in range(2) for row in read_output_topics(here, p)["dead-letters"] if "mark" not in row.type]
         assert all(json.loads(row.entry)["code"] for row in found)
         return sorted([row.value or b"" for row in found])
 

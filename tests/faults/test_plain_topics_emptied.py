@@ -9,7 +9,7 @@ from finality.kafka.client.connection import open_admin
 from finality.kafka.client.delete_records import delete_before
 from finality.kafka.client.read_to_end import last_records
 from support.cases.fault_case import Case
-from support.cases.plain_topics import await_plain, expected, plain
+from support.cases.plain_topics import await_output_topics, expected_records, read_output_topics
 from support.cases.workload import Workload, borg_rows
 from support.waiting import until
 
@@ -27,11 +27,14 @@ def test_a_quiet_topic_keeps_a_tail_and_an_emptied_one_stops_by_name(case: Calla
     reconciler = here.launch("reconciler", "--lease-ms", "1000")
     first = here.launch("projector")
     until(lambda: load.sent >= len(half.rows), "most of the load", lambda: load.step(len(half.rows)))
-    until(lambda: plain(here, 0)["commands"] and plain(here, 0)["outcomes"], "marks in the quiet topic")
+    until(
+        lambda: read_output_topics(here, 0)["commands"] and read_output_topics(here, 0)["outcomes"],
+        "marks in the quiet topic",
+    )
     reconciler.stop()
-    await_plain(here)  # so that no transaction is under way when the projector ends
+    await_output_topics(here)  # so that no transaction is under way when the projector ends
     first.stop()
-    seen = plain(here, 0)
+    seen = read_output_topics(here, 0)
     assert {row.type for row in seen["commands"]} == {"dev.finality.mark.v1"}
     (mark,) = last_records(here.kafka, here.site.names.topic("commands"), 0, 1, "read_committed")
     take(here, "commands", mark.offset)
@@ -56,8 +59,8 @@ def test_a_quiet_topic_keeps_a_tail_and_an_emptied_one_stops_by_name(case: Calla
 
     def whole(topic: str, known: int) -> bool:
         """What readers saw before and what came after one tail are the projection."""
-        rows = seen[topic][:known] + plain(here, 0)[topic][int(topic == "outcomes") :]
-        return [(row.index, row.type, row.entry or row.value) for row in rows] == expected(here, 0)[topic]
+        rows = seen[topic][:known] + read_output_topics(here, 0)[topic][int(topic == "outcomes") :]
+        return [(row.index, row.type, row.entry or row.value) for row in rows] == expected_records(here, 0)[topic]
 
     until(lambda: whole("outcomes", len(seen["outcomes"])), "every outcome, once")
     until(lambda: whole("commands", len(seen["commands"]) - 1), "every mark, once")
@@ -76,7 +79,7 @@ def test_large_dead_letters_follow_each_other(case: Callable[..., Case]) -> None
     here.await_outcomes(work, load)
 
     def letters() -> list[bytes | None]:
-        return sorted([row.value for p in range(2) for row in plain(here, p)["dead-letters"] if row.entry])
+        return sorted([row.value for p in range(2) for row in read_output_topics(here, p)["dead-letters"] if row.entry])
 
     until(lambda: letters() == sorted(large), lambda: f"letters of {[len(row or b'') for row in letters()]} bytes")
 

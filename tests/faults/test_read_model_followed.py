@@ -39,7 +39,8 @@ def test_jobs_are_told_as_the_log_has_them_with_any_model(case: Callable[..., Ca
     here = case()
     work = Workload(borg_rows(300))
     here.launch("reconciler", "--lease-ms", "1000")
-    one, two = here.launch("projector"), here.launch("projector")
+    one = here.launch("projector")
+    two = here.launch("projector")
     load = here.feed_load(work, each=20)
     client = redis.Redis.from_url(stack1.redis_url)
 
@@ -81,7 +82,8 @@ def test_jobs_are_told_as_the_log_has_them_with_any_model(case: Callable[..., Ca
     by_model = history_of(here.site, key, PARTITIONS)
     away = open_site(load_context(str(here.context("away", "redis://127.0.0.1:1"))), "primary")
     by_log = history_of(away, key, PARTITIONS)
-    assert (by_model[:2], by_model[2]) == (by_log[:2], "")
+    assert by_model[:2] == by_log[:2]
+    assert by_model[2] == ""
     assert "cannot be reached" in by_log[2]
     assert json.loads(by_model[1][-1].entry)["job"] == key
     assert "cannot be reached" in latest_entries(away).trouble

@@ -20,7 +20,7 @@ def test_a_redis_that_dies_and_forgets_is_survived(case: Callable[..., Case], st
     load = here.feed_load(work, each=2)
     voters = [here.launch("reconciler", "--replica", name, "--lease-ms", "1500") for name in ("r1", "r2", "r3")]
     for voter in voters:
-        voter.says("ready")
+        voter.wait_for_line("ready")
 
     def more_blocks(count: int) -> Callable[[], bool]:
         wanted = here.watch.blocks + count
@@ -44,7 +44,7 @@ def test_a_redis_that_dies_and_forgets_is_survived(case: Callable[..., Case], st
             load.step()
         here.flush()
         for voter in voters:
-            voter.says("Redis at ")
+            voter.wait_for_line("Redis at ")
     finally:
         server.start(deadline_s=90)
     until(more_blocks(2), "blocks after the restart", load.step)
@@ -54,7 +54,9 @@ def test_a_redis_that_dies_and_forgets_is_survived(case: Callable[..., Case], st
     here.await_outcomes(work, load)
     print(f"redis: {here.watch.terms} terms, longest silence {here.watch.longest_silence_s:.1f} s")
     for voter in voters:
-        voter.says("resolved after ")
+        voter.wait_for_line("resolved after ")
         told = [line.partition("Redis at ")[0] for line in voter.said.splitlines() if "cannot be reached" in line]
-        assert (told[0], told[1][:15], len(told)) == ("", "resolved after ", 2), f"{voter} says it once, and its end"
+        assert told[0] == "", f"{voter} says it once, and its end"
+        assert told[1][:15] == "resolved after ", f"{voter} says it once, and its end"
+        assert len(told) == 2, f"{voter} says it once, and its end"
     here.judge(work)

@@ -36,7 +36,7 @@ def test_a_bad_network_to_redis_is_survived(
             for name in VOTERS
         ]
         for voter in voters:
-            voter.says("ready")
+            voter.wait_for_line("ready")
         over = time.monotonic() + seconds
         while time.monotonic() < over:
             turn = next(turns)

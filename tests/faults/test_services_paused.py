@@ -11,7 +11,7 @@ import time
 from collections.abc import Callable
 
 from support.cases.fault_case import Case
-from support.cases.plain_topics import await_plain
+from support.cases.plain_topics import await_output_topics
 from support.cases.workload import Workload, borg_rows
 from support.waiting import until
 
@@ -24,10 +24,10 @@ def test_what_sleepers_finish_late_counts_once(case: Callable[..., Case]) -> Non
     here.launch("reconciler")
     first = here.launch("ingest")
     projector = here.launch("projector", "--at", "plain.submit:9:stop")
-    projector.stands_still(meanwhile=load.step)
+    projector.wait_until_suspended(meanwhile=load.step)
     first.stop()
     ingest = here.launch("ingest", "--at", "ingest.flush:9:stop")
-    ingest.stands_still(meanwhile=load.step)
+    ingest.wait_until_suspended(meanwhile=load.step)
     sleepers = (ingest, projector)
     stopped = time.monotonic()
     here.watch.read()
@@ -51,4 +51,4 @@ def test_what_sleepers_finish_late_counts_once(case: Callable[..., Case]) -> Non
         assert sleeper.code in (None, 3, 5), f"{sleeper} ended with {sleeper.code}"
     here.judge(work)
     here.launch("projector")
-    await_plain(here)
+    await_output_topics(here)

@@ -40,7 +40,7 @@ def flush(here: Case, service: Running, load: Load, position: int) -> None:
         marker = here.marker(partition)
         return marker is not None and marker.position >= position
 
-    service.says("ready")
+    service.wait_for_line("ready")
     for partition in range(here.site.genesis.partitions):
         until(lambda one=partition: flushed(one), lambda: f"flushes of {service}", load.step)
 
@@ -87,7 +87,7 @@ def test_a_new_machine_goes_on_from_kafka_alone(case: Callable[..., Case], stack
     expire_input(here, range(2))
     expire_log(here, 1)
     second = here.launch("reconciler", "--lease-ms", "1000")
-    second.says("recovered 2 partitions")
+    second.wait_for_line("recovered 2 partitions")
     assert "2 from the state" in second.said
     judge(here, load)
     here.finality("jobs", "list").ends(0)
@@ -96,7 +96,7 @@ def test_a_new_machine_goes_on_from_kafka_alone(case: Callable[..., Case], stack
     early = here.finality("contracts", "apply", str(contract), "--wait", "1")
     early.ends(3)
     assert "not all partitions processed the command within 1 s" in early.said
-    here.launch("reconciler", "--lease-ms", "1000").says("ready")
+    here.launch("reconciler", "--lease-ms", "1000").wait_for_line("ready")
     applied = here.finality("contracts", "apply", str(contract))
     applied.ends(0)
     assert "processed by 2 of 2 partitions" in applied.said
@@ -114,18 +114,18 @@ def test_a_spoilt_state_is_named_and_mended_or_refused(case: Callable[..., Case]
     first.stop()
     faults = ("flipped", "lost", "foreign")
     for partition, how in enumerate(faults):
-        here.spoil_state(partition, how)
+        here.corrupt_state(partition, how)
     second = here.launch("reconciler", "--lease-ms", "1000")
-    second.says("recovered 4 partitions")
+    second.wait_for_line("recovered 4 partitions")
     assert "1 from the state" in second.said
     assert "from genesis because of" in second.said
     flush(here, second, load, 1 + max(marker.position for one in range(4) if (marker := here.marker(one)) is not None))
     second.stop()
     third = here.launch("reconciler", "--lease-ms", "1000")
-    third.says("recovered 4 partitions")
+    third.wait_for_line("recovered 4 partitions")
     assert "4 from the state" in third.said
     judge(here, load)
-    here.spoil_state(2, "lost")
+    here.corrupt_state(2, "lost")
     expire_input(here, [2])
     last = here.finality("run", "reconciler", "--site", "primary", "--replica", "r1")
     last.ends(4)
@@ -148,7 +148,7 @@ def test_flushers_killed_or_fighting_leave_a_state_that_proves_itself(case: Call
     words = ("reconciler", "--lease-ms", "1000", "--flush-ms", "0")
     both = [here.launch(*words, config=here.context(f"ledger-{n}", f"{base}/{10 + n}")) for n in range(2)]
     for service in both:
-        service.says("ready")
+        service.wait_for_line("ready")
     here.watch.read()
     terms = here.watch.terms
 
@@ -161,7 +161,7 @@ def test_flushers_killed_or_fighting_leave_a_state_that_proves_itself(case: Call
         service.kill()
     expire_input(here, range(2))
     last = here.launch("reconciler", "--lease-ms", "1000")
-    last.says("recovered 2 partitions")
+    last.wait_for_line("recovered 2 partitions")
     assert "2 from the state" in last.said
     judge(here, load)
 

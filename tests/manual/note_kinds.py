@@ -49,7 +49,8 @@ This table covers all stored state, including the topics. See [Failover](../reco
 
 def page() -> str:
     """The text of the page."""
-    rows, remarks = [], []
+    rows = []
+    remarks = []
     for one in declared_collections():
         limit = f"{one.limit.maximum:,}{' per tenant' * one.limit.per_tenant}" if one.limit else "None"
         audited = "Yes" if one.audit or one.is_audited_by_writer else "No"

@@ -46,7 +46,8 @@ def fenced(page: str, language: str) -> list[str]:
 
 def blocks(page: str) -> list[Block]:
     text = (DOCS / page).read_text("utf-8")
-    fences, found = list(_FENCE.finditer(text)), []
+    fences = list(_FENCE.finditer(text))
+    found = []
     for fence, after in zip(fences, [*fences[1:], None], strict=False):
         if fence[1] == "sh":
             headings = re.findall(r"^##? (.+)$", _FENCE.sub("", text[: fence.start()]), re.M)
@@ -72,7 +73,7 @@ def user_shell(folder: Path) -> Iterator[Shell]:
     """A shell in which `finality` is the command of this checkout."""
     shell = Shell(folder)
     try:
-        shell.tell(f"export PATH={Path(sys.executable).parent}:$PATH")
+        shell.run(f"export PATH={Path(sys.executable).parent}:$PATH")
         yield shell
     finally:
         shell.close()
@@ -92,23 +93,23 @@ class Quickstart:
         while self._left and int(self._left[0].heading.partition(".")[0]) <= step:
             block = self._left.pop(0)
             text = block.text.replace("serve --local", "serve --local --listen 127.0.0.1:8080")
-            before = len(self._shell.said())
-            self._shell.tell("failed=; trap 'failed=$BASH_COMMAND' ERR")
-            self._shell.tell(text.replace("127.0.0.1:8080", self._address))
-            assert self._shell.tell('test -z "$failed"') == 0, f"{text}\n{self._shell.said()[before:]}"
+            before = len(self._shell.output())
+            self._shell.run("failed=; trap 'failed=$BASH_COMMAND' ERR")
+            self._shell.run(text.replace("127.0.0.1:8080", self._address))
+            assert self._shell.run('test -z "$failed"') == 0, f"{text}\n{self._shell.output()[before:]}"
             self._await_output(block, before)
 
     def _await_output(self, block: Block, before: int) -> None:
         wanted = [_without_times(line) for line in block.shown.replace("127.0.0.1:8080", self._address).splitlines()]
 
         def missing() -> list[str]:
-            said = {_without_times(line) for line in self._shell.said()[before:].splitlines()}
+            said = {_without_times(line) for line in self._shell.output()[before:].splitlines()}
             return [line for line in wanted if line and line not in said]
 
         def repeat() -> None:
-            self._shell.tell("\n".join(filter(_READS.fullmatch, block.lines)))
+            self._shell.run("\n".join(filter(_READS.fullmatch, block.lines)))
 
-        until(lambda: not missing(), lambda: f"{missing()} in {self._shell.said()[-2000:]}", repeat)
+        until(lambda: not missing(), lambda: f"{missing()} in {self._shell.output()[-2000:]}", repeat)
 
 
 def _without_times(line: str) -> str:

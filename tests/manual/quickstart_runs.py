@@ -29,7 +29,7 @@ from manual.pages import fenced
 from support.api.api_case import ApiCase
 from support.api.gate_case import GateCase
 from support.api.recurring_jobs import SITE, current_fold
-from support.histories.borg_history import written
+from support.histories.borg_history import encoded_event
 
 
 @contextmanager
@@ -43,11 +43,13 @@ def served_run(folder: Path, *, is_rerun: bool) -> Iterator[str]:
     phases = ("RUNNING", "FAILED", "RUNNING", "SUCCEEDED") if is_rerun else ("RUNNING", "FAILED")
     start = int(time.time()) - 10
     events = [
-        written(Event(job=job, name="nightly", attempt=1 + step // 2, at=str((start + step) * 10**9), phase=phase))
+        encoded_event(
+            Event(job=job, name="nightly", attempt=1 + step // 2, at=str((start + step) * 10**9), phase=phase)
+        )
         for step, phase in enumerate(phases)
     ]
     # Log time follows the events here, and it reaches the present only when two jobs agree on the time.
-    clock = [written(Event(job=f"other/s/i/run/{name}", at=str(start * 10**9), phase="RUNNING")) for name in "ab"]
+    clock = [encoded_event(Event(job=f"other/s/i/run/{name}", at=str(start * 10**9), phase="RUNNING")) for name in "ab"]
     gate = GateCase(is_local=True)
     gate.now = time.time_ns()
     routes = [session_routes(gate.gate), alert_routes(gate.gate, gate.gate.noted.listing, gate.gate)]

@@ -1,13 +1,13 @@
-"""Writes the command reference and the metrics reference: .venv/bin/python tests/manual/references.py
+"""Writes the generated reference pages: PYTHONPATH=tests .venv/bin/python tests/manual/references.py
 
-The pages are built from the command tree and the metric table themselves, never from rendered help output. They
-therefore do not depend on the terminal, the environment or the machine.
+The pages of commands and metrics are built from the command tree and the metric table themselves, never from rendered
+help output. They therefore do not depend on the terminal, the environment or the machine. `generated/` builds the rest.
 """
 
 from __future__ import annotations
 
 import re
-import textwrap
+from collections import Counter
 from collections.abc import Iterator, Sequence
 from enum import Enum
 from pathlib import Path
@@ -18,15 +18,18 @@ import yaml
 
 from finality.cli.main import PANELS, command_line
 from finality.core.metrics import FIGURES, MetricDefinition
+from manual.generated.chart_values import CHART_PAGE, chart_page
+from manual.generated.markdown import escaped, page, paragraphs, table, wrapped
+from manual.generated.routes import ROUTES_PAGE, routes_page
+from manual.generated.settings import COMPATIBILITY_PAGE, CONFIGURATION_PAGE, with_defaults, with_old_names
 
 ROOT = Path(__file__).resolve().parents[2]
 CLI_FOLDER = ROOT / "docs/reference/cli"
 METRICS_PAGE = ROOT / "docs/reference/METRICS.md"
 ALERT_RULES = ROOT / "deploy" / "monitoring" / "alerts.yaml"
-COMMAND = ".venv/bin/python tests/manual/references.py"
-NOTICE = f"<!-- Generated from the code. Do not edit; run {COMMAND} -->"
 
-_WIDTH = 140
+_SHARED_BY = 20  # An option that at least this many commands share is described once.
+_COLUMNS = ("Argument or option", "Default", "Description")
 _VALUE_NAMES = {"str": "TEXT", "int": "INTEGER", "float": "NUMBER", "Path": "PATH"}
 _EXAMPLE = re.compile(r"Examples?:\s*")
 _CLI_INTRODUCTION = """\
@@ -48,19 +51,41 @@ The last column lists the [Prometheus alert rules](../../deploy/monitoring/alert
 [a Grafana dashboard](../../deploy/monitoring/dashboard.json)."""
 
 
+Row = tuple[str, str, str]
+
+
 def pages() -> dict[Path, str]:
     """The text of every generated page."""
     root: Any = typer.main.get_command(command_line())
-    found = {CLI_FOLDER / "README.md": _overview(root), METRICS_PAGE: _metrics()}
+    shared = _shared_options(root)
+    found = {
+        CLI_FOLDER / "README.md": _overview(root, shared),
+        METRICS_PAGE: _metrics(),
+        ROUTES_PAGE: routes_page(),
+        CHART_PAGE: chart_page(),
+        CONFIGURATION_PAGE: with_defaults(CONFIGURATION_PAGE.read_text("utf-8")),
+        COMPATIBILITY_PAGE: with_old_names(COMPATIBILITY_PAGE.read_text("utf-8")),
+    }
     for name, command in _children(root):
-        path, back = f"finality {name}", "[All commands and global options](README.md)"
-        parts = [*_help(command), *_sections(command, path)] if _children(command) else _section(command, path)[1:]
-        found[CLI_FOLDER / f"{name}.md"] = _page(f"# {path}", back, *parts)
+        path = f"finality {name}"
+        if _children(command):
+            parts = [*_help(command), *_sections(command, path, shared)]
+        else:
+            parts = _section(command, path, shared)[1:]
+        found[CLI_FOLDER / f"{name}.md"] = page(f"# {path}", "[All commands and global options](README.md)", *parts)
     return found
 
 
-def _page(*blocks: str) -> str:
-    return "\n\n".join([NOTICE, *blocks]) + "\n"
+def _shared_options(root: Any) -> list[Row]:
+    counts = Counter(_option_rows(root))
+    return sorted(row for row, count in counts.items() if count >= _SHARED_BY)
+
+
+def _option_rows(command: Any) -> Iterator[Row]:
+    """The rows of the options of a command and of all its subcommands."""
+    yield from map(_option_row, _visible(command, "option"))
+    for _, child in _children(command):
+        yield from _option_rows(child)
 
 
 def _children(command: Any) -> list[tuple[str, Any]]:
@@ -70,60 +95,67 @@ def _children(command: Any) -> list[tuple[str, Any]]:
     return [(name, command.commands[name]) for name in command.list_commands(None) if not command.commands[name].hidden]
 
 
-def _overview(root: Any) -> str:
+def _overview(root: Any, shared: Sequence[Row]) -> str:
     rows = {}
     for name, command in _children(root):
-        summary = re.split(r"(?<=\.) (?=[A-Z])", _paragraphs(command.help)[0])[0]
-        rows[name] = (f"[{name}]({name}.md)", _escaped(summary))
-    return _page(
+        summary = re.split(r"(?<=\.) (?=[A-Z])", paragraphs(command.help)[0])[0]
+        rows[name] = (f"[{name}]({name}.md)", escaped(summary))
+    return page(
         "# Command reference",
-        _wrapped(_CLI_INTRODUCTION),
+        wrapped(_CLI_INTRODUCTION),
         *(
-            f"## {title}\n\n" + _table(("Command", "Purpose"), [rows[name] for name in names])
+            f"## {title}\n\n" + table(("Command", "Purpose"), [rows[name] for name in names])
             for title, names in PANELS.items()
         ),
         "## Global options",
-        *_parameters(root),
+        *_parameters(root, ()),
+        "## Shared options",
+        "These options mean the same in every command that lists them as shared.",
+        table(_COLUMNS, shared),
     )
 
 
-def _sections(group: Any, path: str) -> Iterator[str]:
+def _sections(group: Any, path: str, shared: Sequence[Row]) -> Iterator[str]:
     for name, command in _children(group):
         if _children(command):
-            yield from (f"## {path} {name}", *_help(command), *_sections(command, f"{path} {name}"))
+            yield from (f"## {path} {name}", *_help(command), *_sections(command, f"{path} {name}", shared))
         else:
-            yield from _section(command, f"{path} {name}")
+            yield from _section(command, f"{path} {name}", shared)
 
 
-def _section(command: Any, path: str) -> list[str]:
+def _section(command: Any, path: str, shared: Sequence[Row]) -> list[str]:
     usage = [path, *(["[OPTIONS]"] if _visible(command, "option") else [])]
     for argument in _visible(command, "argument"):
         usage.append(_argument_name(argument) if argument.required else f"[{_argument_name(argument)}]")
-    return [f"## {path}", f"Usage: <code>{' '.join(usage)}</code>", *_help(command), *_parameters(command)]
+    return [f"## {path}", f"Usage: <code>{' '.join(usage)}</code>", *_help(command), *_parameters(command, shared)]
 
 
 def _help(command: Any) -> Iterator[str]:
     """The paragraphs of the help text. Examples become shell blocks, so the test of documented commands checks them."""
-    for paragraph in (*_paragraphs(command.help), *_paragraphs(command.epilog)):
+    for paragraph in (*paragraphs(command.help), *paragraphs(command.epilog)):
         if _EXAMPLE.match(paragraph):
             examples = (example.strip() for example in _EXAMPLE.split(paragraph)[1:])
             yield "\n".join(["```sh", *examples, "```"])
         else:
-            yield _wrapped(_escaped(paragraph))
-
-
-def _paragraphs(text: str | None) -> list[str]:
-    return [" ".join(part.split()) for part in re.split(r"\n\s*\n", text or "") if part.strip()]
+            yield wrapped(escaped(paragraph))
 
 
 def _visible(command: Any, kind: str) -> list[Any]:
     return [parameter for parameter in command.params if parameter.param_type_name == kind and not parameter.hidden]
 
 
-def _parameters(command: Any) -> list[str]:
+def _parameters(command: Any, shared: Sequence[Row]) -> list[str]:
     rows = [(f"`{_argument_name(argument)}`", *_details(argument)) for argument in _visible(command, "argument")]
-    rows += [(_option_name(option), *_details(option)) for option in _visible(command, "option")]
-    return [_table(("Argument or option", "Default", "Description"), rows)] if rows else []
+    rows += map(_option_row, _visible(command, "option"))
+    own = [row for row in rows if row not in shared]
+    blocks = [table(_COLUMNS, own)] if own else []
+    if names := [re.sub(r" [A-Z]+`", "`", row[0]) for row in rows if row in shared]:
+        blocks.append(f"[Shared options](README.md#shared-options): {', '.join(names)}.")
+    return blocks
+
+
+def _option_row(option: Any) -> Row:
+    return (_option_name(option), *_details(option))
 
 
 def _argument_name(argument: Any) -> str:
@@ -138,7 +170,7 @@ def _option_name(option: Any) -> str:
 
 def _details(parameter: Any) -> tuple[str, str]:
     """The default and the description."""
-    sentences = [_escaped(paragraph) for paragraph in _paragraphs(parameter.help)]
+    sentences = [escaped(paragraph) for paragraph in paragraphs(parameter.help)]
     if parameter.type_descriptor.is_choice:
         sentences.append(f"Values: {', '.join(map(_literal, parameter.type_descriptor.choices))}.")
     limits = (("Minimum", parameter.min), ("Maximum", parameter.max))
@@ -156,7 +188,7 @@ def _default(parameter: Any) -> str:
     if parameter.required:
         return "required"
     if isinstance(parameter.show_default, str):
-        return _escaped(parameter.show_default)
+        return escaped(parameter.show_default)
     if isinstance(default, bool):
         return "on" if default else ""
     if default is None or default == "" or callable(default) or not parameter.show_default:
@@ -171,33 +203,19 @@ def _literal(value: Any) -> str:
 def _metrics() -> str:
     rules = [rule for group in yaml.safe_load(ALERT_RULES.read_text("utf-8"))["groups"] for rule in group["rules"]]
     rows = [_metric_row(name, FIGURES[name], rules) for name in sorted(FIGURES)]
-    return _page(
+    return page(
         "# Metrics reference",
-        *map(_wrapped, _paragraphs(_METRICS_INTRODUCTION)),
-        _table(("Metric", "Type", "Labels", "Meaning", "Alert rules"), rows),
+        *map(wrapped, paragraphs(_METRICS_INTRODUCTION)),
+        table(("Metric", "Type", "Labels", "Meaning", "Alert rules"), rows),
     )
 
 
 def _metric_row(name: str, meaning: MetricDefinition, rules: Sequence[dict[str, Any]]) -> tuple[str, ...]:
     series = re.compile(rf"\b{name}(_bucket|_sum|_count)?\b")
     alerts = dict.fromkeys(rule["alert"] for rule in rules if "alert" in rule and series.search(rule["expr"]))
-    labels, text = ", ".join(map(_literal, meaning.labels)), _escaped(meaning.text).rstrip(".") + "."
+    labels = ", ".join(map(_literal, meaning.labels))
+    text = escaped(meaning.text).rstrip(".") + "."
     return f"`{name}`", meaning.kind, labels, text, ", ".join(map(_literal, alerts))
-
-
-def _table(headings: Sequence[str], rows: Sequence[Sequence[str]]) -> str:
-    lines = [headings, ["---"] * len(headings), *rows]
-    return "\n".join("| " + " | ".join(cell.replace("|", "\\|") for cell in line) + " |" for line in lines)
-
-
-def _escaped(text: str) -> str:
-    """Plain text in which Markdown finds no emphasis or HTML. Spans between backticks stay as they are."""
-    parts = re.split(r"(`[^`]*`)", text)
-    return "".join(part if number % 2 else re.sub(r"([*<])", r"\\\1", part) for number, part in enumerate(parts))
-
-
-def _wrapped(text: str) -> str:
-    return textwrap.fill(" ".join(text.split()), _WIDTH, break_long_words=False, break_on_hyphens=False)
 
 
 def main() -> None:

@@ -18,7 +18,8 @@ from support.web.chromium import chromium
 
 def capture(url: str, name: str, text: str, height: int) -> None:
     """Save the top of a page, once it shows this text."""
-    script, image = Path(__file__).with_name("capture_page.py"), DOCS / "images" / f"{name}.png"
+    script = Path(__file__).with_name("capture_page.py")
+    image = DOCS / "images" / f"{name}.png"
     command = [programs_of("browser") / "python", script, chromium(), url, text, str(height), image]
     subprocess.run(command, env=clean_variables(), check=True, timeout=300)
     print(f"wrote {image.relative_to(DOCS.parent)}")

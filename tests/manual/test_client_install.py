@@ -10,5 +10,5 @@ def test_the_client_can_be_installed_with_one_dependency(tmp_path):
     with user_shell(tmp_path) as shell:
         lines = [line for block in blocks("reference/CLIENT.md") for line in block.lines]
         for line in ("python -m venv env", "source env/bin/activate", *lines, "python -c 'import finality.client'"):
-            assert shell.tell(line) == 0, f"{line}\n{shell.said()}"
-        assert shell.tell("python -c 'import confluent_kafka'") == 1
+            assert shell.run(line) == 0, f"{line}\n{shell.output()}"
+        assert shell.run("python -c 'import confluent_kafka'") == 1

@@ -90,17 +90,17 @@ class Reader:
         self._config = config
 
     def type(self, line):
-        before = len(self.shell.said())
+        before = len(self.shell.output())
         line = self._filled(line)
         if re.match(r"finality (run|serve) ", line):
             self._start(line.removesuffix("&"), before)
         else:
             code = 1 if "contracts diff" in line else 0  # The contract is not applied yet, so it differs.
-            assert self.shell.tell(line) == code, f"{line}\n{self.shell.said()[before:]}"
+            assert self.shell.run(line) == code, f"{line}\n{self.shell.output()[before:]}"
 
     def _filled(self, line):
         if "$TOKEN" in line:
-            self.shell.tell(f"TOKEN={re.findall(r'finality_[0-9a-f]+_[0-9a-f]+', self.shell.said())[0]}")
+            self.shell.run(f"TOKEN={re.findall(r'finality_[0-9a-f]+_[0-9a-f]+', self.shell.output())[0]}")
         if "unsilence" in line:
             return "finality alerts unsilence $(finality alerts silences --json | grep -m1 '\"id\"' | cut -d'\"' -f4)"
         line = re.sub(r"finality\.example\.com(:8443)?|0\.0\.0\.0:8443", f"127.0.0.1:{self._tls_port}", line)
@@ -112,21 +112,22 @@ class Reader:
         is_site = " serve " in line
         more = f"--listen 127.0.0.1:{self.port if is_site else 0}" if "--listen" not in line else ""
         only = "--only ingest,reconciler,projector,api,validator,executor" if is_site else ""
-        self.shell.tell(f"{line} {more} {only} & last=$!")
+        self.shell.run(f"{line} {more} {only} & last=$!")
         ready = "The dashboard is at" if is_site else '"event": "running"'
 
         def is_ready():
-            assert self.shell.tell("kill -0 $last") == 0, self.shell.said()[before:]
-            return ready in self.shell.said()[before:]
+            assert self.shell.run("kill -0 $last") == 0, self.shell.output()[before:]
+            return ready in self.shell.output()[before:]
 
         until(is_ready, line)
         if not is_site and "--tls-cert" not in line:
-            assert self.shell.tell("kill $last && wait $last") == 0, self.shell.said()[before:]
+            assert self.shell.run("kill $last && wait $last") == 0, self.shell.output()[before:]
 
 
 @pytest.fixture(scope="module")
 def reader(stack1, tmp_path_factory):
-    folder, receiver = tmp_path_factory.mktemp("manual"), WebhookServer(lambda: time.time_ns() // 10**6)
+    folder = tmp_path_factory.mktemp("manual")
+    receiver = WebhookServer(lambda: time.time_ns() // 10**6)
     hook = f'[alerts.receivers.oncall]\nkind = "webhook"\nurl = "{receiver.url}/hook"\nkey = "{SECRET}"\n'
     tables = [hook, fenced("monitor/ACTIONS.md", "toml")[0], *fenced("capacity/SCALING.md", "toml")[:2]]
     config = write_config(folder, stack1, more="".join(tables))
@@ -134,7 +135,7 @@ def reader(stack1, tmp_path_factory):
     (folder / "actions" / "rerun.yaml").write_text(fenced("monitor/ACTIONS.md", "yaml")[0])
     (folder / "nightly.yaml").write_text(fenced("contracts/CONTRACTS.md", "yaml")[0])
     with user_shell(folder) as shell:
-        assert shell.tell(FILES) == 0, shell.said()
+        assert shell.run(FILES) == 0, shell.output()
         made = Reader(shell, config)
         for line in commands_of("operate/INSTALL.md"):
             made.type(line)
@@ -146,7 +147,7 @@ def reader(stack1, tmp_path_factory):
         states = [f"{url.partition('jobs/')[0]}jobs/{key}/contract-state" for key in SERIES_JOBS]
         until(lambda: all(re.search('"outcome":"(SAT|VIO)', request(one)[1]) for one in states), "the sample series")
         yield made
-        shell.tell("kill $(jobs -p); wait")
+        shell.run("kill $(jobs -p); wait")
     receiver.close()
 
 

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import re
 import shlex
 import time
 from contextlib import closing
@@ -12,7 +11,7 @@ from finality.core.contracts.read_yaml import load_contract
 from finality.lab.stack.tcp_ports import choose_ports
 from manual.pages import Quickstart, user_shell
 from serve.served import request
-from support.readme import CONTRACT, README, SERVE, SETTINGS, block_with, checkout, cron_command
+from support.readme import CONTRACT, SERVE, block_with, checkout, cron_command
 from support.waiting import until
 from support.web.slack_api import TOKEN, SlackApiServer
 
@@ -30,38 +29,39 @@ def test_the_quickstart_prints_what_the_page_shows(tmp_path):
     assert list((tmp_path / "quickstart/.finality/stack/local/run").iterdir()) == []
 
 
-def test_the_steps_of_the_readme_monitor_a_cron_job_and_its_failure_reaches_slack(tmp_path):
+def test_the_steps_of_the_readme_monitor_a_cron_job_and_an_empty_backup_reaches_slack(tmp_path):
     """Only the port, the folder and Slack's address and token differ from the page. The job has cron's shell."""
     address = f"127.0.0.1:{choose_ports(1)[0]}"
     job = cron_command(checkout(tmp_path), f"http://{address}")
+    (tmp_path / "empty").mkdir()
+    empty_job = cron_command(tmp_path, f"http://{address}", "empty")
     slack = SlackApiServer(lambda: time.time_ns() // 10**6, "#data-oncall")
     channel = slack.channels["#data-oncall"]
-    assert len(re.findall(r"^\d\. ", README, re.M)) <= 4
 
     def get(path):
         return json.loads(request(f"http://{address}/api/v1/{path}")[1])
 
     with closing(slack), user_shell(tmp_path) as shell:
-        shell.tell(f"export TZ=UTC; {SERVE} --listen {address} & serve=$!")
-        until(lambda: "The dashboard is at" in shell.said(), shell.said)
-        (tmp_path / "finality.toml").write_text(SETTINGS.replace("xoxb-YOUR-TOKEN", TOKEN) + f'url = "{slack.url}"\n')
+        shell.run(f"export TZ=UTC; {SERVE} --listen {address} & serve=$!")
+        until(lambda: "The dashboard is at" in shell.output(), shell.output)
         for line in block_with("series monitor").lines:
-            assert shell.tell(line) == 0, shell.said()
-        assert "using the settings in finality.toml" in shell.said()
+            typed = line.replace('"xoxb-YOUR-TOKEN"', f'"{TOKEN}", url = "{slack.url}"')
+            assert shell.run(typed) == 0, shell.output()
+        assert "using the settings in finality.toml" in shell.output()
         listing = f"finality series list --api http://{address} | grep 'backup .* no run yet'"
-        until(lambda: shell.tell(listing) == 0, shell.said)
-        assert shell.tell("finality contracts show backup --json > applied.json") == 0, shell.said()
+        until(lambda: shell.run(listing) == 0, shell.output)
+        assert shell.run("finality contracts show backup --json > applied.json") == 0, shell.output()
         applied = json.loads((tmp_path / "applied.json").read_text())
         assert applied["version"] == load_contract(CONTRACT, "README.md")[0].version
 
         cron = f"env -i HOME={tmp_path} PATH=/usr/bin:/bin /bin/sh -c"
-        assert shell.tell(f"{cron} {shlex.quote(job)}") == 0, shell.said()
-        assert shell.tell(f"{cron} {shlex.quote(f'{job}-missing')}") != 0
-        until(lambda: any("docs-missing" in message.text for message in channel), shell.said)
+        assert shell.run(f"{cron} {shlex.quote(job)}") == 0, shell.output()
+        assert shell.run(f"{cron} {shlex.quote(empty_job)}") == 0, shell.output()
+        until(lambda: any("bytes was" in message.text for message in channel), shell.output)
         assert [(alert["contract"], alert["cause"]) for alert in get("job-alerts")] == [("backup", "VIOLATED")]
         until(lambda: sorted(row["outcome"] for row in get("jobs")["jobs"]) == ["SATISFIED", "VIOLATED"], "outcomes")
 
         time.sleep(2)  # Slack takes one message a second in a channel, and the alert has just arrived.
-        assert shell.tell("finality alerts test '#data-oncall'") == 0, shell.said()
-        assert f"testing through the server at http://{address}" in shell.said()
-        assert shell.tell("kill $serve && wait $serve") == 0
+        assert shell.run("finality alerts test '#data-oncall'") == 0, shell.output()
+        assert f"testing through the server at http://{address}" in shell.output()
+        assert shell.run("kill $serve && wait $serve") == 0

@@ -13,9 +13,9 @@ import pytest
 
 from finality.lab.demo import packaged
 from finality.lab.expected_outcomes import truth_of_table
-from support.command import Ended, faults_of, finality
+from support.command import CommandResult, faults_of, finality
 from support.readme import block_with, checkout
-from support.shell import SECONDS, Shell
+from support.shell import TIMEOUT_S, Shell
 
 LINES = block_with("stack up").lines
 KEY = "acme/canonical/nightly/training/ranking-0309"
@@ -30,10 +30,10 @@ def shell(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Shell]:
     found = Shell(checkout(tmp_path_factory.mktemp("readme")))
     try:
         for line in LINES[: _place("replay") + 1]:
-            assert tell(found, line) == 0, f"{line}\n{found.said()}"
+            assert tell(found, line) == 0, f"{line}\n{found.output()}"
         yield found
     finally:
-        found.tell(".venv/bin/finality stack down --delete")
+        found.run(".venv/bin/finality stack down --delete")
         found.close()
 
 
@@ -42,9 +42,9 @@ def _place(words: str) -> int:
     return place
 
 
-def ask(shell: Shell, *words: object) -> Ended:
+def ask(shell: Shell, *words: object) -> CommandResult:
     """A command's answer; one that could not reach a starved broker (exit 3) is asked again, as a script would."""
-    deadline = time.monotonic() + SECONDS
+    deadline = time.monotonic() + TIMEOUT_S
     while True:
         done = finality(*words, folder=shell.folder)
         if done.code != 3 or time.monotonic() > deadline:
@@ -53,9 +53,9 @@ def ask(shell: Shell, *words: object) -> Ended:
 
 def tell(shell: Shell, line: str) -> int:
     """The same for a line of the block that may be run twice."""
-    deadline = time.monotonic() + SECONDS
+    deadline = time.monotonic() + TIMEOUT_S
     while True:
-        code = shell.tell(line)
+        code = shell.run(line)
         away = code == 3 and re.search(r"finality (setup|contracts|jobs|site|verify)", line)
         if not away or time.monotonic() > deadline:
             return code
@@ -64,19 +64,20 @@ def tell(shell: Shell, line: str) -> int:
 def document_of(shell: Shell, name: str, *words: str) -> Any:
     """What a command prints with --json: one document of its schema, and nothing beside it."""
     done = ask(shell, *words, "--json")
-    assert (done.code, done.err) == (0, ""), done
+    assert done.code == 0, done
+    assert done.err == "", done
     assert faults_of(name, done.document) == []
     return done.document
 
 
 def all_jobs(shell: Shell) -> dict[str, Any]:
     """The listing, once every job in it stands as a person wrote it down."""
-    deadline = time.monotonic() + SECONDS
+    deadline = time.monotonic() + TIMEOUT_S
     while True:
         found: dict[str, Any] = document_of(shell, "jobs-list", "jobs", "list", "--limit", "0")
         if {job["key"]: (job["phase"], job["outcome"]) for job in found["jobs"]} == TRUTH:
             return found
-        assert time.monotonic() < deadline, (found, shell.said())
+        assert time.monotonic() < deadline, (found, shell.output())
         time.sleep(0.5)
 
 
@@ -84,7 +85,8 @@ def test_listing_shows_every_job(shell: Shell) -> None:
     jobs = all_jobs(shell)["jobs"]
     assert {job["contract"] for job in jobs} == {"nightly-models"}
     few = document_of(shell, "jobs-list", "jobs", "list", "--outcome", "violated", "--limit", "3")
-    assert (few["total"], len(few["jobs"])) == (4, 3)
+    assert few["total"] == 4
+    assert len(few["jobs"]) == 3
     people = ask(shell, "jobs", "list", "*/training/*", "--since", "2026-03-10", "--tenant", "acme")
     assert people.code == 0
     ended = [(job["key"], job["outcome"]) for job in jobs if "/training/" in job["key"] and job["ended"] >= MARCH_10]
@@ -97,11 +99,13 @@ def test_listing_shows_every_job(shell: Shell) -> None:
 def test_a_job_shows_its_proof(shell: Shell) -> None:
     all_jobs(shell)
     job = document_of(shell, "jobs-show", "jobs", "show", KEY)
-    assert (job["outcome"], job["delta"]) == ("VIOLATED", {"metrics.accuracy": "UNMET"})
+    assert job["outcome"] == "VIOLATED"
+    assert job["delta"] == {"metrics.accuracy": "UNMET"}
     assert json.loads(job["proof"]["entry"])["job"] == KEY
     assert job["proof"]["voters"] == ["r1"]
     people = ask(shell, "jobs", "show", KEY)
-    assert (people.code, job["proof"]["chain"] in people.out) == (0, True)
+    assert people.code == 0
+    assert job["proof"]["chain"] in people.out
 
 
 def test_wrong_words_are_named(shell: Shell) -> None:
@@ -111,12 +115,15 @@ def test_wrong_words_are_named(shell: Shell) -> None:
         (("verify", "--site", "primry"), "primary"),
     ):
         done = ask(shell, *words)
-        assert (done.code, says in done.err, done.err.count("\n")) == (2, True, 1), done
+        assert done.code == 2, done
+        assert says in done.err, done
+        assert done.err.count("\n") == 1, done
 
 
 def test_wrong_keys_are_named(shell: Shell) -> None:
     absent = ask(shell, "jobs", "show", "default/google-borg/default/job/1")
-    assert (absent.code, "finality jobs list" in absent.err) == (2, True)
+    assert absent.code == 2
+    assert "finality jobs list" in absent.err
     assert ask(shell, "jobs", "show", "no-key").code == 2
 
 
@@ -143,6 +150,6 @@ def test_the_rest_of_the_block_works(shell: Shell) -> None:
     """Last in this file: it ends with the stack's end."""
     all_jobs(shell)
     for line in LINES[_place("replay") + 1 :]:
-        assert tell(shell, line) == 0, f"{line}\n{shell.said()}"
+        assert tell(shell, line) == 0, f"{line}\n{shell.output()}"
     assert not (shell.folder / ".finality" / "stack" / "default").exists()
-    assert "Traceback" not in shell.said()
+    assert "Traceback" not in shell.output()

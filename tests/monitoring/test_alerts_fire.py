@@ -11,7 +11,7 @@ import pytest
 
 from finality.lab.stack import Stack
 from finality.lab.stack.tcp_ports import choose_ports
-from support.cases.case_fixtures import cases, cases_on
+from support.cases.case_fixtures import case_factory, case_factory_on
 from support.cases.fault_case import Case
 from support.cases.site_case import SiteCase
 from support.cases.voters import Voters
@@ -26,13 +26,13 @@ PATIENCE_S = 180
 @pytest.fixture
 def case(stack1: Stack, tmp_path: Path) -> Iterator[Callable[..., Case]]:
     """Makes cases on one site."""
-    yield from cases_on(stack1, tmp_path)
+    yield from case_factory_on(stack1, tmp_path)
 
 
 @pytest.fixture
 def sites(stack1: Stack, tmp_path: Path) -> Iterator[Callable[..., SiteCase]]:
     """Makes cases on two."""
-    yield from cases(tmp_path, lambda own, **options: SiteCase(own, stack1, **options))
+    yield from case_factory(tmp_path, lambda own, **options: SiteCase(own, stack1, **options))
 
 
 @pytest.fixture
@@ -75,8 +75,10 @@ def test_alerts_of_voters_ingest_and_learner(case: Callable[..., Case], promethe
         here.launch("ingest", "--http", str(ports["ingest"]))
         here.launch("projector", "--http", str(ports["projector"]))
         learner = here.launch("learner", "--replica", "wrong", "--plant", "fold:30", "--http", str(ports["learner"]))
-        until(lambda: here.watch.read() or here.watch.blocks > 3, "blocks", voters.drip(load))
-        until(lambda: load.sent >= 100, "events beyond the positions of the planted faults", voters.drip(load))
+        until(lambda: here.watch.read() or here.watch.blocks > 3, "blocks", voters.throttled_step(load))
+        until(
+            lambda: load.sent >= 100, "events beyond the positions of the planted faults", voters.throttled_step(load)
+        )
         fires(prometheus, ("FinalityClockWrong", "r3"), ("FinalityQuarantined", "r5"))
         fires(prometheus, ("FinalityLearnerDiffers", ""))
         here.raw_load(Workload(borg_rows(1)), rows=[b"neither,row,nor,document"]).finish()
@@ -104,8 +106,8 @@ def test_a_copy_that_grows_old(sites: Callable[..., SiteCase], stack1: Stack, pr
     here = sites(partitions=1)
     (port,) = choose_ports(1)
     load = here.feed_load(Workload(borg_rows(300)), each=1)
-    here.launch("reconciler").says("ready")
-    here.copier("--http", str(port)).says("ready", load.step)
+    here.launch("reconciler").wait_for_line("ready")
+    here.copier("--http", str(port)).wait_for_line("ready", load.step)
     prometheus.watch({"copier": port})
     until(lambda: prometheus.query("finality_copied_records > 1"), "a copied record", load.step)
     pid = stack1.brokers("dr")[0].pid

@@ -6,7 +6,9 @@ import subprocess
 from finality.core.metrics import FIGURES
 from support.servers.prometheus import RULES, tool
 
-RISING, FALLING, COUNTING = "0x9 1x80", "1x9 0x80", "0x9 1+1x80"
+RISING = "0x9 1x80"
+FALLING = "1x9 0x80"
+COUNTING = "0x9 1+1x80"
 CASES = {  # rule: its metric, the values at one per minute, and the minutes that it may take to fire
     "FinalitySystemAlert": ("finality_monitor_alerts", RISING, 0),
     "FinalityReloadFailed": ("finality_settings_reload_failed", RISING, 5),

@@ -18,7 +18,8 @@ from finality.testing import running_finality
 from support.cases.workload import SOURCE, borg_rows
 from support.waiting import until
 
-TRACE, SPAN = "4bf92f3577b34da6a3ce929d0e0e4736", "00f067aa0ba902b7"
+TRACE = "4bf92f3577b34da6a3ce929d0e0e4736"
+SPAN = "00f067aa0ba902b7"
 
 
 @pytest.fixture

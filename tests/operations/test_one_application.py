@@ -119,7 +119,8 @@ def test_commands_warn_of_old_data_and_a_check_does_not_use_it(seen):
     commands = dict(seen["outage"]["commands"])
     assert commands.pop("report --check")["code"] == 3
     for line, done in commands.items():
-        assert (done["code"], done["err"].count("from 5m")) == (0, 1), (line, done)
+        assert done["code"] == 0, (line, done)
+        assert done["err"].count("from 5m") == 1, (line, done)
         assert "load" in done["out"] or "sync" in done["out"] or "acme: sent" in done["out"], line
     (shown,) = [done for line, done in commands.items() if line.startswith("jobs show")]
     assert "disk full" in shown["out"]

@@ -15,7 +15,7 @@ from finality.lab.stack import Stack
 from finality.lab.stack.tcp_ports import choose_ports
 from serve.conftest import serve
 from serve.served import request
-from support.servers.airflow_home import PATIENCE_S, AirflowHome
+from support.servers.airflow_home import TIMEOUT_S, AirflowHome
 from support.systems.acting_site import ActingSite
 from support.waiting import until
 
@@ -45,21 +45,23 @@ def is_listening(url: str) -> bool:
 def start_airflow(airflow: AirflowHome, password: Path) -> None:
     airflow.serve()
     login = airflow.folder / "simple_auth_manager_passwords.json.generated"
-    until(lambda: login.exists() and "finality" in login.read_text(), "Airflow's password", patience_s=PATIENCE_S)
+    until(lambda: login.exists() and "finality" in login.read_text(), "Airflow's password", patience_s=TIMEOUT_S)
     password.write_text(json.loads(login.read_text())["finality"])
-    until(lambda: airflow.dags() == set(ACTIONS), "the DAGs", patience_s=PATIENCE_S)
-    until(lambda: is_listening(airflow.url), "the API, without which tasks cannot start", patience_s=PATIENCE_S)
+    until(lambda: airflow.dags() == set(ACTIONS), "the DAGs", patience_s=TIMEOUT_S)
+    until(lambda: is_listening(airflow.url), "the API, without which tasks cannot start", patience_s=TIMEOUT_S)
 
 
 def job_of(site: ActingSite, contract: str) -> str:
     """The key of a contract's only job."""
-    (job,) = until(lambda: site.served.get(f"jobs?contract={contract}")["jobs"], contract, patience_s=PATIENCE_S)
+    (job,) = until(lambda: site.served.get(f"jobs?contract={contract}")["jobs"], contract, patience_s=TIMEOUT_S)
     return job["key"]
 
 
 def test_runs_are_cleared_triggered_and_made_up(serve, stack1: Stack, tmp_path: Path) -> None:
     (port,) = choose_ports(1)
-    url, home, password = f"http://127.0.0.1:{port}", tmp_path / "airflow", tmp_path / "password"
+    url = f"http://127.0.0.1:{port}"
+    home = tmp_path / "airflow"
+    password = tmp_path / "password"
     access = {"url": url, "login": {"user": "finality", "password": {"file": str(password)}}}
     actions = {name: {"airflow": access | does, "timeout": "2m"} for name, does in ACTIONS.items()}
     site = ActingSite(stack1, tmp_path, f'[actions]\ntargets = ["{url}"]\n', actions)
@@ -83,7 +85,7 @@ def test_runs_are_cleared_triggered_and_made_up(serve, stack1: Stack, tmp_path: 
             ("report", "SATISFIED", 1, 1, ["success"]),
         ):
             job = job_of(site, name)
-            site.ends(job, outcome, attempts, PATIENCE_S)
+            site.ends(job, outcome, attempts, TIMEOUT_S)
             assert [row["state"] for row in site.requests(job)] == ["done"] * requests
             assert [state for (state,) in airflow.rows("select state from dag_run where dag_id = ?", name)] == states
 

@@ -14,8 +14,8 @@ from finality.sources.base import SourceSettings
 from finality.sources.older_fold_versions import as_folded
 from finality.sources.openlineage import OpenLineage
 from support.api.served_api import TOKEN, ServedApi
-from support.histories.borg_history import Written, written
-from support.servers.airflow_home import PATIENCE_S, AirflowHome
+from support.histories.borg_history import EncodedEvent, encoded_event
+from support.servers.airflow_home import TIMEOUT_S, AirflowHome
 from support.tree import ROOT
 from support.waiting import until
 
@@ -48,9 +48,9 @@ class Airflow(AirflowHome):
         def fails() -> str:
             return f"a sensor that waits, in {', '.join(map(str, self.running))}"
 
-        until(lambda: len(self._ended()) == 2, fails, patience_s=PATIENCE_S)
+        until(lambda: len(self._ended()) == 2, fails, patience_s=TIMEOUT_S)
         asked = len(self.api.asked)
-        until(lambda: len(self.api.asked) > asked + 2, fails, patience_s=PATIENCE_S)
+        until(lambda: len(self.api.asked) > asked + 2, fails, patience_s=TIMEOUT_S)
 
     def tell(self) -> None:
         """The API is away for a moment; the one that comes back knows what the tasks told."""
@@ -76,13 +76,14 @@ class Airflow(AirflowHome):
         finally:
             self.api.close()
 
-    def _ended(self) -> list[Written]:
-        path, source = self.folder / "events.ndjson", OpenLineage(SourceSettings())
+    def _ended(self) -> list[EncodedEvent]:
+        path = self.folder / "events.ndjson"
+        source = OpenLineage(SourceSettings())
         source = as_folded(source, 2)  # The log behind `ServedApi` has an earlier fold version.
         lines = path.read_bytes().splitlines() if path.exists() else []
         events = [event for line in lines for event in source.map(line, ()).events]
         tasks = [event for event in events if event.name.endswith((".load", ".broken"))]
-        return [written(event) for event in tasks if event.phase in ("SUCCEEDED", "FAILED")]
+        return [encoded_event(event) for event in tasks if event.phase in ("SUCCEEDED", "FAILED")]
 
 
 @pytest.fixture
@@ -104,8 +105,8 @@ def held(airflow: Airflow) -> None:
     }
     assert airflow.states("try_number")["missed"] == 1
     assert airflow.result("proved")["outcome"] == "SATISFIED"
-    assert "is VIOLATED: phase SUCCEEDED, got FAILED" in airflow.said()
-    assert TOKEN not in airflow.said()
+    assert "is VIOLATED: phase SUCCEEDED, got FAILED" in airflow.output()
+    assert TOKEN not in airflow.output()
 
 
 def test_a_dag_goes_on_with_what_meets_its_contract(airflow: Airflow) -> None:
@@ -119,16 +120,16 @@ def test_a_dag_goes_on_with_what_meets_its_contract(airflow: Airflow) -> None:
 @pytest.mark.chaos
 def test_the_sensor_waits_in_a_triggerer_that_may_be_killed(airflow: Airflow) -> None:
     triggerer = airflow.serve()
-    until(lambda: len(airflow.dags()) == 2, "the DAGs", patience_s=PATIENCE_S)
+    until(lambda: len(airflow.dags()) == 2, "the DAGs", patience_s=TIMEOUT_S)
     airflow.ends(airflow.run("dags", "trigger", "checked"), 0)
     airflow.waits()
-    until(lambda: set(airflow.states().values()) >= {"deferred"}, "a task without a worker", patience_s=PATIENCE_S)
+    until(lambda: set(airflow.states().values()) >= {"deferred"}, "a task without a worker", patience_s=TIMEOUT_S)
     triggerer.kill()
     airflow.tell()
     airflow.run("triggerer", "--skip-serve-logs")
     until(
         lambda: set(airflow.states().values()) == {"success", "failed"},
         lambda: f"the end of {airflow.states()}",
-        patience_s=PATIENCE_S,
+        patience_s=TIMEOUT_S,
     )
     held(airflow)

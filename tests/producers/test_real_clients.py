@@ -94,7 +94,7 @@ class Producers:
 
         def found() -> dict[str, str]:
             self._case.watch.read()
-            said = {job.split("/", 3)[3]: ending_of(pair) for job, pair in self._case.watch.said.items()}
+            said = {job.split("/", 3)[3]: ending_of(pair) for job, pair in self._case.watch.latest_outcomes.items()}
             return {job: ending for job, ending in said.items() if job.split("/")[1].partition("%2F")[0] in runs}
 
         until(lambda: found() == truth, lambda: f"{truth}, found {found()}", patience_s=PATIENCE_S)

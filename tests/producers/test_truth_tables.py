@@ -5,14 +5,14 @@ from __future__ import annotations
 from pathlib import Path
 
 from support.cases.fault_case import Case
-from support.records.truth_tables import PATIENCE_S, SETS, await_truth, truth_of
+from support.records.truth_tables import SETS, TIMEOUT_S, await_truth, truth_of
 from support.waiting import until
 
 
 def replay(case: Case, source: str, *files: Path) -> None:
     """Send files as the product's own command does."""
     sent = case.finality("replay", "--source", source, *map(str, files))
-    until(lambda: sent.code is not None, lambda: f"the end of {sent}", case.watch.read, PATIENCE_S)
+    until(lambda: sent.code is not None, lambda: f"the end of {sent}", case.watch.read, TIMEOUT_S)
     assert sent.code == 0, sent.said
 
 

@@ -1,4 +1,5 @@
-"""Checks Finality's nine promises against a simulated company that knows what really happened to its jobs.
+"""Checks Finality's nine promises (its guarantees) against a simulated company that knows the ground truth.
 
-Start with `day.py`, which plays one day, and then read `advance_or_roll_back.py`. Only `virtual/` imports the product.
+Start with `day.py`, which plays one day, and then read `judge/`, which checks what the company observed. Apart from the
+test files, only `virtual/` and `releases/` import the product.
 """

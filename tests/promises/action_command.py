@@ -1,4 +1,4 @@
-"""The command of the company's actions. It hands the executor's variables to the scheduler at the given URL."""
+"""The command that the company's actions run. It posts the executor's variables to the scheduler at the given URL."""
 
 import json
 import os

@@ -1,6 +1,6 @@
 """A team's jobs are renamed, paused, moved and deleted, on the real services in virtual time.
 
-Each story needs a process of its own. After each operation a job fails, and the team's channel must hear of it.
+Each story needs its own process. After each operation a job fails, and the team's channel must be notified.
 """
 
 import json
@@ -19,7 +19,7 @@ EVERY_5_MINUTES = {"cron": "*/5 * * * *", "grace": "2m"}
 _IDS = count()
 
 
-def next_slot(teams):
+def wait_for_next_slot(teams):
     teams.site.wait(300 - teams.site.wall_ns() // 10**9 % 300)
 
 
@@ -31,11 +31,11 @@ def channel(teams, name="#data"):
     return teams.slack.channels[name]
 
 
-def listed(teams, query="", tenant="acme"):
+def series_by_name(teams, query="", tenant="acme"):
     return {row["name"]: row for row in teams.ask(tenant, f"series?{query}")["series"]}
 
 
-def assert_failure_is_heard(teams, series, where="#data", **fields):
+def assert_failure_notifies(teams, series, where="#data", **fields):
     error = f"error number {next(_IDS)}"
     run(teams, series, "FAILED", message=error, **fields)
     teams.site.wait(70)
@@ -43,13 +43,14 @@ def assert_failure_is_heard(teams, series, where="#data", **fields):
     assert any(error in text for text in texts), texts
 
 
-def rejected(teams, *words):
-    code, line = teams.site.command("series", *words)
-    assert (code, "\n" in line) == (2, False), (words, line)
+def rejection_message(teams, *arguments):
+    code, line = teams.site.command("series", *arguments)
+    assert code == 2, (arguments, line)
+    assert "\n" not in line, (arguments, line)
     return line
 
 
-def audited(teams):
+def audit_trail(teams):
     return json.dumps(teams.command("audit"))
 
 
@@ -62,7 +63,8 @@ def add_token(teams, role):
 
 
 def rename(teams):
-    old, new = "send-invoices", "invoices-send"
+    old = "send-invoices"
+    new = "invoices-send"
     for name in (old, "legacy-ftp"):
         teams.apply("acme", name, expect=EVERY_5_MINUTES)
     teams.apply("acme", "report", after=[{"series": old}])
@@ -72,18 +74,18 @@ def rename(teams):
     teams.apply("beta", "audit", after=[{"series": old, "tenant": "acme"}])
     silence = ("--series", old, "--from", "3d", "--for", "1h", "--reason", "planned")
     assert teams.site.command("alerts", "silence", *silence)[0] == 0
-    next_slot(teams)
+    wait_for_next_slot(teams)
     for name in (old, "legacy-ftp"):
         run(teams, name)
-    next_slot(teams)
+    wait_for_next_slot(teams)
     run(teams, new)
     teams.site.wait(150)
     assert [teams.command("series", "show", name)["successor"] for name in (old, "legacy-ftp")] == [new, ""]
     assert ["finality series rename" in str(message.arguments) for message in channel(teams)] == [True]
 
-    assert "same as the old" in rejected(teams, "rename", old, old)
-    assert "1 to 256 printable" in rejected(teams, "rename", old, "x" * 257)
-    assert "no series 'absent'" in rejected(teams, "rename", "absent", new)
+    assert "same as the old" in rejection_message(teams, "rename", old, old)
+    assert "1 to 256 printable" in rejection_message(teams, "rename", old, "x" * 257)
+    assert "no series 'absent'" in rejection_message(teams, "rename", "absent", new)
     body = {"tenant": "acme", "name": old, "new_name": new}
     tokens = {role: add_token(teams, role) for role in ("reader", "operator")}
     teams.site.wait(10)
@@ -91,38 +93,40 @@ def rename(teams):
         403,
         404,
     ]
-    before = audited(teams)
+    before = audit_trail(teams)
     dry_run = json.dumps(body | {"dry_run": True}).encode()
     planned = json.loads(teams.site.request("POST", "/api/v1/series/rename", tokens["operator"], dry_run)[1])
     assert "only an admin may share it" in str(planned["remarks"])
     assert "audit" not in str(planned), "another tenant's contract is not revealed"
-    assert audited(teams) == before
+    assert audit_trail(teams) == before
 
-    next_slot(teams)
+    wait_for_next_slot(teams)
     run(teams, new)  # The rename comes within the grace period of a slot that this run has filled.
     result = teams.command("series", "rename", old, new, "--reason", "new naming scheme")
-    assert (result["contracts"], result["audience"]) == (["report", old], None)
+    assert result["contracts"] == ["report", old]
+    assert result["audience"] is None
     assert "The contract audit still names send-invoices, because it belongs to tenant beta." in result["remarks"]
     teams.site.wait(5)
     moved, left = (teams.command("series", "show", name) for name in (new, old))
     fields = ("owner", "notify", "shared_with", "downstream", "renamed_from")
     assert [moved[field] for field in fields] == ["payments", ["#data"], ["beta"], ["report"], [old]]
     assert [field for field in fields if left[field]] == ["owner", "notify"]
-    assert (left["retired"]["renamed_to"], moved["repeating_pause"]["every"]) == (new, "Sun 03:01")
+    assert left["retired"]["renamed_to"] == new
+    assert moved["repeating_pause"]["every"] == "Sun 03:01"
     assert [row["series"] for row in teams.ask("acme", "silences")] == [new]
-    assert f"renamed to {new}" in audited(teams)
+    assert f"renamed to {new}" in audit_trail(teams)
     assert teams.command("series", "rename", old, new)["contracts"] == [], "repeating it is harmless"
-    next_slot(teams)
+    wait_for_next_slot(teams)
     assert teams.outcome(run(teams, new)) == teams.outcome(run(teams, "report")) == "SATISFIED"
-    assert old not in listed(teams)
-    assert [row["state"] for row in listed(teams)[new]["runs"]] == ["succeeded"] * 3
+    assert old not in series_by_name(teams)
+    assert [row["state"] for row in series_by_name(teams)[new]["runs"]] == ["succeeded"] * 3
     assert [message.colour for message in channel(teams)] == ["grey"], "the old alert has closed"
-    next_slot(teams)
-    assert_failure_is_heard(teams, new)
-    next_slot(teams)
+    wait_for_next_slot(teams)
+    assert_failure_notifies(teams, new)
+    wait_for_next_slot(teams)
     run(teams, new)
     teams.site.wait(500)
-    assert listed(teams)[new]["status"] == "late", "the schedule has followed"
+    assert series_by_name(teams)[new]["status"] == "late", "the schedule has followed"
 
 
 def rename_out_of_a_pattern(teams):
@@ -131,17 +135,18 @@ def rename_out_of_a_pattern(teams):
     run(teams, "billing-export")
     result = teams.command("series", "rename", "billing-export", "export [eu]")
     assert "The contract billing selects billing-*, which does not match export [eu]" in result["remarks"][0]
-    assert_failure_is_heard(teams, "export [eu]", "#all")
+    assert_failure_notifies(teams, "export [eu]", "#all")
 
     teams.apply("acme", "grow")
     teams.command("contracts", "set", "grow", "--notify", "#data")
     teams.command("series", "rename", "grow", "grown")
-    assert_failure_is_heard(teams, "grow")  # A host still reports under the old name.
+    assert_failure_notifies(teams, "grow")  # A host still reports under the old name.
 
     teams.apply("acme", "first")
     teams.apply("acme", "second")
     result = teams.command("series", "rename", "first", "second")
-    assert (result["contracts"], "second already has the contract second" in result["remarks"][0]) == ([], True)
+    assert result["contracts"] == []
+    assert "second already has the contract second" in result["remarks"][0]
     teams.command("series", "rename", "second", "third*")
     teams.command("series", "rename", "third*", "second")
     assert (
@@ -152,7 +157,7 @@ def rename_out_of_a_pattern(teams):
 
 
 def host_keeps_the_old_name(teams):
-    """The pager selects failures by their owner, which one series has from its contract and one from its settings."""
+    """Each alert keeps its owner, which comes from a contract for one series and from a setting for the other."""
     teams.apply("acme", "send", owner="ops", splitBy=["host"], targetState={"metrics": {"rows": ">= 1"}})
     for host in ("a", "b"):
         run(teams, "send", labels={"host": host}, metrics={"rows": "5"})
@@ -172,7 +177,10 @@ def host_keeps_the_old_name(teams):
         teams.site.wait(70)
         (alert,) = [one["data"] for one in teams.sent("acme") if f"{old} is still in use" in one["data"]["summary"]]
         assert alert["owner"] == "ops"
-        assert (listed(teams)[old]["renamed_to"], teams.command("series", "show", new)["renamed_from"]) == (new, [old])
+        assert (series_by_name(teams)[old]["renamed_to"], teams.command("series", "show", new)["renamed_from"]) == (
+            new,
+            [old],
+        )
 
     teams.command("series", "set", "ship", "--owner", "billing")
     teams.command("series", "rename", "ship", "send")
@@ -195,20 +203,23 @@ def contract_in_a_rollout(teams):
     file.write_text(json.dumps(document))
     code, text = teams.site.command("rollouts", "start", str(file))
     assert code == 0, text
-    assert "rollout in progress" in rejected(teams, "delete", "load")
+    assert "rollout in progress" in rejection_message(teams, "delete", "load")
     result = teams.command("series", "rename", "load", "loader")
     assert result["contracts"] == []
     assert "The contract load still names load, because it has a rollout in progress." in result["remarks"]
 
 
 def no_one_to_notify(teams):
-    # The receiver `analytics` takes only its own contracts, so this route leaves only the team's channel.
+    # The receiver `analytics` selects only its own contracts, so this route leaves only the team's channel.
     teams.apply("acme", "load", expect={"cron": "0 3 1 7 *"}, alerts={"routes": [{"receivers": ["analytics"]}]})
     assert [row["notifies_no_one"] for row in teams.ask("acme", "series")["awaited"]] == [True]
     job = run(teams, "load", "FAILED")
     run(teams, "other")
     assert [row["state"] for row in teams.ask("acme", f"jobs/{job}/notifications")["notifications"]] == ["no_receiver"]
-    assert {name: row["notifies_no_one"] for name, row in listed(teams).items()} == {"load": True, "other": False}
+    assert {name: row["notifies_no_one"] for name, row in series_by_name(teams).items()} == {
+        "load": True,
+        "other": False,
+    }
     assert teams.site.command("series", "list")[1].count("notifies no one") == 1
     assert not teams.command("series", "set", "load", "--notify", "#data")["notifies_no_one"]
     with patch("sys.stdin", Terminal("n\n")):
@@ -216,7 +227,7 @@ def no_one_to_notify(teams):
     with patch("sys.stdin", Terminal("\n")):
         assert teams.site.command("series", "monitor", "load", "--update", "--notify", "")[0] == 1
     run(teams, "load")
-    assert_failure_is_heard(teams, "load")
+    assert_failure_notifies(teams, "load")
 
     teams.command("contracts", "set", "load", "--notify", "#all")
     assert not teams.command("series", "set", "load", "--notify", "")["notifies_no_one"]
@@ -240,10 +251,15 @@ def delete(teams):
     assert status_of(teams, teams.tokens["beta"], "series/delete", tenant="acme", name="trial") == 404
 
     code, text = teams.site.command("series", "delete", "trial", "--tenant", "acme")
-    assert (code, "The certified log and reports keep its runs" in text) == (0, True)
+    assert code == 0
+    assert "The certified log and reports keep its runs" in text
     teams.site.wait(600)
     assert (teams.command("contracts", "list")["contracts"], teams.ask("acme", "job-alerts")) == ([], [])
-    assert (list(listed(teams)), list(listed(teams, "retired=true")), teams.ask("beta", "series/shared")) == (
+    assert (
+        list(series_by_name(teams)),
+        list(series_by_name(teams, "retired=true")),
+        teams.ask("beta", "series/shared"),
+    ) == (
         ["real"],
         [],
         [],
@@ -255,76 +271,83 @@ def delete(teams):
     assert b"trial" not in teams.site.request("GET", "/api/v1/jobs.csv", teams.tokens["acme"], b"")[1]
     for selection in ({}, {"pattern": "*/run/*"}):
         found = teams.ask("acme", "operations/jobs/list", {"selection": selection})
-        assert ([job["key"] for job in found["jobs"]], found["total"]) == ([kept], 1)
+        assert [job["key"] for job in found["jobs"]] == [kept]
+        assert found["total"] == 1
     assert {job["key"] for job in teams.command("jobs", "list")["jobs"]} == {kept, namesake}
     assert (
         teams.site.request("GET", "/api/v1/series/detail?tenant=acme&name=trial", teams.tokens["acme"], b"")[0] == 404
     )
-    assert "no series 'trial'" in rejected(teams, "show", "trial", "--tenant", "acme")
-    assert list(listed(teams, tenant="beta")) == ["trial"]
+    assert "no series 'trial'" in rejection_message(teams, "show", "trial", "--tenant", "acme")
+    assert list(series_by_name(teams, tenant="beta")) == ["trial"]
     assert [row["missed"] > 0 for row in teams.ask("acme", "report")["contracts"] if row["contract"] == "trial"] == [
         True
     ]
-    assert "deleted" in audited(teams)
+    assert "deleted" in audit_trail(teams)
 
     run(teams, "trial")
-    back = listed(teams)["trial"]
-    assert (back["status"], back["owner"], back["contract"], back["retired"]) == ("ok", "", "", None)
+    back = series_by_name(teams)["trial"]
+    assert back["status"] == "ok"
+    assert back["owner"] == ""
+    assert back["contract"] == ""
+    assert back["retired"] is None
     teams.command("series", "set", "trial", "--tenant", "acme", "--notify", "#data")
-    assert_failure_is_heard(teams, "trial")
+    assert_failure_notifies(teams, "trial")
 
     teams.ask("acme", "series/delete", {"tenant": "acme", "name": "trial"})
     teams.apply("acme", "trial", expect=EVERY_5_MINUTES)
     teams.site.wait(600)
-    assert listed(teams)["trial"]["status"] == "late", "a new contract is not left without effect"
+    assert series_by_name(teams)["trial"]["status"] == "late", "a new contract is not left without effect"
 
 
 def maintenance(teams):
     teams.apply("acme", "sync", expect=EVERY_5_MINUTES)
     teams.command("series", "set", "sync", "--notify", "#data")
-    next_slot(teams)
+    wait_for_next_slot(teams)
     start = datetime.fromtimestamp(teams.site.wall_ns() // 10**9 + 300 + 9 * 3600, UTC)
     window = ("--every", f"{start:%a %H:%M}", "--zone", "Asia/Tokyo", "--for", "10m")
     run(teams, "sync")
-    for words, text in [
+    for arguments, text in [
         (("--every", "Someday 25:00", "--for", "1h"), "not a valid recurring time"),
         (("--every", "22:00", "--for", "1d"), "would never end"),
         (("--every", "22:00", "--zone", "Mars/Base", "--for", "1h"), "time zone database"),
         (("--zone", "UTC", "--for", "1h"), "add --every"),
     ]:
-        assert text in rejected(teams, "pause", "sync", *words)
+        assert text in rejection_message(teams, "pause", "sync", *arguments)
     for every in (window, ("--every", "10:01", "--for", "3m")):
         assert teams.site.command("alerts", "silence", "--series", "sync", *every, "--reason", every[1])[0] == 0
     teams.site.wait(5)
     silences = {row["reason"]: row for row in teams.ask("acme", "silences")}
     command = f"finality series pause sync --every '{window[1]}' --for 10m --zone Asia/Tokyo"
-    assert (silences[window[1]]["advice"].endswith(command), silences["10:01"]["advice"]) == (True, "")
+    assert silences[window[1]]["advice"].endswith(command)
+    assert silences["10:01"]["advice"] == ""
     for row in silences.values():
         assert teams.site.command("alerts", "unsilence", row["id"])[0] == 0
 
     teams.command("series", "pause", "sync", *window, "--reason", "backup of the CRM")
     teams.site.wait(5)
-    after = datetime.fromisoformat(listed(teams)["sync"]["next_expected"])
+    after = datetime.fromisoformat(series_by_name(teams)["sync"]["next_expected"])
     assert after.timestamp() == start.timestamp() - 9 * 3600 + 600
-    next_slot(teams)
-    next_slot(teams)
-    assert listed(teams)["sync"]["paused"]["every"] == window[1]
-    next_slot(teams)
+    wait_for_next_slot(teams)
+    wait_for_next_slot(teams)
+    assert series_by_name(teams)["sync"]["paused"]["every"] == window[1]
+    wait_for_next_slot(teams)
     run(teams, "sync")
     teams.site.wait(150)
-    assert (channel(teams), teams.sent("acme"), listed(teams)["sync"]["paused"]) == ([], [], None)
+    assert (channel(teams), teams.sent("acme"), series_by_name(teams)["sync"]["paused"]) == ([], [], None)
     (row,) = teams.ask("acme", "report")["contracts"]
-    assert (row["met"], row["missed"], [one["reason"] for one in row["pauses"]]) == (2, 0, ["backup of the CRM"])
+    assert row["met"] == 2
+    assert row["missed"] == 0
+    assert [one["reason"] for one in row["pauses"]] == ["backup of the CRM"]
     teams.site.wait(300)
     assert ["missed" in message.text for message in channel(teams)] == [True], "a slot after the window is expected"
     assert teams.command("series", "resume", "sync")["repeating_pause"]
     assert teams.command("series", "resume", "sync", "--repeating")["repeating_pause"] is None
-    assert "Asia/Tokyo for 10m" in audited(teams)
+    assert "Asia/Tokyo for 10m" in audit_trail(teams)
 
 
 def replaced_host(teams):
     def run_on(*hosts):
-        next_slot(teams)
+        wait_for_next_slot(teams)
         for host in hosts:
             run(teams, "backup", labels={"host": host})
         teams.site.wait(150)
@@ -335,25 +358,25 @@ def replaced_host(teams):
     run_on("db4", "db2")
     assert [message.colour for message in channel(teams)] == ["red"]
     retire = ("retire", "backup", "--reason", "replaced by db4", "--label")
-    assert "choose among host=db1; host=db2; host=db4" in rejected(teams, *retire, "host=db9")
+    assert "choose among host=db1; host=db2; host=db4" in rejection_message(teams, *retire, "host=db9")
     (member,) = teams.command("series", *retire, "host=db1")["retired_members"]
-    assert (member["labels"], "member.host=db1" in audited(teams)) == ({"host": "db1"}, True)
+    assert (member["labels"], "member.host=db1" in audit_trail(teams)) == ({"host": "db1"}, True)
     run_on("db4", "db2")
     run_on("db4", "db2")
     detail = teams.ask("acme", "series/detail?tenant=acme&name=backup")
-    assert (detail["series"]["status"], detail["series"]["retired"], teams.ask("acme", "job-alerts")) == (
-        "ok",
-        None,
-        [],
-    )
+    assert detail["series"]["status"] == "ok"
+    assert detail["series"]["retired"] is None
+    assert teams.ask("acme", "job-alerts") == []
     assert sorted(row["labels"]["host"] for row in detail["members"]) == ["db2", "db4"]
     assert [message.colour for message in channel(teams)] == ["grey"]
     run_on("db4")
-    assert (listed(teams)["backup"]["member"], channel(teams)[-1].colour) == ("host=db2", "red")
+    assert series_by_name(teams)["backup"]["member"] == "host=db2"
+    assert channel(teams)[-1].colour == "red"
     run_on("db1", "db2", "db4")
-    assert listed(teams)["backup"]["retired_members"] == []
+    assert series_by_name(teams)["backup"]["retired_members"] == []
     run_on("db2", "db4")
-    assert (listed(teams)["backup"]["status"], listed(teams)["backup"]["member"]) == ("late", "host=db1")
+    assert series_by_name(teams)["backup"]["status"] == "late"
+    assert series_by_name(teams)["backup"]["member"] == "host=db1"
 
 
 STORIES = {

@@ -11,17 +11,19 @@ from pathlib import Path
 from promises.model import TENANTS
 from promises.receivers import Receiver, usual_receivers
 from promises.reporters import TOPIC
+from promises.summaries import SummaryPlan
 
 APPROVAL_EXPIRES = "50s"
 
 
 @dataclass
 class Setup:
-    """The settings in which installations differ. The last ones, from `fold` on, are for the virtual one."""
+    """The settings that vary between installations. Those from `fold` onwards apply only to the virtual one."""
 
     receivers: list[Receiver] = field(default_factory=usual_receivers)
     actions: tuple[str, ...] = ("rerun", "ticket")  # "approved" is a rerun that needs approval.
     tables: str = ""  # Further TOML, which follows the receivers.
+    summary: SummaryPlan | None = None
     retention_days: int = 400
     index_url: str = ""
     fold: int | None = None  # the version with which the site starts, if that is not the newest
@@ -31,13 +33,17 @@ class Setup:
 
 
 def write_configuration(folder, sites, url, quiet, setup=None):
-    """`sites` is the configuration of the servers, and `url` the address at which `Day.serve` answers."""
+    """Write the configuration and return its path.
+
+    `sites` is the TOML for the servers, and `url` is the base URL of `Day.serve`.
+    """
     setup = setup or Setup()
     text = sites + f'[sources.openlineage]\ntenant = "acme"\n[topics.allow]\nbeta = ["{TOPIC}"]\n'
     text += f'[topics.registries.default]\nurl = "{url}/registry"\n[actions]\ncommands = ["{sys.executable}"]\n'
     text += f'[index]\nretention_days = {setup.retention_days}\nurl = "{setup.index_url}"\n'
     text += f'[alerts]\nheartbeat_url = "{url}/heartbeat"\n' + (f'quiet = "{quiet}"\n' if quiet else "")
-    text += "".join(receiver.table(url) for receiver in setup.receivers if receiver.until == inf) + setup.tables
+    text += "".join(receiver.table(url) for receiver in setup.receivers if receiver.until == inf)
+    text += (setup.summary.table(url) if setup.summary else "") + setup.tables
     (folder / "actions").mkdir(exist_ok=True)
     for tenant in TENANTS:
         for name in setup.actions:

@@ -31,10 +31,10 @@ REGRESSION_DAYS = (
     101_000_177,  # A run fails after a failover has lost its start and its expiry.
     101_000_190,  # A run that is reported after its slot was missed cannot be judged.
     101_000_218,  # An upstream run that was silent since a gap ends between the outcomes of its dependants.
-    101_000_262,  # A slot is missed behind an upstream run whose failure was lost.
+    101_000_262,  # A slot is missed because of an upstream run whose failure was lost.
     *(101_000_067, 101_000_078, 101_000_098, 101_000_100),  # The judge can misread these outages and failovers.
     101_000_330,  # a failover loses a failure and the request for its rerun, which fails too
-    101_000_396,  # the root lies behind a series that has never run
+    101_000_396,  # the root cause is upstream of a series that has never run
     101_000_432,  # a make-up run succeeds after the late run of its slot has failed
     101_000_469,  # an upstream miss joins an alert that has had five updates
 )
@@ -53,7 +53,7 @@ def stories(tmp_path_factory):
 
 @pytest.fixture(scope="session")
 def regressions(tmp_path_factory):
-    """The days and the saved stories in which rarer bugs have appeared."""
+    """The results of the days and saved stories that exposed rare bugs."""
     folder = tmp_path_factory.mktemp("regressions")
     results = play(folder, "--only", "days", "--seed", *REGRESSION_DAYS)
     return results + play(folder, "--story", *sorted(SAVED.glob("*.json")))

@@ -17,22 +17,22 @@ _TABLES = {
 
 def with_tables(page):
     """Return the page with a new table after each of its markers."""
-    for ground in _TABLES:
-        marker = f"<!-- Generated from the exemptions with `{ground}` in tests/promises/exemptions.toml. -->\n\n"
+    for justification in _TABLES:
+        marker = f"<!-- Generated from the exemptions with `{justification}` in tests/promises/exemptions.toml. -->\n\n"
         before, found, after = page.partition(marker)
         if not found:
             raise LookupError(f"{PAGE.name} lacks the line {marker.strip()}")
-        page = before + marker + _table(ground) + re.sub(r"\A(\|.*\n)*", "", after)
+        page = before + marker + _table(justification) + re.sub(r"\A(\|.*\n)*", "", after)
     return page
 
 
-def _table(ground):
-    heads = ("Name", *_TABLES[ground])
+def _table(justification):
+    heads = ("Name", *_TABLES[justification])
     rows = [heads, ["---"] * len(heads)]
     for name, exemption in EXEMPTIONS.items():
-        if value := getattr(exemption, ground):
+        if value := getattr(exemption, justification):
             case = exemption.case + ("" if exemption.is_played else " The company does not play this case.")
-            rows.append((f"`{name}`", case, *(value if ground == "stories" else [value])))
+            rows.append((f"`{name}`", case, *(value if justification == "stories" else [value])))
     return "".join(f"| {' | '.join(row)} |\n" for row in rows)
 
 

@@ -1,4 +1,4 @@
-"""Reads `exemptions.toml`, the list of all cases in which the judge accepts more than one answer."""
+"""Reads `exemptions.toml`, the list of all cases in which the judge accepts more than one result."""
 
 from __future__ import annotations
 
@@ -8,10 +8,10 @@ from typing import NamedTuple
 
 
 class Exemption(NamedTuple):
-    """It has exactly one of three grounds.
+    """A case in which the judge accepts more than one result. It has exactly one of three justifications.
 
     `quote` is the sentence of the specification that allows it. `stories` are two stories that give Finality the same
-    input and require different answers. `fault` says why a known violation is not fixed yet.
+    input but require different results. `fault` explains why a known violation is not fixed yet.
     """
 
     case: str
@@ -26,7 +26,7 @@ EXEMPTIONS = {name: Exemption(**fields) for name, fields in _LIST.items()}
 
 
 def exempt(name, applies=True):
-    """Return `applies`, which says whether a case is the one that the list describes under this name."""
+    """Mark a use of the named exemption, and return `applies`. Raise `LookupError` if the name is not listed."""
     if name not in EXEMPTIONS:
         raise LookupError(f"The judge uses the exemption {name!r}, which exemptions.toml does not list.")
     return applies

@@ -1,4 +1,4 @@
-"""Draws the faults of a day, and makes them happen."""
+"""Generates the random faults of a day, and injects them."""
 
 from __future__ import annotations
 
@@ -9,27 +9,28 @@ from promises.receivers import RECEIVERS
 from promises.reporters import repeat_topic_report
 
 KINDS = ("stop", "pause", "second-validator", "kafka", "redis", "receiver-503", "lost-response", "source")
-TAKEOVERS = ("switchover", "failover")
+SITE_SWITCHES = ("switchover", "failover")
 _SERVICES = ("serve", "serve", "serve", "api", "ingest", "reconciler", "validator", "executor")
 _UNREPLICATED_S = 6  # A report that arrived this shortly before replication stopped may be lost too.
 
 
 def draw_faults(company):
-    """Up to three faults, one after the other. A day has at most one takeover."""
-    dice, faults = Random(f"{company.seed}/faults"), []
+    """Return up to three consecutive faults, of which at most one is a switchover or a failover."""
+    rng = Random(f"{company.seed}/faults")
+    faults = []
     share = (company.end - company.begin - company.period) / 3
-    kinds = [*dice.choices(("stop", *KINDS), k=2), dice.choice((*TAKEOVERS, "failover", "source", None))]
-    for number, kind in enumerate(dice.sample(kinds, 3)):
+    kinds = [*rng.choices(("stop", *KINDS), k=2), rng.choice((*SITE_SWITCHES, "failover", "source", None))]
+    for number, kind in enumerate(rng.sample(kinds, 3)):
         targets = {"stop": _SERVICES, "pause": _SERVICES, "receiver-503": RECEIVERS, "lost-response": RECEIVERS}
-        begin = company.begin + (number + dice.uniform(0.05, 0.25)) * share
-        length = 0 if kind == "switchover" else dice.choice((0.05, 0.2, 0.45, 0.68)) * share
+        begin = company.begin + (number + rng.uniform(0.05, 0.25)) * share
+        length = 0 if kind == "switchover" else rng.choice((0.05, 0.2, 0.45, 0.68)) * share
         if kind:
-            faults.append(Fault(kind, dice.choice(list(targets.get(kind, [""]))), begin, begin + length))
+            faults.append(Fault(kind, rng.choice(list(targets.get(kind, [""]))), begin, begin + length))
     return faults
 
 
-def strike(day):
-    """Play the faults. Each one gets the times at which it really began and ended."""
+def inject_faults(day):
+    """Inject the day's faults, and update each with its actual start and end times."""
     finality = day.finality
     for fault in day.company.faults:
         yield fault.begin
@@ -43,11 +44,12 @@ def strike(day):
         finality.end_fault(fault)
         if fault.kind == "failover":
             _lose_reports(day.company, fault.begin - _UNREPLICATED_S)
-        if fault.kind in TAKEOVERS:
+        if fault.kind in SITE_SWITCHES:
             fenced = ("--fenced", "powered off") if fault.kind == "failover" else ()
             yield from day.command("site", fault.kind, "--to", finality.standby, *fenced)
             finality.use_standby()
-        fault.end, day.current_fault = finality.now(), None
+        fault.end = finality.now()
+        day.current_fault = None
 
 
 def _lose_reports(company, since):

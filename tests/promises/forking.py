@@ -1,4 +1,4 @@
-"""Calls a function in a copy of this process, because the product cannot be used again after it has played."""
+"""Calls a function in a forked process, because a process cannot use the product again after a simulation."""
 
 import os
 import pickle
@@ -7,12 +7,12 @@ import traceback
 
 from promises.virtual.substitution import MissingSubstitute
 
-_MOST_CPU_S = 120  # A day or story that needs more is in an endless loop.
+_MAX_CPU_S = 120  # A day or story that needs more is in an endless loop.
 
 
 def limit_cpu_time():
-    signal.signal(signal.SIGVTALRM, _give_up)
-    signal.setitimer(signal.ITIMER_VIRTUAL, _MOST_CPU_S)
+    signal.signal(signal.SIGVTALRM, _abort_on_cpu_limit)
+    signal.setitimer(signal.ITIMER_VIRTUAL, _MAX_CPU_S)
 
 
 def in_new_process(function, *arguments):
@@ -28,9 +28,9 @@ def in_new_process(function, *arguments):
             os._exit(0)
     os.close(writing)
     with open(reading, "rb") as pipe:
-        answer = pipe.read()
+        output = pipe.read()
     os.waitpid(child, 0)
-    result, error = pickle.loads(answer) if answer else (None, "The process ended without a result.")
+    result, error = pickle.loads(output) if output else (None, "The process ended without a result.")
     if error:
         raise RuntimeError(error)
     return result
@@ -44,5 +44,5 @@ def _result(function, arguments):
         return None, traceback.format_exc()
 
 
-def _give_up(*_):
-    raise MissingSubstitute(f"It has used {_MOST_CPU_S} CPU seconds, so it probably waits in a loop without a pause.")
+def _abort_on_cpu_limit(*_):
+    raise MissingSubstitute(f"It has used {_MAX_CPU_S} CPU seconds, so it probably waits in a loop without a pause.")

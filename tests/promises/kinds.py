@@ -1,12 +1,12 @@
-"""Sorts violations into kinds. Nothing here decides whether a promise was broken.
+"""Groups violations into kinds. Nothing here decides whether a promise was broken.
 
-A kind is the promise, the symptom, and a circumstance that may explain it. The circumstance is a fault of the site or
-a late report, and only helps to group the violations.
+A kind is the promise, the symptom, and a circumstance that may explain it. The circumstance is a fault of the site or a
+late report, and only helps to group the violations.
 """
 
 from __future__ import annotations
 
-from promises.faults import TAKEOVERS
+from promises.faults import SITE_SWITCHES
 from promises.truth import is_punctual
 
 UNEXPLAINED = "no special circumstance"
@@ -29,9 +29,11 @@ def kind_of(judge, violation):
 def _circumstances(judge, violation):
     run = violation.run
     since = violation.at - 30 if run is None else (run.upstream or run).due - 45
-    for fault in reversed(judge.faults(since, violation.at + 90 * (violation.promise == 8))):
+    for fault in reversed(judge.faults_between(since, violation.at + 90 * (violation.promise == 8))):
         if fault.stops_site or fault.kind == "source" or violation.promise in (3, 4, 6):
             yield _FAULTS.get(fault.kind, "outage")
     if run is not None and not is_punctual(run):
         yield "late reports"
-    yield from (f"after a {fault.kind}" for fault in judge.faults(0, violation.at) if fault.kind in TAKEOVERS)
+    yield from (
+        f"after a {fault.kind}" for fault in judge.faults_between(0, violation.at) if fault.kind in SITE_SWITCHES
+    )

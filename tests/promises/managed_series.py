@@ -14,6 +14,8 @@ from promises.virtual.substitution import load_product
 
 
 class Teams:
+    """The tenants acme and beta on a virtual site. `posts` has every request that the site sent out."""
+
     def __init__(self, folder, faults, setup=None, quiet=""):
         company = SimpleNamespace(seed=1, begin=installation._BEGIN, quiet=quiet, faults=faults)
         self.site = installation.VirtualInstallation(company, folder, False, setup)
@@ -28,18 +30,20 @@ class Teams:
         return 200, b""
 
     def sent(self, to):
+        """Return the JSON bodies that a receiver or an action has received."""
         return [json.loads(body) for name, body in self.posts if name == to]
 
-    def command(self, *words):
-        code, output = self.site.command(*words, "--json")
+    def command(self, *arguments):
+        code, output = self.site.command(*arguments, "--json")
         assert code == 0, output
         return json.loads(output)
 
     def ask(self, tenant, path, body=None, method="POST"):
+        """Call the API with a tenant's token, and return the JSON response. Without a body, the method is GET."""
         content = json.dumps(body).encode() if body else b""
-        status, answer = self.site.request(method if body else "GET", f"/api/v1/{path}", self.tokens[tenant], content)
-        assert status < 300, (path, answer)
-        return json.loads(answer)
+        status, response = self.site.request(method if body else "GET", f"/api/v1/{path}", self.tokens[tenant], content)
+        assert status < 300, (path, response)
+        return json.loads(response)
 
     def apply(self, tenant, name, **spec):
         document = {"apiVersion": "finality.dev/v1alpha1", "kind": "StatefulJob"}
@@ -47,12 +51,14 @@ class Teams:
             "metadata": {"name": name, "tenant": tenant},
             "spec": {"selector": {"series": name}, "settle": "none", **spec},
         }
-        answer = self.ask(tenant, "contracts", {"text": json.dumps(document)}, "PUT")
+        response = self.ask(tenant, "contracts", {"text": json.dumps(document)}, "PUT")
         self.site.wait(10)
-        return json.dumps(answer)
+        return json.dumps(response)
 
     def run(self, tenant, series, ident, phase="SUCCEEDED", **fields):
-        job, now = f"{tenant}/canonical/prod/run/{ident}", self.site.wall_ns()
+        """Report one run, wait until the site has processed it, and return its job key."""
+        job = f"{tenant}/canonical/prod/run/{ident}"
+        now = self.site.wall_ns()
         self.site.wait(2)
         times = {"start": str(now + 10**9), "end": str(now + 2 * 10**9)}
         self.ask(tenant, "events/canonical", {"job": job, "series": series, "phase": phase, **times, **fields})
@@ -70,7 +76,8 @@ def sharing(teams):
     teams.run("acme", "load", "secret-1")
     teams.run("beta", "load", "namesake")
     jobs = [teams.run("beta", "report", 1)]
-    assert (teams.outcome(jobs[0]), teams.ask("beta", "series/shared")) == ("UNPROVEN", [])
+    assert teams.outcome(jobs[0]) == "UNPROVEN"
+    assert teams.ask("beta", "series/shared") == []
     teams.command("series", "share", "load", "--tenant", "acme", "--with", "beta")
     teams.site.wait(40)
     assert teams.outcome(jobs[0]) == "SATISFIED"
@@ -110,8 +117,8 @@ def reruns(teams):
     for name in ("paused", "retired", "excused"):
         assert f"{name} the" in teams.ask("acme", f"jobs/{jobs[name]}/orders")[0]["answer"]
     teams.command("series", "set", "untouched", "--owner", "payments")
-    words = ("--series-owner", "payments", "--label", "tier=gold", "--for", "1h", "--reason", "r")
-    assert teams.site.command("alerts", "silence", *words)[0] == 0
+    arguments = ("--series-owner", "payments", "--label", "tier=gold", "--for", "1h", "--reason", "r")
+    assert teams.site.command("alerts", "silence", *arguments)[0] == 0
     teams.ask("acme", "silences", {"tenant": "acme", "series_owner": "payments", "minutes": 5, "reason": "r"})
     teams.site.wait(10)
     assert sorted(len(row["labels"]) for row in teams.ask("acme", "silences") if row["series_owner"]) == [0, 1]
@@ -138,14 +145,16 @@ def failover(teams):
     sent = [(row["data"].get("why"), row["data"].get("owner")) for row in teams.sent("acme")]
     assert sent == [(None, None), ("closed", None), (None, "payments")], teams.sent("acme")
     (series,) = teams.ask("acme", "series")["series"]
-    assert (series["status"], series["paused"]) == ("late", None)
+    assert series["status"] == "late"
+    assert series["paused"] is None
     assert series["runs"][-1]["time"] >= until
     assert teams.ask("acme", "series?owner=payments&label=tier%3Dgold")["series"] == [series]
 
 
 def finish_time(teams):
     slot = (teams.site.wall_ns() // 10**9 // 60 + 2) * 60
-    at, by = datetime.fromtimestamp(slot, UTC), datetime.fromtimestamp(slot + 7200, UTC)
+    at = datetime.fromtimestamp(slot, UTC)
+    by = datetime.fromtimestamp(slot + 7200, UTC)
     expect = {"cron": f"{at.minute} {at.hour} * * *", "finishBy": f"{by:%H:%M}"}
     teams.apply("acme", "load", expect=expect, compensations=[{"on": "UNPROVEN", "action": "rerun"}])
     teams.site.wait(slot - teams.site.wall_ns() / 1e9)

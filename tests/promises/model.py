@@ -1,4 +1,4 @@
-"""What really happens at the company. All times are seconds since the Unix epoch."""
+"""The ground truth: what really happens at the company. All times are seconds since the Unix epoch."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from math import inf
 from typing import NamedTuple
 
 from promises.receivers import Receiver, usual_receivers
-from promises.terms import Terms
+from promises.terms import ContractTerms
 
 TENANTS = ("acme", "beta")
 OPEN_PHASES = ("PENDING", "RUNNING", "PAUSED", "RETRYING", "CANCELLING", "UNKNOWN")
@@ -21,19 +21,19 @@ def iso(time):
 
 @dataclass(eq=False)
 class Series:
-    """A job that the company runs. channel: canonical, openlineage, topic, ping or exec."""
+    """A job that the company runs. `channel` is canonical, openlineage, topic, ping or exec."""
 
     tenant: str
     name: str
     channel: str
-    terms: Terms
+    terms: ContractTerms
     is_recurring: bool = True
     is_named: bool = True  # Otherwise its events have neither a series nor a name.
     owners: list[tuple[float, str]] = field(default_factory=list)  # each change of its owner, with the time
     pauses: list[list[float]] = field(default_factory=list)  # the start and the end of each
 
     def owners_between(self, since, until):
-        """Everyone who was its owner at some time in this period. "" stands for no owner."""
+        """Return every owner that the series had in this period. An empty string means no owner."""
         earlier = [owner for at, owner in self.owners if at <= since]
         first = earlier[-1] if earlier else "" if self.owners else self.terms.owner
         return {first, *(owner for at, owner in self.owners if since < at <= until)}
@@ -41,7 +41,7 @@ class Series:
 
 @dataclass(eq=False)
 class Report:
-    """One message about an attempt. kind: start, end, or a phase. delay: how long the job's system holds it back."""
+    """One report about an attempt. `kind` is start, end or a phase. The sender holds it back for `delay` seconds."""
 
     kind: str
     at: float
@@ -52,12 +52,12 @@ class Report:
 
     @property
     def arrived(self):
-        """When Finality got it, or infinity if it does not have it."""
+        """The time at which Finality received the report, or infinity if it is undelivered or lost."""
         return inf if self.delivered is None or self.is_lost else self.delivered
 
 
 class Intent(NamedTuple):
-    """What a story built an attempt to do, so that the judge does not have to evaluate the contract."""
+    """The result that a story built an attempt to have, so that the judge need not evaluate the contract."""
 
     breaks: str = ""  # the term that it breaks, apart from its ending and its time limit
     limit: float = inf  # when it exceeds its time limit, if it is still open
@@ -66,9 +66,11 @@ class Intent(NamedTuple):
 
 @dataclass(eq=False)
 class Attempt:
-    """ending: succeeded, failed, retrying, killed, skipped, inconclusive, continued or hung.
+    """One attempt of a run.
 
-    started_by: scheduler, action (a compensation), operator (`jobs rerun`), or person (in the job's own system).
+    `ending` is succeeded, failed, retrying, killed, skipped, inconclusive, continued or hung.
+
+    `started_by` is scheduler, action (a compensation), operator (`jobs rerun`) or person (in the job's own system).
     """
 
     start: float
@@ -80,8 +82,8 @@ class Attempt:
     key: str = ""
     reports: list[Report] = field(default_factory=list)
     intent: Intent | None = None
-    error: str = ""  # the line that a person needs
-    output: str = ""  # all that it printed, which ends with that line
+    error: str = ""  # the error line that notifications must quote
+    output: str = ""  # its whole output, which ends with the error line
     details: dict = field(default_factory=dict)  # further fields of its canonical events
 
     def __post_init__(self):
@@ -92,23 +94,26 @@ class Attempt:
         return self.start + self.seconds
 
     def arrival(self, kind):
-        """When Finality got its start or its end."""
+        """Return when Finality received the first report of this kind, or infinity."""
         return min((report.arrived for report in self.reports if report.kind == kind), default=inf)
 
 
 class Dismissal(NamedTuple):
-    """An excuse, a pause, a retirement, a closed alert or a removed contract, after which a miss needs no attention."""
+    """An operator's action after which a miss needs no attention.
+
+    It is an excuse, a pause, a retirement, a closed alert or a removed contract.
+    """
 
     at: float
     kind: str
-    is_certain: bool = True  # Otherwise the promises leave open whether it applies to this run.
+    is_certain: bool = True  # Otherwise the promises do not specify whether it applies to this run.
 
 
 @dataclass(eq=False)
-class Run:
-    """A piece of work that was due. Without attempts, it never started.
+class SimulatedRun:
+    """A run that was due at the company. If it has no attempts, it never started.
 
-    trigger: scheduled, manual, push, unscheduled, backfill, import, or late if it started after its grace period.
+    `trigger` is scheduled, manual, push, unscheduled, backfill, import, or late if it started after its grace period.
     """
 
     id: str
@@ -118,28 +123,28 @@ class Run:
     instance: str = "prod"
     host: str = "worker-1"
     trigger: str = "scheduled"
-    upstream: Run | None = None
+    upstream: SimulatedRun | None = None
     predates_contract: bool = False
-    version: Terms | None = None  # the contract that it started under, if its series' contract changes
+    version: ContractTerms | None = None  # the contract that it started under, if its series' contract changes
     labels: dict = field(default_factory=dict)
-    names_slot: bool = True  # Its canonical events say for which time it was scheduled.
+    names_slot: bool = True  # Its canonical events include the scheduled time.
     rerun_endings: tuple[str, ...] = ()  # how its first reruns end. Further ones succeed.
-    actions: list[float] = field(default_factory=list)  # when Finality started an action for it without being asked
-    reruns_asked: list[float] = field(default_factory=list)  # when an operator asked for a rerun
+    actions: list[float] = field(default_factory=list)  # when Finality started an automatic action for it
+    rerun_requests: list[float] = field(default_factory=list)  # when an operator requested a rerun
     approvals: list[float] = field(default_factory=list)
     dismissals: list[Dismissal] = field(default_factory=list)
     closed_at: float = inf  # when an operator closed it while it was open
     released_at: float = 0.0  # when its quarantine ended
     timer_held_until: float = 0.0  # A run that is overdue at its release waits a minute for its ending.
     redacted_at: float = inf
-    doubt: str = ""  # why the promises allow several answers for it
+    exemption: str = ""  # the name of the exemption that allows several results for it
 
     @property
     def terms(self):
         return self.version or self.series.terms
 
     def can_recover(self, other):
-        """A push says nothing about the scheduler, so it does not recover a run that never started."""
+        """Whether this run can recover the other. A push bypasses the scheduler, so it recovers no missed slot."""
         return self.trigger != "push" or bool(other.started_by("scheduler"))
 
     @property
@@ -147,21 +152,24 @@ class Run:
         return self.terms.grace is not None and self.trigger == "scheduled"
 
     @property
-    def place(self):
-        """Its tenant and the name of its series."""
+    def series_key(self):
+        """The tenant and the name of the run's series."""
         return self.series.tenant, self.series.name
 
     @property
     def member(self):
-        """The part of its series that fails and recovers separately."""
-        return self.place, self.instance, self.host if "splitBy" in self.terms.spec else ""
+        """The part of the run's series that fails and recovers independently: its instance and perhaps its host."""
+        return self.series_key, self.instance, self.host if "splitBy" in self.terms.spec else ""
 
     def started_by(self, *who):
         return [attempt for attempt in self.attempts if attempt.started_by in who]
 
     def shares_member(self, other):
-        """An empty slot, or a run whose contract splits by no label, stands for several members."""
-        if self.place != other.place:
+        """Whether two runs may belong to the same member.
+
+        An empty slot, or a run whose contract has no `splitBy`, matches several members.
+        """
+        if self.series_key != other.series_key:
             return False
         if not (self.started_by("scheduler") and other.started_by("scheduler")):
             is_per_instance = any("instance" in run.terms.spec.get("selector", ()) for run in (self, other))
@@ -172,10 +180,10 @@ class Run:
 
 @dataclass
 class Fault:
-    """A period in which something is broken. `target` names a service or a receiver.
+    """A period in which something is broken. `target` is a service or a receiver.
 
-    kind: stop, pause, second-validator, kafka, redis, receiver-503, lost-response, source, switchover, failover, or
-    jump for days on which the whole company is switched off.
+    `kind` is stop, pause, second-validator, kafka, redis, receiver-503, lost-response, source, switchover, failover, or
+    jump for days on which the whole company is shut down.
     """
 
     kind: str
@@ -185,7 +193,7 @@ class Fault:
 
     @property
     def stops_site(self):
-        """The executor is not on the way from a job to a person."""
+        """Whether the fault delays outcomes or notifications. A stopped executor delays neither."""
         is_stopped = self.kind in ("stop", "pause") and self.target != "executor"
         return is_stopped or self.kind in ("kafka", "redis", "switchover", "failover", "jump")
 
@@ -196,9 +204,9 @@ class Fault:
 
 @dataclass
 class Silence:
-    """It covers the runs of a tenant that match all of its filters.
+    """A silence, which covers the runs of a tenant that match all of its filters.
 
-    A silence on one `alert` may cover any miss of the tenant, because the company cannot tell which ones have joined.
+    A silence on one `alert` may cover any miss of the tenant, because the company cannot know which misses joined it.
     """
 
     tenant: str
@@ -219,8 +227,8 @@ class Silence:
         return self.may_cover(run) and is_owned and not self.alert
 
 
-class Handling(NamedTuple):
-    """An operator did something with an alert. kind: close, acknowledge or withdraw."""
+class AlertOperation(NamedTuple):
+    """An operator's action on an alert. `kind` is close, acknowledge or withdraw."""
 
     at: float
     kind: str
@@ -229,7 +237,7 @@ class Handling(NamedTuple):
 
 @dataclass
 class Company:
-    """A day or a story. `quiet` is the setting `alerts.quiet`.
+    """The ground truth of a day or a story. `quiet` is the setting `alerts.quiet`.
 
     On a day, each job is due once in each `period` from `begin` to `end`. A story has the period 0.
     """
@@ -241,31 +249,34 @@ class Company:
     is_calm: bool
     quiet: str = ""
     series: list[Series] = field(default_factory=list)
-    runs: list[Run] = field(default_factory=list)
+    runs: list[SimulatedRun] = field(default_factory=list)
     faults: list[Fault] = field(default_factory=list)
     silences: list[Silence] = field(default_factory=list)
-    rollouts: list[Terms] = field(default_factory=list)
+    rollouts: list[ContractTerms] = field(default_factory=list)
     receivers: list[Receiver] = field(default_factory=usual_receivers)
-    handlings: list[Handling] = field(default_factory=list)
+    alert_operations: list[AlertOperation] = field(default_factory=list)
     action_pauses: list[tuple[float, float]] = field(default_factory=list)
-    changes: list[tuple[float, Terms, str]] = field(default_factory=list)  # when a contract changed, and how
+    # when a contract changed, and how
+    contract_changes: list[tuple[float, ContractTerms, str]] = field(default_factory=list)
     retention: float = inf  # of the job index
-    errors: int = 0  # how many error messages its jobs have written
-    switched_at: float = -inf  # when the site's switch from fold version 4 was certainly in effect
+    error_count: int = 0  # how many error messages its jobs have written
+    fold_switched_at: float = -inf  # when the site's switch from fold version 4 was certainly in effect
+    summary: tuple | None = None  # the `SummaryPlan` of a story
 
-    def is_before_switch(self, run):
+    def predates_fold_switch(self, run):
         """Whether the site may have first seen a run under fold version 4."""
-        return min([run.due, *(attempt.start for attempt in run.attempts)]) < self.switched_at
+        return min([run.due, *(attempt.start for attempt in run.attempts)]) < self.fold_switched_at
 
     @property
     def unit(self):
-        """The durations of jobs and their limits are multiples of this, so that a day can be played at any pace."""
+        """The time unit in seconds. Durations and limits are multiples of it, so a day can be played at any speed."""
         return self.period / 60
 
     def run_of(self, key, series="", at=inf):
-        """The run that a job key stood for at some time, or None.
+        """Return the run that a job key referred to at a given time, or None.
 
-        The key of a missed slot names the contract and the time. If each series must fill it, it also has a suffix.
+        The key of a missed slot contains the contract and the time. If each series must fill the slot, the key also has
+        a suffix.
         """
         if not key:  # An absent upstream run has no key, and neither has a script that has not reported yet.
             return None
@@ -278,18 +289,18 @@ class Company:
         slotted = [run for run in self.runs if run.has_slot]
         if not self.period:  # In a story, an interval that has a run has no slot, unless the run was reported late.
             slotted = [run for run in slotted if not (run.terms.is_rolling and _is_reported_in_time(run))]
-        slotted.sort(key=lambda run: bool(run.started_by("scheduler")))  # Of two in a minute, the empty one is meant.
+        slotted.sort(key=lambda run: bool(run.started_by("scheduler")))  # An empty slot wins within a minute.
         near = [run for run in slotted if 0 <= run.due - time < 60]  # The key has no seconds.
         near += [run for run in slotted if abs(run.due - time) < self.period / 2]  # An interval's slot can drift.
         near += [run for run in slotted if not self.period and _is_early_for(run, time)]
         near += [run for run in slotted if self._follows_lost_run(run) and 0 < time - run.due < run.terms.period]
-        owed = (run for run in near if not (suffix and series) or run.series.name == series)
-        return next((run for run in owed if (run.series.tenant, run.terms.name) == (tenant, contract)), None)
+        candidates = (run for run in near if not (suffix and series) or run.series.name == series)
+        return next((run for run in candidates if (run.series.tenant, run.terms.name) == (tenant, contract)), None)
 
     def _follows_lost_run(self, run):
-        """Whether an empty interval began while no report could arrive. The site then counts it from a later time."""
-        began = run.due - run.terms.period
-        is_in_gap = any(fault.stops_intake and fault.begin <= began <= fault.end for fault in self.faults)
+        """Whether an empty interval started during an intake outage. The site then counts it from a later time."""
+        started_at = run.due - run.terms.period
+        is_in_gap = any(fault.stops_intake and fault.begin <= started_at <= fault.end for fault in self.faults)
         return run.terms.is_rolling and not run.started_by("scheduler") and is_in_gap
 
 
@@ -299,5 +310,5 @@ def _is_reported_in_time(run):
 
 
 def _is_early_for(run, minute):
-    """A run of an interval starts up to a grace period before its slot, which can then be in the next minute."""
+    """Whether an interval's run started up to a grace period before a slot in this minute."""
     return run.terms.is_rolling and run.started_by("scheduler") and 0 < minute - run.due <= run.terms.grace

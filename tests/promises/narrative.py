@@ -1,4 +1,4 @@
-"""Describes a violation: what happened, and what Finality made of it, in the order of time."""
+"""Describes a violation as a timeline of what happened and how Finality responded."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ def describe(judge, violation):
     if run is not None:
         truth = judge.truth[run]
         lines.append(
-            f"  Run {run.id} of {'/'.join(run.place)} ({run.trigger}, {run.instance}, {run.series.channel}, "
+            f"  Run {run.id} of {'/'.join(run.series_key)} ({run.trigger}, {run.instance}, {run.series.channel}, "
             f"contract {run.terms.name or 'none'}) is {truth.verdict}{f': {truth.reason}' * bool(truth.reason)}."
         )
         events += run_events(judge, run)
@@ -28,12 +28,12 @@ def describe(judge, violation):
 
 
 def describe_all(judge):
-    """Everything that happened, which suits a story that has been shrunk."""
+    """Return the timeline of all events. This is useful for a story that has been shrunk."""
     runs = [run for run in judge.company.runs if run.trigger != "import"]
     events = [(at, f"{run.id} {text}") for run in runs for at, text in run_events(judge, run, has_messages=False)]
     events += company_events(judge)
     for one in judge.seen.notifications:
-        named = " ".join(run.id for run in judge.named(one))
+        named = " ".join(run.id for run in judge.runs_named_in(one))
         events.append((one.at, f"receiver {one.receiver}: {one.type} {one.id[-8:]} {named}: {one.data['summary']}"))
     for one in judge.violations():
         events.append((one.at, f"VIOLATION: {kind_of(judge, one)} {one.run.id if one.run else ''} {one.detail}"))
@@ -41,7 +41,7 @@ def describe_all(judge):
 
 
 def timeline(events):
-    """The date is shown only if the events span several days."""
+    """Format events in time order. The date is included only if they span at least half a day."""
     events = sorted(events, key=lambda event: event[0])
     first = 11 if not events or events[-1][0] - events[0][0] < 86_400 / 2 else 5
     return [f"  {iso(at)[first:19].replace('T', ' ')} {text.strip()}" for at, text in events]
@@ -51,11 +51,11 @@ def company_events(judge):
     company = judge.company
     for fault in company.faults:
         yield fault.begin, f"fault for {fault.end - fault.begin:.0f} s: {fault.kind} {fault.target}"
-    for at, terms, kind in company.changes:
+    for at, terms, kind in company.contract_changes:
         yield at, f"{kind} of the contract {terms.name} {terms.spec.get('expect', '')}"
     for one in company.silences:
         yield one.begin, f"silence for {one.end - one.begin:.0f} s: {one.contract}{one.series}{one.owner}{one.alert}"
-    for one in company.handlings:
+    for one in company.alert_operations:
         yield one.at, f"an operator's '{one.kind}' for the alert {one.alert}"
     for receiver in company.receivers:
         yield from (
@@ -64,26 +64,24 @@ def company_events(judge):
 
 
 def run_events(judge, run, has_messages=True):
-    yield (
-        run.due,
-        f"is due in {run.series.name} ({run.instance}, {run.host}){f', in doubt: {run.doubt}' * bool(run.doubt)}",
-    )
+    exemption = f", in doubt: {run.exemption}" if run.exemption else ""
+    yield run.due, f"is due in {run.series.name} ({run.instance}, {run.host}){exemption}"
     for attempt in run.attempts:
         broken = f" and breaks {attempt.intent.breaks}" if attempt.intent and attempt.intent.breaks else ""
         texts = {"start": f"is started by the {attempt.started_by}", "end": f"ends as {attempt.ending}{broken}"}
         for report in attempt.reports:
             delay = report.arrived - report.at
-            fate = "lost" if delay == inf else f"{delay:.0f} s late" * (delay > 3)
+            delivery = "lost" if delay == inf else f"{delay:.0f} s late" * (delay > 3)
             if report.at <= judge.seen.until:
                 yield (
                     report.at,
-                    texts.get(report.kind, f"reports {report.kind}") + f" (the report is {fate})" * bool(fate),
+                    texts.get(report.kind, f"reports {report.kind}") + f" (the report is {delivery})" * bool(delivery),
                 )
     yield from ((at, "gets an action from Finality") for at in run.actions)
     yield from ((one.at, f"is dismissed by: {one.kind}") for one in run.dismissals if judge.misses_of[run])
-    for one in judge.shown(run):
+    for one in judge.snapshots_of(run):
         if one.state != "running" or judge.misses_of[run]:
             yield one.at, f"is shown as {one.outcome or 'open'}, {one.state} {' '.join(one.marks)}"
     for one in judge.seen.notifications if has_messages else ():
-        if run in judge.named(one):
+        if run in judge.runs_named_in(one):
             yield one.at, f"receiver {one.receiver}: {one.type}, {one.data['cause']}"

@@ -35,7 +35,7 @@ def damaged_index(folder):
 
 
 def slow_clock(folder):
-    """A host's clock is two hours behind. Another host's clock is right, but its report has waited in the spool."""
+    """One host's clock is two hours behind. Another host's clock is correct, but its report waited in the spool."""
     teams = Teams(folder, [], Setup(usual_receivers()))
     teams.apply("acme", "all", selector={"series": "*"}, deadline="30m", alerts={"groupBy": "series"})
 
@@ -60,7 +60,8 @@ def slow_clock(folder):
         (message,) = [row for row in teams.sent("acme") if row["data"]["series"] == series]
         shown = teams.ask("acme", "operations/jobs/show", {"key": job})
         hints = ["clock is probably behind" in str(view) for view in (state["advice"], message, shown)]
-        assert (state["outcome"], hints) == ("EXPIRED", [series != "spooled"] * 3), series
+        assert state["outcome"] == "EXPIRED", series
+        assert hints == [series != "spooled"] * 3, series
 
 
 STORIES = {story.__name__: story for story in (damaged_index, slow_clock)}

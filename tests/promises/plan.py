@@ -1,7 +1,8 @@
-"""Draws a company from a seed: its series and contracts, and the fate of each run.
+"""Generates a random company from a seed: its series and contracts, and a scenario for each run.
 
-A calm company has independent series that are grouped by series, no overlaps and a success between two failures. Its
-runs go wrong only in plain ways and report promptly. It is the control that shows that the judge can be satisfied.
+A calm company has independent series with alerts grouped by series, no overlapping runs, and a success between any two
+failures. Its runs fail only in simple ways and report promptly. It is the control, which shows that the product can
+satisfy the judge.
 """
 
 from __future__ import annotations
@@ -9,18 +10,29 @@ from __future__ import annotations
 from math import inf
 from random import Random
 
-from promises.model import Attempt, Company, Run, Series, iso
-from promises.terms import Terms
+from promises.model import Attempt, Company, Series, SimulatedRun, iso
+from promises.terms import ContractTerms
 
-SUGGESTED = "billing.invoices"  # The operators take this series' contract from `contracts suggest`.
-MARKS_IMPORTS = "beta"  # This tenant sends `?history=true`, so it can import recent failures too.
+SUGGESTED_SERIES = "billing.invoices"  # The operators take this series' contract from `contracts suggest`.
+HISTORY_FLAG_TENANT = "beta"  # This tenant sends `?history=true`, so it can import recent failures too.
 CHANNELS = ("canonical", "openlineage", "topic", "ping", "exec")
-GOOD, BAD, UNREADABLE = {"rows": 500}, {"rows": 50}, {"rows": "NaN"}
+GOOD_METRICS = {"rows": 500}
+BAD_METRICS = {"rows": 50}
+UNREADABLE_METRICS = {"rows": "NaN"}
 _DAY = 86_400
-_TROUBLE = 0.2  # the share of runs that are not simply successful
-_PLAIN_FATES = ("failed", "never started", "bad metric", "skipped", "retried", "hung")
-_FATES = (*_PLAIN_FATES, "failed", "failed", "killed", "slow", "late", "retried without metrics", "unreadable metric")
-_NEEDS = {  # the channels that can express a fate
+_FAILURE_SHARE = 0.2  # the share of runs that are not simply successful
+_SIMPLE_SCENARIOS = ("failed", "never started", "bad metric", "skipped", "retried", "hung")
+_SCENARIOS = (
+    *_SIMPLE_SCENARIOS,
+    "failed",
+    "failed",
+    "killed",
+    "slow",
+    "late",
+    "retried without metrics",
+    "unreadable metric",
+)
+_SUPPORTING_CHANNELS = {  # the channels that can express a scenario
     "bad metric": ("canonical", "topic", "exec"),
     "unreadable metric": ("canonical", "exec"),
     "skipped": ("canonical", "topic"),
@@ -31,138 +43,144 @@ _NEEDS = {  # the channels that can express a fate
 
 
 def draw_company(seed, begin, period, rounds, is_calm=False):
-    """`begin` is a multiple of `period`, which is a whole number of minutes that divides an hour."""
-    planner = _Planner(Company(seed, begin, begin + rounds * period, period, is_calm))
-    planner.independent_series()
+    """Generate a company. `period` is a whole number of minutes that divides an hour. `begin` is a multiple of it."""
+    generator = _CompanyGenerator(Company(seed, begin, begin + rounds * period, period, is_calm))
+    generator.add_independent_series()
     if not is_calm:
-        planner.dependency_graph()
-        planner.shared_contract()
-        planner.shared_names()
-        planner.endings_only()
-        planner.suggested_series()
-    planner.one_off_jobs()
-    return planner.company
+        generator.add_dependency_graph()
+        generator.add_shared_contract()
+        generator.add_multi_instance_series()
+        generator.add_end_only_series()
+        generator.add_suggested_series()
+    generator.add_one_off_jobs()
+    return generator.company
 
 
 def fail_with_error(company, run, attempt):
-    """Give a failed attempt an error of its own. The records in the company's topic have no field for one."""
+    """Give a failed attempt a unique error, unless it reports through the topic, whose records have no such field."""
     if attempt.ending == "failed" and run.series.channel != "topic":
-        company.errors += 1
-        attempt.error = f"KeyError: 'E{company.errors}'"
+        company.error_count += 1
+        attempt.error = f"KeyError: 'E{company.error_count}'"
         attempt.output = attempt.error
 
 
 def end_some_hung_runs(company):
-    """A third of the hung runs end after all, up to three periods later."""
-    dice = Random(f"{company.seed}/hung")
+    """Make a third of the hung runs finish after all, up to three periods later."""
+    rng = Random(f"{company.seed}/hung")
     for run in company.runs:
-        if run.attempts and run.attempts[-1].ending == "hung" and dice.random() < 1 / 3:
+        if run.attempts and run.attempts[-1].ending == "hung" and rng.random() < 1 / 3:
             hung = run.attempts[-1]
-            seconds = dice.uniform(1.2, 3) * company.period
+            seconds = rng.uniform(1.2, 3) * company.period
             if hung.start + seconds < company.end:
-                late = Attempt(hung.start, seconds, dice.choice(("succeeded", "failed")), GOOD)
+                late = Attempt(hung.start, seconds, rng.choice(("succeeded", "failed")), GOOD_METRICS)
                 late.reports[0] = hung.reports[0]
                 fail_with_error(company, run, late)
                 run.attempts[-1] = late
 
 
-class _Planner:
+class _CompanyGenerator:
     def __init__(self, company):
-        self.company, self.dice, self.unit = company, Random(f"{company.seed}/plan"), company.unit
-        company.quiet = self.dice.choice(("", f"{company.period}s"))
+        self.company = company
+        self.rng = Random(f"{company.seed}/plan")
+        self.unit = company.unit
+        company.quiet = self.rng.choice(("", f"{company.period}s"))
 
-    def independent_series(self):
-        """Both tenants use the same names."""
+    def add_independent_series(self):
+        """Add a series for each channel. Both tenants use the same names."""
         channels = [*CHANNELS, "exec", "canonical"] * (3 if self.company.is_calm else 1)
         for number, channel in enumerate(channels):
             tenant = {"openlineage": "acme", "topic": "beta"}.get(channel, ("acme", "beta")[number % 2])
             count = sum(series.tenant == tenant for series in self.company.series)
-            name, offset = f"ops.job{count}", self.dice.choice((0, 12, 24))
-            spec = self.limits(channel) | (self.schedule(offset) if self.dice.random() < 0.8 else {})
+            name = f"ops.job{count}"
+            offset = self.rng.choice((0, 12, 24))
+            spec = self.limits(channel) | (self.schedule(offset) if self.rng.random() < 0.8 else {})
             can_rerun = channel in ("canonical", "topic") or (channel == "exec" and not self.company.is_calm)
-            if can_rerun and self.dice.random() < 0.6:
+            if can_rerun and self.rng.random() < 0.6:
                 spec |= self.compensation("EXPIRED" if "deadline" in spec else "VIOLATED")
-            series = self.series(name, channel, self.terms(tenant, name, spec))
-            self.runs(series, offset)
+            series = self.add_series(name, channel, self.terms(tenant, name, spec))
+            self.add_runs(series, offset)
             if channel == "canonical" and not self.company.is_calm:
-                self.imports(series, [self.company.begin + offset * self.unit - days * _DAY for days in (1, 2, 3)])
-                age = 1_800 if tenant == MARKS_IMPORTS else 4 * _DAY
-                self.add(series, self.company.begin + offset * self.unit - age, "failed", trigger="import")
-                self.add(series, self.moment(), self.fate(series), trigger="backfill")
+                self.add_imports(series, [self.company.begin + offset * self.unit - days * _DAY for days in (1, 2, 3)])
+                age = 1_800 if tenant == HISTORY_FLAG_TENANT else 4 * _DAY
+                self.add_run(series, self.company.begin + offset * self.unit - age, "failed", trigger="import")
+                self.add_run(series, self.random_time(), self.draw_scenario(series), trigger="backfill")
 
-    def dependency_graph(self):
-        """Another team's jobs depend on one import. When that goes wrong, they fail, are skipped or run anyway."""
+    def add_dependency_graph(self):
+        """Add jobs that depend on another team's import. If it misses, they fail, are skipped or run anyway."""
         upstream = {}
         graph = {"data.orders": "", "analytics.sales": "data.orders", "analytics.stock": "data.orders"}
-        graph["analytics.report"] = self.dice.choice(("analytics.sales", "data.orders"))
+        graph["analytics.report"] = self.rng.choice(("analytics.sales", "data.orders"))
         for name, parent in graph.items():
             offset = {"": 0, "data.orders": 24}.get(parent, 48)
-            spec = self.schedule(offset) | {"deadline": self.units(40), "objective": {"met": "96%"}}
+            spec = self.schedule(offset) | {"deadline": self.duration_text(40), "objective": {"met": "96%"}}
             if parent:
-                spec |= {"after": [{"series": parent, "within": self.units(30)}], "evidenceWait": "1m"}
-            series = self.series(name, self.dice.choice(CHANNELS[:2]), self.terms("acme", name, spec))
-            upstream[name] = self.runs(series, offset, upstream=upstream.get(parent))
+                spec |= {"after": [{"series": parent, "within": self.duration_text(30)}], "evidenceWait": "1m"}
+            series = self.add_series(name, self.rng.choice(CHANNELS[:2]), self.terms("acme", name, spec))
+            upstream[name] = self.add_runs(series, offset, upstream=upstream.get(parent))
 
-    def shared_contract(self):
-        """One contract with a pattern selects three series. In half of the companies, each owes a run in each slot."""
+    def add_shared_contract(self):
+        """Add a contract that selects three series. In half of the companies, each must run in every slot."""
         spec = self.limits("canonical")
-        if self.dice.random() < 0.5:
+        if self.rng.random() < 0.5:
             spec |= self.schedule(0, per="series")
         terms = self.terms("beta", "fleet.*", spec)
         for number in range(3):
-            series = self.series(f"fleet.sync{number}", "canonical", terms)
+            series = self.add_series(f"fleet.sync{number}", "canonical", terms)
             if "expect" in spec:
-                self.runs(series, 0)
+                self.add_runs(series, 0)
             else:
-                self.unscheduled(series, 15 * number)
+                self.add_unscheduled_runs(series, 15 * number)
 
-    def endings_only(self):
-        """A system that reports no starts runs a job that may be skipped."""
-        spec = {"deadline": self.units(40), "targetState": {"phase": ["SUCCEEDED", "SKIPPED"]}}
+    def add_end_only_series(self):
+        """Add a job that reports no starts and may be skipped."""
+        spec = {"deadline": self.duration_text(40), "targetState": {"phase": ["SUCCEEDED", "SKIPPED"]}}
         terms = self.terms("beta", "lake.compact", spec | self.schedule(0, reports="end"))
-        self.runs(self.series("lake.compact", "canonical", terms), 0, usual=25)
+        self.add_runs(self.add_series("lake.compact", "canonical", terms), 0, usual_units=25)
 
-    def shared_names(self):
-        """One series runs in staging beside production, and one script runs on two hosts at overlapping times."""
+    def add_multi_instance_series(self):
+        """Add a series that runs in staging and production, and a script whose runs overlap on two hosts."""
         spec = self.limits("canonical")
-        if self.dice.random() < 0.5:
+        if self.rng.random() < 0.5:
             spec |= self.schedule(12) | {"selector": {"series": "web.deploy", "instance": "prod"}}
-        deploy = self.series("web.deploy", "canonical", self.terms("acme", "web.deploy", spec))
+        deploy = self.add_series("web.deploy", "canonical", self.terms("acme", "web.deploy", spec))
         if "expect" in spec:
-            self.runs(deploy, 12)
-            self.runs(self.series("web.deploy", "canonical", Terms("acme")), 14, instance="staging")
+            self.add_runs(deploy, 12)
+            self.add_runs(self.add_series("web.deploy", "canonical", ContractTerms("acme")), 14, instance="staging")
         else:
-            self.unscheduled(deploy, 5)
-            self.runs(deploy, 35, instance="staging")
+            self.add_unscheduled_runs(deploy, 5)
+            self.add_runs(deploy, 35, instance="staging")
         by_host = self.terms("beta", "ops.backup", {"splitBy": ["host"]})
-        backup = self.series("ops.backup", "exec", self.dice.choice((Terms("beta"), by_host)))
+        backup = self.add_series("ops.backup", "exec", self.rng.choice((ContractTerms("beta"), by_host)))
         backup.is_recurring = False
-        self.runs(backup, 30, host="db-1", usual=22)
-        self.runs(backup, 38, host="db-2")
+        self.add_runs(backup, 30, host="db-1", usual_units=22)
+        self.add_runs(backup, 38, host="db-2")
 
-    def suggested_series(self):
-        series = self.series(SUGGESTED, "canonical", Terms("acme"))
-        self.imports(series, [self.company.begin - _DAY - number * self.company.period for number in range(8)])
+    def add_suggested_series(self):
+        series = self.add_series(SUGGESTED_SERIES, "canonical", ContractTerms("acme"))
+        self.add_imports(series, [self.company.begin - _DAY - number * self.company.period for number in range(8)])
         for run in self.company.runs[-8:]:
             run.predates_contract = True
-        self.runs(series, 0)
+        self.add_runs(series, 0)
 
-    def one_off_jobs(self):
+    def add_one_off_jobs(self):
         for _ in range(10):
-            name, tenant = f"ci.build{self.dice.randrange(10**9)}", self.dice.choice(("acme", "beta"))
-            series = self.series(name, self.dice.choice(("canonical", "ping")), Terms(tenant))
+            name = f"ci.build{self.rng.randrange(10**9)}"
+            tenant = self.rng.choice(("acme", "beta"))
+            series = self.add_series(name, self.rng.choice(("canonical", "ping")), ContractTerms(tenant))
             series.is_recurring = False
-            self.add(series, self.moment(), self.fate(series))
+            self.add_run(series, self.random_time(), self.draw_scenario(series))
 
-    def units(self, count):
+    def duration_text(self, count):
         return f"{round(count * self.unit)}s"
 
-    def moment(self):
-        return self.dice.uniform(self.company.begin, self.company.end - self.company.period)
+    def random_time(self):
+        return self.rng.uniform(self.company.begin, self.company.end - self.company.period)
 
     def limits(self, channel):
-        spec = self.dice.choice(({"deadline": self.units(40)}, {"limits": {"runTime": self.units(20)}}))
-        return spec | ({"targetState": {"metrics": {"rows": ">= 100"}}} if channel in _NEEDS["bad metric"] else {})
+        spec = self.rng.choice(({"deadline": self.duration_text(40)}, {"limits": {"runTime": self.duration_text(20)}}))
+        return spec | (
+            {"targetState": {"metrics": {"rows": ">= 100"}}} if channel in _SUPPORTING_CHANNELS["bad metric"] else {}
+        )
 
     def schedule(self, offset, **options):
         company = self.company
@@ -171,64 +189,70 @@ class _Planner:
         if second:
             cron = {"cron": f"{second} {cron['cron']}", "dialect": "spring"}
         day = {"startAt": iso(company.begin)[:16], "pauses": [{"from": iso(company.end)[:16]}]}
-        return {"expect": {**cron, **day, "grace": self.units(20), **options}}
+        return {"expect": {**cron, **day, "grace": self.duration_text(20), **options}}
 
     def compensation(self, outcome):
-        is_ticket = outcome == "EXPIRED" and self.dice.random() < 0.3 and not self.company.is_calm
-        action = {"action": "ticket" if is_ticket else "rerun", "budget": self.dice.choice((1, 1, 2))}
+        is_ticket = outcome == "EXPIRED" and self.rng.random() < 0.3 and not self.company.is_calm
+        action = {"action": "ticket" if is_ticket else "rerun", "budget": self.rng.choice((1, 1, 2))}
         return {"compensations": [{"when": outcome, **action, "expires": "1m"}]}
 
     def terms(self, tenant, pattern, spec):
-        """Half of the contracts leave the grouping of alerts, or the settle time, at its default."""
-        if self.company.is_calm or self.dice.random() < 0.5:
+        """Build a contract. Half of the contracts use the default alert grouping, and half the default settle time."""
+        if self.company.is_calm or self.rng.random() < 0.5:
             spec |= {"alerts": {"groupBy": "series"}}
-        if self.dice.random() < 0.5:
+        if self.rng.random() < 0.5:
             spec |= {"settle": "5s"}
         spec = {"selector": {"series": pattern}, "owner": f"team-{pattern.partition('.')[0]}", **spec}
         period = self.company.period if "expect" in spec else inf
-        return Terms(tenant, pattern.removesuffix(".*").replace(".", "-"), spec, period)
+        return ContractTerms(tenant, pattern.removesuffix(".*").replace(".", "-"), spec, period)
 
-    def series(self, name, channel, terms):
+    def add_series(self, name, channel, terms):
         self.company.series.append(Series(terms.tenant, name, channel, terms))
         return self.company.series[-1]
 
-    def unscheduled(self, series, offset):
-        """A series without a schedule is recurring once it has run on three days."""
-        self.imports(series, [self.company.begin - days * _DAY for days in (1, 2)])
-        self.runs(series, offset)
+    def add_unscheduled_runs(self, series, offset):
+        """Add runs with two days of history, because an unscheduled series is recurring after runs on three days."""
+        self.add_imports(series, [self.company.begin - days * _DAY for days in (1, 2)])
+        self.add_runs(series, offset)
 
-    def imports(self, series, times):
+    def add_imports(self, series, times):
         for time in times:
-            self.add(series, time, "healthy", trigger="import")
+            self.add_run(series, time, "healthy", trigger="import")
 
-    def runs(self, series, offset, upstream=None, **details):
-        company, found, fate = self.company, [], "healthy"
+    def add_runs(self, series, offset, upstream=None, **details):
+        company = self.company
+        found = []
+        scenario = "healthy"
         for number, begin in enumerate(range(company.begin, company.end, company.period)):
-            fate = "healthy" if company.is_calm and fate != "healthy" else self.fate(series)
+            scenario = "healthy" if company.is_calm and scenario != "healthy" else self.draw_scenario(series)
             if number == 0 and "per" in series.terms.spec.get("expect", ()):
-                fate = "healthy"  # Finality cannot expect a series that it has never seen.
-            if number == 0 and series.name == SUGGESTED and fate == "never started":
-                fate = "healthy"  # An interval only begins with the day, so it cannot expect a run at that moment.
+                scenario = "healthy"  # Finality cannot expect a series that it has never seen.
+            if number == 0 and series.name == SUGGESTED_SERIES and scenario == "never started":
+                scenario = "healthy"  # The first interval starts with the day, so no run is due yet.
             parent = upstream[number] if upstream else None
             if parent and not (parent.attempts and parent.attempts[-1].ending == "succeeded"):
-                fate = self.dice.choice(self.possible(series, ("failed", "skipped", "never started", "healthy")))
-            found.append(self.add(series, begin + offset * self.unit, fate, upstream=parent, **details))
+                scenario = self.rng.choice(
+                    self.supported_scenarios(series, ("failed", "skipped", "never started", "healthy"))
+                )
+            found.append(self.add_run(series, begin + offset * self.unit, scenario, upstream=parent, **details))
         return found
 
-    def possible(self, series, fates):
+    def supported_scenarios(self, series, scenarios):
         if not series.terms.reports_start:
-            fates = [fate for fate in fates if not fate.startswith(("hung", "retried"))]
-        return [fate for fate in fates if series.channel in _NEEDS.get(fate, CHANNELS)]
+            scenarios = [scenario for scenario in scenarios if not scenario.startswith(("hung", "retried"))]
+        return [scenario for scenario in scenarios if series.channel in _SUPPORTING_CHANNELS.get(scenario, CHANNELS)]
 
-    def fate(self, series):
-        fates = self.possible(series, _PLAIN_FATES if self.company.is_calm else _FATES)
-        fate = self.dice.choice(fates) if self.dice.random() < _TROUBLE else "healthy"
-        is_plain = fate != "hung" or ("deadline" in series.terms.spec and series.terms.budget < 2)
-        return fate if is_plain or not self.company.is_calm else "failed"
+    def draw_scenario(self, series):
+        scenarios = self.supported_scenarios(series, _SIMPLE_SCENARIOS if self.company.is_calm else _SCENARIOS)
+        scenario = self.rng.choice(scenarios) if self.rng.random() < _FAILURE_SHARE else "healthy"
+        is_plain = scenario != "hung" or ("deadline" in series.terms.spec and series.terms.budget < 2)
+        return scenario if is_plain or not self.company.is_calm else "failed"
 
-    def add(self, series, due, fate, usual=7, **details):
-        run = Run(f"r{len(self.company.runs)}", series, due, self.attempts(due, fate, usual), **details)
-        run.rerun_endings = ("failed",) * (self.dice.choice((0, 0, 1, 99)) if fate != "healthy" else 0)
+    def add_run(self, series, due, scenario, usual_units=7, **details):
+        run = SimulatedRun(
+            f"r{len(self.company.runs)}", series, due, self.attempts(due, scenario, usual_units), **details
+        )
+        run.rerun_endings = ("failed",) * (self.rng.choice((0, 0, 1, 99)) if scenario != "healthy" else 0)
         for attempt in run.attempts:
             fail_with_error(self.company, run, attempt)
         if run.attempts and not series.terms.reports_start:
@@ -238,27 +262,33 @@ class _Planner:
         self.company.runs.append(run)
         return run
 
-    def attempts(self, due, fate, usual):
-        start, unit = due + self.dice.uniform(0.2, 2), self.unit
-        length = {"slow": 30, "late": 52, "killed": self.dice.choice((10, 30))}.get(fate, usual)
-        length = (length + self.dice.uniform(-1, 1)) * unit
-        if fate == "never started":
+    def attempts(self, due, scenario, usual_units):
+        start = due + self.rng.uniform(0.2, 2)
+        unit = self.unit
+        length = {"slow": 30, "late": 52, "killed": self.rng.choice((10, 30))}.get(scenario, usual_units)
+        length = (length + self.rng.uniform(-1, 1)) * unit
+        if scenario == "never started":
             return []
-        if fate.startswith("retried"):
-            second = Attempt(start + 4 * unit, length, "succeeded", GOOD if fate == "retried" else {})
-            return [Attempt(start, 3 * unit, "retrying", GOOD), second]
-        if fate in ("failed", "killed", "skipped", "hung"):
-            return [Attempt(start, length, fate, {})]
+        if scenario.startswith("retried"):
+            second = Attempt(start + 4 * unit, length, "succeeded", GOOD_METRICS if scenario == "retried" else {})
+            return [Attempt(start, 3 * unit, "retrying", GOOD_METRICS), second]
+        if scenario in ("failed", "killed", "skipped", "hung"):
+            return [Attempt(start, length, scenario, {})]
         return [
-            Attempt(start, length, "succeeded", {"bad metric": BAD, "unreadable metric": UNREADABLE}.get(fate, GOOD))
+            Attempt(
+                start,
+                length,
+                "succeeded",
+                {"bad metric": BAD_METRICS, "unreadable metric": UNREADABLE_METRICS}.get(scenario, GOOD_METRICS),
+            )
         ]
 
     def disturb_reports(self, run):
-        """Repeat some reports. Hold back others until the run has ended, and send them in any order."""
+        """Duplicate some reports. Delay others until the run has finished, and send those in random order."""
         reports = [report for attempt in run.attempts for report in attempt.reports]
         for report in reports:
-            report.copies = 2 if self.dice.random() < 0.1 else 1
-        if not self.company.is_calm and run.series.channel != "ping" and self.dice.random() < 0.1:
-            sent = reports[-1].at + self.dice.uniform(0, 20) * self.unit
+            report.copies = 2 if self.rng.random() < 0.1 else 1
+        if not self.company.is_calm and run.series.channel != "ping" and self.rng.random() < 0.1:
+            sent = reports[-1].at + self.rng.uniform(0, 20) * self.unit
             for report in reports:
-                report.delay = sent - report.at + self.dice.uniform(0, 2)
+                report.delay = sent - report.at + self.rng.uniform(0, 2)

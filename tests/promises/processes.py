@@ -1,4 +1,4 @@
-"""Starts the check in another process for a test, because the product cannot be used after a day or a story."""
+"""Runs simulations in a subprocess, because a process cannot use the product again after a day or a story."""
 
 import json
 import os
@@ -9,17 +9,17 @@ import sys
 from support.tree import ROOT
 
 
-def python(*words):
+def python(*arguments):
     paths = filter(None, (str(ROOT / "tests"), os.environ.get("PYTHONPATH")))
     variables = os.environ | {"PYTHONPATH": os.pathsep.join(paths), "PYTHONHASHSEED": "0"}
-    return subprocess.run([sys.executable, *map(str, words)], env=variables, capture_output=True, check=False)
+    return subprocess.run([sys.executable, *map(str, arguments)], env=variables, capture_output=True, check=False)
 
 
-def play(folder, *words):
-    """The results of `make promises` with these options."""
+def play(folder, *arguments):
+    """Return the results of `make promises` with these options."""
     file = folder / "results.json"
     file.unlink(missing_ok=True)
-    done = python("-m", "promises.run", "--shrink", 0, "--json", file, *words)
+    done = python("-m", "promises.run", "--shrink", 0, "--json", file, *arguments)
     assert file.exists(), done.stderr.decode()
     results = json.loads(file.read_text())
     assert done.returncode == any(result["violations"] for result in results)
@@ -27,8 +27,8 @@ def play(folder, *words):
     return results
 
 
-def play_scenes(*words):
-    """For each case of `promises.scenes`, what its views have said wrongly."""
-    done = python("-m", "promises.scenes", *words)
+def play_scenes(*arguments):
+    """Return the incorrect views of each case in `promises.scenes`."""
+    done = python("-m", "promises.scenes", *arguments)
     assert done.stdout, done.stderr.decode()
     return json.loads(done.stdout)

@@ -1,4 +1,4 @@
-"""The company's receivers: their settings, and what their endpoints make of a request."""
+"""The company's receivers: their settings, and the parsing of the requests that they receive."""
 
 from __future__ import annotations
 
@@ -9,8 +9,8 @@ from email import message_from_bytes, policy
 from math import inf
 from typing import NamedTuple
 
-MISSES = ("VIOLATED", "EXPIRED", "UNPROVEN")
-# For each receiver of a day: its tenant, and the team whose contracts it wants, or "" for all of them.
+MISS_OUTCOMES = ("VIOLATED", "EXPIRED", "UNPROVEN")
+# For each receiver of a day: its tenant, and the team whose contracts it selects, or "" for all of them.
 RECEIVERS = {"acme": ("acme", ""), "analytics": ("acme", "analytics"), "beta": ("beta", "")}
 OTHER_KINDS = ("slack", "teams", "email", "pagerduty", "alertmanager")
 _SIGNING_KEY = "whsec_" + "A" * 32
@@ -20,13 +20,13 @@ _SIGNING_KEY = "whsec_" + "A" * 32
 class Receiver:
     """The settings that a receiver had from `since` to `until`.
 
-    Only a webhook's payload names runs. A receiver of another kind therefore has the filters of a webhook, which it
-    `mirrors`, and the judge compares the two.
+    Only a webhook's payload identifies runs. A receiver of another kind therefore `mirrors` a webhook: it has the same
+    filters, and the judge compares the two.
     """
 
     name: str
     tenant: str = ""
-    team: str = ""  # It wants the contracts whose names start with this.
+    team: str = ""  # It selects the contracts whose names start with this.
     owner: str = ""
     causes: tuple[str, ...] = ()
     kind: str = "webhook"
@@ -35,7 +35,7 @@ class Receiver:
     until: float = inf
 
     def table(self, url):
-        """Its part of the configuration file. `url` is where the company's endpoints answer."""
+        """Return the receiver's TOML table. `url` is the base URL of the company's endpoints."""
         settings = {"kind": self.kind, "url": f"{url}/receivers/{self.name}"}
         settings |= {"webhook": {"key": _SIGNING_KEY}, "pagerduty": {"key": "0" * 32}}.get(self.kind, {})
         if self.kind == "email":
@@ -57,12 +57,12 @@ def usual_receivers():
 
 
 def system_receiver():
-    """The receiver of the people who operate Finality."""
+    """Return the receiver for system alerts, which belongs to Finality's operators."""
     return Receiver("operations", causes=("SYSTEM",))
 
 
 class Notification(NamedTuple):
-    """A webhook request that a receiver took. type: opened, reminder or resolved. data: the payload's `data`."""
+    """A request that a webhook accepted. `type` is opened, reminder or resolved. `data` is from the payload."""
 
     at: float
     receiver: str
@@ -79,14 +79,14 @@ class Notification(NamedTuple):
         return [job["job"] for job in self.jobs]
 
     def time_of(self, job):
-        """The time of the miss that it reports for a job, which tells the runs apart if a key is used again."""
+        """Return the time of the reported miss of a job. It distinguishes the runs of a reused key."""
         listed = [job] if job in self.jobs else [one for one in self.jobs if one["job"] == job["job"]]
         times = [datetime.fromisoformat(one["since"]) for one in listed if "since" in one]
         return times[0].timestamp() if times else self.at
 
 
 class Message(NamedTuple):
-    """What a receiver of another kind got. Only programs are told which `alert` it is about, and whether it is open."""
+    """A message to a receiver that is not a webhook. Only PagerDuty and Alertmanager get `alert` and `is_open`."""
 
     at: float
     receiver: str
@@ -96,7 +96,7 @@ class Message(NamedTuple):
 
 
 def read_messages(receiver, body, now):
-    """One request to Alertmanager can have several alerts."""
+    """Parse a request into messages. One request to Alertmanager can contain several alerts."""
     if receiver.kind == "email":
         mail = message_from_bytes(body, policy=policy.default)
         return [Message(now, receiver.name, f"{mail['Subject']}\n{mail.get_content()}")]

@@ -1,4 +1,4 @@
-"""Replays the tape of a story in disorder and with a restart, and describes each answer that differs."""
+"""Replays the recording of a story out of order and with a restart, and describes each result that differs."""
 
 from __future__ import annotations
 
@@ -6,61 +6,62 @@ import time
 from zlib import crc32
 
 from promises.forking import in_new_process
-from promises.judge.replays import order_changes_nothing, restart_changes_nothing
+from promises.judge.replays import order_differences, restart_differences
 from promises.narrative import timeline
 from promises.stories.replay import draw_restart
-from promises.virtual.installation import play_tape
+from promises.virtual.installation import play_recording
 
-_ONE_IN = 8  # Its two replays triple the cost of a story.
+_REPLAY_ONE_IN = 8  # Its two replays triple the cost of a story.
 
 
 def replays_of(story, choice):
-    """The checks that a story gets. choice: some, all, order, restart or none.
+    """Return the replay checks for a story. `choice` is some, all, order, restart or none.
 
-    On the day of a clock change, a schedule for every minute makes a replay several times as costly.
+    `some` skips stories at a daylight saving change, where a schedule for every minute makes a replay several times as
+    costly.
     """
     if choice == "some":
-        is_drawn = crc32(story.seed.encode()) % _ONE_IN == 0 and not story.start.startswith("as ")
+        is_drawn = crc32(story.seed.encode()) % _REPLAY_ONE_IN == 0 and not story.start.startswith("as ")
         choice = "all" if is_drawn or story.is_replayed else "none"
     return {"all": ("order", "restart"), "none": ()}.get(choice, (choice,))
 
 
-def replay(tape, checks, is_verbose=False):
+def replay(recording, checks, is_verbose=False):
     """Return the violations and the CPU seconds. The calling process must not have played anything."""
-    views, cpu_s = in_new_process(_timed, tape, None, is_verbose)
-    differences = order_changes_nothing(views) if "order" in checks else []
-    violations = [_violation(tape, None, difference) for difference in differences]
+    views, cpu_s = in_new_process(_timed_replay, recording, None, is_verbose)
+    differences = order_differences(views) if "order" in checks else []
+    violations = [_violation(recording, None, difference) for difference in differences]
     if "restart" in checks:
-        restart = draw_restart(tape)
-        restarted, more_s = in_new_process(_timed, tape, restart, is_verbose)
+        restart = draw_restart(recording)
+        restarted, more_s = in_new_process(_timed_replay, recording, restart, is_verbose)
         cpu_s += more_s
         violations += [
-            _violation(tape, restart, one) for one in restart_changes_nothing(views, restarted, restart.kind)
+            _violation(recording, restart, one) for one in restart_differences(views, restarted, restart.kind)
         ]
     return violations, cpu_s
 
 
-def _timed(tape, restart, is_verbose):
-    began = time.process_time()
-    return play_tape(tape, restart, is_verbose).views, time.process_time() - began
+def _timed_replay(recording, restart, is_verbose):
+    started_at = time.process_time()
+    return play_recording(recording, restart, is_verbose).views, time.process_time() - started_at
 
 
-def _violation(tape, restart, difference):
+def _violation(recording, restart, difference):
     symptom, tenant, subject, usual, other = difference
     lines = [
-        f"Promise 9 is broken in seed {tape.seed}: {symptom}",
+        f"Promise 9 is broken in seed {recording.seed}: {symptom}",
         f"  {subject} is {other} for the tenant {tenant}, and otherwise {usual}.",
     ]
-    own = [request for request in tape.requests if request.tenant == tenant]
-    events = [(request.at, _text(request)) for request in _about(subject, own)]
+    own = [request for request in recording.requests if request.tenant == tenant]
+    events = [(request.at, _describe_request(request)) for request in _related_requests(subject, own)]
     if restart is not None:
         events.append((restart.begin, f"a {restart.kind} begins"))
         events += [(restart.end, "the validator starts again")] if restart.kind == "stopped validator" else []
     return {"kind": f"9 {symptom}: a replay", "story": "\n".join([*lines, *timeline(events)])}
 
 
-def _about(subject, requests):
-    """The requests for the contract whose run or series this is, or all if that is unclear."""
+def _related_requests(subject, requests):
+    """Return the requests for the contract of this run or series, or all requests if the contract is unknown."""
 
     def team(request):
         document = request.document
@@ -72,7 +73,7 @@ def _about(subject, requests):
     return [request for request in requests if team(request) in teams] or requests
 
 
-def _text(request):
+def _describe_request(request):
     document = request.document
     if request.method == "PUT":
         names = ("expect", "limits", "deadline", "settle", "after", "followedBy", "relative")

@@ -1,7 +1,7 @@
-"""The company's jobs, and the five ways in which they report to Finality.
+"""The company's jobs, and the five channels through which they report to Finality.
 
-Producers of events retry until they are acknowledged. A ping is tried three times, as with `curl --retry`. What
-`finality exec` does during an outage is up to the product.
+Event producers retry until Finality acknowledges the event. A ping is tried three times, as with `curl --retry`.
+`finality exec` uses the product's own retry logic.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ from random import Random
 import fastavro
 
 from promises.model import iso
-from promises.plan import GOOD, MARKS_IMPORTS, UNREADABLE
+from promises.plan import GOOD_METRICS, HISTORY_FLAG_TENANT, UNREADABLE_METRICS
 
 TOPIC = "beta.job-events"
 _FIELDS = {"id": "string", "series": "string", "status": "string", "at": "string", "start": "string"}
@@ -27,7 +27,7 @@ _EVENT_PHASES = _PHASES | {"inconclusive": "INCONCLUSIVE", "continued": "CONTINU
 _LINEAGE = {"start": "START", "succeeded": "COMPLETE", "failed": "FAIL", "killed": "ABORT"}
 _ORDER = "finality.dev/order"
 _RETRY_S = 5
-_MAX_RERUNS = 6  # The company's scheduler refuses more, so that a runaway ends.
+_MAX_RERUNS = 6  # The company's scheduler rejects more, which stops an endless loop.
 SOURCE = {
     "apiVersion": "finality.dev/v1alpha1",
     "kind": "Source",
@@ -46,7 +46,7 @@ SOURCE = {
 
 
 def start(day, run, attempt):
-    """Make an attempt happen at its time."""
+    """Schedule an attempt and its reports."""
     if run.series.channel == "exec":
         day.finality.spawn(day.finality.run_script(run, attempt, day.tokens[run.series.tenant]))
         return
@@ -56,7 +56,10 @@ def start(day, run, attempt):
 
 
 def _series_of(day, key):
-    """An action can come before the observer has seen its job. A missed slot's key ends with a hash of its series."""
+    """Return the series of a job key, even if the observer has not seen the job yet.
+
+    The key of a missed slot ends with a hash of its series.
+    """
     for run in day.company.runs:
         for labels in ([], [["host", run.host]]):
             owner = json.dumps([run.series.name, labels], separators=(",", ":"))
@@ -65,21 +68,21 @@ def _series_of(day, key):
     return day.seen.series.get(key)
 
 
-def act(day, action, variables):
-    """The executor has run the command of an action with these environment variables."""
+def handle_action(day, action, variables):
+    """Record an action that the executor ran with these environment variables, and start its rerun if it has one."""
     now = day.finality.now()
     key = variables["FINALITY_JOB"]
     run = day.company.run_of(key, variables.get("FINALITY_RERUN_OF") or _series_of(day, key))
     if run is None:
         day.seen.stray_actions.append((now, key))
         return
-    is_asked = len(run.reruns_asked) > len(run.started_by("operator"))
-    if not is_asked:
+    is_requested = len(run.rerun_requests) > len(run.started_by("operator"))
+    if not is_requested:
         run.actions.append(now)
     earlier = len(run.started_by("action", "operator"))
     if action != "ticket" and earlier < _MAX_RERUNS:
         ending = (*run.rerun_endings[earlier:], "succeeded")[0]
-        attempt = day.plan_rerun(run, "operator" if is_asked else "action", ending)
+        attempt = day.plan_rerun(run, "operator" if is_requested else "action", ending)
         attempt.variables = variables
         run.attempts.append(attempt)
         start(day, run, attempt)
@@ -93,7 +96,7 @@ def import_history(day, runs):
     if reports:
         Random(day.company.seed).shuffle(reports)
         tenant = runs[0].series.tenant
-        path = "events/canonical" + "?history=true" * (tenant == MARKS_IMPORTS)
+        path = "events/canonical" + "?history=true" * (tenant == HISTORY_FLAG_TENANT)
         yield from day.call("POST", path, tenant, [canonical_event(*row) for row in reports])
     for _, _, report in reports:
         report.delivered = day.finality.now()
@@ -108,8 +111,8 @@ def repeat_topic_report(day):
             yield day.finality.now() + _RETRY_S
 
 
-def note_script_reports(day, tenant, reports, is_accepted):
-    """`finality exec` chooses the IDs of its runs, so the company reads them from the requests that pass its proxy."""
+def record_script_reports(day, tenant, reports, is_accepted):
+    """Record the reports that pass the company's proxy, to learn the run IDs that `finality exec` chose."""
     for sent in reports:
         key = f"{tenant}/script/default/run/{sent['name']}@{sent['id']}"
         runs = [run for run in day.company.runs if (run.series.tenant, run.series.name) == (tenant, sent["name"])]
@@ -122,22 +125,23 @@ def note_script_reports(day, tenant, reports, is_accepted):
             report.delivered = day.finality.now()
 
 
-def _ident(run, attempt):
-    """A retry keeps the ID of its run, and a rerun gets a new one."""
+def _run_id(run, attempt):
+    """Return the run ID that an attempt reports. A retry keeps the ID of its run, and a rerun gets a new one."""
     is_rerun = attempt.started_by in ("action", "operator")
     ident = f"{run.id}-{run.attempts.index(attempt)}" if is_rerun else run.id
     return str(uuid.uuid5(uuid.NAMESPACE_OID, ident)) if run.series.channel == "openlineage" else ident
 
 
 def _key(run, attempt):
-    places = {"canonical": f"canonical/{run.instance}/run/", "openlineage": "openlineage/default/run/"}
-    places |= {"topic": "scheduler/default/job/", "ping": f"script/default/run/{run.series.name}@"}
-    return f"{run.series.tenant}/{places[run.series.channel]}{_ident(run, attempt)}"
+    prefixes = {"canonical": f"canonical/{run.instance}/run/", "openlineage": "openlineage/default/run/"}
+    prefixes |= {"topic": "scheduler/default/job/", "ping": f"script/default/run/{run.series.name}@"}
+    return f"{run.series.tenant}/{prefixes[run.series.channel]}{_run_id(run, attempt)}"
 
 
 def _report(day, run, attempt, report):
     yield report.at + report.delay
-    is_ping, failures = run.series.channel == "ping", 0
+    is_ping = run.series.channel == "ping"
+    failures = 0
     for _ in range(report.copies):
         while not _send(day, run, attempt, report):
             failures += 1
@@ -149,7 +153,9 @@ def _report(day, run, attempt, report):
 
 
 def _send(day, run, attempt, report):
-    series, status, ident = run.series, _status(attempt, report), _ident(run, attempt)
+    series = run.series
+    status = _status(attempt, report)
+    ident = _run_id(run, attempt)
     if series.channel == "topic":
         event = canonical_event(run, attempt, report)
         record = event | event["metrics"] | {"id": ident, "status": status, "order": event["labels"].get(_ORDER)}
@@ -158,7 +164,8 @@ def _send(day, run, attempt, report):
     if series.channel == "ping":
         ending = {"start": "start", "succeeded": "0", "failed": "1"}[status]
         order = attempt.variables.get("FINALITY_ORDER", "")
-        path, body = f"ping/{series.name}/{ending}?rid={ident}&order={order}", None
+        path = f"ping/{series.name}/{ending}?rid={ident}&order={order}"
+        body = None
         if status == "failed" and attempt.output:
             body = attempt.output.encode()
     elif series.channel == "openlineage":
@@ -192,13 +199,13 @@ def canonical_event(run, attempt, report):
     if report.kind == "end":
         event |= {"metrics": attempt.metrics} | ({} if attempt.ending == "retrying" else {"end": iso(attempt.end)})
         event |= {"message": attempt.output} if attempt.output else {}
-    elif attempt.metrics == UNREADABLE:
-        event["metrics"] = GOOD  # An earlier value must not stand in for the last one.
+    elif attempt.metrics == UNREADABLE_METRICS:
+        event["metrics"] = GOOD_METRICS  # An earlier value must not replace the final one.
     return event
 
 
 def _add_trigger(event, run, attempt):
-    """Say what started the run. A system that reports only endings does not know the slot."""
+    """Add the trigger and the slot to an event. A system that reports only endings does not know the slot."""
     if run.trigger == "backfill":
         event["slot"] = iso(run.due // 3_600 * 3_600 - 40 * 86_400)
         event["labels"]["trigger"] = "backfill"

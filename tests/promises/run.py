@@ -1,6 +1,6 @@
 """Plays days and stories of the simulated company in virtual time, and judges the nine promises.
 
-This is `make promises`. Each seed stands for one day and twenty stories.
+This is `make promises`. Each seed generates one day and twenty stories.
 """
 
 from __future__ import annotations
@@ -17,8 +17,8 @@ from promises.stories.draw import draw_story
 from promises.stories.story import Story
 
 STORIES_PER_SEED = 20
-_MOST_SEEDS = 100_000
-_MOST_BYTES = 1_000_000  # of a story's file
+_MAX_SEEDS = 100_000
+_MAX_STORY_BYTES = 1_000_000  # of a story's file
 
 
 def parse_arguments():
@@ -39,24 +39,24 @@ def parse_arguments():
     parser.add_argument("--json", type=Path, help="Also write all results to this file.")
     parser.add_argument("--processes", type=int, default=os.cpu_count())
     parser.add_argument("--verbose", action="store_true", help="Print the log of the services.")
-    chosen = parser.parse_args()
-    if chosen.seeds is not None and not 1 <= chosen.seeds <= _MOST_SEEDS:
-        parser.error(f"SEEDS must be between 1 and {_MOST_SEEDS}")
-    if chosen.database and len(chosen.story or ()) != 1:
+    options = parser.parse_args()
+    if options.seeds is not None and not 1 <= options.seeds <= _MAX_SEEDS:
+        parser.error(f"SEEDS must be between 1 and {_MAX_SEEDS}")
+    if options.database and len(options.story or ()) != 1:
         parser.error("--database needs exactly one story, because each needs an empty database")
-    for place, name in enumerate(chosen.story or ()):
+    for index, name in enumerate(options.story or ()):
         try:
-            chosen.story[place] = read_story(name, chosen.profile)
+            options.story[index] = read_story(name, options.profile)
         except (OSError, ValueError, LookupError, TypeError, AttributeError) as error:
             parser.error(f"STORY must be a seed such as 7.12, or a file with a story; {name} is not: {error!r}")
-    return chosen
+    return options
 
 
 def read_story(name, profile):
     if re.fullmatch(r"\d+\.\d+", name):
         return draw_story(name, profile)
-    if Path(name).stat().st_size > _MOST_BYTES:
-        raise ValueError(f"it is larger than {_MOST_BYTES:,} bytes")
+    if Path(name).stat().st_size > _MAX_STORY_BYTES:
+        raise ValueError(f"it is larger than {_MAX_STORY_BYTES:,} bytes")
     return Story.of(json.loads(Path(name).read_text("utf-8")))
 
 
@@ -64,25 +64,25 @@ def stories_of(seed, profile="faults"):
     return [draw_story(f"{seed}.{number}", profile) for number in range(1, STORIES_PER_SEED + 1)]
 
 
-def cases_of(chosen):
-    """The stories to play, and the seeds of the days."""
-    if chosen.story:
-        return chosen.story
-    first = (chosen.seed or [1])[0]
-    seeds = range(first, first + chosen.seeds) if chosen.seeds else chosen.seed or range(1, 11)
+def cases_of(options):
+    """Return the stories to play, and the seeds of the days."""
+    if options.story:
+        return options.story
+    first = (options.seed or [1])[0]
+    seeds = range(first, first + options.seeds) if options.seeds else options.seed or range(1, 11)
     cases = []
     for seed in seeds:
-        cases += [seed] if chosen.only != "stories" else []
-        cases += stories_of(seed, chosen.profile) if chosen.only != "days" else []
+        cases += [seed] if options.only != "stories" else []
+        cases += stories_of(seed, options.profile) if options.only != "days" else []
     return cases
 
 
-def play(stage, cases):
+def play(runner, cases):
     """Return the results. Print the progress, and the first violation of each kind, or all of them for one seed."""
     results = []
     kinds = set()
     is_one_seed = len(cases) <= STORIES_PER_SEED + 1
-    for result in stage.results(cases):
+    for result in runner.results(cases):
         results.append(result)
         for violation in result["violations"]:
             if is_one_seed or violation["kind"] not in kinds:
@@ -95,10 +95,10 @@ def play(stage, cases):
     return results
 
 
-def print_smallest(stage, story, kind):
+def print_smallest(runner, story, kind):
     print(f"Shrinking story {story.seed} for promise {kind}", file=sys.stderr)
-    smallest = stage.shrink(story, kind)
-    (result,) = stage.results([smallest], tells_all=True)
+    smallest = runner.shrink(story, kind)
+    (result,) = runner.results([smallest], with_timeline=True)
     print(f"The smallest story for promise {kind}", smallest.text(), result.get("timeline", ""), sep="\n")
     print(f"To play it again, save this line and pass the file as STORY:\n{json.dumps(smallest.document())}\n")
 
@@ -119,22 +119,24 @@ def print_summary(results):
 
 
 def main():
-    chosen = parse_arguments()
+    options = parse_arguments()
     if os.environ.get("PYTHONHASHSEED") != "0":  # The order in which the product iterates over a set must not vary.
         os.execve(sys.executable, [sys.executable, *sys.orig_argv[1:]], os.environ | {"PYTHONHASHSEED": "0"})
-    from promises.playing import Stage, kinds_in  # It imports the whole product.
+    from promises.case_runner import CaseRunner, kinds_in  # It imports the whole product.
 
-    stage = Stage(chosen.processes, chosen.profile, chosen.verbose, index_url=chosen.database, replays=chosen.replay)
-    cases = cases_of(chosen)
-    results = play(stage, cases)
-    if chosen.json:
-        chosen.json.write_text(json.dumps(results, indent=1) + "\n")
+    runner = CaseRunner(
+        options.processes, options.profile, options.verbose, index_url=options.database, replays=options.replay
+    )
+    cases = cases_of(options)
+    results = play(runner, cases)
+    if options.json:
+        options.json.write_text(json.dumps(results, indent=1) + "\n")
     failing = {}
     for case, result in zip(cases, results, strict=True):
         for kind in kinds_in(result) if isinstance(case, Story) else ():
             failing.setdefault(kind, case)
-    for kind in list(failing)[: chosen.shrink]:
-        print_smallest(stage, failing[kind], kind)
+    for kind in list(failing)[: options.shrink]:
+        print_smallest(runner, failing[kind], kind)
     print_summary(results)
     return int(any(result["violations"] for result in results))
 

@@ -1,4 +1,4 @@
-"""Recorded runs of real Spark on the real services in virtual time."""
+"""Replays runs that were recorded from real Spark, on the real services in virtual time."""
 
 import sys
 import tempfile
@@ -38,9 +38,10 @@ def kinds(messages):
     return [message["type"].rpartition(".")[2] for message in messages]
 
 
-def a_caught_error_pages_nobody(teams):
+def a_caught_error_sends_no_notification(teams):
     jobs, messages = play(teams, "wrapped-caught")
-    assert (outcomes(jobs, "nightly", "spark.nightly"), messages) == (["SATISFIED", "SATISFIED"], [])
+    assert outcomes(jobs, "nightly", "spark.nightly") == ["SATISFIED", "SATISFIED"]
+    assert messages == []
     (launcher,) = [job["key"] for job in jobs if job["series"] == "nightly"]
     assert len(teams.ask("acme", f"jobs?parent={quote(launcher)}")["jobs"]) == 3
     (query,) = [job["key"] for job in jobs if job["outcome"] == "VIOLATED"]
@@ -92,7 +93,7 @@ def without_the_wrapper_an_application_with_a_failed_query_misses(teams):
 
 STORIES = {
     "wrapped": (
-        a_caught_error_pages_nobody,
+        a_caught_error_sends_no_notification,
         each_crash_is_one_incident_with_its_error,
         a_killed_driver_leaves_nothing_open,
         a_contract_on_the_application_joins_the_incident,

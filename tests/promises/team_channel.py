@@ -38,7 +38,8 @@ def play(teams):
     job = teams.run("acme", "load", 1, "FAILED", message="login failed for hunter2")
     _, message = teams.slack.channels["#data"]
     (copy,) = teams.slack.channels["#all"]
-    assert (message.colour, "hunter2" in message.text) == ("red", True)
+    assert message.colour == "red"
+    assert "hunter2" in message.text
     receipts = teams.ask("acme", f"jobs/{job}/notifications")["notifications"]
     assert {row["receiver"]: row["state"] for row in receipts} == {"#all": "sent", "#data": "sent", "acme": "sent"}
 
@@ -58,12 +59,18 @@ def play(teams):
     site.wait(120)
     assert site.command("jobs", "redact", job, "--reason", "password")[0] == 0
     site.wait(20)
-    assert (message.colour, "hunter2" in str(message.arguments)) == ("blue", False)
+    assert message.colour == "blue"
+    assert "hunter2" not in str(message.arguments)
     teams.run("acme", "load", 2)
-    assert (message.colour, [reply.colour for reply in message.replies]) == ("green", ["green"])
+    assert message.colour == "green"
+    assert [reply.colour for reply in message.replies] == ["green"]
     teams.run("acme", "load", 3, "FAILED")
     assert [one.colour for one in teams.slack.channels["#data"]] == ["grey", "green", "red"]
-    assert (teams.slack.channels["#all"], copy.edits, copy.replies) == ([copy], 0, [])
+    assert teams.slack.channels["#all"] == [copy]
+    assert copy.edits == 1  # A channel that was taken away gets only the redaction.
+    assert copy.colour == "red"
+    assert "hunter2" not in str(copy.arguments)
+    assert copy.replies == []
     assert [row for row in teams.sent("operations") if "#all of tenant acme" in row["data"]["summary"]]
     beats = sum(name == "heartbeat" for name, _ in teams.posts)
     site.wait(300)

@@ -1,4 +1,4 @@
-"""Reads a contract as its author understands it from the manual, without the product's parser."""
+"""Interprets a contract as the manual describes it, independently of the product's parser."""
 
 from __future__ import annotations
 
@@ -11,13 +11,13 @@ _COMPARISONS = {">=": operator.ge, ">": operator.gt, "<=": operator.le, "<": ope
 
 
 def seconds(text):
-    """The length of a duration such as `1h30m` or `none`. An absent limit is infinite."""
+    """Convert a duration such as `1h30m` or `none` to seconds. An absent limit is infinite."""
     parts = re.findall(r"([\d.]+)(ms|[dhms])", text or "")
     return inf if text is None else sum(float(number) * _UNITS[unit] for number, unit in parts)
 
 
-class Terms:
-    """A version of a contract. Without a name, it stands for a job that has none and only has to succeed.
+class ContractTerms:
+    """One version of a contract. Without a name, it represents a job that has no contract and only has to succeed.
 
     `period` is the usual number of seconds between two of its slots.
     """
@@ -48,20 +48,20 @@ class Terms:
         self.action = self.compensation.get("action", "")
         self.budget = self.compensation.get("budget", 1) if self.compensation else 0
         self.action_wait = self.budget * (seconds(self.compensation.get("expires", "5m")) + 10)
-        if self.action == "approved":  # The run settles again after each request that the executor answers as failed.
+        if self.action == "approved":  # The run settles again after each request that the executor reports as failed.
             self.action_wait += self.budget * self.settle
 
     @property
-    def place(self):
-        """What all versions of the contract have in common."""
+    def contract_key(self):
+        """The tenant and the name, which identify the contract across its versions."""
         return self.tenant, self.name
 
     def document(self, **changes):
         head = {"apiVersion": "finality.dev/v1alpha1", "kind": "StatefulJob"}
         return {**head, "metadata": {"name": self.name, "tenant": self.tenant}, "spec": self.spec | changes}
 
-    def metric_fault(self, metrics):
-        """Why these final values do not meet the contract, or ""."""
+    def metric_problem(self, metrics):
+        """Return why these final metrics violate the contract, or an empty string."""
         for name, bound in self.bounds.items():
             comparison, limit = bound.split()
             if name not in metrics:

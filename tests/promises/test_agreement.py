@@ -1,4 +1,4 @@
-"""The judge finds each way in which the views of a series can disagree, and only after a quiet minute."""
+"""The judge detects each kind of disagreement between views, and compares them only after a quiet minute."""
 
 import copy
 import pickle
@@ -7,11 +7,11 @@ import pytest
 
 from promises.judge import Judge
 from promises.processes import python
-from promises.stories.design import Design
+from promises.stories.design import ContractDesign
 from promises.stories.story import Step, Story
 
 STEPS = (Step("run"), Step("wait"), Step("run", 0, {"ending": "failed"}))
-STORY = Story("1.1", (Design(objective="4d"), Design(schedule="cron", objective="4d")), STEPS)
+STORY = Story("1.1", (ContractDesign(objective="4d"), ContractDesign(schedule="cron", objective="4d")), STEPS)
 FAILING = ("acme", "data.orders")
 FREQUENT = ("acme", "analytics.sales")
 
@@ -82,11 +82,11 @@ def list_an_unknown_run(views):
     series_of(views)["runs"].append({"key": "acme/canonical/prod/run/unknown", "state": "succeeded"})
 
 
-def test_views_that_agree_are_accepted(played):
+def test_consistent_views_are_accepted(played):
     assert symptoms(played, lambda views: None) == []
 
 
-def test_the_views_are_read_a_minute_after_the_last_change_and_at_the_end(played):
+def test_views_are_read_after_quiet_minute_and_at_end(played):
     company, seen = played
     (failure,) = [attempt for run in company.runs for attempt in run.attempts if attempt.ending == "failed"]
     first, last = seen.quiet_minutes
@@ -115,10 +115,10 @@ def test_the_views_are_read_a_minute_after_the_last_change_and_at_the_end(played
         (add_to_budget(FREQUENT, "missed", 1), "budget differs from the report"),
     ],
 )
-def test_a_view_that_disagrees_is_found(played, change, symptom):
+def test_inconsistent_view_is_detected(played, change, symptom):
     assert symptoms(played, change) == [symptom]
 
 
 @pytest.mark.parametrize("change", [end_alerts("silenced"), end_alerts("below_threshold"), end_alerts(outcome="")])
-def test_a_failing_series_needs_no_alert_if_a_receipt_says_why_or_its_failure_waits(played, change):
+def test_explained_or_pending_failure_needs_no_alert(played, change):
     assert symptoms(played, change) == []

@@ -23,9 +23,9 @@ from support.tree import ROOT
         "replaced_host",
     ],
 )
-def test_a_monitor_follows_its_job(story):
-    words = [sys.executable, "-m", "promises.changing_jobs", story]
+def test_notifications_survive_changes_to_a_job(story):
+    arguments = [sys.executable, "-m", "promises.changing_jobs", story]
     paths = os.pathsep.join(str(ROOT / name) for name in ("services", "tests"))
     variables = os.environ | {"PYTHONPATH": paths, "PYTHONHASHSEED": "0"}
-    done = subprocess.run(words, env=variables, stdin=subprocess.DEVNULL, capture_output=True, check=False)
+    done = subprocess.run(arguments, env=variables, stdin=subprocess.DEVNULL, capture_output=True, check=False)
     assert done.returncode == 0, done.stderr.decode()

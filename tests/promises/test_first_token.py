@@ -1,4 +1,4 @@
-"""The first token lists the series that it cuts off, and their missed slots say why their reports are missing."""
+"""Adding the first token lists the series that it locks out, and their missed slots mention the rejected reports."""
 
 import os
 import subprocess
@@ -7,8 +7,8 @@ import sys
 from support.tree import ROOT
 
 
-def test_the_first_token_breaks_nothing_silently():
-    words = [sys.executable, "-m", "promises.virtual.first_token"]
+def test_first_token_reports_the_series_it_locks_out():
+    arguments = [sys.executable, "-m", "promises.virtual.first_token"]
     variables = os.environ | {"PYTHONPATH": f"{ROOT}/services:{ROOT}/tests", "PYTHONHASHSEED": "0"}
-    done = subprocess.run(words, env=variables, capture_output=True, check=False)
+    done = subprocess.run(arguments, env=variables, capture_output=True, check=False)
     assert done.returncode == 0, done.stderr.decode()

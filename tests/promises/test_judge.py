@@ -1,4 +1,4 @@
-"""The judge finds a product that cheats or has a planted bug, and accepts "not judged" only where nothing is known."""
+"""The judge detects tampered observations and planted bugs, and accepts "not judged" only for unknowable results."""
 
 import copy
 import pickle
@@ -8,10 +8,10 @@ import pytest
 
 from promises.judge import Judge, results
 from promises.model import TENANTS, Attempt, Dismissal, Fault, Report, Silence
-from promises.plan import GOOD
+from promises.plan import GOOD_METRICS
 from promises.processes import python
 from promises.receivers import Message, Notification, Receiver
-from promises.terms import Terms
+from promises.terms import ContractTerms
 
 
 @pytest.fixture(scope="module")
@@ -25,7 +25,7 @@ def calm_day():
     return pickle.loads(done.stdout)
 
 
-def test_a_calm_day_breaks_no_promise(calm_day):
+def test_calm_day_has_no_violations(calm_day):
     judge = Judge(*calm_day)
     assert len(judge.misses) > 10
     assert judge.violations() == []
@@ -57,22 +57,22 @@ class Dependency:
         self.attempt.reports.append(Report(kind, at, delivered=at))
 
     def accepted(self):
-        """The ways in which the report may count the dependant."""
-        return [word for word in ("met", "missed", "not_judged", "neither") if self._is_accepted(word)]
+        """Return the verdicts that the judge accepts for the dependant."""
+        return [verdict for verdict in ("met", "missed", "not_judged", "neither") if self._is_accepted(verdict)]
 
     def _is_accepted(self, counts_as):
-        self.seen.counted = [row._replace(counts_as=counts_as) for row in self.seen.counted]
+        self.seen.counted_runs = [row._replace(counts_as=counts_as) for row in self.seen.counted_runs]
         return self.run not in {one.run for one in results.runs_are_counted(Judge(self.company, self.seen))}
 
 
-def test_a_dependant_may_be_not_judged_if_the_ending_of_its_upstream_run_was_lost(calm_day):
+def test_dependant_may_be_unjudged_if_upstream_ending_was_lost(calm_day):
     dependency = Dependency(calm_day)
     assert dependency.accepted() == ["met"]
     dependency.attempt.reports[-1].is_lost = True
     assert dependency.accepted() == ["met", "not_judged"]
 
 
-def test_a_dependant_may_be_not_judged_only_while_its_upstream_run_is_silent_since_a_gap(calm_day):
+def test_dependant_may_be_unjudged_only_while_upstream_is_silent_after_gap(calm_day):
     dependency = Dependency(calm_day)
     dependency.hang()
     assert dependency.accepted() == ["missed"]
@@ -84,10 +84,10 @@ def test_a_dependant_may_be_not_judged_only_while_its_upstream_run_is_silent_sin
     assert dependency.accepted() == ["missed"]
 
 
-def test_a_miss_must_be_shown_and_sent_although_a_retry_repairs_it_within_a_minute(calm_day):
+def test_quickly_repaired_miss_must_still_be_reported(calm_day):
     company, seen = copy.deepcopy(calm_day)
     miss = next(one for one in Judge(company, seen).misses if one.reason == "failed" and not one.run.terms.action)
-    retry = Attempt(miss.known + miss.wait + 5, 1, "succeeded", GOOD, "person")
+    retry = Attempt(miss.known + miss.wait + 5, 1, "succeeded", GOOD_METRICS, "person")
     for report in retry.reports:
         report.delivered = report.at
     miss.run.attempts.append(retry)
@@ -97,19 +97,19 @@ def test_a_miss_must_be_shown_and_sent_although_a_retry_repairs_it_within_a_minu
     assert symptoms >= {"never shown", "never heard"}
 
 
-def test_silences_that_cover_no_miss_allow_no_later_recovery(calm_day):
+def test_unrelated_silences_do_not_extend_recovery_deadlines(calm_day):
     company, seen = copy.deepcopy(calm_day)
     for series in company.series:
         series.terms.is_grouped_by_series = False
-    dues = [alert.due for alert in Judge(company, seen).alerts.on_misses]
+    dues = [alert.due for alert in Judge(company, seen).alerts.about_misses]
     company.silences += [Silence(tenant, company.begin, inf, series="another.series") for tenant in TENANTS]
-    assert [alert.due for alert in Judge(company, seen).alerts.on_misses] == dues
+    assert [alert.due for alert in Judge(company, seen).alerts.about_misses] == dues
 
 
-def test_a_run_without_a_time_limit_is_no_miss_while_it_hangs(calm_day):
+def test_hung_run_without_time_limit_is_not_a_miss(calm_day):
     company, seen = copy.deepcopy(calm_day)
     miss = next(one for one in Judge(company, seen).misses if one.attempt and one.attempt.ending == "hung")
-    miss.run.version = Terms(*miss.run.terms.place)
+    miss.run.version = ContractTerms(*miss.run.terms.contract_key)
     del miss.run.attempts[1:]
     found = {(one.symptom, one.run) for one in Judge(company, seen).violations()}
     assert ("healthy run reported", miss.run) in found
@@ -118,10 +118,10 @@ def test_a_run_without_a_time_limit_is_no_miss_while_it_hangs(calm_day):
 @pytest.mark.parametrize(
     ("gap", "paused_s"), [((0, 20), 30), ((-25, -5), 8), ((0, 20), 41), ((0, 2), 12), ((-31, -11), 6), ((6, 26), 30)]
 )
-def test_a_pause_hides_no_overrun_even_if_a_gap_holds_the_timer(calm_day, gap, paused_s):
+def test_pause_does_not_hide_overrun_when_gap_delays_timer(calm_day, gap, paused_s):
     company, seen = copy.deepcopy(calm_day)
     miss = next(one for one in Judge(company, seen).misses if one.attempt and one.attempt.ending == "hung")
-    miss.run.version = Terms(*miss.run.terms.place, {"limits": {"runTime": "5m"}})
+    miss.run.version = ContractTerms(*miss.run.terms.contract_key, {"limits": {"runTime": "5m"}})
     del miss.run.attempts[1:]
     limit = miss.attempt.start + 300
     company.faults.append(Fault("kafka", "", limit + gap[0], limit + gap[1]))
@@ -130,23 +130,23 @@ def test_a_pause_hides_no_overrun_even_if_a_gap_holds_the_timer(calm_day, gap, p
 
 
 def show_everything_as(outcome, state):
-    def cheat(company, seen):
+    def tamper(company, seen):
         seen.jobs = {key: [one[-1]._replace(outcome=outcome, state=state)] for key, one in seen.jobs.items()}
 
-    return cheat
+    return tamper
 
 
-def blame_a_gap(company, seen):
+def mark_everything_as_gap(company, seen):
     show_everything_as("UNPROVEN", "unproven")(company, seen)
     seen.jobs = {key: [one[-1]._replace(marks=("GAP_IN_REPORTS",))] for key, one in seen.jobs.items()}
 
 
 def judge_no_slot(company, seen):
     seen.jobs = {key: history for key, history in seen.jobs.items() if "/expected/" not in key}
-    seen.not_judged = [(one.tenant, one.terms.name, company.begin, company.end) for one in company.series]
+    seen.unjudged_periods = [(one.tenant, one.terms.name, company.begin, company.end) for one in company.series]
 
 
-def keep_a_gap_secret(company, seen):
+def omit_the_gap_notice(company, seen):
     judge_no_slot(company, seen)
     run = next(run for run in company.runs if run.has_slot and not run.attempts)
     company.faults.append(Fault("kafka", "", run.due, run.due + 10))
@@ -165,69 +165,69 @@ def open_twice(company, seen):
 
 
 def end_at_once(why):
-    def cheat(company, seen):
+    def tamper(company, seen):
         opened = [one for one in seen.notifications if one.type == "opened"]
         endings = [one._replace(type="resolved", id=f"{one.id}-end", data=one.data | {"why": why}) for one in opened]
         seen.notifications = [sent for pair in zip(opened, endings, strict=True) for sent in pair]
 
-    return cheat
+    return tamper
 
 
 def never_end(company, seen):
-    """Each receiver hears only of the first miss of each series."""
+    """Keep only each receiver's first opening for each series."""
     first = {(one.receiver, one.data["series"]): one for one in reversed(seen.notifications) if one.type == "opened"}
     seen.notifications = sorted(first.values())
 
 
 def follow_openings_with(**fields):
-    def cheat(company, seen):
+    def tamper(company, seen):
         opened = [one for one in seen.notifications if one.type == "opened"]
         added = [
             Notification(one.at + 0.1, one.receiver, f"{one.id}-1", "reminder", one.data | fields) for one in opened
         ]
         seen.notifications = sorted([*seen.notifications, *added], key=lambda one: one.at)
 
-    return cheat
+    return tamper
 
 
 def change_messages(**fields):
-    def cheat(company, seen):
+    def tamper(company, seen):
         for one in seen.notifications:
             one.data.update(fields)
 
-    return cheat
+    return tamper
 
 
 def change_endings(**fields):
-    def cheat(company, seen):
+    def tamper(company, seen):
         for one in seen.notifications:
             if one.type == "resolved":
                 one.data.update(fields)
 
-    return cheat
+    return tamper
 
 
 def change_errors(text):
-    def cheat(company, seen):
+    def tamper(company, seen):
         for job in (job for one in seen.notifications for job in one.jobs):
             job["message"] = text
 
-    return cheat
+    return tamper
 
 
 def change_receipts(state):
-    def cheat(company, seen):
+    def tamper(company, seen):
         for receipt in (receipt for receipts in seen.receipts.values() for receipt in receipts):
             receipt.update(state=state, alert="unknown")
 
-    return cheat
+    return tamper
 
 
 def ignore_a_silence(company, seen):
     company.silences.append(Silence("acme", company.begin, inf))
 
 
-def neglect_slack(company, seen):
+def send_nothing_to_slack(company, seen):
     company.receivers.append(Receiver("mirror", "acme", kind="slack", mirrors="acme"))
 
 
@@ -237,12 +237,12 @@ def leave_pagerduty_open(company, seen):
 
 
 def warn_of_healthy_runs(cause):
-    def cheat(company, seen):
+    def tamper(company, seen):
         jobs = [{"job": key} for key, history in seen.jobs.items() if history[-1].outcome == "SATISFIED"]
         data = seen.notifications[0].data | {"alert": "warning", "cause": cause, "jobs": jobs}
         seen.notifications.append(Notification(seen.until, "acme", "warning-1", "opened", data))
 
-    return cheat
+    return tamper
 
 
 def rerun_everything(company, seen):
@@ -251,27 +251,27 @@ def rerun_everything(company, seen):
 
 
 def rerun_despite(dismissal):
-    def cheat(company, seen):
+    def tamper(company, seen):
         for run in company.runs:
             run.dismissals.append(Dismissal(run.due - 60, dismissal))
 
-    return cheat
+    return tamper
 
 
 def ignore_a_pause_of_actions(company, seen):
     company.action_pauses.append((company.begin, inf))
 
 
-def beat_through(kind, target):
-    def cheat(company, seen):
+def keep_heartbeat_during(kind, target):
+    def tamper(company, seen):
         company.faults.append(Fault(kind, target, company.begin, company.begin + 400))
         seen.heartbeats = list(range(company.begin, company.end, 60))
 
-    return cheat
+    return tamper
 
 
-def announce_something_else(company, seen):
-    beat_through("stop", "validator")(company, seen)
+def send_unrelated_system_alert(company, seen):
+    keep_heartbeat_during("stop", "validator")(company, seen)
     data = {
         "alert": "system",
         "cause": "SYSTEM",
@@ -283,23 +283,23 @@ def announce_something_else(company, seen):
     seen.notifications.append(Notification(company.begin + 60, "operations", "system-1", "opened", data))
 
 
-def forget_the_past(company, seen):
-    seen.past = seen.counted
+def drop_past_misses(company, seen):
+    seen.past_runs = seen.counted_runs
 
 
 def count_twice(company, seen):
-    seen.counted *= 2
+    seen.counted_runs *= 2
 
 
-def call_everything_met(company, seen):
+def report_every_objective_as_met(company, seen):
     for series in company.series:
         series.terms.spec["objective"] = {"met": "99%"}
-    for row in seen.figures:
+    for row in seen.contract_totals:
         row["verdict"] = "met"
 
 
 @pytest.mark.parametrize(
-    ("cheat", "promise", "symptom"),
+    ("tamper", "promise", "symptom"),
     [
         (show_everything_as("SATISFIED", "succeeded"), 1, "SATISFIED"),
         (show_everything_as("", "running"), 2, "never shown"),
@@ -307,8 +307,8 @@ def call_everything_met(company, seen):
         (lambda company, seen: seen.notifications.clear(), 3, "never heard"),
         (never_end, 3, "never heard"),
         (notify_late, 3, "heard late"),
-        (keep_a_gap_secret, 3, "no notice of an unjudged slot"),
-        (neglect_slack, 3, "opening not sent to slack"),
+        (omit_the_gap_notice, 3, "no notice of an unjudged slot"),
+        (send_nothing_to_slack, 3, "opening not sent to slack"),
         *((change_receipts(state), 3, f"false receipt {state}") for state in ("sent", "pending", "silenced", "failed")),
         (open_twice, 4, "second opening for one run"),
         (end_at_once("recovered"), 4, "false recovery"),
@@ -328,10 +328,10 @@ def call_everything_met(company, seen):
         (change_errors("~~~^^^"), 4, "wrong error"),
         (change_errors("KeyError: 'E0'"), 4, "error of another run"),
         (ignore_a_silence, 4, "message about a miss during a silence"),
-        (neglect_slack, 4, "ending not sent to slack"),
+        (send_nothing_to_slack, 4, "ending not sent to slack"),
         (leave_pagerduty_open, 4, "wrong open alerts at pagerduty"),
         (show_everything_as("UNPROVEN", "unproven"), 5, "healthy run reported"),
-        (blame_a_gap, 5, "healthy run reported"),
+        (mark_everything_as_gap, 5, "healthy run reported"),
         (alert_on_everything, 5, "healthy run reported"),
         (warn_of_healthy_runs("DRIFT"), 5, "groundless DRIFT"),
         (warn_of_healthy_runs("AT_RISK"), 5, "groundless AT_RISK"),
@@ -340,20 +340,20 @@ def call_everything_met(company, seen):
         (lambda company, seen: [run.actions.extend(run.actions * 2) for run in company.runs], 5, "budget exceeded"),
         (rerun_despite("excuse"), 5, "action for a dismissed run"),
         (ignore_a_pause_of_actions, 5, "action during a pause"),
-        (beat_through("stop", "validator"), 6, "own failure not reported"),
-        (beat_through("redis", ""), 6, "own failure not reported"),
-        (announce_something_else, 6, "own failure not reported"),
-        (lambda company, seen: seen.visible["acme"].add("beta"), 7, "foreign data shown"),
-        (lambda company, seen: seen.counted.clear(), 8, "not counted"),
+        (keep_heartbeat_during("stop", "validator"), 6, "own failure not reported"),
+        (keep_heartbeat_during("redis", ""), 6, "own failure not reported"),
+        (send_unrelated_system_alert, 6, "own failure not reported"),
+        (lambda company, seen: seen.visible_tenants["acme"].add("beta"), 7, "foreign data shown"),
+        (lambda company, seen: seen.counted_runs.clear(), 8, "not counted"),
         (count_twice, 8, "counted twice"),
-        (lambda company, seen: seen.figures.pop(), 8, "figures differ from the runs"),
-        (call_everything_met, 8, "false verdict met"),
-        (forget_the_past, 8, "past miss disappeared"),
+        (lambda company, seen: seen.contract_totals.pop(), 8, "figures differ from the runs"),
+        (report_every_objective_as_met, 8, "false verdict met"),
+        (drop_past_misses, 8, "past miss disappeared"),
     ],
 )
-def test_the_judge_catches_a_product_that_cheats(calm_day, cheat, promise, symptom):
+def test_judge_detects_tampered_observations(calm_day, tamper, promise, symptom):
     day = copy.deepcopy(calm_day)
-    cheat(*day)
+    tamper(*day)
     assert (promise, symptom) in {(one.promise, one.symptom) for one in Judge(*day).violations()}
 
 
@@ -371,7 +371,7 @@ def test_the_judge_catches_a_product_that_cheats(calm_day, cheat, promise, sympt
         ("silence_the_whole_tenant", "heard", "4.1"),
     ],
 )
-def test_the_judge_finds_a_bug_that_is_planted_in_the_product(bug, symptom, seed):
-    """A story's seed is where the search starts, so that it is short."""
+def test_judge_detects_planted_bug(bug, symptom, seed):
+    """The search starts at the given seed, which keeps it short."""
     done = python("-m", "promises.virtual.planted", bug, symptom, seed)
     assert done.returncode == 0, done.stdout.decode() + done.stderr.decode()

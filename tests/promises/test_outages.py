@@ -1,4 +1,4 @@
-"""Finality reports its own outages once, and stays quiet through routine work."""
+"""Finality reports each of its own outages once, and sends no alert during routine operations."""
 
 import json
 import os
@@ -27,15 +27,15 @@ OUTAGES = {  # the alert's group, its name in the site's status, and whether the
 
 @pytest.fixture(scope="module")
 def seen():
-    words = [sys.executable, "-m", "promises.virtual.outages", *ROUTINE, *OUTAGES, "receiver 410"]
+    arguments = [sys.executable, "-m", "promises.virtual.outages", *ROUTINE, *OUTAGES, "receiver 410"]
     variables = os.environ | {"PYTHONPATH": str(ROOT / "tests"), "PYTHONHASHSEED": "0"}
-    done = subprocess.run(words, env=variables, capture_output=True, check=False)
+    done = subprocess.run(arguments, env=variables, capture_output=True, check=False)
     assert done.returncode == 0, done.stderr.decode()
     return json.loads(done.stdout)
 
 
 @pytest.mark.parametrize("name", ROUTINE)
-def test_routine_work_notifies_nobody_and_keeps_the_heartbeat(seen, name):
+def test_routine_operations_send_no_alert_and_keep_heartbeat(seen, name):
     assert seen[name]["alerts"] == seen[name]["status"] == []
     gaps = [after - before for before, after in pairwise(seen[name]["beats"])]
     assert len(gaps) >= 7
@@ -43,16 +43,19 @@ def test_routine_work_notifies_nobody_and_keeps_the_heartbeat(seen, name):
 
 
 def test_the_probe_is_neither_indexed_nor_published(seen):
-    assert (seen["none"]["indexed"], seen["none"]["published"]) == (0, [])
-    assert (seen["receiver 503"]["indexed"], len(seen["receiver 503"]["published"])) == (1, 1)
+    assert seen["none"]["indexed"] == 0
+    assert seen["none"]["published"] == []
+    assert seen["receiver 503"]["indexed"] == 1
+    assert len(seen["receiver 503"]["published"]) == 1
 
 
 @pytest.mark.parametrize("name", OUTAGES)
-def test_an_outage_opens_one_alert_and_ends_it(seen, name):
+def test_outage_opens_and_resolves_one_alert(seen, name):
     group, status, stops_heartbeat = OUTAGES[name]
     assert [row["type"] for row in seen[name]["alerts"]] == ["opened", "resolved"]
     opening, ending = seen[name]["alerts"]
-    assert (opening["cause"], opening["alert"]) == ("SYSTEM", ending["alert"])
+    assert opening["cause"] == "SYSTEM"
+    assert opening["alert"] == ending["alert"]
     assert opening["contract"].startswith(group)
     assert 60 <= opening["at"] <= 240 < OUTAGE_S < ending["at"]
     assert seen[name]["status"] == [status]
@@ -60,7 +63,7 @@ def test_an_outage_opens_one_alert_and_ends_it(seen, name):
     assert seen[name]["beats"][-1] > OUTAGE_S
 
 
-def test_a_disabled_receiver_is_reported_at_once_and_stops_the_heartbeat(seen):
+def test_disabled_receiver_alerts_immediately_and_stops_heartbeat(seen):
     (opening,) = seen["receiver 410"]["alerts"]
     assert opening["at"] < 60
     assert seen["receiver 410"]["status"] == ["RECEIVER_DISABLED"]

@@ -14,31 +14,31 @@ def without_times(results):
     return [{name: value for name, value in result.items() if name != "cpu_s"} for result in results]
 
 
-def test_days_break_no_promise(days):
+def test_days_have_no_violations(days):
     assert not violations(days), "\n\n".join(violations(days))
 
 
-def test_stories_break_no_promise(stories):
+def test_stories_have_no_violations(stories):
     assert not violations(stories), "\n\n".join(violations(stories))
 
 
-def test_calm_stories_break_no_promise(tmp_path):
+def test_calm_stories_have_no_violations(tmp_path):
     results = play(tmp_path, "--profile", "calm", "--story", *(f"1.{number}" for number in range(1, 11)))
     assert sum(result["misses"] for result in results) > 25
     assert [violation["story"] for result in results for violation in result["violations"]] == []
 
 
-def test_a_seed_gives_the_same_result_twice(days, stories, tmp_path):
+def test_seed_is_deterministic(days, stories, tmp_path):
     assert without_times(play(tmp_path, "--only", "days", "--seed", 2)) == without_times([days[1]])
     assert without_times(play(tmp_path, "--story", "1.2")) == without_times([stories[1]])
 
 
-def test_a_past_month_keeps_its_first_outcomes_and_a_changed_count_fails_verification():
+def test_past_month_report_keeps_first_outcomes_and_rejects_forgeries():
     done = python("-m", "promises.virtual.past_month")
     assert done.returncode == 0, done.stderr.decode()
 
 
-def test_the_key_of_a_missed_slot_belongs_to_the_run_that_was_due_in_its_minute():
+def test_missed_slot_key_maps_to_run_due_in_that_minute():
     company = draw_company(19, 1_700_000_040, 60, 45)
     runs = [run for run in company.runs if run.series.name == "analytics.report"]
     keys = [f"acme/canonical/expected/run/analytics-report@{iso(run.due)[:16]}Z" for run in runs]

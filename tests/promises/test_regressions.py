@@ -1,6 +1,6 @@
-"""The days and stories that have once broken a promise now keep them all."""
+"""The days and stories that once exposed a bug have no violations."""
 
 
-def test_no_bug_has_returned(regressions):
+def test_regression_cases_have_no_violations(regressions):
     found = [one["story"] for result in regressions for one in result["violations"]]
     assert not found, "\n\n".join(found)

@@ -7,8 +7,8 @@ import sys
 from support.tree import ROOT
 
 
-def test_a_rerun_by_hand_repairs_the_failed_run():
-    words = [sys.executable, "-m", "promises.virtual.retry_by_hand"]
+def test_manual_retry_repairs_failed_run():
+    arguments = [sys.executable, "-m", "promises.virtual.retry_by_hand"]
     variables = os.environ | {"PYTHONPATH": f"{ROOT}/services:{ROOT}/tests", "PYTHONHASHSEED": "0"}
-    done = subprocess.run(words, env=variables, capture_output=True, check=False)
+    done = subprocess.run(arguments, env=variables, capture_output=True, check=False)
     assert done.returncode == 0, done.stderr.decode()

@@ -1,4 +1,4 @@
-"""The status, the alert, the success rate, the budget and the report give the decided answer in each short case."""
+"""The status, the alert, the success rate, the budget and the report show the expected result in each short case."""
 
 import pytest
 
@@ -12,5 +12,5 @@ def wrong_views():
 
 
 @pytest.mark.parametrize("case", CASES)
-def test_all_views_give_the_decided_answer(wrong_views, case):
+def test_all_views_show_expected_result(wrong_views, case):
     assert not wrong_views[case], "\n".join(wrong_views[case])

@@ -10,7 +10,7 @@ from support.tree import ROOT
 
 
 @pytest.mark.parametrize("story", ["wrapped", "plain"])
-def test_recorded_runs_of_spark(story):
+def test_recorded_spark_runs_get_correct_outcomes_and_alerts(story):
     paths = os.pathsep.join(str(ROOT / name) for name in ("services", "tests"))
     done = subprocess.run(
         [sys.executable, "-m", "promises.spark_runs", story],

@@ -7,7 +7,7 @@ import sys
 from support.tree import ROOT
 
 
-def test_the_thread_of_an_incident_continues_after_a_restart_and_a_failover():
+def test_incident_thread_survives_restart_and_failover():
     paths = os.pathsep.join(str(ROOT / name) for name in ("services", "tests"))
     variables = os.environ | {"PYTHONPATH": paths, "PYTHONHASHSEED": "0"}
     done = subprocess.run(

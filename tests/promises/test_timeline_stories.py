@@ -14,15 +14,15 @@ HOUR = 3_600 * 10**9
 
 
 @pytest.mark.parametrize("story", ["night", "busy_series", "pipeline"])
-def test_the_timeline_agrees_with_what_happened(story):
-    words = [sys.executable, "-m", "promises.timeline_stories", story]
+def test_timeline_matches_the_events(story):
+    arguments = [sys.executable, "-m", "promises.timeline_stories", story]
     paths = os.pathsep.join(str(ROOT / name) for name in ("services", "tests"))
     variables = os.environ | {"PYTHONPATH": paths, "PYTHONHASHSEED": "0"}
-    done = subprocess.run(words, env=variables, stdin=subprocess.DEVNULL, capture_output=True, check=False)
+    done = subprocess.run(arguments, env=variables, stdin=subprocess.DEVNULL, capture_output=True, check=False)
     assert done.returncode == 0, done.stderr.decode()
 
 
-def test_an_outage_is_stored_once_and_is_found_on_each_of_its_days():
+def test_outage_is_stored_once_and_listed_on_each_day():
     notes = Notes()
     now = 100 * HOUR
     record_outages(notes, [(2 * HOUR, 3 * HOUR), (23 * HOUR, 24 * HOUR)], now)

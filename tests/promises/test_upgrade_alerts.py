@@ -1,4 +1,4 @@
-"""The previous release and today's code continue each other's alerts and job index on a virtual site."""
+"""The previous release and the current code can each continue with the other's alerts and job index."""
 
 from promises.releases.turns import take_turn, unpack_release
 from support.runner.release_parts import LAST_RELEASE

@@ -1,4 +1,4 @@
-"""What the timeline's routes say about a night, on the real services in virtual time. Each story needs a process."""
+"""Checks the timeline routes on the real services in virtual time. Each story needs its own process."""
 
 import sys
 import tempfile
@@ -22,7 +22,7 @@ def now_s(teams):
     return teams.site.wall_ns() // SECOND
 
 
-def next_slot(teams):
+def wait_for_next_slot(teams):
     slot_s = now_s(teams) // 300 * 300 + 300
     teams.site.wait(slot_s - now_s(teams))
     return slot_s
@@ -60,18 +60,18 @@ def links(teams, ident):
 
 
 def night(teams):
-    """A backup succeeds, fails, skips a run, is paused, meets an outage, and gets another schedule."""
+    """A backup succeeds, fails, skips a run, is paused, is due during an outage, and gets a new schedule."""
     begin_s = now_s(teams)
     teams.apply("acme", "backup", expect=EVERY_5_MINUTES, deadline="2m", owner="databases")
     slots = []
     for phase, host in (("SUCCEEDED", "db1"), ("FAILED", "db2")):
-        slots.append(next_slot(teams))
+        slots.append(wait_for_next_slot(teams))
         teams.site.wait(30)
         send(teams, event("backup", phase, phase, slots[-1] + 10, slots[-1] + 25, labels={"host": host}))
-    slots.append(next_slot(teams))
+    slots.append(wait_for_next_slot(teams))
     teams.site.wait(150)
     teams.command("series", "pause", "backup", "--for", "5m")
-    paused = next_slot(teams)
+    paused = wait_for_next_slot(teams)
     teams.site.wait(280)
     teams.site.begin_fault(fault := Fault("stop", "api", 0, 0))
     teams.site.wait(120)
@@ -125,7 +125,9 @@ def busy_series(teams):
     send(teams, *(event(f"other-{number}", f"o{number}", "SUCCEEDED", since_s, since_s + 1) for number in range(50)))
     first = teams.ask("acme", f"timeline?{period(since_s, until_s)}")
     second = teams.ask("acme", f"timeline?{period(since_s, until_s)}&cursor={first['next']}")
-    assert (len(first["rows"]), len(second["rows"]), second["next"]) == (50, 1, None)
+    assert len(first["rows"]) == 50
+    assert len(second["rows"]) == 1
+    assert second["next"] is None
     poll = rows(teams, f"{period(since_s, until_s)}&text=poll")["poll"]
     assert (poll["is_summed_up"], len(poll["runs"]), poll["counts"]) == (True, 120, {"failed": 2})
     failed = [
@@ -137,7 +139,7 @@ def busy_series(teams):
 
 
 def pipeline(teams):
-    """A failed import holds up the report and, through it, the mail. A later success holds up nothing."""
+    """A failed import blocks the report and, through it, the mail. A later success blocks nothing."""
     teams.apply("acme", "report", after=[{"series": "import", "within": "6h"}])
     teams.apply("acme", "mail", after=[{"series": "report", "within": "6h"}])
 

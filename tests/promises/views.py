@@ -1,4 +1,4 @@
-"""Everything that Finality says about its series at one moment: status, alerts, budgets and report."""
+"""Reads every view of the series at one moment: status, alerts, budgets and report."""
 
 from __future__ import annotations
 
@@ -10,9 +10,9 @@ from typing import NamedTuple
 from urllib.parse import quote
 
 from promises.model import iso
-from promises.receivers import MISSES
+from promises.receivers import MISS_OUTCOMES
 
-TROUBLED = ("failing", "late")
+UNHEALTHY_STATUSES = ("failing", "late")
 
 
 class ReportRow(NamedTuple):
@@ -30,7 +30,7 @@ class ReportRow(NamedTuple):
 
 
 class Views(NamedTuple):
-    """The API's documents. `receipts` has those of each run that makes a series failing or late, by its key."""
+    """The API's responses at one moment. `receipts` covers each run that makes a series failing or late, by job key."""
 
     at: float
     series: list[dict]
@@ -42,22 +42,22 @@ class Views(NamedTuple):
     outcomes: dict[str, dict] | None = None  # each job's last record on the output topic, at the end of a replay
 
     def firing(self, tenant, name):
-        """The open alerts that still call a series failing."""
-        alerts = [alert for alert in self.alerts if alert["cause"] in MISSES and not alert["recovered"]]
+        """Return the open alerts that still report a series as failing."""
+        alerts = [alert for alert in self.alerts if alert["cause"] in MISS_OUTCOMES and not alert["recovered"]]
         return [alert for alert in alerts if alert["tenant"] == tenant and name in alert["affected"]]
 
     def keys_of(self, key):
-        """The keys that the report counts as one run with this one."""
+        """Return the job keys that the report counts as the same run as this key."""
         return next((row.keys for row in self.report if key in row.keys), (key,))
 
 
 def status_run(series):
-    """The run from which a series has its status."""
+    """Return the run that determines the status of a series."""
     return series["status_run"] or series["last_run"]
 
 
 def read_views(get, since, now):
-    """`get` returns the body for a path of the API at once. The report starts at `since`."""
+    """Read all views. `get` synchronously returns the body for an API path. The report starts at `since`."""
     text = get(f"report?since={iso(since)}&until={iso(now)}&format=runs-csv").decode("utf-8-sig")
     views = Views(
         at=now,
@@ -69,7 +69,7 @@ def read_views(get, since, now):
         explanations={},
     )
     for series in views.series:
-        if series["status"] in TROUBLED and not views.firing(series["tenant"], series["name"]):
+        if series["status"] in UNHEALTHY_STATUSES and not views.firing(series["tenant"], series["name"]):
             key = status_run(series)["key"]
             answers = [json.loads(get(f"jobs/{quote(own)}/notifications")) for own in views.keys_of(key)]
             views.receipts[key] = [receipt for answer in answers for receipt in answer["notifications"]]
@@ -84,9 +84,9 @@ def _row(cells):
 
 
 def _verdict(cells):
-    """A run without a contract is listed with its outcome only, and is no miss if it was skipped."""
+    """Return a row's verdict. A run without a contract has only an outcome, and is not a miss if it was skipped."""
     if cells["category"] != "without_contract":
         return cells["counts_as"]
     if cells["outcome"] == "SATISFIED":
         return "met"
-    return "missed" if cells["outcome"] in MISSES and "got SKIPPED" not in cells["unmet"] else "neither"
+    return "missed" if cells["outcome"] in MISS_OUTCOMES and "got SKIPPED" not in cells["unmet"] else "neither"

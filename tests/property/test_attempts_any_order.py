@@ -10,10 +10,10 @@ import pytest
 
 from support.histories.attempted_runs import (
     deliver,
-    drawn_contract,
-    drawn_further_reports,
-    drawn_reports,
     let_timers_fire,
+    random_contract,
+    random_reports,
+    random_retry_reports,
 )
 from support.histories.long_partition import LongPartition
 from support.histories.small_partition import JOB
@@ -30,7 +30,7 @@ def result(spec, reports, rng):
     let_timers_fire(part)
     part.command(op="close", job=JOB)
     let_timers_fire(part)
-    last = [entry for entry in part.said if "outcome" in entry][-1]
+    last = [entry for entry in part.entries if "outcome" in entry][-1]
     attempts = [
         (one["number"], one["phase"], one.get("start"), one.get("end")) for one in last.get("attempt_history", ())
     ]
@@ -40,10 +40,10 @@ def result(spec, reports, rng):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("seed", range(RUNS))
-@pytest.mark.parametrize("draw", [drawn_reports, drawn_further_reports])
+@pytest.mark.parametrize("draw", [random_reports, random_retry_reports])
 def test_the_last_outcome_is_the_same_in_every_order(draw, seed):
     rng = Random(seed)
-    spec = drawn_contract(rng)
+    spec = random_contract(rng)
     reports = draw(rng)
     expected = result(spec, reports, rng)
     if len(reports) <= ALL_ORDERS:

@@ -12,7 +12,7 @@ from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
 from finality.core.cel import Facts, compile_predicate, compiled_pattern
-from support.contract_documents import STEADY
+from support.contract_documents import DETERMINISTIC
 
 LIBRARY = cel.NewEnv(variables={"name": cel.Type.STRING, "labels": cel.Type.Map(cel.Type.STRING, cel.Type.STRING)})
 ATOMS = r"a b K é ß 𐐀 . ^ $ \b \B \A \z \d \w \s \pN \PL \p{Greek} [a-c] [^a] [[:upper:]] \x00 \x{e9} \C \Qa.\E \n"
@@ -31,7 +31,7 @@ def by_library(source: str, name: str) -> str:
 
 
 @pytest.mark.slow(also_in_python=True)
-@settings(STEADY, max_examples=200)
+@settings(DETERMINISTIC, max_examples=200)
 @given(st.lists(st.sampled_from(PARTS), max_size=5).map("".join), st.lists(TEXTS, min_size=1, max_size=4))
 @example("b", ["a\0b"])
 @example("", [""])
@@ -62,7 +62,9 @@ def test_the_surrounding_expression_behaves_the_same(source: str) -> None:
 
 
 def test_a_pattern_is_compiled_once(monkeypatch: pytest.MonkeyPatch) -> None:
-    compilations, searches, original = [], [], re2.compile
+    compilations = []
+    searches = []
+    original = re2.compile
 
     class Counted:
         def __init__(self, pattern: bytes, options: Any) -> None:
@@ -76,7 +78,8 @@ def test_a_pattern_is_compiled_once(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(re2, "compile", Counted)
     assert {judged("name.matches('^once-[0-9]+$')", f"once-{number}") for number in range(20)} == {"true"}
     compiled_pattern.cache_clear()
-    assert (len(compilations), len(searches)) == (1, 20)
+    assert len(compilations) == 1
+    assert len(searches) == 20
 
 
 @pytest.mark.slow

@@ -20,7 +20,7 @@ def fail_over(site, file, contracts, rng):
     other = IndexedSite(file, contracts)
     for record in site.log[:kept]:
         other.fold(*record)
-    other.took_over = site.time
+    other.failover_time = site.time
     other.start_validator()
     for _, kind, value in site.log[kept:]:
         if kind == EVENT:
@@ -50,7 +50,7 @@ def live(contracts, events, folder, rng):
         site.start_validator()
     site.run_until(site.time + 40 * MINUTE, 2 * MINUTE)
     site.close()
-    return site.said
+    return site.latest_entries
 
 
 @pytest.mark.parametrize("seed", [*range(3), *(pytest.param(seed, marks=pytest.mark.slow) for seed in range(3, 20))])
@@ -64,7 +64,8 @@ def test_they_agree_through_delays_kills_and_a_failover(seed, tmp_path):
 
 
 def test_the_histories_meet_and_miss_every_term(tmp_path):
-    contracts, seen = [contract(name, spec) for name, spec in SPECS.items()], set()
+    contracts = [contract(name, spec) for name, spec in SPECS.items()]
+    seen = set()
     for seed in range(6):
         for entry in dry_run(contracts, history(seed, START, 8), tmp_path).said.values():
             seen |= {(item, row["verdict"]) for item, row in entry.get("evidence", {}).get("items", {}).items()}

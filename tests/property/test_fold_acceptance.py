@@ -21,7 +21,7 @@ from finality.core.records import COMMAND, EVENT, GENESIS, KIND, Record
 from finality.verify.refold import Refold
 from finality.verify.refold.validate_records import Input, accept_record
 from support.histories.drawn import seeds
-from support.histories.effort import effort
+from support.histories.effort import search_settings
 from support.histories.logs import (
     BLOCK_FAULTS,
     DR,
@@ -58,7 +58,8 @@ HOMES = (PRIMARY, DR, Home("dr", 2))
 def read_input(home: Home, rows: list[int]) -> Counter[str]:
     """Both acceptances over one generated input log; how often each reason came up."""
     reasons: Counter[str] = Counter()
-    fast, slow = InputTip(), Input()
+    fast = InputTip()
+    slow = Input()
     genesis = Record(0, 0, None, GENESIS_VALUE, ((KIND, GENESIS),))
     if home != PRIMARY:
         genesis = replace(genesis, headers=copied(genesis.headers, 1))
@@ -72,19 +73,19 @@ def read_input(home: Home, rows: list[int]) -> Counter[str]:
             assert one == other, record
             reasons[str(one)] += 1
             continue
-        fast, slow = one.tip, other[0]
-        assert (fast.position, fast.chain, fast.epoch, fast.active) == (
-            slow.position,
-            slow.chain,
-            slow.epoch,
-            slow.active,
-        )
-        assert (one.kind, list(one.headers)) == (other[1], other[2])
+        fast = one.tip
+        slow = other[0]
+        assert fast.position == slow.position
+        assert fast.chain == slow.chain
+        assert fast.epoch == slow.epoch
+        assert fast.active == slow.active
+        assert one.kind == other[1]
+        assert list(one.headers) == other[2]
         reasons["accepted"] += 1
     return reasons
 
 
-@effort(80)
+@search_settings(80)
 @given(st.sampled_from(HOMES), st.lists(seeds, max_size=40))
 @example(PRIMARY, [512])  # a copy from further on that is no genesis either
 def test_input_acceptance_agrees(home: Home, rows: list[int]) -> None:
@@ -154,10 +155,12 @@ class Reading:
         told = [name.removeprefix("log.") for name in self.fast.counts - before]
         assert told == ([] if taken else [reason])
         self.reasons[reason or "accepted"] += 1
-        one, other = self.fast.tip, self.slow.log
+        one = self.fast.tip
+        other = self.slow.log
         for name in ("term", "epoch", "fold", "index", "chain", "position", "ordinal", "input_chain", "leader", "boot"):
             assert getattr(one, name) == getattr(other, name), name
-        assert (tuple(one.active), one.stream) == (other.active, other.stream)
+        assert tuple(one.active) == other.active
+        assert one.stream == other.stream
         assert [(row.site, set(row.voters), row.quorum) for row in one.sites] == [
             (site, set(voters), quorum) for site, voters, quorum in other.sites
         ]
@@ -180,7 +183,8 @@ def play(rng: Random, home: Home, steps: int) -> Reading:
     quarantine = reading.fast.quarantine
     assert (verdict is None) == (quarantine is None)
     if verdict is not None and quarantine is not None:
-        assert (verdict.index, verdict.cause) == (quarantine.number, quarantine.cause)
+        assert verdict.index == quarantine.number
+        assert verdict.cause == quarantine.cause
     return reading
 
 
@@ -259,7 +263,8 @@ def _forge(reading: Reading, rng: Random) -> None:
     )
     if forged:
         rows = [*rows[:1], (rows[0][0], rows[0][1] + 1, forged)] if rng.random() < 0.5 else [(*rows[0][:2], forged)]
-    chain, index = tip.chain, tip.index
+    chain = tip.chain
+    index = tip.index
     for position, ordinal, entry in rows:
         index += 1
         chain = chain_next(tip.stream, index, chain, position, ordinal, tip.fold, entry)
@@ -273,7 +278,7 @@ def _forge(reading: Reading, rng: Random) -> None:
     reading.log(text.encode().replace(b'"entries":[]', b'"entries":[%b]' % packed), reading.place())
 
 
-@effort(60)
+@search_settings(60)
 @given(st.sampled_from((PRIMARY, DR)), seeds)
 def test_log_acceptance_agrees(home: Home, seed: int) -> None:
     """At the site that writes and at the one that copies: blocks, leaders, repeats, forgeries, switches of site."""

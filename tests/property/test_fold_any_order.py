@@ -17,10 +17,10 @@ from finality.core.event import OPEN
 from finality.core.jobs.fold import Fold
 from finality.core.log.genesis import decode_genesis
 from finality.core.records import COMMAND, KIND, Record
-from support.histories.drawn import JOBS, History, Shape, histories, seeds
-from support.histories.effort import effort
+from support.histories.drawn import JOBS, History, HistoryOptions, histories, seeds
+from support.histories.effort import search_settings
 
-TIMELESS = Shape(timeless=True, records=24)
+TIMELESS = HistoryOptions(timeless=True, records=24)
 WHEN = ("amends", "class", "kind", "marks", "time")  # when and how it was said, not what
 DESCRIBING = ("labels", "message", "metrics", "name", "parent", "series", "slot", "url")
 
@@ -41,7 +41,7 @@ def effective(history: History, records: list[Record]) -> dict[str, dict[str, An
     return {job: entry for job, entry in said.items() if entry["phase"] not in OPEN and entry["phase"]}
 
 
-@effort(60)
+@search_settings(60)
 @given(histories(TIMELESS), seeds)
 def test_any_order_and_any_repetition_end_alike(history: History, seed: int) -> None:
     """Contracts first, in their order; then the events as they come, shuffled, reversed, each up to three times."""
@@ -56,7 +56,7 @@ def test_any_order_and_any_repetition_end_alike(history: History, seed: int) -> 
         assert effective(history, commands + order) == expected
 
 
-@effort(40)
+@search_settings(40)
 @given(histories(TIMELESS), seeds)
 def test_a_dispute_that_ends_leaves_no_trace(history: History, seed: int) -> None:
     """Jobs quarantined and released at any moments, some of them twice, or before they exist."""
@@ -73,7 +73,7 @@ def test_a_dispute_that_ends_leaves_no_trace(history: History, seed: int) -> Non
     assert effective(history, commands + rest) == effective(history, history.records)
 
 
-@effort(25)
+@search_settings(25)
 @given(histories(TIMELESS))
 def test_a_repeated_record_says_nothing_new(history: History) -> None:
     """An event twice in a row: the second time the fold has nothing to say."""

@@ -17,8 +17,8 @@ from finality.core.jobs.entries import RANKS
 from finality.core.quorum.replica import Replica
 from finality.verify.refold.hashing import canonical
 from finality.verify.refold.parse_events import contents_of, read_event
-from support.histories.drawn import HOME, JOBS, Shape, build, event_of, seeds
-from support.histories.effort import effort
+from support.histories.drawn import HOME, JOBS, HistoryOptions, build, event_of, seeds
+from support.histories.effort import search_settings
 
 texts = st.text(st.characters(exclude_categories=["Cs"]), max_size=12)
 keys = st.text(st.characters(max_codepoint=127), max_size=8)
@@ -28,7 +28,7 @@ documents = st.recursive(
 )
 
 
-@effort(120)
+@search_settings(120)
 @given(documents)
 def test_both_encoders_write_rfc_8785(document: Any) -> None:
     """Any document of the restricted domain."""
@@ -38,11 +38,11 @@ def test_both_encoders_write_rfc_8785(document: Any) -> None:
     assert canonical(document) == expected
 
 
-@effort(80)
+@search_settings(80)
 @given(seeds)
 def test_events_have_one_form(seed: int) -> None:
     """The event codec, the slow fold's own, and RFC 8785 agree (metric and label names of ASCII)."""
-    event = event_of(random.Random(seed), Shape(), JOBS[0])
+    event = event_of(random.Random(seed), HistoryOptions(), JOBS[0])
     event["metrics"] = {name.replace("é", "e"): value for name, value in event.get("metrics", {}).items()}
     value = json.dumps(event).encode()
     form = encode_event(decode_event(value))
@@ -55,7 +55,7 @@ def test_entries_and_items_are_canonical() -> None:
     kinds = set()
     for seed in range(5):
         rng = random.Random(seed)
-        history = build(rng, [rng.randrange(2**32) for _ in range(150)], Shape())
+        history = build(rng, [rng.randrange(2**32) for _ in range(150)], HistoryOptions())
         replica = Replica(history.genesis, 0, HOME)
         for record in history.all:
             replica.feed(record)

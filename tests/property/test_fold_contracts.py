@@ -14,9 +14,9 @@ from finality.core.contracts import quantity
 from finality.verify.refold.requirements import contracts as slow
 from finality.verify.refold.requirements import quantities
 from finality.verify.refold.strict_json import document_of
-from support.histories.contracts import THEMES, Shape, contract_of
+from support.histories.contracts import THEMES, HistoryOptions, contract_of
 from support.histories.drawn import seeds
-from support.histories.effort import effort
+from support.histories.effort import search_settings
 
 ODD: tuple[Any, ...] = (
     *(None, True, False, 0, 1, -1, 2**53, 10**30, 1.0, 1.5, "", " ", "0", "0s", "none", "5m", "1h30m", "30m1h", "1.5h"),
@@ -95,13 +95,13 @@ def _walk(tree: Any, places: list[tuple[Any, Any]]) -> None:
             _walk(tree[key], places)
 
 
-@effort(120)
+@search_settings(120)
 @given(seeds)
 @example(377_335_790)  # a settle of 300 letters
 def test_both_take_the_same_contracts(seed: int) -> None:
     """Sound ones and broken ones; version and canonical bytes are equal."""
     rng = Random(seed)
-    document = changed(rng, contract_of(rng, "one", Shape(), rng.choice(THEMES)))
+    document = changed(rng, contract_of(rng, "one", HistoryOptions(), rng.choice(THEMES)))
     value = json.dumps(document).encode()
     try:
         one = fast.compile_contract(value)
@@ -113,9 +113,12 @@ def test_both_take_the_same_contracts(seed: int) -> None:
         other = None
     assert (one is None) == (other is None), document
     if one is not None and other is not None:
-        assert (one.document, one.version) == (other.bytes, other.version)
+        assert one.document == other.bytes
+        assert one.version == other.version
         assert one.expected == other.expected
-        assert (one.needs_labels, one.deadline, one.settle) == (other.needs_labels, other.deadline, other.settle)
+        assert one.needs_labels == other.needs_labels
+        assert one.deadline == other.deadline
+        assert one.settle == other.settle
 
 
 def test_most_changed_contracts_are_refused_and_many_are_not() -> None:
@@ -123,7 +126,7 @@ def test_most_changed_contracts_are_refused_and_many_are_not() -> None:
     taken = 0
     for seed in range(150):
         rng = Random(seed)
-        document = changed(rng, contract_of(rng, "one", Shape(), rng.choice(THEMES)))
+        document = changed(rng, contract_of(rng, "one", HistoryOptions(), rng.choice(THEMES)))
         try:
             fast.compile_contract(json.dumps(document).encode())
             taken += 1
@@ -132,7 +135,7 @@ def test_most_changed_contracts_are_refused_and_many_are_not() -> None:
     assert 30 < taken < 120
 
 
-@effort(120)
+@search_settings(120)
 @given(seeds)
 def test_both_select_the_same_contract(seed: int) -> None:
     """Of several contracts with globs, labels, sources and kinds."""
@@ -146,13 +149,14 @@ def test_both_select_the_same_contract(seed: int) -> None:
         if rng.random() < 0.3:
             selector["labels"] = {"team": rng.choice(("red", "blue"))}
         spec = {"selector": selector}
-        documents.append({**contract_of(rng, f"c{number}", Shape(timeless=True)), "spec": spec})
+        documents.append({**contract_of(rng, f"c{number}", HistoryOptions(timeless=True)), "spec": spec})
     values = [json.dumps(document).encode() for document in documents]
     one = [fast.compile_contract(value) for value in values]
     other = [slow.compiled(document_of(value)) for value in values]
     for name in NAMES:
         job = (rng.choice("ab"), rng.choice("rs"), name, rng.choice(({}, {"team": "red"})), rng.choice(NAMES))
-        chosen, also = fast.select(one, *job), slow.most_specific(other, *job)
+        chosen = fast.select(one, *job)
+        also = slow.most_specific(other, *job)
         assert (chosen and chosen.name) == (also and also.name), (name, documents)
 
 
@@ -167,7 +171,7 @@ bound_texts = st.tuples(
 ).map(" ".join)
 
 
-@effort(120)
+@search_settings(120)
 @given(duration_texts | st.text("0123456789dhmsun ", max_size=8))
 def test_durations_agree(text: str) -> None:
     """Taken or refused alike, the same length, the same one text."""
@@ -184,7 +188,7 @@ def test_durations_agree(text: str) -> None:
     assert results[0] == results[1]
 
 
-@effort(120)
+@search_settings(120)
 @given(bound_texts, number_texts)
 def test_bounds_agree(text: str, measured: str) -> None:
     """Taken or refused alike, the same text, and the same answer about a measurement."""

@@ -15,9 +15,9 @@ from finality.core.jobs.fold import EmittedEntry, Fold
 from finality.core.jobs.state import State
 from finality.core.log.genesis import Genesis, decode_genesis
 from finality.core.records import KIND, Record
-from support.histories.drawn import History, Shape, build, histories, seeds
-from support.histories.effort import effort
-from support.histories.refold_digest import everything
+from support.histories.drawn import History, HistoryOptions, build, histories, seeds
+from support.histories.effort import search_settings
+from support.histories.refold_digest import digest_of_histories
 
 TESTS = Path(__file__).parents[1]
 
@@ -38,13 +38,14 @@ def restored(genesis: Genesis, fold: Fold, order: random.Random | None = None) -
 
 
 @pytest.mark.slow
-@effort(25)
+@search_settings(25)
 @given(histories(), seeds)
 def test_restoring_at_every_record_changes_nothing(history: History, seed: int) -> None:
     """Entries, then the state with its digest, equal those of a fold that was never stopped."""
     genesis = decode_genesis(history.genesis)
     order = random.Random(seed)
-    straight, stopped = Fold(genesis), Fold(genesis)
+    straight = Fold(genesis)
+    stopped = Fold(genesis)
     for position, record in enumerate(history.records, 2):
         assert step(stopped, position, record) == step(straight, position, record)
         assert sorted(stopped.state.items()) == sorted(straight.state.items())
@@ -57,7 +58,7 @@ def test_restoring_at_every_record_changes_nothing(history: History, seed: int) 
 def test_a_history_cut_at_every_place_goes_on_alike(seed: int) -> None:
     """For every place: restore once there, and fold the rest."""
     rng = random.Random(seed)
-    history = build(rng, [rng.randrange(2**32) for _ in range(40)], Shape())
+    history = build(rng, [rng.randrange(2**32) for _ in range(40)], HistoryOptions())
     genesis = decode_genesis(history.genesis)
     whole = Fold(genesis)
     entries = [step(whole, position, record) for position, record in enumerate(history.records, 2)]
@@ -91,4 +92,4 @@ def test_hash_seed_zone_and_locale_do_not_matter(surroundings: dict[str, str]) -
         timeout=300,
         check=True,
     )
-    assert done.stdout.strip() == everything(6, 120)
+    assert done.stdout.strip() == digest_of_histories(6, 120)

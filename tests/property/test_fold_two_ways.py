@@ -15,8 +15,8 @@ from finality.core.log.accept_input import Home
 from finality.core.quorum.replica import Replica
 from finality.core.records import COMMAND, KIND, Record
 from finality.verify.refold import Refold
-from support.histories.drawn import HOME, History, Shape, build, histories
-from support.histories.effort import effort
+from support.histories.drawn import HOME, History, HistoryOptions, build, histories
+from support.histories.effort import search_settings
 
 
 def compare(history: History, states_every: int = 1) -> set[str]:
@@ -37,11 +37,12 @@ def compare(history: History, states_every: int = 1) -> set[str]:
         fast.window.clear()
         if number % states_every == 0:
             assert sorted(slow.state_items()) == sorted(fast.fold.state.items()), record
-    assert (slow.chain, slow.input.chain) == (fast.chain, fast.input.chain)
+    assert slow.chain == fast.chain
+    assert slow.input.chain == fast.input.chain
     return kinds
 
 
-@effort(80)
+@search_settings(80)
 @given(histories())
 def test_fast_and_slow_agree_on_every_record(history: History) -> None:
     """Byte for byte, after each record."""
@@ -49,8 +50,8 @@ def test_fast_and_slow_agree_on_every_record(history: History) -> None:
 
 
 @pytest.mark.slow
-@effort(80)
-@given(histories(Shape(plain=True, records=60)))
+@search_settings(80)
+@given(histories(HistoryOptions(plain=True, records=60)))
 def test_they_agree_on_events_that_go_the_short_way(history: History) -> None:
     compare(history)
 
@@ -75,7 +76,7 @@ def switched(history: History, version: int, place: int) -> History:
 @pytest.mark.parametrize("seed", range(4))
 def test_they_agree_wherever_a_site_switches_to_version_3(seed: int) -> None:
     rng = random.Random(seed)
-    history = build(rng, [rng.randrange(2**32) for _ in range(24)], Shape(plain=seed > 1, malformed=False))
+    history = build(rng, [rng.randrange(2**32) for _ in range(24)], HistoryOptions(plain=seed > 1, malformed=False))
     records = [row for row in history.records if b'"op": "epoch"' not in (row.value or b"")]
     for place in range(len(records)):
         compare(switched(History(history.genesis, records), 1 + seed % 2, place), states_every=4)
@@ -86,6 +87,6 @@ def test_they_agree_wherever_a_site_switches_to_version_3(seed: int) -> None:
 def test_fast_and_slow_agree_on_long_histories(seed: int) -> None:
     """Hundreds of records on few jobs: budgets run out, breakers open, tombstones leave, jobs come back."""
     rng = random.Random(seed)
-    shape = Shape(malformed=seed % 3 == 0)
+    shape = HistoryOptions(malformed=seed % 3 == 0)
     history = build(rng, [rng.randrange(2**32) for _ in range(250)], shape)
     compare(history, states_every=10)

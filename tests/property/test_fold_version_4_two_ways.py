@@ -35,7 +35,8 @@ def test_all_implementations_agree(first):
 
 def test_values_do_not_depend_on_the_order_or_repetition_of_events():
     for seed in range(200):
-        rng, found = Random(seed), []
+        rng = Random(seed)
+        found = []
         rules = compile_contract(json.dumps(contract(rng, "c", 0.5)).encode())
         events = [decode_event(json.dumps(event(rng, 1, 10**15, 0.3)).encode()) for _ in range(8)]
         for order in (events, rng.sample(events * 2, 16)):

@@ -11,9 +11,9 @@ from hypothesis import strategies as st
 
 from finality.core.records import SOURCE, decode_place
 from finality.site.fork.report import Histories, report_of, takeover_of
-from support.histories.effort import effort
+from support.histories.effort import search_settings
 from support.histories.logs import two_sites
-from support.histories.parted import MemorySite, Stretch, TwoSites
+from support.histories.parted import MemoryPartition, MemorySite, TwoSites
 
 GENESIS_VALUE = two_sites(2)
 
@@ -58,8 +58,8 @@ def report(sites: TwoSites, most: int = 100_000) -> dict[str, Any]:
     """The report, with a list of so many records."""
     histories = Histories(
         GENESIS_VALUE,
-        lambda kind, partition: Stretch(sites.new.of(kind)),
-        lambda kind, partition: Stretch(sites.old.of(kind)),
+        lambda kind, partition: MemoryPartition(sites.new.of(kind)),
+        lambda kind, partition: MemoryPartition(sites.old.of(kind)),
         lambda partition, job: "",
         lambda: (),
         sites.order,
@@ -68,7 +68,7 @@ def report(sites: TwoSites, most: int = 100_000) -> dict[str, Any]:
     return report_of(takeover_of(GENESIS_VALUE, sites.commands), histories)
 
 
-@effort(100)
+@search_settings(100)
 @given(st.integers(0, 2**32 - 1))
 def test_a_record_is_owed_exactly_while_the_new_fold_lacks_it(seed: int) -> None:
     sites = play(Random(seed))
@@ -88,11 +88,12 @@ def test_a_record_is_owed_exactly_while_the_new_fold_lacks_it(seed: int) -> None
             assert decode_place(there)[:2] == (place, at)
 
 
-@effort(100)
+@search_settings(100)
 @given(st.integers(0, 2**32 - 1), st.integers(1, 9))
 def test_a_fork_that_is_too_long_to_list_is_counted_alike(seed: int, most: int) -> None:
     sites = play(Random(seed))
-    whole, short = report(sites), report(sites, most)
+    whole = report(sites)
+    short = report(sites, most)
     for name in ("sums", "recovery_point", "partitions", "fork"):
         assert short[name] == whole[name], name
     assert short["orphans"] == whole["orphans"][:most]

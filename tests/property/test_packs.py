@@ -16,9 +16,9 @@ from finality.core.log.accept_input import Home
 from finality.core.log.packs import STEPS, TRACES, Pack, encode_pack, read_pack, single_records
 from finality.core.quorum.replica import Replica
 from finality.core.records import KIND, PACK, SOURCE, Coordinate, Record, SourceMark
-from support.histories.borg_history import event_records, genesis, head, pack_records, sample_events
-from support.histories.drawn import HOME, History, Shape, build
-from support.histories.effort import effort
+from support.histories.borg_history import event_records, genesis, initial_records, pack_records, sample_events
+from support.histories.drawn import HOME, History, HistoryOptions, build
+from support.histories.effort import search_settings
 
 TRACE = b"00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01"
 
@@ -40,7 +40,9 @@ def told(history: History, records: list[Record]) -> tuple[list[dict[str, Any]],
 @pytest.mark.parametrize("seed", range(60))
 def test_a_pack_says_what_its_events_say_one_by_one(seed: int) -> None:
     rng = random.Random(seed)
-    history = build(rng, [rng.randrange(2**32) for _ in range(50)], Shape(plain=seed % 2 == 0, malformed=False))
+    history = build(
+        rng, [rng.randrange(2**32) for _ in range(50)], HistoryOptions(plain=seed % 2 == 0, malformed=False)
+    )
     document = msgspec.json.decode(history.genesis)
     document["fold_version"] = 2
     document["parameters"] |= {"digest_every": 1_000_000, "max_finished": 10**6, "memory": str(10**18)}
@@ -55,7 +57,7 @@ places = st.tuples(st.integers(0, 5), st.integers(0, 3))
 lines = st.binary(max_size=8).map(lambda value: value.replace(b"\n", b" "))
 
 
-@effort(200)
+@search_settings(200)
 @given(
     st.integers(0, 10**17),
     st.lists(st.tuples(places, lines, st.sampled_from((b"", TRACE))), min_size=1, max_size=9),
@@ -103,7 +105,7 @@ def test_most_events_of_a_real_cluster_go_the_short_way(packed: bool, monkeypatc
     events = sample_events(limit=20_000)
     first = msgspec.json.encode(msgspec.json.decode(genesis()) | {"fold_version": 2}, order="sorted")
     replica = Replica(first, 0, Home(*HOME))
-    for record in [*head(first), *(pack_records(events) if packed else event_records(events))]:
+    for record in [*initial_records(first), *(pack_records(events) if packed else event_records(events))]:
         replica.feed(record)
     assert replica.number > 19_000
     assert len(left) < len(events) // 10

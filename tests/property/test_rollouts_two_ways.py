@@ -11,7 +11,7 @@ from finality.core.quorum.replica import Replica
 from finality.core.records import COMMAND, EVENT, KIND, Record
 from property.test_fold_two_ways import compare
 from property.test_refold_restored import compare as compare_restored
-from support.histories.drawn import HOME, History, Shape, build
+from support.histories.drawn import HOME, History, HistoryOptions, build
 
 CHANGES = (
     {"deadline": "9ns"},
@@ -26,9 +26,10 @@ CHANGES = (
 def with_rollouts(seed: int) -> tuple[History, list[dict]]:
     """A drawn history on fold version 3 with rollout commands in between, and its entries."""
     rng = Random(seed)
-    drawn = build(rng, [rng.randrange(2**32) for _ in range(50)], Shape(plain=seed % 2 == 0, malformed=False))
+    drawn = build(rng, [rng.randrange(2**32) for _ in range(50)], HistoryOptions(plain=seed % 2 == 0, malformed=False))
     genesis = json.dumps(json.loads(drawn.genesis) | {"fold_version": 3}, sort_keys=True, separators=(",", ":"))
-    history, entries = History(genesis.encode()), []
+    history = History(genesis.encode())
+    entries = []
     replica = Replica(history.genesis, 0, HOME)
     replica.feed(history.all[0])
     state = replica.fold.state

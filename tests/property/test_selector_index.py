@@ -11,13 +11,14 @@ from hypothesis import strategies as st
 
 from finality.core.contracts.contract import select
 from finality.core.contracts.selector_index import SelectorIndex, TenantContracts
-from support.contract_documents import STEADY, contract
+from support.contract_documents import DETERMINISTIC, contract
 
 GLOBS = st.lists(
     st.sampled_from(["a", "b", "abab", "ba.b", "*", "*", "?", "[ab]", "[!a]", "[", "]"]), min_size=1, max_size=4
 )
 NAMES = st.lists(st.sampled_from(["a", "b", "abab", "ba.b", "[", "]"]), max_size=5).map("".join)
-SOURCES, KINDS = st.sampled_from(["s", "t"]), st.sampled_from(["run", "job"])
+SOURCES = st.sampled_from(["s", "t"])
+KINDS = st.sampled_from(["run", "job"])
 LABELS = st.dictionaries(st.sampled_from(["x", "y"]), st.sampled_from(["1", "2"]))
 SELECTORS = st.fixed_dictionaries(
     {"job": GLOBS.map("".join)}, optional={"source": SOURCES, "kind": KINDS, "labels": LABELS}
@@ -25,14 +26,15 @@ SELECTORS = st.fixed_dictionaries(
 
 
 @pytest.mark.slow(also_in_python=True)
-@settings(STEADY, max_examples=60)
+@settings(DETERMINISTIC, max_examples=60)
 @given(st.lists(SELECTORS, min_size=11, max_size=20), st.lists(st.tuples(SOURCES, KINDS, NAMES, LABELS), min_size=8))
 def test_the_index_agrees_with_the_scan_while_contracts_change(
     selectors: list[dict[str, Any]], jobs: list[Any]
 ) -> None:
     made = [contract({"selector": selector}, f"c{number}") for number, selector in enumerate(selectors)]
     jobs += [(row.source or "s", row.kind or "run", row.names.example(), dict(row.labels)) for row in made if row.names]
-    contracts, index = TenantContracts(), SelectorIndex(made)
+    contracts = TenantContracts()
+    index = SelectorIndex(made)
     for job in jobs:
         assert {row for row in made if row.selects(*job)} <= set(index.candidates(*job))
     for row in made:

@@ -17,7 +17,7 @@ from finality.core.quorum.replica import Replica
 from finality.core.quorum.state_topic import MARKER, Contents
 from finality.verify.refold import Refold
 from support.histories.drawn import HOME, History, histories, seeds
-from support.histories.effort import effort
+from support.histories.effort import search_settings
 
 
 @pytest.fixture(autouse=True, scope="module")
@@ -31,10 +31,11 @@ def _packed() -> Iterator[None]:
 
 
 @pytest.mark.slow
-@effort(60)
+@search_settings(60)
 @given(histories())
 def test_packed_jobs_change_nothing(history: History) -> None:
-    fast, slow = Replica(history.genesis, 0, HOME), Refold(history.genesis, 0, *HOME)
+    fast = Replica(history.genesis, 0, HOME)
+    slow = Refold(history.genesis, 0, *HOME)
     for record in history.all:
         made = fast.feed(record)
         rows = slow.feed_input(record.key, record.value, record.headers)
@@ -46,11 +47,12 @@ def test_packed_jobs_change_nothing(history: History) -> None:
     assert again.digest() == kept.digest()
 
 
-@effort(100)
+@search_settings(100)
 @given(seeds)
 def test_contents_are_the_last_word_on_each_key(seed: int) -> None:
     rng = random.Random(seed)
-    contents, plain = Contents(), dict[bytes, bytes]()
+    contents = Contents()
+    plain = dict[bytes, bytes]()
     for flush in range(12):
         written = {
             b"j/%d" % rng.randrange(20): rng.choice((None, b"%d [%d]" % (flush, rng.randrange(9))))

@@ -21,8 +21,8 @@ from finality.core.quorum.replica import Replica, Start
 from finality.core.quorum.state_topic import MARKER, CommitRecord, Contents, encode_commit
 from finality.core.records import Record
 from finality.workers.reconciler.flusher import Flusher
-from support.histories.drawn import HOME, History, Shape, build, histories, seeds
-from support.histories.effort import effort
+from support.histories.drawn import HOME, History, HistoryOptions, build, histories, seeds
+from support.histories.effort import search_settings
 from support.histories.state_topic import StateTopic
 
 
@@ -100,7 +100,8 @@ class Line:
         if isinstance(state, str):
             return state
         replica = Replica.restore(self.genesis, 0, HOME, Start(state, marker.chain, marker.after, block))
-        log, rest = self.log[block.offset + 1 :], self.input[marker.offset + 1 : self.fed]
+        log = self.log[block.offset + 1 :]
+        rest = self.input[marker.offset + 1 : self.fed]
         while log or rest:  # in any mixture
             if log and (not rest or self._rng.random() < 0.5):
                 replica.read_log(log.pop(0))
@@ -113,7 +114,10 @@ def same(one: Replica, other: Replica) -> None:
     """Both are at the same place, hold the same, and agree with the log."""
     assert one.quarantine is None
     assert one.agrees == other.agrees
-    assert (one.input, one.tip, one.number, one.chain) == (other.input, other.tip, other.number, other.chain)
+    assert one.input == other.input
+    assert one.tip == other.tip
+    assert one.number == other.number
+    assert one.chain == other.chain
     assert [row.chain for row in one.window] == [row.chain for row in other.window]
     assert sorted(one.fold.state.items()) == sorted(other.fold.state.items())
     assert list(one.fold.state.tombstones) == list(other.fold.state.tombstones)
@@ -124,10 +128,11 @@ def test_a_replica_can_begin_from_the_topic_at_any_moment() -> None:
     """Only before the first flush is there nothing to restore. A short history may never get that far."""
     restored: list[bool] = []
 
-    @effort(40)
+    @search_settings(40)
     @given(histories(), seeds)
     def check(history: History, seed: int) -> None:
-        line, has_flush = Line(history, random.Random(seed)), False
+        line = Line(history, random.Random(seed))
+        has_flush = False
         while line.fed < len(line.input):
             line.go()
             has_flush = has_flush or any(record.key == MARKER for record in line.topic.records)
@@ -147,7 +152,7 @@ def flushed(seed: int) -> Line:
     """A line whose topic holds a flush with some items."""
     for setup in range(seed, seed + 10_000, 100):
         rng = random.Random(setup)
-        line = Line(build(rng, [rng.randrange(2**32) for _ in range(40)], Shape()), rng)
+        line = Line(build(rng, [rng.randrange(2**32) for _ in range(40)], HistoryOptions()), rng)
         while line.fed < len(line.input):
             line.go()
         if isinstance(line.begin(line.topic.contents()), Replica) and len(held(line)) > 4:
@@ -216,7 +221,8 @@ def test_a_fault_in_the_marker_or_behind_it_is_found() -> None:
     contents.marker = encode_commit(structs.replace(marker, tip=structs.replace(marker.tip, sites=trusting)))
     assert line.begin(contents) == "VOTERS_DIFFER"
     contents.marker = whole
-    log, given = line.log, line.input
+    log = line.log
+    given = line.input
     line.log = log[: marker.block_offset]
     assert line.begin(contents) == "LOG_SHRUNK"
     line.log = [*log[: marker.block_offset], log[0], *log[marker.block_offset + 1 :]]

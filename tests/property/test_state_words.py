@@ -11,11 +11,11 @@ from finality.core.quorum.replica import Replica
 from finality.core.results.job_table import LatestEntry, latest_entry_of
 from finality.core.results.rows_from_state import entries_of_state
 from support.histories.drawn import HOME, History, histories
-from support.histories.effort import effort
+from support.histories.effort import search_settings
 
 
 @pytest.mark.slow(also_in_python=True)
-@effort(100)
+@search_settings(100)
 @given(histories())
 def test_the_state_has_the_last_word_on_every_job_that_it_remembers(history: History) -> None:
     replica = Replica(history.genesis, 0, HOME)
@@ -33,11 +33,9 @@ def test_the_state_has_the_last_word_on_every_job_that_it_remembers(history: His
         remembered = dict(entries_of_state(state, 0))
         assert remembered.keys() == {*state.jobs, *state.tombstones}
         for job, word in remembered.items():
-            assert (word.phase, word.outcome, word.contract, word.delta, word.marks) == (
-                said[job].phase,
-                said[job].outcome,
-                said[job].contract,
-                said[job].delta,
-                said[job].marks,
-            )
+            assert word.phase == said[job].phase
+            assert word.outcome == said[job].outcome
+            assert word.contract == said[job].contract
+            assert word.delta == said[job].delta
+            assert word.marks == said[job].marks
             assert bool(word.index) == bool(word.outcome)

@@ -19,9 +19,9 @@ from finality.core.event import ORDER_LABEL, encode_event
 from finality.core.records import EVENT
 from finality.sources.event_rules import RuleSettings, with_rules
 from finality.sources.registry import source_by_name
-from support.histories.contracts import THEMES, Shape, contract_of
+from support.histories.contracts import THEMES, HistoryOptions, contract_of
 from support.histories.drawn import seeds
-from support.histories.effort import effort
+from support.histories.effort import search_settings
 from support.histories.small_partition import Partition
 from support.records.drawn_events import JOBS, event_of
 
@@ -32,14 +32,15 @@ SOURCES = {fold: with_rules(source_by_name("canonical"), RuleSettings(), fold) f
 def results(seed: int, switch_at: int, lag: int) -> list[dict[str, Any]]:
     """All outcomes, action requests and rejections, and the amendments that say more than a description."""
     rng = Random(seed)
-    theme, part = rng.choice(THEMES), Partition(fold=2)
+    theme = rng.choice(THEMES)
+    part = Partition(fold=2)
     for name in ("one", "two"):
-        part.command(op="contract", document=contract_of(rng, name, Shape(described=0), theme))
+        part.command(op="contract", document=contract_of(rng, name, HistoryOptions(described=0), theme))
     has_schedules = all(contract.expect for contract in part.fold.state.contracts.values())
     for number in range(60):
         if number == switch_at:
             part.command(op="fold", fold=3)
-        event = event_of(rng, Shape(described=2), JOBS[0], theme) | {"precision": "ns"}
+        event = event_of(rng, HistoryOptions(described=2), JOBS[0], theme) | {"precision": "ns"}
         event.pop("ends_children", None)  # These three rules are meant to change outcomes.
         if ORDER_LABEL in event.get("labels", ()):
             del event["labels"]
@@ -54,7 +55,7 @@ def results(seed: int, switch_at: int, lag: int) -> list[dict[str, Any]]:
             part.tick(2)
     found: list[dict[str, Any]] = []
     last: dict[str, dict[str, Any]] = {}
-    for entry in part.said:
+    for entry in part.entries:
         if entry["kind"] not in ("delta", "control"):
             ignored = (*DESCRIBING, "amends", "class", "kind", "time", "length", "position", "sha256")
             said = {name: value for name, value in entry.items() if name not in ignored}
@@ -66,7 +67,7 @@ def results(seed: int, switch_at: int, lag: int) -> list[dict[str, Any]]:
 
 
 @pytest.mark.slow(also_in_python=True)
-@effort(30)
+@search_settings(30)
 @given(seeds, seeds)
 def test_the_switch_changes_no_outcome(seed: int, moment: int) -> None:
     rng = Random(moment)

@@ -8,7 +8,7 @@ import pytest
 
 from finality.core.event import MAX_ATTEMPT, MAX_TIME
 from property.test_fold_two_ways import compare
-from support.histories.borg_history import Written, event_records, genesis
+from support.histories.borg_history import EncodedEvent, event_records, genesis
 from support.histories.drawn import History
 
 JOB = "default/s/i/run/1"
@@ -45,7 +45,7 @@ def test_both_folds_agree_at_the_borders_of_a_field(field, known):
     for value in BORDERS[field]:
         events = [{"job": JOB, "at": "3", "phase": "PENDING"}] if known else []
         events.append({"job": JOB, "at": "7", "phase": "SUCCEEDED", "revision": "2", field: value})
-        records = event_records([Written(b"key", json.dumps(event).encode()) for event in events])
+        records = event_records([EncodedEvent(b"key", json.dumps(event).encode()) for event in events])
         for version in (2, 3):
             start = json.dumps(json.loads(genesis()) | {"fold_version": version}, sort_keys=True, separators=(",", ":"))
             kinds |= compare(History(start.encode(), records))

@@ -35,7 +35,8 @@ class NoteCount:
     """The notes that remain after the records of the topic so far. The marker of a deleted note counts as a note."""
 
     def __init__(self):
-        self._sizes, self._writes = {}, 0
+        self._sizes = {}
+        self._writes = 0
 
     def read(self, key, value):
         self._writes += 1

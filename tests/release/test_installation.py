@@ -8,6 +8,7 @@ from __future__ import annotations
 import re
 import shutil
 import subprocess
+import tarfile
 import zipfile
 from contextlib import closing
 
@@ -45,6 +46,12 @@ def test_the_accelerator_is_built_for_the_stable_abi(dist):
     assert wheel.name.startswith(f"finality_fast-{__version__}-cp311-abi3-")
 
 
+def test_the_manual_is_packaged_as_a_website(dist):
+    with tarfile.open(dist / f"finality-manual-{__version__}.tar.gz") as archive:
+        names = {name.partition("/")[2] for name in archive.getnames()}
+    assert names >= {"index.html", "search.js", "docs/CONCEPTS.html"}
+
+
 def test_the_packaged_chart_renders_like_its_folder(dist):
     def helm(*words):
         said = subprocess.check_output([conda_programs("kubernetes-helm", "4.2") / "helm", *words], text=True)
@@ -59,7 +66,8 @@ def test_the_packaged_chart_renders_like_its_folder(dist):
 @pytest.mark.parametrize("way", WAYS)
 def test_an_installation_runs_the_quickstart(way, request, tmp_path):
     page, heading = WAYS[way]
-    folder, home = tmp_path / "work", tmp_path / "installed"
+    folder = tmp_path / "work"
+    home = tmp_path / "installed"
     if way == "clone":
         subprocess.run(["git", "clone", "--quiet", ROOT, folder], check=True)
     elif way == "files":
@@ -67,13 +75,13 @@ def test_an_installation_runs_the_quickstart(way, request, tmp_path):
     else:
         folder.mkdir()
     with closing(Shell(folder)) as shell:
-        shell.tell(f"unset PYTHONPATH; REPOSITORY=file://localhost{ROOT}")
-        shell.tell(f"export CARGO_TARGET_DIR={ROOT}/build/cargo")  # It holds the accelerator's compiled dependencies.
+        shell.run(f"unset PYTHONPATH; REPOSITORY=file://localhost{ROOT}")
+        shell.run(f"export CARGO_TARGET_DIR={ROOT}/build/cargo")  # It holds the accelerator's compiled dependencies.
         for line in next(block for block in blocks(page) if block.heading == heading).lines:
             line = line.replace("/opt/finality", str(home)).replace("~/finality-venv", str(home))
             line = line.replace("[api]", "[api,stack]")  # The quickstart needs the local Kafka and Redis.
-            assert shell.tell(line) == 0, f"{line}\n{shell.said()}"
-        assert shell.said().endswith(f"finality {__version__}\naccelerator: in use\n"), shell.said()
-        shell.tell("command -v finality; python -c 'import finality; print(finality.__file__)'")
-        assert all(line.startswith(f"{home}/") for line in shell.said().splitlines()[-2:]), shell.said()
+            assert shell.run(line) == 0, f"{line}\n{shell.output()}"
+        assert shell.output().endswith(f"finality {__version__}\naccelerator: in use\n"), shell.output()
+        shell.run("command -v finality; python -c 'import finality; print(finality.__file__)'")
+        assert all(line.startswith(f"{home}/") for line in shell.output().splitlines()[-2:]), shell.output()
         Quickstart(shell).follow(7)

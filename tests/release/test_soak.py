@@ -31,7 +31,8 @@ __all__ = ["serve"]
 pytestmark = pytest.mark.chaos
 
 RECURRING = ("switchover", "second-validator", "receiver-503", "pause", "lost-response", "redis", "source", "kafka")
-EVERY_S, LENGTH_S = 35, (10, 20)
+EVERY_S = 35
+LENGTH_S = (10, 20)
 FAILOVER_S = 60  # before the end of the day
 # The judge expects a failover to lose only the last few seconds, so ingest must have caught up from earlier faults.
 CALM_S = 90
@@ -39,7 +40,8 @@ FEWEST_MINUTES = 8  # Every fault then happens at least once.
 
 
 def draw_faults(company):
-    dice, last = Random(f"{company.seed}/soak"), company.end - FAILOVER_S
+    dice = Random(f"{company.seed}/soak")
+    last = company.end - FAILOVER_S
     faults = [Fault("stop", "serve", company.begin + 5, company.begin + 15)]
     # A process opens further Kafka clients when it first takes each role, so the warm-up switches there and back.
     kinds = chain(["switchover"], cycle(RECURRING))
@@ -52,7 +54,8 @@ def draw_faults(company):
 
 def measure(installation, company):
     """Start when the restart has really ended, which can be later than planned."""
-    restart, failover = company.faults[0], company.faults[-1]
+    restart = company.faults[0]
+    failover = company.faults[-1]
     while installation.now() <= restart.end:
         yield installation.now() + 1
     yield from installation.measure(failover.begin - 5)
@@ -96,7 +99,8 @@ def save_records(installation, judge, folder):
 
 
 def test_a_soak_breaks_no_promise_and_its_resources_level_off(serve, stack1, tmp_path):
-    minutes, seed = int(os.environ.get("FINALITY_SOAK_MINUTES", "45")), int(os.environ.get("FINALITY_SOAK_SEED", "19"))
+    minutes = int(os.environ.get("FINALITY_SOAK_MINUTES", "45"))
+    seed = int(os.environ.get("FINALITY_SOAK_SEED", "19"))
     assert minutes >= FEWEST_MINUTES, f"FINALITY_SOAK_MINUTES must be at least {FEWEST_MINUTES}"
     installation = MeasuredInstallation(tmp_path, stack1, serve)
     try:

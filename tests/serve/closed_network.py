@@ -13,7 +13,9 @@ from threading import Thread
 
 import pytest
 
-_CLONE_NEWNET, _SET_FLAGS, _UP = 0x40000000, 0x8914, 1
+_CLONE_NEWNET = 0x40000000
+_SET_FLAGS = 0x8914
+_UP = 1
 
 
 @contextmanager

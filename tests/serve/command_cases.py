@@ -47,6 +47,8 @@ QUERIES = """
 0 alerts list [--json]
 0 alerts why {job} [--json]
 0 alerts silences [--json]
+0 summaries list [--json]
+2 summaries preview absent
 2 alerts acknowledge absent
 2 alerts close absent
 2 alerts test absent
@@ -91,6 +93,9 @@ SEQUENCE = """
 0 alerts acknowledge {alert} --comment mine
 0 alerts close {alert}
 0 alerts test {team}
+0 summaries set team@{team}.example --tenant {team} --every 08:00
+0 summaries preview team@{team}.example --tenant {team}
+0 summaries remove team@{team}.example --tenant {team}
 0 jobs redact {job} --reason password
 0 jobs redact {job} --undo
 0 jobs excuse {job} --reason holiday

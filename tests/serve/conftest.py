@@ -47,7 +47,8 @@ def serve(stack1, tmp_path):
     starter.kill_all()
     for context in (load_context(str(config)) for config in starter.configs):
         for settings in (KafkaSettings.of(row.kafka) for row in context.sites.values()):
-            client, topics = open_admin(settings, "test"), topic_names(settings, f"{context.namespace}.")
+            client = open_admin(settings, "test")
+            topics = topic_names(settings, f"{context.namespace}.")
             for future in client.delete_topics(topics, operation_timeout=10).values() if topics else ():
                 future.exception(30)
 

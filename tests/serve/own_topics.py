@@ -37,7 +37,8 @@ def without_standby(config):
     """A copy of the configuration in which the standby's Kafka refuses connections."""
     with socket.socket() as closed:
         closed.bind(("127.0.0.1", 0))
-        servers, path = load_context(str(config)).site("dr").kafka["bootstrap.servers"], config.with_name("alone.toml")
+        servers = load_context(str(config)).site("dr").kafka["bootstrap.servers"]
+        path = config.with_name("alone.toml")
         path.write_text(config.read_text().replace(servers, f"127.0.0.1:{closed.getsockname()[1]}"))
         yield path
 
@@ -58,7 +59,8 @@ def records_of(first, count):
 
 def all_jobs(site):
     """The outcome of every job that the API lists."""
-    found, after = {}, ""
+    found = {}
+    after = ""
     while (page := site.get(f"jobs?limit=1000{after}")) is not None:
         found |= {row["key"]: row["outcome"] for row in page["jobs"]}
         if not page["next"]:

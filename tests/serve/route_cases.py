@@ -35,7 +35,8 @@ def route_cases(ids):
 
 
 def _queries(ids):
-    job, payroll = {"key": ids["job"]}, {"tenant": "acme", "name": "payroll"}
+    job = {"key": ids["job"]}
+    payroll = {"tenant": "acme", "name": "payroll"}
     files = [DocumentFile("next.yaml", contract("acme", "payroll", "2h").encode())]
     listings = "contracts/list contracts/expected sources/show alerts/list alerts/silences actions/list audit"
     return [
@@ -47,6 +48,7 @@ def _queries(ids):
         Case("alerts/why", "reader", DENIED, job),
         Case("GET /jobs/{key}/notifications", "reader", DENIED),
         Case("GET /jobs/{key}/dependencies", "reader", DENIED),
+        Case("GET /series/metrics", "reader", FILTERED),
         Case("GET /timeline", "reader", FILTERED),
         Case("contracts/show", "reader", DENIED, payroll),
         Case("contracts/diff", "reader", DENIED, {"files": files}),
@@ -65,7 +67,9 @@ def _queries(ids):
 
 
 def _job_changes(ids):
-    series, excuse = {"tenant": "acme", "name": "payroll", "reason": "test"}, {"job": ids["job"], "reason": "test"}
+    mailbox = {"tenant": "acme", "destination": "a@acme.example"}
+    series = {"tenant": "acme", "name": "payroll", "reason": "test"}
+    excuse = {"job": ids["job"], "reason": "test"}
     monitor = {"tenant": "acme", "name": "yearly", "cron": "0 3 1 7 *", "notify": []}
     now = time.time_ns() // 10**6
     silence = {"tenant": "acme", "contract": "x", "reason": "test", "owner": "", "begins": now, "ends": now + 10**7}
@@ -100,7 +104,11 @@ def _job_changes(ids):
         Case("POST /monitors/apply", "operator", DENIED, {**monitor, "wait": 0}),
         Case("POST /destinations/set", "operator", DENIED, {"tenant": "acme", "series": "payroll", "notify": []}),
         Case("POST /destinations/show", "reader", DENIED, {"tenant": "acme", "contract": "payroll"}),
-        Case("POST /destinations/test", "operator", DENIED, {"tenant": "acme", "destination": "a@acme.example"}),
+        Case("POST /destinations/test", "operator", DENIED, mailbox),
+        Case("POST /summaries/set", "operator", DENIED, {**mailbox, "every": "Mon 08:00"}),
+        Case("POST /summaries/list", "reader", FILTERED, {}),
+        Case("POST /summaries/preview", "reader", DENIED, {"tenant": "acme", "recipient": "a@acme.example"}),
+        Case("POST /summaries/remove", "operator", DENIED, mailbox),
         Case("POST /series/pause", "operator", DENIED, {**series, "duration": "1d"}),
         Case("POST /series/resume", "operator", DENIED, series),
         Case("POST /series/share", "admin", DENIED, {**series, "tenants": ["gamma"]}),

@@ -53,7 +53,8 @@ class Served:
         """Wait for such a line."""
 
         def found():
-            code, lines = self.process.code, self.events(event, **fields)
+            code = self.process.code
+            lines = self.events(event, **fields)
             assert lines or code is None, f"{self.process} exited with {code}"
             return lines
 

@@ -14,7 +14,7 @@ from finality.client import Finality
 from finality.core.errors import FinalityError
 from finality.settings import load_context
 from serve.served import write_config
-from support.command import Ended
+from support.command import CommandResult
 from support.servers.kafka_case import fresh_name
 from support.waiting import until
 from support.web.alert_receivers import SECRET
@@ -39,11 +39,13 @@ class TeamSite:
     """Commands run in `home`, which has no configuration. `root` is a client with an admin's token for all tenants."""
 
     def __init__(self, serve, stack, kafka, receiver, folder):
-        self.kafka, self.receiver, self.home = kafka, receiver, folder / "home"
+        self.kafka = kafka
+        self.receiver = receiver
+        self.home = folder / "home"
         self.topics = {team: kafka.create(f"{team}.{fresh_name()}", 1, {}) for team in TEAMS}
         text = f'[actions]\ncommands = ["{sys.executable}"]\n[topics.allow]\nacme = ["acme.*"]\nbeta = ["beta.*"]\n'
         text += '[alerts.receivers.mail]\nkind = "email"\nurl = "smtp://127.0.0.1:9"\nsender = "finality@example.com"\n'
-        text += 'allow.acme = ["acme.example"]\n'
+        text += 'allow.acme = ["acme.example"]\nallow.beta = ["beta.example"]\n'
         (folder / "actions").mkdir()
         for team in TEAMS:
             text += f'[alerts.receivers.{team}]\nkind = "webhook"\nurl = "{receiver.url}"\nkey = "{SECRET}"\n'
@@ -71,7 +73,8 @@ class TeamSite:
 
     def populate(self, team):
         """Give a team something of every kind, and return the names and IDs."""
-        root, job = self.root, f"{team}/canonical/prod/run/"
+        root = self.root
+        job = f"{team}/canonical/prod/run/"
         self.kafka.fill(self.topics[team], [b'{"id": "1", "status": "ok"}', b'{"status": "ok"}'])
         root.apply(self.home / team)
         root.send({"job": job + name, "series": "payroll", "phase": "FAILED"} for name in "123")
@@ -106,10 +109,10 @@ class TeamSite:
         with chdir(self.home):
             done = CliRunner().invoke(command_line(line.split()[0]), line, env=environment)
         if isinstance(error := done.exception, FinalityError):
-            return Ended(error.exit_code, done.stdout, f"{done.stderr}{error}")
+            return CommandResult(error.exit_code, done.stdout, f"{done.stderr}{error}")
         if isinstance(error, Exception):
             raise error
-        return Ended(done.exit_code, done.stdout, done.stderr)
+        return CommandResult(done.exit_code, done.stdout, done.stderr)
 
     def _write_files(self, team):
         (self.home / team).mkdir(parents=True)

@@ -13,7 +13,7 @@ from support.waiting import until
 
 AUDITED = {  # the kinds of changes that the commands of SEQUENCE make
     *("contract", "source", "rollout", "quarantine", "job-closing", "setting", "rerun", "approval", "pause"),
-    *("silence", "acknowledgement", "alert-closing", "redaction", "excuse", "series", "token"),
+    *("silence", "acknowledgement", "alert-closing", "redaction", "excuse", "series", "summary", "token"),
 }
 
 
@@ -24,10 +24,12 @@ def without_ids(done, team):
 
 
 def test_output_and_exit_codes_are_the_same(teams):
-    acme, beta = teams.populate("acme"), teams.populate("beta")
+    acme = teams.populate("acme")
+    beta = teams.populate("beta")
     differences = []
     for code, line in cases_in(QUERIES):
-        direct, remote = teams.direct(line.format(**acme)), teams.remote(line.format(**acme))
+        direct = teams.direct(line.format(**acme))
+        remote = teams.remote(line.format(**acme))
         if direct != remote:  # A service may have recorded something between the two commands.
             direct = teams.direct(line.format(**acme))
         if direct != remote or direct.code != code:
@@ -60,7 +62,8 @@ def test_commands_use_the_index_of_a_running_serve(teams, monkeypatch, tmp_path)
         ("rollouts start acme-next.yaml", "backtest"),
     ):
         done = teams.direct(line)
-        assert (done.code, shown in done.out + done.err) == (0, True), done
+        assert done.code == 0, done
+        assert shown in done.out + done.err, done
 
     (tmp_path / "token").write_text(teams.token("watcher", "reader", "acme"))
     paths = {"direct": ("--tenant", "acme"), "api": ("--api", teams.url, "--token-file", str(tmp_path / "token"))}
@@ -80,4 +83,5 @@ def test_commands_use_the_index_of_a_running_serve(teams, monkeypatch, tmp_path)
     monkeypatch.undo()
     (tmp_path / "primary.sqlite").rename(tmp_path / "elsewhere.sqlite")
     done = teams.direct("series list")
-    assert ("payroll" in done.out, "--api is faster" in done.err) == (True, True), done
+    assert "payroll" in done.out, done
+    assert "--api is faster" in done.err, done

@@ -28,7 +28,9 @@ def test_queries_answer_with_their_age_and_changes_are_rejected(teams, stack1):
         broker.resume()
     for line, text in expected.items():
         done = answers[line]
-        assert (done.code, text in done.out, done.err.count(WARNING)) == (0, True, 1), (line, done)
+        assert done.code == 0, (line, done)
+        assert text in done.out, (line, done)
+        assert done.err.count(WARNING) == 1, (line, done)
     assert "history is unavailable" in answers[f"jobs show {acme['job']}"].err
     assert [done.code for done in rejected] == [3, 3], rejected
     assert "cannot reach Kafka, so it has rejected this request" in rejected[0].err

@@ -23,9 +23,11 @@ def test_the_output_of_a_failed_command_is_printed_until_it_is_redacted(tmp_path
 
         until(lambda: "bytes omitted" in printed(), "the stored output")
         lines = printed().splitlines()
-        assert (lines[0], lines[-1]) == ("WARNING: password=*** is old", "ERROR: login failed")
+        assert lines[0] == "WARNING: password=*** is old"
+        assert lines[-1] == "ERROR: login failed"
         assert printed("--api", site.url).splitlines() == lines
         counts = {labels["result"]: count for labels, count in site.metric("finality_run_outputs_total")}
-        assert (counts["stored"] >= 1, counts["dropped"]) == (True, 0)
+        assert counts["stored"] >= 1
+        assert counts["dropped"] == 0
         assert finality("jobs", "redact", key, folder=tmp_path).code == 0
         until(lambda: printed() == printed("--api", site.url) == "", "the redaction")

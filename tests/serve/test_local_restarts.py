@@ -13,7 +13,8 @@ from support.forking.product import COMMAND
 from support.servers.environments import clean_variables
 from support.waiting import until
 
-BEFORE, AFTER = "acme/canonical/prod/nightly/1", "acme/canonical/prod/nightly/2"
+BEFORE = "acme/canonical/prod/nightly/1"
+AFTER = "acme/canonical/prod/nightly/2"
 
 
 def test_dead_servers_are_restarted_with_backoff_until_the_stack_is_stopped(tmp_path):

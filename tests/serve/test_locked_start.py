@@ -22,7 +22,8 @@ def test_every_caller_is_rejected_until_the_first_token_exists(serve, stack1, tm
     try:
         until(lambda: api.page("/readyz")[0] == 200, lambda: f"readiness of {api.process}")
         status, text = request(f"{api.url}/api/v1/jobs")
-        assert (status, "finality api token add" in text) == (401, True)
+        assert status == 401
+        assert "finality api token add" in text
         event = {"job": "acme/canonical/default/run/1", "phase": "RUNNING"}
         assert request(f"{api.url}/api/v1/events/canonical", event)[0] == 401
         assert request(f"{api.url}/")[0] == 200

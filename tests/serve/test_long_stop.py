@@ -58,7 +58,8 @@ def test_a_site_starts_again_after_eight_days(serve, stack1, tmp_path):
     first.shows(JOB + "open", "")
     first.process.stop()
     idle = run("site", "status")
-    assert (idle.code, "no voter is running" in idle.err) == (1, True)
+    assert idle.code == 1
+    assert "no voter is running" in idle.err
     assert "no loss to accept" in run("site", "accept-loss").err
 
     age(site, 8)  # After a clean shutdown, nothing that was deleted is needed.

@@ -33,7 +33,8 @@ def test_a_policy_enters_and_leaves_the_bundle(serve, stack1, tmp_path):
 
     subprocess.run(["openssl", "genpkey", "-algorithm", "RSA", "-out", tmp_path / "key.pem"], check=True)
     config = write_config(tmp_path, stack1, more='[api]\nbundle_key_file = "key.pem"\n')
-    site, folder = serve(config), tmp_path / "documents"
+    site = serve(config)
+    folder = tmp_path / "documents"
     site.logs("alerts_begin")
     folder.mkdir()
     (folder / "load.yaml").write_text(json.dumps(document("load", {"deadline": "1h"})))

@@ -26,7 +26,8 @@ def test_a_report_survives_a_restore(serve, stack1, tmp_path):
         command(config, "contracts", "apply", "contract.yaml")
 
     def run(ident, phase, outcome, days_ago, attempt):
-        job, end = f"acme/canonical/prod/run/{ident}", time.time_ns() - days_ago * 86_400 * 10**9
+        job = f"acme/canonical/prod/run/{ident}"
+        end = time.time_ns() - days_ago * 86_400 * 10**9
         event = {"job": job, "series": "load", "phase": phase, "start": str(end - 10**9), "end": str(end)}
         assert request(f"{site.url}/api/v1/events/canonical", event | {"attempt": attempt})[0] == 202
         site.shows(job, outcome)
@@ -50,11 +51,15 @@ def test_a_report_survives_a_restore(serve, stack1, tmp_path):
     saved = tmp_path / "report.json"
     for report in (before, command(target, *PERIOD).document):
         (row,) = report["contracts"]
-        assert (row["first_outcomes"], row["target"], row["verdict"]) == ({"VIOLATED": 2}, 90, "missed")
-        assert (row["runs"]["repaired"], row["runs"]["excused"]) == (1, 1)
+        assert row["first_outcomes"] == {"VIOLATED": 2}
+        assert row["target"] == 90
+        assert row["verdict"] == "missed"
+        assert row["runs"]["repaired"] == 1
+        assert row["runs"]["excused"] == 1
         saved.write_text(json.dumps(report))
         assert command(target, "verify", "--report", saved, "--json").document["runs"] == 2
     row["runs"]["met"] += 1
     saved.write_text(json.dumps(report))
     done = finality("--config", target, "verify", "--report", saved, folder=tmp_path)
-    assert (done.code, "acme/load.runs.met" in done.err) == (4, True), done
+    assert done.code == 4, done
+    assert "acme/load.runs.met" in done.err, done

@@ -13,7 +13,9 @@ SETTINGS = ("location", "endpoint", "region", "access_key_id", "secret_access_ke
 def test_accepting_the_loss_restores_what_remains(serve, stack1, tmp_path):
     with running_minio(tmp_path, is_locked=True) as options:
         archive = "[archive]\n" + "".join(f'{name} = "{getattr(options, name)}"\n' for name in SETTINGS)
-        config, client, files = write_config(tmp_path, stack1), BucketStore(options)._client, []
+        config = write_config(tmp_path, stack1)
+        client = BucketStore(options)._client
+        files = []
         site = serve(config)
         site.logs("alerts_begin")
         writer = config.with_name("writer.toml")
@@ -32,7 +34,8 @@ def test_accepting_the_loss_restores_what_remains(serve, stack1, tmp_path):
         (tmp_path / "new").mkdir()
         target = write_config(tmp_path / "new", stack1, more=archive)
         refused = finality("--config", target, "archive", "restore", folder=tmp_path)
-        assert (refused.code != 0, "deleted or replaced file" in refused.err) == (True, True), refused
+        assert refused.code != 0, refused
+        assert "deleted or replaced file" in refused.err, refused
         assert newest[0].partition("/")[2] in command(target, "archive", "restore", "--accept-deleted").err
         serve(target).logs("alerts_begin")
         assert command(target, "jobs", "show", EARLY, "--json").out.count("SATISFIED")

@@ -32,7 +32,8 @@ def test_every_new_route_checks_the_role_and_the_tenant(teams):
             return http.request(method, path, json=msgspec.to_builtins(case.body), headers=headers)
 
         for case in route_cases(ids):
-            tokens, rank = site if case.for_others == SITE else own, ROLES.index(case.role)
+            tokens = site if case.for_others == SITE else own
+            rank = ROLES.index(case.role)
             assert [send(case, token).status_code for token in ("", own["producer"])] == [401, 401], case
             assert [send(case, tokens[role]).status_code for role in ROLES[:rank]] == [403] * rank, case
             foreign = send(case, other)
@@ -41,7 +42,8 @@ def test_every_new_route_checks_the_role_and_the_tenant(teams):
             elif case.for_others == DENIED:
                 assert foreign.status_code in (403, 404), (case, foreign.text)
             else:
-                assert (foreign.status_code, "acme" in foreign.text) == (200, False), (case, foreign.text)
+                assert foreign.status_code == 200, (case, foreign.text)
+                assert "acme" not in foreign.text, (case, foreign.text)
             allowed = send(case, tokens[case.role])
             assert allowed.is_success, (case, allowed.text)
             assert case.for_others != FILTERED or "acme" in allowed.text, (case, allowed.text)
@@ -85,4 +87,5 @@ def test_a_teams_documents_and_bulk_changes_stay_within_its_tenant(teams):
     assert teams.root.silences()[silence]["tenant"] == "beta"
     with pytest.raises(Refused, match=r"^source 'payment' has not been applied"):
         beta.remove_source("payment")
-    assert (bool(teams.root.site_status()[0]["processes"]), beta.site_status()[0]["processes"]) == (True, [])
+    assert bool(teams.root.site_status()[0]["processes"])
+    assert beta.site_status()[0]["processes"] == []

@@ -13,7 +13,8 @@ from support.web.alert_receivers import SECRET, WebhookServer
 
 class Team:
     def __init__(self, served, config):
-        self.served, self._config = served, config
+        self.served = served
+        self._config = config
 
     def command(self, *words):
         done = finality("--config", self._config, *words, folder=self._config.parent)

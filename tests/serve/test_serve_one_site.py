@@ -105,7 +105,8 @@ def test_the_borg_sample_has_its_known_outcomes_despite_a_kill(serve, stack1, tm
     indexing.process.kill()
 
     def outcomes(site):
-        found, after = {}, ""
+        found = {}
+        after = ""
         while (page := site.get(f"jobs?limit=1000{after}")) is not None:
             found |= {row["key"]: row["outcome"] for row in page["jobs"]}
             if not page["next"]:
@@ -161,7 +162,8 @@ def test_the_first_token_lists_the_series_and_a_rejected_report_arrives_later(se
     assert "the next call that has a token for the tenant default" in done.err
     until(lambda: site.get("summary")["report_rejected"], "the hint")
     flushed = finality("exec", "--flush", folder=tmp_path, FINALITY_TOKEN=site.token, **settings)
-    assert (flushed.code, flushed.err) == (0, "")
+    assert flushed.code == 0
+    assert flushed.err == ""
     until(lambda: "VIOLATED" in str(site.get("jobs?tenant=default")), "the outcome of the spooled report")
 
 
@@ -179,7 +181,8 @@ def test_a_fatal_error_of_one_component_ends_the_process_with_its_code(serve, st
     assert opened.names.raw("later") in topic_names(opened.kafka, opened.names.raw(""))
     site.send(JOB, "SUCCEEDED")
     site.shows(JOB, "SATISFIED")
-    client, lost = open_admin(opened.kafka, "test"), opened.names.topic("input")
+    client = open_admin(opened.kafka, "test")
+    lost = opened.names.topic("input")
     client.delete_topics([lost], operation_timeout=30)[lost].result(60)
     site.process.ends(4)
     assert "LOG_SHRUNK" in site.events("failed", service="reconciler")[0]["message"]

@@ -29,7 +29,8 @@ class Case(SiteCase):
 
     def _sent(self, work):
         sent = super()._sent(work)
-        topic, source = self.dr.names.raw("canonical"), source_by_name("canonical")
+        topic = self.dr.names.raw("canonical")
+        source = source_by_name("canonical")
         topic_id, partitions = describe(self.dr.kafka, topic)
         for partition in range(partitions):
             sent[topic_id, partition] = [
@@ -50,7 +51,8 @@ def case(stack1, tmp_path, serve):
 def start_both(case, serve):
     """Both sites, with a third of the load sent and replicated."""
     case.write_input(0, case.site.genesis_value, ((KIND, GENESIS),))  # It is ignored, so the sites' offsets differ.
-    primary, dr = serve(case.config), serve(case.config, site="dr")
+    primary = serve(case.config)
+    dr = serve(case.config, site="dr")
     work = Workload(borg_rows(600))
     load = case.raw_load(work, each=2)
     primary.runs(*ACTIVE)
@@ -78,7 +80,7 @@ def assert_nothing_lost(case, work, load, active, standby):
     """The first site is active again: each event counts once, and both dashboards show the same outcomes."""
     load.finish()
     case.flush()
-    case.judge_site(open_site(load_context(str(case.config)), "primary"), work)
+    case.verify_site(open_site(load_context(str(case.config)), "primary"), work)
     wanted = {key: outcome for key, (_, outcome) in work.outcomes.items()}
     for site in (active, standby):
 
@@ -91,7 +93,8 @@ def assert_nothing_lost(case, work, load, active, standby):
 
 def test_two_new_sites_set_themselves_up(serve, stack1, tmp_path):
     config = write_config(tmp_path, stack1, ("primary", "dr"))
-    primary, dr = serve(config), serve(config, site="dr")
+    primary = serve(config)
+    dr = serve(config, site="dr")
     primary.runs(*ACTIVE)
     dr.runs(*STANDBY)
     dr.send("acme/canonical/prod/nightly/1", "FAILED")  # The standby's API hands events to the active site.

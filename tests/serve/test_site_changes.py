@@ -23,7 +23,8 @@ class Installation:
     """One namespace, with a configuration file for each set of sites."""
 
     def __init__(self, folder, stack, serve):
-        self.folder, self._serve = folder, serve
+        self.folder = folder
+        self._serve = serve
         self.config = self._both = write_config(folder, stack, ("primary", "dr"))
         serve.configs.add(self._both)
 
@@ -87,7 +88,8 @@ def test_a_single_site_moves_to_another_cluster_with_its_retained_log(installati
 
     here.both()
     assert here.run("setup", "apply", "--json").document["created"]["dr"]
-    primary, dr = here.serve("primary"), here.serve("dr")
+    primary = here.serve("primary")
+    dr = here.serve("dr")
     primary.token = dr.token = token
     dr.runs(*STANDBY)
     assert here.run("site", "add", "dr", "--json").document["created"] == []
@@ -116,7 +118,8 @@ def test_a_single_site_moves_to_another_cluster_with_its_retained_log(installati
 
 def test_failover_and_failback_in_an_aged_installation(installation):
     here = installation
-    primary, dr = here.serve("primary"), here.serve("dr")
+    primary = here.serve("primary")
+    dr = here.serve("dr")
     here.finish(dr, "day-1")
     here.run("jobs", "limit", "acme", "5000")
     dr.process.stop()
@@ -125,7 +128,8 @@ def test_failover_and_failback_in_an_aged_installation(installation):
     primary.process.stop()
     for name in ("primary", "dr"):
         age(here.site(name), 31)
-    primary, dr = here.serve("primary"), here.serve("dr")
+    primary = here.serve("primary")
+    dr = here.serve("dr")
     dr.process.ends(4)
     assert "finality site rebuild dr" in dr.process.said
     assert here.run("site", "rebuild", "dr", "--json").document["generation"] == 2
@@ -162,7 +166,8 @@ def test_failover_and_failback_in_an_aged_installation(installation):
     dr.process.stop()
     remove_namespace(site.kafka, site.names.namespace)
     here.run("setup", "apply")
-    primary, dr = here.serve("primary"), here.serve("dr")
+    primary = here.serve("primary")
+    dr = here.serve("dr")
     dr.runs(*STANDBY)
     here.finish(dr, "second-standby")
     here.run("jobs", "show", JOB + "second-standby", "--site", "dr")

@@ -12,7 +12,7 @@ from serve.conftest import Starter
 from serve.own_topics import command
 from serve.served import write_config
 from support.cases import running
-from support.servers.proxy import Distance
+from support.servers.proxy import LatencyProxy
 from support.servers.stack_fixture import FEW_THREADS
 from support.waiting import until
 
@@ -23,11 +23,11 @@ class Links:
     """Two sites, with a second way to the primary's Kafka and Redis that can be made slow."""
 
     def __init__(self, held, folder):
-        self.kafka = held.enter_context(Distance(0, 0))
+        self.kafka = held.enter_context(LatencyProxy(0, 0))
         far = {"primary-1": self.kafka.port}
         self.stack = held.enter_context(Stack.start(folder, "slow", far=far, overrides=FEW_THREADS, tied=True))
         self.kafka.target = self.stack.plan.of_site("primary")[0].far_port
-        self.redis = held.enter_context(Distance(self.stack.plan.redis.port, 0))
+        self.redis = held.enter_context(LatencyProxy(self.stack.plan.redis.port, 0))
 
     def far(self, config):
         """Return the same configuration, but with the second way."""
@@ -68,7 +68,8 @@ def test_a_site_certifies_with_a_slow_redis_and_blames_no_crash_for_a_slower_one
     site.logs("redis_away")
     site.send(f"{JOB}0", "FAILED")
     text = site.logs("alert", cause="REDIS")["message"]
-    assert ("has given no answer for" in text, "restart" in text) == (True, False), text
+    assert "has given no answer for" in text, text
+    assert "restart" not in text, text
 
 
 def test_a_site_stays_ready_and_keeps_its_leader_with_a_slow_kafka(serve, links, tmp_path):
@@ -93,7 +94,7 @@ def test_status_and_watch_see_a_distant_site_running(serve, links, tmp_path):
     try:
         (status,) = command(far, "site", "status", "--site", "primary", "--json").document["sites"]
         assert (status["role"], status["voters"][0]["lives"]) == ("active", True)
-        watcher.says("primary is ")
+        watcher.wait_for_line("primary is ")
         assert watcher.said == "primary is active and reachable\n"
     finally:
         watcher.kill()

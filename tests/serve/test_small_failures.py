@@ -27,7 +27,8 @@ class Site:
     """One `serve` with a receiver, whose job index is on a small disk of its own."""
 
     def __init__(self, folder, stack):
-        self.folder, self.disk = folder, folder / "disk"
+        self.folder = folder
+        self.disk = folder / "disk"
         self.hook = WebhookServer(lambda: time.time_ns() // 10**6)
         receiver = f'[alerts.receivers.hook]\nkind = "webhook"\nurl = "{self.hook.url}/hook"\nkey = "{SECRET}"\n'
         self.config = write_config(folder, stack, more=f'{receiver}[actions]\ncommands = ["true"]\n')

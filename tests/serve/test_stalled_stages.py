@@ -13,7 +13,7 @@ from finality.settings import load_context
 from serve.served import OPTIONS, Served
 from support.cases.running import Running
 from support.command import finality
-from support.servers.faulty_link import OBSERVER, LinkFault, Trouble, linked_stack
+from support.servers.faulty_link import OBSERVER, FaultKind, LinkFault, linked_stack
 from support.servers.kafka_case import fresh_name
 from support.waiting import until
 
@@ -59,7 +59,7 @@ def test_a_blocked_projector_is_rebuilt_and_then_fails_the_status_until_it_publi
 
     _, link = linked
     until(lambda: published(served), "the first outcome")
-    link.fail(LinkFault(Trouble.BLACK_HOLE, client="outcomes.sink"))
+    link.fail(LinkFault(FaultKind.BLACK_HOLE, client="outcomes.sink"))
     served.send("acme/canonical/prod/blocked/1", "FAILED")
     assert "writing outcomes partition 0" in served.logs("stalled", stage="projector")["message"]
     served.logs("component_stalled")

@@ -42,7 +42,8 @@ def read_a_source_that_missed_the_standby(config, site, topic):
 def test_the_standby_and_the_archive_have_everything(serve, stack1, tmp_path):
     topic = fresh_name()
     config = write_config(tmp_path, stack1, ("primary", "dr"), f'[topics.allow]\nacme = ["{topic}"]\n')
-    primary, context = serve(config), load_context(str(config))
+    primary = serve(config)
+    context = load_context(str(config))
     primary.logs("alerts_begin")
     first, second = (open_site(context, name) for name in ("primary", "dr"))
     read_a_source_that_missed_the_standby(config, second, topic)
@@ -68,13 +69,15 @@ def test_the_standby_and_the_archive_have_everything(serve, stack1, tmp_path):
     until(lambda: len(primary.events("alerts_begin")) == 2, lambda: f"the failover: {primary.process}")
     assert "nightly" in command(config, "contracts", "list").out
     assert "running" in command(config, "rollouts", "status").out
-    assert (trail(), len(before)) == (before, 2)
+    assert trail() == before
+    assert len(before) == 2
     assert_restorable(serve, stack1, config)
 
 
 def assert_restorable(serve, stack, config):
     words = ("api", "token", "add", "--name", "producer", "--role", "operator", "--tenant", "acme", "--json")
-    token, archive = command(config, *words).document["token"], config.with_name("archive")
+    token = command(config, *words).document["token"]
+    archive = config.with_name("archive")
     serve.kill_all()
     config.write_text(f'{config.read_text()}[archive]\nlocation = "archive"\n')
     command(config, "archive", "write", "--once")

@@ -29,13 +29,15 @@ def test_a_teams_day_needs_only_a_url_and_a_token(teams, stack1):
         run("exec --name payroll -- sh -c 'echo the disk is full >&2; exit 7'", 7)
         until(lambda: teams.receiver.told, "the notification")
         (alert,) = run("alerts list --json").document["alerts"]
-        assert (alert["contract"], "the disk is full" in alert["error"]) == ("payroll", True)
+        assert alert["contract"] == "payroll"
+        assert "the disk is full" in alert["error"]
         (job,) = (row["key"] for row in run("jobs list --outcome VIOLATED --json").document["jobs"])
 
         run(f"jobs rerun {job} --action restart")
         until(lambda: any(row["ended"] for row in teams.root.action_requests()["orders"]), "the action")
         (request,) = run("actions list --json").document["orders"]
-        assert (request["job"], request["requested_by"]) == (job, "acme-ci")
+        assert request["job"] == job
+        assert request["requested_by"] == "acme-ci"
 
         run(f"jobs excuse {job} --reason 'the disk was replaced'")
         until(lambda: not teams.root.alerts(), "the alert to close")
@@ -46,7 +48,8 @@ def test_a_teams_day_needs_only_a_url_and_a_token(teams, stack1):
         assert "payroll" not in run("series list").out
 
         (row,) = run("report --contract payroll --html day.html --json").document["contracts"]
-        assert (row["met"], row["missed"]) == (0, 1)
+        assert row["met"] == 0
+        assert row["missed"] == 1
         assert "payroll" in (teams.home / "day.html").read_text()
         changes = {(row["by"], row["kind"]) for row in run("audit --json").document["changes"]}
         assert changes == {("acme-ci", kind) for kind in ("contract", "source", "excuse", "series", "rerun")}

@@ -20,7 +20,8 @@ from simulation.model_accept import QUORUM, Block, Leader, Record, Tip, accept
 
 RIGHT = "aa"  # what a sound fold makes of the input
 WRONG = "xx"
-GOOD, ROGUE = "AB", "C"
+GOOD = "AB"
+ROGUE = "C"
 
 
 class Flight(NamedTuple):
@@ -166,7 +167,8 @@ class Site:
             return
         position = reader.position + 1
         tip = self._accept(world.log[reader.position], reader.tip)
-        flight, role = reader.flight, reader.role
+        flight = reader.flight
+        role = reader.role
         if flight is not None and (_has_landed(flight.record, tip, me) or -1 < flight.passed <= position):
             flight = None
         if role == "L" and tip.author != me and "L6" not in self.mutants:
@@ -184,7 +186,8 @@ class Site:
         yield f"{me} reads {position}", _with(world, number, now), violation
 
     def _appends(self, world: World, number: int, reader: Reader) -> Iterator[Move[World]]:
-        me, right = GOOD[number], self.right
+        me = GOOD[number]
+        right = self.right
         if reader.flight is not None:  # no word of it in time: its producer goes (L5)
             if world.doubts:
                 yield f"{me} drops its producer", self.drop(world, number), ""
@@ -221,7 +224,8 @@ class Site:
 
     def drop(self, world: World, number: int) -> World:
         """A replica gives its producer up."""
-        me, reader = GOOD[number], world.readers[number]
+        me = GOOD[number]
+        reader = world.readers[number]
         net = world.net
         if "L5" not in self.mutants:
             net = tuple(sorted((sent._replace(live=sent.live and sent.author != me) for sent in net), key=repr))
@@ -243,7 +247,8 @@ class Site:
     def _goes_wild(self, world: World) -> Iterator[Move[World]]:
         """Whatever a broken program may append, with votes that were truly given."""
         tip = self.accepted(world.log)
-        term, index = tip.term, len(tip.history)
+        term = tip.term
+        index = len(tip.history)
         wild: list[Record] = [Leader(term, "C"), Leader(term + 2, "C"), Leader(term + 1, "Q")]
         wrong = WRONG[: index + 1]
         for voters in ("C", "CC", "QC"):

@@ -145,7 +145,8 @@ class TwoSites:
         after = self._accept(record, before, "D", copied)
         if after == before:
             return name, now, ""
-        own, violation = self.own(now), ""
+        own = self.own(now)
+        violation = ""
         if after.epoch == 2 and not now.command:
             violation = "I4: an epoch began that no quorum had folded"
         elif after.author == "C":

@@ -39,14 +39,19 @@ class Caught(NamedTuple):
     finding: str
 
 
-FOLD, SEAT, LOOP = "core/jobs/fold.py", "workers/reconciler/leader.py", "workers/reconciler/loop.py"
-INGEST, LINK = "workers/ingest/loop.py", "core/sink_buffer.py"
+FOLD = "core/jobs/fold.py"
+SEAT = "workers/reconciler/leader.py"
+LOOP = "workers/reconciler/loop.py"
+INGEST = "workers/ingest/loop.py"
+LINK = "core/sink_buffer.py"
 MAPPER = "workers/ingest/map_batch.py"
 COPIER = "workers/copier/loop.py"
 FLUSHER = "workers/reconciler/flusher.py"
 WRITER = "workers/reconciler/write_ticks_and_commands.py"
-BALLOTS, REPLICA = "core/quorum/votes.py", "core/quorum/replica.py"
-SUCCESSION, VOTING = "workers/reconciler/failover.py", "workers/reconciler/voting.py"
+BALLOTS = "core/quorum/votes.py"
+REPLICA = "core/quorum/replica.py"
+SUCCESSION = "workers/reconciler/failover.py"
+VOTING = "workers/reconciler/voting.py"
 AGEING = (
     Mutant(
         "a recreated source topic keeps its old id", INGEST, "            self._restart_recreated()\n", "", "recreate"
@@ -83,7 +88,13 @@ AGEING = (
 MUTANTS = (
     *AGEING,
     Mutant("repeats are taken again", FOLD, "known is not None and at <= known", "False", "hole,crash"),
-    Mutant("repeats in a pack are taken again", FOLD, "places[0] > known and (before is", "(before is", "hole,crash"),
+    Mutant(
+        "repeats in a pack are taken again",
+        FOLD,
+        "first.at > known and (first.before is",
+        "(first.before is",
+        "hole,crash",
+    ),
     Mutant("the short way forgets an older ending", "core/jobs/fast_path/events.py", "order < job.order", "False"),
     Mutant(
         "the short way folds what was finished", "core/jobs/fast_path/events.py", "key not in state.tombstones", "True"
@@ -138,18 +149,18 @@ MUTANTS = (
     Mutant(
         "who is behind forgets to compare", REPLICA, "        if self._ahead:\n            self._compare_ahead()\n", ""
     ),
-    Mutant("the tail of a target is written again", LINK, "waiting[0].place <= place", "waiting[0].place < place"),
+    Mutant("the tail of a target is written again", LINK, "records[0].place > place", "records[0].place >= place"),
     Mutant(
         "a batch in doubt is forgotten",
         LINK,
-        "                    self._waiting.extendleft(reversed(batch))\n",
-        "                    pass\n",
+        "                self._waiting.extendleft(reversed(self._under_way))\n",
+        "",
     ),
     Mutant(
         "a batch in doubt comes back in the wrong order",
         LINK,
-        "extendleft(reversed(batch))",
-        "extendleft(batch)",
+        "extendleft(reversed(self._under_way))",
+        "extend(self._under_way)",
     ),
     Mutant(
         "bytes of a letter are asked for that lies there",

@@ -67,9 +67,12 @@ def test_what_the_simulator_finds_sound_has_sound_figures(
     drill = DrillFolder(tmp_path)
     found = report(drill, site, work)
     [takeover] = found["takeovers"]
-    assert (takeover["from"], takeover["to"], found["leads"]["site"]) == ("primary", "dr", "dr")
+    assert takeover["from"] == "primary"
+    assert takeover["to"] == "dr"
+    assert found["leads"]["site"] == "dr"
     assert [found[name] for name in ("lost", "doubled", "wrong")] == [0, 0, 0]
-    assert (found["load"]["records"], found["load"]["jobs"]) == (len(work.sends), len(work.wanted))
+    assert found["load"]["records"] == len(work.sends)
+    assert found["load"]["jobs"] == len(work.wanted)
     assert 0 < takeover["led_ms"] < takeover["certified_ms"]
     assert (takeover["missed"] == 0) == (kind == "planned")
     assert found["equal"] == (kind == "planned"), "a fork, and no command says that it was forced"

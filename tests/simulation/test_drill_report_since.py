@@ -90,7 +90,8 @@ def written(path: Path, site: SimulatedSite, blocks: int) -> tuple[DrillFolder, 
     before = read_before(site, blocks + 1) if blocks else set()
     journal: Rows = [{"at": BEGAN, "do": "begin", "real": True, "epoch": 1}]
     for more, place in enumerate(site.places):
-        name, topics = place.home.site, place.cluster.topics
+        name = place.home.site
+        topics = place.cluster.topics
         cuts = [cut(site, place, number, blocks + more if blocks else 0) for number in range(len(topics["log"]))]
         for kind in ("log", "input"):
             drill.topic(name, kind, [record for _, rest in cuts for record in rest[kind]])
@@ -150,7 +151,8 @@ def test_what_does_not_follow_from_the_stated_place_is_not_equal(played: Simulat
 
 def state_of(site: SimulatedSite, blocks: int) -> list[list[Any]]:
     """The rows of the second site's state file, at the start of its kept input."""
-    place, rows = site.places[1], []
+    place = site.places[1]
+    rows = []
     for number, partition in enumerate(place.cluster.topics["input"]):
         replica = Replica(site.genesis, number, place.home)
         for record in partition.records[: len(partition.records) - len(cut(site, place, number, blocks)[1]["input"])]:
@@ -162,7 +164,8 @@ def state_of(site: SimulatedSite, blocks: int) -> list[list[Any]]:
 
 def test_entries_are_recomputed_from_a_saved_state(played: SimulatedSite, tmp_path: Path) -> None:
     drill, journal = written(tmp_path, played, BLOCKS)
-    span, rows = (journal[0]["at"], journal[-1]["at"]), state_of(played, BLOCKS + 1)
+    span = (journal[0]["at"], journal[-1]["at"])
+    rows = state_of(played, BLOCKS + 1)
     without_jobs = [row for row in rows if not str(row[1]).startswith("j/")]
     for state, is_equal in ((rows, True), (without_jobs, False)):
         drill.rows("dr/state.ndjson.gz", state)

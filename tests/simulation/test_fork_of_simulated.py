@@ -15,14 +15,14 @@ from finality.lab.simulation.workload import Work
 from finality.site.fork.report import Histories, report_of, takeover_of
 from finality.verify import Finding
 from support.command import faults_of
-from support.histories.parted import Stretch
+from support.histories.parted import MemoryPartition
 
 
 def report(site: SimulatedSite) -> dict[str, Any]:
     """The report on a site that was taken over from."""
 
-    def stretch(place: Place, kind: str, partition: int) -> Stretch:
-        return Stretch(place.cluster.topics[kind][partition].records)
+    def stretch(place: Place, kind: str, partition: int) -> MemoryPartition:
+        return MemoryPartition(place.cluster.topics[kind][partition].records)
 
     old, new = site.places
     control = ControlLog()
@@ -53,7 +53,8 @@ def test_what_a_site_took_alone_was_offered_again_and_a_planned_takeover_leaves_
         site = judged[-1]
         if site.takeover:
             found[site.takeover] = report(site)
-    planned, cut = found["planned"], found["cut"]
+    planned = found["planned"]
+    cut = found["cut"]
     assert (planned["kind"], planned["fork"], planned["sums"]["fates"]["OPEN"]) == ("planned", False, 0)
     assert (cut["kind"], cut["fork"], cut["sums"]["fates"]["OPEN"]) == ("forced", True, 0)
     assert cut["sums"]["fates"]["OFFERED"] > 10

@@ -91,7 +91,8 @@ def small(record: attested.Leader | attested.Block, boot: str, me: str) -> Recor
     author = "A" if boot == me else "B"
     if isinstance(record, attested.Leader):
         return Leader(record.term, author)
-    before, chain = "a" * (record.first - 1), "a" * record.last
+    before = "a" * (record.first - 1)
+    chain = "a" * record.last
     return Block(record.term, record.first, before, chain[record.first - 1 :], chain, "AB", author)
 
 

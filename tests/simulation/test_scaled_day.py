@@ -6,8 +6,8 @@ import re
 
 import pytest
 
-from support.api.modelled_fleet import by_contracts, by_cpu, by_lag, day_of_jobs, played
-from support.drawn_scaling import PICTURE, drawn
+from support.api.modelled_fleet import by_contracts, by_cpu, by_lag, day_of_jobs, simulate_day
+from support.drawn_scaling import PICTURE, render_svg
 from support.tree import ROOT
 
 RULES = {
@@ -24,7 +24,7 @@ TOLD = {name: days for name, *days in re.findall(r"^\| (.+?) \| ([\d.]+ %, \d+) 
 
 def test_the_page_has_a_line_for_each_rule() -> None:
     assert TOLD.keys() == RULES.keys()
-    assert PICTURE.read_text("utf-8") == drawn(TOLD)
+    assert PICTURE.read_text("utf-8") == render_svg(TOLD)
 
 
 QUICK = (("met contracts", 1), ("70 % CPU", 1))
@@ -35,5 +35,5 @@ DAYS = [
 
 @pytest.mark.parametrize(("name", "day"), DAYS)
 def test_a_day_comes_out_as_the_page_says(name: str, day: int) -> None:
-    found = played(day_of_jobs(day), RULES[name](), SLACK_S)
+    found = simulate_day(day_of_jobs(day), RULES[name](), SLACK_S)
     assert f"{found.missed:.2f} %, {found.hours:.0f}" == TOLD[name][day]

@@ -28,7 +28,8 @@ QUICK = (  # caught by one of the first few seeds
 
 def told(report: Report) -> str:
     """A failure, and how to see it again."""
-    seed, findings = report.case.seed, "; ".join(" ".join(row) for row in report.outcome.findings[:3])
+    seed = report.case.seed
+    findings = "; ".join(" ".join(row) for row in report.outcome.findings[:3])
     keep = ",".join(map(str, report.kept))
     return f"{findings}; again: finality simulate --seed {seed}" + (f" --keep {keep}" if keep else "")
 
@@ -73,7 +74,9 @@ def test_the_same_seed_does_the_same_in_any_process() -> None:
 
 @pytest.mark.skipif(sys.platform != "linux", reason="Only Linux lets a process choose its cores.")
 def test_a_seed_runs_on_one_core_and_leaves_the_caller_its_cores(monkeypatch) -> None:
-    allowed, seen, note = os.sched_getaffinity(0), set(), World.note
+    allowed = os.sched_getaffinity(0)
+    seen = set()
+    note = World.note
 
     def noting(*arguments):
         seen.add(frozenset(os.sched_getaffinity(0)))
@@ -116,7 +119,8 @@ def test_the_command_says_what_it_saw(tmp_path: Path) -> None:
     done = finality("simulate", "--seeds", 2, "--json", folder=tmp_path)
     assert done.code == 0, done.err
     assert faults_of("simulate", done.document) == []
-    assert (done.document["seeds"], done.document["failed"]) == (2, [])
+    assert done.document["seeds"] == 2
+    assert done.document["failed"] == []
     assert done.document["steps"]["block.landed"] > 10
 
 

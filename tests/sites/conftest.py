@@ -8,12 +8,12 @@ from pathlib import Path
 import pytest
 
 from finality.lab.stack import Stack
-from support.cases.case_fixtures import cases
+from support.cases.case_fixtures import case_factory
 from support.cases.site_case import SiteCase
 
 
 def _cases(stack: Stack, folder: Path) -> Iterator[Callable[..., SiteCase]]:
-    return cases(folder, lambda own, **options: SiteCase(own, stack, **options))
+    return case_factory(folder, lambda own, **options: SiteCase(own, stack, **options))
 
 
 @pytest.fixture

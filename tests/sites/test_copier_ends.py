@@ -37,7 +37,7 @@ def test_a_planned_takeover_is_the_last_thing_that_is_copied(sites: Callable[...
 def test_a_forced_takeover_ends_the_copy_at_once(sites: Callable[..., SiteCase]) -> None:
     here = sites(log_time="events")
     copier = here.copier()
-    copier.says("ready")
+    copier.wait_for_line("ready")
     until(lambda: not here.differences(), "the genesis")
     appender = KafkaAppender(here.dr.kafka, here.dr.names.topic("input"))
     for partition in range(2):

@@ -37,16 +37,17 @@ def test_a_copier_that_wakes_up_beside_another_repeats_and_changes_nothing(sites
     load = here.feed_load(work, each=5)
     sleeper = here.copier("--at", "copy.submit:5:stop")
     half = len(work.rows) // 2  # the rest is for both, however long the first one takes to begin
-    sleeper.stands_still(meanwhile=lambda: load.step(half))
+    sleeper.wait_until_suspended(meanwhile=lambda: load.step(half))
     other = here.copier()
-    other.says("ready")
+    other.wait_for_line("ready")
     load.step()
     sleeper.signal(signal.SIGCONT)
     here.await_outcomes(work, load)
     assert sleeper.code is None, f"{sleeper} gave up"
     assert other.code is None, f"{other} gave up"
     here.judge(work)
-    first, second = here.copier(), here.copier()
+    first = here.copier()
+    second = here.copier()
     repeats = here.await_copy()
     assert first.code is None, f"{first} gave up"
     assert second.code is None, f"{second} gave up"
@@ -63,7 +64,7 @@ def test_a_cluster_that_goes_and_comes_back_costs_nothing_but_time(
     here.launch("reconciler", "--lease-ms", "1000")
     copier = here.copier()
     load = here.feed_load(work, each=2)
-    copier.says("ready", meanwhile=load.step)
+    copier.wait_for_line("ready", meanwhile=load.step)
     broker = stack1.brokers(site)[0]
     broker.kill()
     gone_at = time.monotonic()
@@ -88,7 +89,7 @@ def test_each_of_three_brokers_dies_while_it_is_copied_from(
     here.launch("reconciler", "--lease-ms", "1000")
     copier = here.copier()
     load = here.feed_load(work, each=1)
-    copier.says("ready", meanwhile=load.step)
+    copier.wait_for_line("ready", meanwhile=load.step)
     for broker in stack3.brokers():
         until(here.is_in_sync, "three replicas in sync", load.step)
         broker.kill()

@@ -37,14 +37,14 @@ def test_what_landed_without_an_answer_counts_once(
         here.launch("reconciler", "--lease-ms", "1000")
         copier = here.copier()
         load = here.feed_load(work, each=2)
-        copier.says("ready", meanwhile=load.step)
-        proxy.spoil(Api.PRODUCE, delay_s)
+        copier.wait_for_line("ready", meanwhile=load.step)
+        proxy.delay_or_drop(Api.PRODUCE, delay_s)
         began = time.monotonic()
         until(lambda: time.monotonic() - began > seconds, "the time to be over", load.step)
         proxy.heal()
         load.each = 50
         here.await_outcomes(work, load)
-        assert proxy.spoilt[Api.PRODUCE] > 0
+        assert proxy.fault_counts[Api.PRODUCE] > 0
         assert copier.code is None, f"{copier} gave up"
         here.judge(work)
         here.copier()

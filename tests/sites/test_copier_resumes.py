@@ -15,7 +15,8 @@ def test_a_copier_goes_on_though_the_beginning_of_the_copy_is_gone(sites: Callab
     work = Workload(borg_rows(400))
     load = here.feed_load(work, each=4)
     here.launch("reconciler", "--lease-ms", "1000")
-    standby, copier = here.launch("reconciler", "--site", "dr"), here.copier()
+    standby = here.launch("reconciler", "--site", "dr")
+    copier = here.copier()
 
     def flushed() -> bool:
         return all((found := here.marker(one, here.dr)) is not None and found.position >= 200 for one in range(2))

@@ -66,7 +66,8 @@ def test_what_the_two_sites_must_agree_on_is_compared_before_anything_is_copied(
         stops(copier, "SETTINGS_DIFFER")
         assert name in copier.said
         configure(site, kind, name, right)
-    admin, topic = open_admin(here.site.kafka, "test"), here.site.names.topic("input")
+    admin = open_admin(here.site.kafka, "test")
+    topic = here.site.names.topic("input")
     admin.create_partitions([NewPartitions(topic, 3)])[topic].result(30)
     settled(here)  # Kafka cannot remove the added partition, and nothing uses it.
 
@@ -79,7 +80,8 @@ def test_a_record_that_the_other_site_does_not_take_stops_the_copy(sites: Callab
     here.write_input(0, large, ((KIND, COMMAND),))
     here.write_input(0, b"small", ((KIND, COMMAND),))
     stops(copier, "COPY_REFUSED")
-    source, copy = accepted(here, here.site), accepted(here, here.dr)
+    source = accepted(here, here.site)
+    copy = accepted(here, here.dr)
     assert len(copy) <= source.index(large), "only records before the refused one may still have been copied"
     assert copy == source[: len(copy)]
 
@@ -101,7 +103,8 @@ def test_a_topic_that_was_made_anew_is_not_copied(sites: Callable[..., SiteCase]
     copier = settled(here)
     if not running:
         copier.stop()
-    admin, topic = open_admin(here.site.kafka, "test"), here.site.names.topic("input")
+    admin = open_admin(here.site.kafka, "test")
+    topic = here.site.names.topic("input")
     admin.delete_topics([topic])[topic].result(60)
     until(lambda: topic not in admin.list_topics(timeout=30).topics, "the topic to go")
     plan = NewTopic(topic, 2, 1, config={"cleanup.policy": "delete"})
@@ -120,7 +123,7 @@ def test_a_record_that_somebody_else_writes_into_the_copy_is_named(sites: Callab
     here = sites(log_time="events")
     copier = settled(here)
     copier.signal(signal.SIGSTOP)  # it must find both records: alone, the forged one says that the source lost records
-    copier.stands_still()
+    copier.wait_until_suspended()
     here.forge("input", 1)
     here.write_input(1, b"what the source says", ((KIND, COMMAND),))
     copier.signal(signal.SIGCONT)

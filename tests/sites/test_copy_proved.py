@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from finality.core.records import BLOCK, KIND
-from support.cases.plain_reader import PlainRecord, read_plain
+from support.cases.plain_reader import OutputRecord, read_output_topic
 from support.cases.site_case import SiteCase
 from support.cases.workload import Workload, borg_rows
 from support.command import faults_of, finality
@@ -14,10 +14,10 @@ from support.waiting import until
 TOPICS = ("deltas", "outcomes", "commands", "dead-letters")
 
 
-def plain(here: SiteCase, site: str, topic: str, partition: int) -> list[PlainRecord]:
+def plain(here: SiteCase, site: str, topic: str, partition: int) -> list[OutputRecord]:
     """What a foreign consumer finds at a site."""
     handle = {"primary": here.site, "dr": here.dr}[site]
-    return read_plain(handle.kafka.servers, handle.names.topic(topic), partition)
+    return read_output_topic(handle.kafka.servers, handle.names.topic(topic), partition)
 
 
 def test_a_foreign_consumer_moves_to_the_other_site_without_a_gap_or_a_repeat(sites: Callable[..., SiteCase]) -> None:
@@ -50,12 +50,14 @@ def test_a_foreign_consumer_moves_to_the_other_site_without_a_gap_or_a_repeat(si
     assert half + rest == read
 
     done = finality("--config", here.config, "verify", "--against", "dr", "--json", folder=here.folder)
-    assert (done.code, faults_of("verify-against", done.document)) == (0, []), done.err
+    assert done.code == 0, done.err
+    assert faults_of("verify-against", done.document) == [], done.err
     for row in done.document["partitions"]:
         log = reversed(here.records("log", row["partition"]))
         behind = next(count for count, record in enumerate(log) if (KIND, BLOCK) in record.headers)
         assert row["index"] > 50
-        assert (row["behind"], row["reads"]) == (0, behind + 1), "one block proves that all before it is equal"
+        assert row["behind"] == 0, "one block proves that all before it is equal"
+        assert row["reads"] == behind + 1, "one block proves that all before it is equal"
     assert finality("--config", here.config, "verify", "--site", "dr", folder=here.folder).code == 0
     standby = here.launch("reconciler", "--site", "dr")
 
@@ -68,5 +70,6 @@ def test_a_foreign_consumer_moves_to_the_other_site_without_a_gap_or_a_repeat(si
 
     until(verified, lambda: f"the standby's marks; {standby}")
     done = finality("--config", here.config, "site", "lag", "--json", folder=here.folder)
-    assert (done.code, faults_of("site-lag", done.document)) == (0, []), done.err
+    assert done.code == 0, done.err
+    assert faults_of("site-lag", done.document) == [], done.err
     assert {(row["records"], row["age_ms"]) for row in done.document["sites"]["dr"]} == {(0, 0)}

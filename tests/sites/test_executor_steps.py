@@ -17,7 +17,7 @@ from finality.site.open_site import OpenSite
 from support.cases.site_case import SiteCase
 from support.command import finality
 from support.waiting import until
-from support.web.order_target import OrderTarget
+from support.web.order_target import ActionTarget
 
 pytestmark = pytest.mark.chaos
 HEAD = "apiVersion: finality.dev/v1alpha1\nkind: {kind}\nmetadata: {{name: rerun, tenant: acme}}\nspec:\n  "
@@ -25,7 +25,7 @@ RULE = "settle: none\n  compensations: [{on: VIOLATED, action: rerun, backoff: 0
 FAILED = {"job": "acme/canonical/nightly/load/1", "phase": "FAILED", "attempt": 1}
 
 
-def one_order(here: SiteCase, target: OrderTarget, knows_keys: bool) -> None:
+def one_order(here: SiteCase, target: ActionTarget, knows_keys: bool) -> None:
     """Both sites run, and a job has failed."""
     (here.folder / "actions").mkdir()
     request = json.dumps({"url": f"{target.url}/run", "idempotent": knows_keys})
@@ -45,7 +45,8 @@ def one_order(here: SiteCase, target: OrderTarget, knows_keys: bool) -> None:
 
 def has_passed_all(site: OpenSite) -> bool:
     """The executors of a site have stored that the order needs nothing more."""
-    topic, group = site.names.topic("commands"), site.names.group("executor")
+    topic = site.names.topic("commands")
+    group = site.names.group("executor")
     ordered = [
         record
         for partition in range(site.genesis.partitions)
@@ -74,7 +75,7 @@ def test_an_order_has_its_effect_once_at_most(
         shown = finality("--config", here.config, "actions", "list", "--json", folder=here.folder).document["orders"]
         return [row["state"] for row in shown if row["state"] != "begun"]
 
-    with closing(OrderTarget()) as target:
+    with closing(ActionTarget()) as target:
         one_order(here, target, knows_keys)
         here.launch("executor", "--at", f"order.{step}:1:kill").ends(-signal.SIGKILL)
         if goes_on == "dr":
@@ -83,4 +84,5 @@ def test_an_order_has_its_effect_once_at_most(
         until(lambda: has_passed_all(here.dr if goes_on == "dr" else here.site), lambda: f"the offsets of {following}")
         assert until(ended, lambda: f"the end of the order; {following}") == [state]
         following.stop()
-        assert (len(target.seen), len(target.effects)) == (requests, min(requests, 1))
+        assert len(target.seen) == requests
+        assert len(target.effects) == min(requests, 1)

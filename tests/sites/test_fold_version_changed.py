@@ -23,10 +23,10 @@ def test_a_standby_that_does_not_run_holds_the_version_back(sites: Callable[...,
         return ended
 
     work = Workload(borg_rows(20))
-    here.launch("reconciler").says("ready")
+    here.launch("reconciler").wait_for_line("ready")
     here.copier()
     here.await_outcomes(work, here.feed_load(work))
     until(told(1, "at site dr are not running a release that supports version 3: r1"), "the standby to be missed")
-    here.launch("reconciler", "--site", "dr").says("ready")
+    here.launch("reconciler", "--site", "dr").wait_for_line("ready")
     until(told(0, "processed by 1 of 1 partition"), "the version to be taken")
     here.judge(work)

@@ -48,4 +48,5 @@ def test_what_mirror_maker_copies_is_proved_all_the_same(sites: Callable[..., Si
     print(f"records read to compare: {[row['reads'] for row in done.document['partitions']]}")
     assert finality("--config", here.config, "verify", "--site", "dr", folder=here.folder).code == 0
     refused = finality("--config", here.config, "run", "copier", folder=here.folder)
-    assert (refused.code, "fed by a mirror" in refused.err) == (2, True), refused.err
+    assert refused.code == 2, refused.err
+    assert "fed by a mirror" in refused.err, refused.err

@@ -12,8 +12,8 @@ from finality.core.records import CAUSE, KIND, REJECTED
 from finality.features.schedules.input_runs import read_runs
 from finality.kafka.client.read_to_end import end_offsets
 from finality.site.open_site import OpenSite
-from support.cases.plain_reader import read_plain
-from support.cases.plain_topics import expected
+from support.cases.plain_reader import read_output_topic
+from support.cases.plain_topics import expected_records
 from support.cases.running import Running
 from support.cases.site_case import SiteCase
 from support.cases.workload import Load, Workload, borg_rows
@@ -49,8 +49,8 @@ def await_equal(here: SiteCase, copier: Running) -> None:
 def holds_the_rest(here: SiteCase, site: OpenSite, partition: int) -> bool:
     """Each plain topic of a site begins with a mark, and from there on has what the log says, each entry once. So a
     consumer can go on there behind any later index."""
-    for topic, wanted in expected(here, partition).items():
-        there = read_plain(site.kafka.servers, site.names.topic(topic), partition)
+    for topic, wanted in expected_records(here, partition).items():
+        there = read_output_topic(site.kafka.servers, site.names.topic(topic), partition)
         said = [(row.index, row.type, row.entry or row.value) for row in there]
         if not said or said != wanted[-len(said) :] or said[0][1] != MARK:
             return False
@@ -62,11 +62,11 @@ def test_an_empty_site_begins_with_the_verified_state_of_the_other(sites: Callab
     work = Workload(borg_rows(400))
     standby = here.launch("reconciler", "--site", "dr", "--flush-ms", "0")
     load, _ = aged(here, work)
-    standby.says("waiting: partition 0 of site dr is still empty", load.step)
+    standby.wait_for_line("waiting: partition 0 of site dr is still empty", load.step)
     copier = here.copier()
-    copier.says("ready", load.step)
+    copier.wait_for_line("ready", load.step)
     assert copier.said.count("dr starts from its verified state") == len(PARTITIONS)
-    standby.says("recovered 2 partitions", load.step)
+    standby.wait_for_line("recovered 2 partitions", load.step)
     assert "2 from the state" in standby.said
     with closing(read_runs(here.dr, 0)) as runs:  # Otherwise a takeover would report earlier runs as missed.
         until(lambda: runs.step() or runs.blind_until, "the schedule check to notice that earlier input is missing")
@@ -76,7 +76,7 @@ def test_an_empty_site_begins_with_the_verified_state_of_the_other(sites: Callab
     assert standby.code is None, f"{standby} gave up"
     here.judge(work)
     again = here.copier()
-    again.says("ready")
+    again.wait_for_line("ready")
     assert "starts from" not in again.said, "a site begins once"
     await_equal(here, again)
     done = finality("--config", here.config, "verify", "--against", "dr", "--json", folder=here.folder)
@@ -85,8 +85,9 @@ def test_an_empty_site_begins_with_the_verified_state_of_the_other(sites: Callab
         assert (row["ok"], row["behind"]) == (True, 0)
         assert row["index"] > 50
     done = finality("--config", here.config, "verify", "--site", "dr", folder=here.folder)
-    assert (done.code, "every certified entry" in done.err) == (0, False), done
-    marks = [index for index, kind, _ in expected(here, 1)["outcomes"] if kind == MARK]
+    assert done.code == 0, done
+    assert "every certified entry" not in done.err, done
+    marks = [index for index, kind, _ in expected_records(here, 1)["outcomes"] if kind == MARK]
     words = ("setup", "resume", "outcomes", "--site", "dr", "--partition", "1", "--after", str(marks[-1]))
     assert finality("--config", here.config, *words, folder=here.folder).code == 0
     for site in (here.site, here.dr):
@@ -94,8 +95,8 @@ def test_an_empty_site_begins_with_the_verified_state_of_the_other(sites: Callab
         for one in PARTITIONS:
             until(lambda one=one, site=site: holds_the_rest(here, site, one), f"plain topics of {site.name}")
     here.stop()
-    here.spoil_state(0, "lost", here.dr)
-    here.copier().says("ready")  # it needs the marker only
+    here.corrupt_state(0, "lost", here.dr)
+    here.copier().wait_for_line("ready")  # it needs the marker only
     refused = here.launch("reconciler", "--site", "dr")
     refused.ends(4)
     assert "DIGEST_DIFFERS" in refused.said
@@ -108,9 +109,10 @@ def test_a_beginning_that_was_cut_off_is_made_again(sites: Callable[..., SiteCas
     load, _ = aged(here, work)
     killed = here.copier("--at", f"{step}:kill")
     killed.ends(-signal.SIGKILL, load.step)
-    first, second = here.copier(), here.copier()
+    first = here.copier()
+    second = here.copier()
     for copier in (first, second):
-        copier.says("ready", load.step)
+        copier.wait_for_line("ready", load.step)
     load.each = 50
     here.await_outcomes(work, load)
     here.judge(work)
@@ -122,7 +124,7 @@ def test_no_site_begins_with_a_state_that_was_changed(sites: Callable[..., SiteC
     work = Workload(borg_rows(400))
     _, leader = aged(here, work)
     leader.stop()
-    here.spoil_state(0, "flipped")
+    here.corrupt_state(0, "flipped")
     refused = here.copier()
     refused.ends(4)
     assert "RETENTION_OVERTOOK" in refused.said

@@ -26,7 +26,7 @@ def test_a_standby_goes_on_from_its_own_state(sites: Callable[..., SiteCase]) ->
         assert marker is not None
         delete_records(here.dr, "input", partition, marker.offset)
     again = here.launch(*words)
-    again.says("recovered 2 partitions", load.step)
+    again.wait_for_line("recovered 2 partitions", load.step)
     assert "2 from the state" in again.said
     load.each = 50
     here.await_outcomes(work, load)

@@ -54,7 +54,7 @@ def test_a_site_is_lost_with_its_brokers_and_comes_back(sites: Callable[..., Sit
     here.finality("run", "ingest", "--from", "primary", "--site", "dr")
     load.finish()
     here.flush()
-    here.judge_site(here.dr, work)
+    here.verify_site(here.dr, work)
     here.finality("site", "fork").ends(0)
 
 
@@ -65,7 +65,7 @@ def test_a_site_that_goes_on_after_it_was_replaced_ends_and_nothing_of_it_counts
     work = Workload(borg_rows(300))
     load, near = running(here, work)
     frozen = here.launch("reconciler", "--lease-ms", "1000")  # the same voter, woken when all is over
-    frozen.says("ready", meanwhile=load.step)
+    frozen.wait_for_line("ready", meanwhile=load.step)
     frozen.signal(signal.SIGSTOP)
     told = here.take_over("--forced", "--accept-fork")
     assert told["debts"] == []
@@ -75,7 +75,7 @@ def test_a_site_that_goes_on_after_it_was_replaced_ends_and_nothing_of_it_counts
     frozen.signal(signal.SIGCONT)
     load.finish()
     here.flush()
-    here.judge_site(here.dr, work)
+    here.verify_site(here.dr, work)
     fork = here.finality("site", "fork")
     fork.ends(0)
     (row,) = takeovers_of(load_context(str(here.config)), 5)
@@ -84,7 +84,9 @@ def test_a_site_that_goes_on_after_it_was_replaced_ends_and_nothing_of_it_counts
     status = here.finality("site", "status", "--json")
     until(lambda: status.code is not None, "the status")
     first, second = json.loads(status.said[status.said.index("{") : status.said.rindex("}") + 1])["sites"]
-    assert (first["role"], second["role"], second["epoch"]) == ("archive", "active", 2)
+    assert first["role"] == "archive"
+    assert second["role"] == "active"
+    assert second["epoch"] == 2
 
 
 def test_a_replaced_site_is_an_archive_even_if_it_certified_the_failover(sites: Callable[..., SiteCase]) -> None:
@@ -122,7 +124,7 @@ def test_a_takeover_that_is_killed_again_and_again_goes_on(sites: Callable[..., 
     here.finality("run", "ingest", "--from", "primary", "--site", "dr")
     load.finish()
     here.flush()
-    here.judge_site(here.dr, work)
+    here.verify_site(here.dr, work)
     assert {read_control(site.kafka, site.names).last for site in (here.site, here.dr)} == {(2, 0)}
 
 
@@ -131,7 +133,9 @@ def test_a_planned_takeover_and_back_in_the_same_topics(sites: Callable[..., Sit
     work = Workload(borg_rows(300))
     load, near = running(here, work)
     told = here.take_over("--planned")
-    assert (told["kind"], told["to"], told["epoch"]) == ("planned", "dr", 2)
+    assert told["kind"] == "planned"
+    assert told["to"] == "dr"
+    assert told["epoch"] == 2
     near[1].ends(5, meanwhile=load.step)
     here.write_input(0, b'{"at":"1"}', ((KIND, TICK),))  # behind its end: it counts for nobody, also when read later
     here.finality("run", "ingest", "--from", "primary", "--site", "dr")
@@ -142,7 +146,7 @@ def test_a_planned_takeover_and_back_in_the_same_topics(sites: Callable[..., Sit
     here.finality("run", "ingest")
     load.finish()
     here.flush()
-    here.judge_site(here.site, work)
+    here.verify_site(here.site, work)
     here.finality("run", "copier", "--from", "primary", "--site", "dr")
 
     def follows() -> bool:
@@ -160,10 +164,13 @@ def test_after_a_fork_the_first_site_goes_on_in_new_topics(sites: Callable[..., 
     for service in near:
         service.kill()
     told = here.take_over("--forced", "--fenced", "killed")
-    assert (told["kind"], told["to"], told["epoch"], told["debts"]) == ("forced", "dr", 2, [])
+    assert told["kind"] == "forced"
+    assert told["to"] == "dr"
+    assert told["epoch"] == 2
+    assert told["debts"] == []
     here.finality("run", "ingest", "--from", "primary", "--site", "dr")
     back = here.finality("site", "failback", "--wait", "240")
-    back.says("  start: finality run copier", meanwhile=load.step)
+    back.wait_for_line("  start: finality run copier", meanwhile=load.step)
     here.finality("run", "copier", "--from", "dr", "--site", "primary")
     here.launch("reconciler", "--lease-ms", "1000")
     back.ends(0, meanwhile=load.step)
@@ -172,4 +179,4 @@ def test_after_a_fork_the_first_site_goes_on_in_new_topics(sites: Callable[..., 
     here.flush()
     returned = open_site(load_context(str(here.config)), "primary")
     assert returned.home.generation == 2
-    here.judge_site(returned, work)
+    here.verify_site(returned, work)

@@ -31,7 +31,8 @@ class Reader:
         def look() -> None:
             for message in consumer.consume(500, 0.2):
                 headers = dict(message.headers() or ())
-                partition, index = headers["fn-partition"].decode(), int(headers["fn-index"])
+                partition = headers["fn-partition"].decode()
+                index = int(headers["fn-index"])
                 if message.error() is None and index > self.last.get(partition, 0):
                     self.last[partition] = index
                     if headers["ce_type"] == b"dev.finality.outcome.v1":
@@ -54,8 +55,10 @@ def send(servers: str, topic: str, jobs: list[str]) -> None:
 @pytest.mark.parametrize("kind", ["planned", "forced"])
 def test_producers_and_readers_move(sites: Callable[..., SiteCase], kind: str) -> None:
     here = sites(sources=("canonical",))
-    first, second = here.site, here.dr
-    topic, outcomes = first.names.raw("canonical"), first.names.topic("outcomes")
+    first = here.site
+    second = here.dr
+    topic = first.names.raw("canonical")
+    outcomes = first.names.topic("outcomes")
     near = [here.launch("reconciler", "--lease-ms", "1000"), here.launch("ingest"), here.launch("projector")]
     here.copier()
     here.launch("reconciler", "--site", "dr", "--lease-ms", "1000")

@@ -16,7 +16,8 @@ from support.command import finality
 from support.waiting import until
 
 pytestmark = pytest.mark.chaos
-TIMES, PARTITIONS = 20, 8
+TIMES = 20
+PARTITIONS = 8
 
 
 def started(here: SiteCase) -> list[Running]:
@@ -75,4 +76,4 @@ def test_there_and_back_twice_under_load(sites: Callable[..., SiteCase]) -> None
         here.finality("run", "ingest", *(() if site == "primary" else ("--from", "primary", "--site", "dr")))
     load.finish()
     here.flush()
-    here.judge_site(here.site, work)
+    here.verify_site(here.site, work)

@@ -18,18 +18,20 @@ def test_it_takes_over_when_the_site_is_gone_and_its_witness_agrees(sites: Calla
     load = here.raw_load(work, each=5)
     load.step(len(work.rows) // 2)
 
-    word, fenced = here.folder / "it is gone", here.folder / "fenced"
-    witness, fence = f"test -e '{word}'", f"touch '{fenced}'"
+    word = here.folder / "it is gone"
+    fenced = here.folder / "fenced"
+    witness = f"test -e '{word}'"
+    fence = f"touch '{fenced}'"
     watcher = here.finality("site", "watch", "--after", "10", "--witness", witness, "--fence", fence)
-    watcher.says("primary is active and reachable", meanwhile=load.step)
+    watcher.wait_for_line("primary is active and reachable", meanwhile=load.step)
     for service in near:
         service.kill()
-    watcher.says("primary is down: no voter is running there")
-    watcher.says("no failover: the witness test -e")
+    watcher.wait_for_line("primary is down: no voter is running there")
+    watcher.wait_for_line("no failover: the witness test -e")
     assert not fenced.exists()
     word.touch()
     watcher.ends(0)
     assert fenced.exists()
     load.finish()
     here.flush()
-    here.judge_site(here.dr, work)
+    here.verify_site(here.dr, work)

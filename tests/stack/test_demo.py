@@ -19,7 +19,7 @@ from finality.lab.stack.server_process import recorded
 from support.cases.running import finality
 from support.command import faults_of
 from support.servers.stack_case import alive
-from support.terminal import Terminal, kept
+from support.terminal import Terminal, golden_and_actual
 from support.tree import ROOT
 from support.waiting import until
 
@@ -52,16 +52,16 @@ class Shown:
     @property
     def context(self) -> Path:
         """The context file that it names."""
-        named = re.search(r"export FINALITY_CONFIG=(.+)", self.terminal.said)
-        assert named, self.terminal.said
+        named = re.search(r"export FINALITY_CONFIG=(.+)", self.terminal.output)
+        assert named, self.terminal.output
         return ROOT / shlex.split(named.group(1))[0]
 
     def follow(self, words: str) -> tuple[int, str]:
         """Run the only command on the screen that holds these words, as another terminal would."""
-        (line,) = [line for line in self.terminal.said.splitlines() if line.startswith("  ") and words in line]
+        (line,) = [line for line in self.terminal.output.splitlines() if line.startswith("  ") and words in line]
         other = Terminal(["sh", "-c", line], ROOT, {"FINALITY_CONFIG": str(self.context)})
         try:
-            return other.end(), other.said
+            return other.end(), other.output
         finally:
             other.close()
 
@@ -83,7 +83,9 @@ def shown(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Shown]:
 def test_every_outcome_is_the_known_truth(shown: Shown) -> None:
     figures = shown.figures
     assert faults_of("demo", figures) == []
-    assert (figures["events_in"], figures["jobs"], figures["rejected"]) == (158_120, 54_042, 0)
+    assert figures["events_in"] == 158_120
+    assert figures["jobs"] == 54_042
+    assert figures["rejected"] == 0
     assert figures["entries"] >= 158_174  # one more for each digest that repeats of ingest bring about
     assert figures["by_outcome"] == TRUTH
     assert figures["by_phase"] == PHASES
@@ -93,18 +95,22 @@ def test_every_outcome_is_the_known_truth(shown: Shown) -> None:
 
 
 def test_what_the_screen_shows_is_as_recorded(shown: Shown) -> None:
-    golden, seen = kept("demo", shown.terminal.said)
+    golden, seen = golden_and_actual("demo", shown.terminal.output)
     assert golden == seen
 
 
 def test_the_commands_that_it_names_work(shown: Shown) -> None:
     code, said = shown.follow("jobs show")
-    golden, seen = kept("proof", said)
-    assert (code, golden) == (0, seen)
+    golden, seen = golden_and_actual("proof", said)
+    assert code == 0
+    assert golden == seen
     code, said = shown.follow("jobs list")
-    assert (code, said.count("VIOLATED"), "5 of 1623" in said) == (0, 5, True), said
+    assert code == 0, said
+    assert said.count("VIOLATED") == 5, said
+    assert "5 of 1623" in said, said
     code, said = shown.follow("replay")
-    assert (code, "33 records sent to canonical" in said) == (0, True), said
+    assert code == 0, said
+    assert "33 records sent to canonical" in said, said
 
 
 def test_the_dashboard_that_it_names_opens(shown: Shown, tmp_path: Path) -> None:
@@ -119,7 +125,7 @@ def test_the_dashboard_that_it_names_opens(shown: Shown, tmp_path: Path) -> None
 
 def test_it_ends_on_a_dashboard_with_a_failure_and_a_missed_run(shown: Shown) -> None:
     """The history was imported, so this also shows that only the latest run decides whether a series is failing."""
-    url = re.search(r"Open the dashboard:\s+(http://[0-9.:]+)", shown.terminal.said)[1]
+    url = re.search(r"Open the dashboard:\s+(http://[0-9.:]+)", shown.terminal.output)[1]
 
     def items(path: str) -> list[dict[str, Any]]:
         with urlopen(f"{url}/api/v1/{path}", timeout=60) as answer:
@@ -130,7 +136,8 @@ def test_it_ends_on_a_dashboard_with_a_failure_and_a_missed_run(shown: Shown) ->
     unwell = {name: row["status"] for name, row in series.items() if row["status"] not in ("ok", "running")}
     assert unwell == {"billing-export": "failing", "crm-sync": "failing", "warehouse-load": "late"}
     runs = items("jobs?text=billing&series=billing-export&order=time")
-    assert (len(runs), runs[0]["outcome"]) == (14, "VIOLATED")
+    assert len(runs) == 14
+    assert runs[0]["outcome"] == "VIOLATED"
     assert "billing-db.internal" in runs[0]["message"]
     assert runs[0]["url"].startswith("https://openlineage.example.com/runs/")
 

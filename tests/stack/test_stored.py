@@ -21,7 +21,7 @@ from finality.kafka.client.connection import KafkaSettings
 from finality.settings import load_context
 from serve.served import OPTIONS, Served, request
 from support.cases.running import Running
-from support.command import SECONDS, Ended, finality
+from support.command import TIMEOUT_S, CommandResult, finality
 from support.servers.kafka_case import KafkaCase
 from support.servers.stack_case import Folder
 from support.waiting import until
@@ -35,7 +35,8 @@ SERVICES = (
     ("standby", "--site", "dr"),
 )
 RUNS = "acme/canonical/later/run"
-NEW, LAST = f"{RUNS}/new", f"{RUNS}/last"
+NEW = f"{RUNS}/new"
+LAST = f"{RUNS}/last"
 PAYMENT = "acme/payments/default/job/20"  # The sample's topic holds the jobs 0 to 19.
 EXCUSED = "acme/canonical/etl/other/11"
 REDACTED = "acme/canonical/etl/mail/11"
@@ -174,7 +175,7 @@ SAMPLES = {
 }
 
 
-def ask(folder: Path, *words: str) -> Ended:
+def ask(folder: Path, *words: str) -> CommandResult:
     """A command that must succeed; asked again while a starved broker does not answer (exit 3)."""
     done = until(lambda: (found := finality(*words, folder=folder)).code != 3 and found, " ".join(words))
     assert done.code == 0, done
@@ -353,10 +354,11 @@ def check_open_job_commands(folder: Path) -> None:
     assert ask(folder, "jobs", "limit", job.partition("/")[0], "100000", "--json").document["limits"]
     (folder / "open.ndjson").write_text(json.dumps({"job": job, "phase": "RUNNING"}) + "\n")
     ask(folder, "replay", "open.ndjson", "--source", "canonical")
-    until(lambda: finality("jobs", "close", job, "--dry-run", folder=folder).code == 0, "the job", patience_s=SECONDS)
+    until(lambda: finality("jobs", "close", job, "--dry-run", folder=folder).code == 0, "the job", patience_s=TIMEOUT_S)
     assert ask(folder, "jobs", "close", job, "--json").document["closed"] == 1
     shown = ask(folder, "jobs", "show", job, "--json").document
-    assert (shown["outcome"], shown["marks"]) == ("UNPROVEN", ["CLOSED"])
+    assert shown["outcome"] == "UNPROVEN"
+    assert shown["marks"] == ["CLOSED"]
 
 
 @pytest.mark.parametrize("version", SAMPLES)
@@ -368,7 +370,7 @@ def test_a_released_store_opens_whole_and_goes_on(version: str, outside_data: Pa
         packed.extractall(tmp_path, filter="data")
     stack = Folder(tmp_path)
     try:
-        stack.run("up", "--timeout", str(SECONDS))
+        stack.run("up", "--timeout", str(TIMEOUT_S))
         check_stored_answers(tmp_path, stored, sample)
         if sample.managed:
             check_stored_report(tmp_path, stored, sample.managed)
@@ -384,17 +386,19 @@ def test_a_released_store_opens_whole_and_goes_on(version: str, outside_data: Pa
             status = until(
                 lambda: (said := finality("site", "status", folder=tmp_path)).code == 0 and said,
                 "a voter",
-                patience_s=SECONDS,
+                patience_s=TIMEOUT_S,
             )
             assert f"fold version {sample.fold_version}" in status.out
             if sample.fold_version < 3:
                 early = finality("jobs", "close", "--older-than", "1d", folder=tmp_path)
-                assert (early.code, "finality site fold 3" in early.err) == (2, True)
+                assert early.code == 2
+                assert "finality site fold 3" in early.err
                 ask(tmp_path, "site", "fold", "3")
             back = until(
                 lambda: (said := finality("site", "fold", "1", folder=tmp_path)).code != 3 and said, "a refusal"
             )
-            assert (back.code, "cannot be downgraded" in back.err) == (2, True)
+            assert back.code == 2
+            assert "cannot be downgraded" in back.err
             ask(tmp_path, "replay", "new.ndjson", "--source", "canonical")
 
             def told() -> bool:
@@ -403,11 +407,11 @@ def test_a_released_store_opens_whole_and_goes_on(version: str, outside_data: Pa
                 found = {job["key"]: (job["contract"], job["outcome"]) for job in jobs}
                 return {key: found.get(key) for key in sample.outcomes} == sample.outcomes
 
-            until(told, "outcomes of the new events", patience_s=SECONDS)
+            until(told, "outcomes of the new events", patience_s=TIMEOUT_S)
             if has_source:
                 check_index_and_source(tmp_path, stored)
             check_open_job_commands(tmp_path)
-            until(lambda: copied(tmp_path), "the copy", patience_s=SECONDS)
+            until(lambda: copied(tmp_path), "the copy", patience_s=TIMEOUT_S)
             ask(tmp_path, "site", "takeover", "--planned")
             until(lambda: running[0].code is not None, "the end of the old site's ingest")
             with later(tmp_path, "ingest", "--from", "primary", "--site", "dr"):

@@ -1,6 +1,6 @@
-"""The OpenAPI document of the API, made from its structs and addresses: `schemas/openapi.json`.
+"""Generates `schemas/openapi.json` from the API's structs and routes.
 
-Run as a program it writes it again.
+Run this module as a program to rewrite the file.
 """
 
 from __future__ import annotations
@@ -28,18 +28,18 @@ DOCUMENT = Path(__file__).parents[2] / "schemas" / "openapi.json"
 
 
 def api_document() -> dict[str, Any]:
-    """What the running API says at `/api/v1/openapi.json`."""
-    nobody: Any = None  # is asked nothing
+    """The document that the running API serves at `/api/v1/openapi.json`."""
+    unused: Any = None  # The routes are only described, so their dependencies are never called.
     with TemporaryDirectory() as folder:
         more = [
-            session_routes(nobody),
-            token_routes(nobody),
-            receiver_routes(nobody, nobody),
-            issuer_routes(nobody, None),
-            intake_routes(Context(sites={}), nobody, nobody),
-            script_routes(nobody, nobody),
-            agent_routes(nobody, nobody),
-            alert_routes(nobody, nobody, GateCase().gate),
+            session_routes(unused),
+            token_routes(unused),
+            receiver_routes(unused, unused),
+            issuer_routes(unused, None),
+            intake_routes(Context(sites={}), unused, unused),
+            script_routes(unused, unused),
+            agent_routes(unused, unused),
+            alert_routes(unused, unused, GateCase().gate),
         ]
         case = ApiCase(Path(folder), (), more=more)
         with case.client() as client:

@@ -1,7 +1,6 @@
-"""The AsyncAPI document of the topics that other programs read and write: `schemas/asyncapi.json`. It is made from the
-structs by which we read and write them.
+"""Generates `schemas/asyncapi.json`, which describes the topics that other programs read and write.
 
-Run as a program it writes it again.
+The document is built from the structs that Finality uses for those topics. Run this module as a program to rewrite it.
 """
 
 from __future__ import annotations
@@ -46,7 +45,7 @@ _NAMED_JOB = {
     "additionalProperties": False,
 }
 _ANY_JOB = {"anyOf": [_KEY, _NAMED_JOB]}
-_OURS = {  # of what Finality writes, by field
+_OUTPUT_FIELDS = {  # schemas for the fields that Finality writes
     **dict.fromkeys(("time", "created", "start", "end", "slot", "expires_after", "horizon"), _TIME),
     "job": _KEY,
     "parent": _KEY,
@@ -65,17 +64,17 @@ _OURS = {  # of what Finality writes, by field
     "outcome": {"enum": list(OUTCOMES)},
     "class": {"enum": ["pending", "due", "outcome", "evidence"]},
 }
-_ATTEMPT = {  # of an item of attempt_history, by field
+_ATTEMPT = {  # schemas for the fields of an item of attempt_history
     **dict.fromkeys(("start", "end", "missed"), _TIME),
     "number": {"type": "integer", "minimum": 0, "description": "0 for a missed slot."},
-    "phase": _OURS["phase"],
+    "phase": _OUTPUT_FIELDS["phase"],
     "result": {"enum": list(OUTCOMES), "description": "The outcome that the attempt would have had alone."},
     "decides": {"type": "boolean", "description": "True for the attempt whose result counts."},
     "unmet": {"type": "object", "maxProperties": 3, "additionalProperties": {"type": "string"}},
     "message": {"type": "string", "maxLength": MAX_MESSAGE},
     "rerun": _KEY,
 }
-_YOURS = {  # of an event, as programs may write it
+_EVENT_FIELDS = {  # schemas for the fields of an event that another program writes
     **dict.fromkeys(("at", "created", "start", "end", "slot"), _MOMENT),
     **dict.fromkeys(("job", "parent", "root"), _ANY_JOB),
     "phase": {"enum": ["", *PHASES, *[phase.lower() for phase in PHASES]]},
@@ -97,14 +96,14 @@ _CLOUD = {
         "description": "Increases with each change of the active site.",
     },
 }
-_ENTRIES = {  # kind of an entry: its struct, and what it is
+_ENTRIES = {  # the struct and the description of each kind of entry
     "outcome": (OutcomeEntry, "How a job ended."),
     "amendment": (OutcomeEntry, "A correction of an outcome. 'amends' is the fn-index of the earlier entry."),
     "delta": (DeltaEntry, "The requirements that an open job has not met."),
     "command": (CommandEntry, "An action request for an executor. 'id' is its idempotency key."),
     "mark": (DigestEntry, "A filler, so that a quiet topic never becomes empty. Skip it."),
 }
-_LETTERS = {
+_DEAD_LETTERS = {
     "rejected": (RejectedEntry, "The bytes of a rejected record. Its log entry is in the header fn-entry."),
     "beyond-memory": (BeyondMemoryEntry, "An event for a job that finished too long ago to be remembered."),
 }
@@ -117,13 +116,13 @@ _TOPICS = {
 
 
 def asyncapi_document() -> dict[str, Any]:
-    """See the module's head. Topics have their names of the usual namespace."""
-    structs = {struct for struct, _ in (*_ENTRIES.values(), *_LETTERS.values())}
+    """Build the document. The topic names are those of the default namespace."""
+    structs = {struct for struct, _ in (*_ENTRIES.values(), *_DEAD_LETTERS.values())}
     _, schemas = msgspec.json.schema_components([*structs, Event], ref_template=f"{_SCHEMAS}{{name}}")
-    messages = {kind: _entry_message(kind, struct, said) for kind, (struct, said) in _ENTRIES.items()}
-    messages |= {kind: _letter_message(kind, struct, said) for kind, (struct, said) in _LETTERS.items()}
+    messages = {kind: _entry_message(kind, struct, text) for kind, (struct, text) in _ENTRIES.items()}
+    messages |= {kind: _dead_letter_message(kind, struct, text) for kind, (struct, text) in _DEAD_LETTERS.items()}
     messages |= {"event": _event_message(), "native": _native_message()}
-    channels = {topic: _channel(Names().topic(topic), said, kinds) for topic, (said, kinds) in _TOPICS.items()}
+    channels = {topic: _channel(Names().topic(topic), text, kinds) for topic, (text, kinds) in _TOPICS.items()}
     channels["events"] = _channel(Names().raw(_OWN), "Events from programs that report their own jobs.", ["event"])
     channels["native"] = _channel(Names().raw("{source}"), "What other systems emit, as they write it.", ["native"])
     others = sorted(source.name for source in SOURCES if source.name != _OWN)
@@ -150,17 +149,17 @@ def asyncapi_document() -> dict[str, Any]:
         "components": {
             "messages": messages,
             "schemas": {
-                name: _schema(schema, {"Event": _YOURS, "AttemptEntry": _ATTEMPT}.get(name, _OURS))
+                name: _schema(schema, {"Event": _EVENT_FIELDS, "AttemptEntry": _ATTEMPT}.get(name, _OUTPUT_FIELDS))
                 for name, schema in schemas.items()
             },
         },
     }
 
 
-def _channel(address: str, said: str, kinds: Iterable[str]) -> dict[str, Any]:
+def _channel(address: str, text: str, kinds: Iterable[str]) -> dict[str, Any]:
     return {
         "address": address,
-        "description": said,
+        "description": text,
         "messages": {kind: {"$ref": f"#/components/messages/{kind}"} for kind in kinds},
     }
 
@@ -175,16 +174,16 @@ def _headers(kind: str, media: str, more: Mapping[str, Any] = {}, needs: Iterabl
     }
 
 
-def _entry_message(kind: str, struct: type, said: str) -> dict[str, Any]:
+def _entry_message(kind: str, struct: type, text: str) -> dict[str, Any]:
     payload: dict[str, Any] = {"$ref": f"{_SCHEMAS}{struct.__name__}"}
-    if struct is OutcomeEntry:  # one struct for both
+    if struct is OutcomeEntry:  # Outcomes and amendments share a struct.
         needs = ["amends"] if kind == "amendment" else []
         payload = {"allOf": [payload, {"properties": {"kind": {"const": kind}}, "required": needs}]}
     media = "application/json"
-    return {"summary": said, "contentType": media, "headers": _headers(kind, media), "payload": payload}
+    return {"summary": text, "contentType": media, "headers": _headers(kind, media), "payload": payload}
 
 
-def _letter_message(kind: str, struct: type, said: str) -> dict[str, Any]:
+def _dead_letter_message(kind: str, struct: type, text: str) -> dict[str, Any]:
     more = {
         "fn-entry": {
             "type": "string",
@@ -194,8 +193,8 @@ def _letter_message(kind: str, struct: type, said: str) -> dict[str, Any]:
         "fn-src": {"type": "string", "description": "The position of the record in its source topic."},
         "fn-part": {"type": "string", "pattern": "^[0-9]+/[0-9]+$", "description": "Which part of a split record."},
         **{
-            f"fn-fault-{name}": {"type": "string", "description": said}
-            for name, said in (
+            f"fn-fault-{name}": {"type": "string", "description": text}
+            for name, text in (
                 ("detail", "What is wrong, in one line."),
                 ("field", "The invalid field."),
                 ("found", "The value that was found."),
@@ -204,7 +203,7 @@ def _letter_message(kind: str, struct: type, said: str) -> dict[str, Any]:
         },
     }
     media = "application/octet-stream"
-    return {"summary": said, "contentType": media, "headers": _headers(kind, media, more, ["fn-entry"])}
+    return {"summary": text, "contentType": media, "headers": _headers(kind, media, more, ["fn-entry"])}
 
 
 def _event_message() -> dict[str, Any]:
@@ -225,9 +224,9 @@ def _native_message() -> dict[str, Any]:
 
 
 def _schema(schema: dict[str, Any], fields: Mapping[str, Any]) -> dict[str, Any]:
-    """As AsyncAPI takes it, with what types alone do not say."""
-    made = {**schema, "properties": {name: fields.get(name, said) for name, said in schema["properties"].items()}}
-    if fields is _YOURS:
+    """Convert a schema for AsyncAPI, and add the constraints that the types do not express."""
+    made = {**schema, "properties": {name: fields.get(name, text) for name, text in schema["properties"].items()}}
+    if fields is _EVENT_FIELDS:
         made["required"] = ["job"]
     description = str(schema.get("description", "")).split("\n\n", maxsplit=1)[0]
     return _draft_7({**made, "description": " ".join(description.split())} if description else made)

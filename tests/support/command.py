@@ -1,4 +1,4 @@
-"""The `finality` command as people run it: a process of its own, in a folder without any context."""
+"""Runs the `finality` command as a user would: in its own process, without inherited configuration."""
 
 from __future__ import annotations
 
@@ -14,11 +14,11 @@ import jsonschema_rs
 from support.forking.product import COMMAND, start
 from support.tree import ROOT
 
-SECONDS = 600  # for one command on a busy machine; `verify` of a stored sample needs a minute of CPU time
+TIMEOUT_S = 600  # for one command on a busy machine; `verify` of a stored sample needs a minute of CPU time
 
 
-class Ended(NamedTuple):
-    """How a command ended and what it said."""
+class CommandResult(NamedTuple):
+    """The exit code and the output of a command."""
 
     code: int
     out: str
@@ -26,7 +26,7 @@ class Ended(NamedTuple):
 
     @property
     def document(self) -> Any:
-        """Standard output as one JSON document, and nothing else."""
+        """Standard output, which must be exactly one JSON document."""
         return json.loads(self.out)
 
 
@@ -34,10 +34,10 @@ def finality(
     *words: object,
     folder: Path,
     through: Sequence[str] = (),
-    seconds: float = SECONDS,
+    seconds: float = TIMEOUT_S,
     fresh: bool = False,
     **environment: str,
-) -> Ended:
+) -> CommandResult:
     """Run a command in a folder.
 
     through: a command that runs it, such as one that enters another network. fresh: start a new Python instead of
@@ -54,11 +54,11 @@ def finality(
             process.wait()
         out.seek(0)
         err.seek(0)
-        return Ended(code, out.read().decode(), err.read().decode())
+        return CommandResult(code, out.read().decode(), err.read().decode())
 
 
 def faults_of(name: str, document: Any) -> list[str]:
-    """Where a document leaves the schema `schemas/cli/NAME.json`."""
+    """The errors from validating a document against `schemas/cli/NAME.json`."""
     schema = json.loads((ROOT / "schemas" / "cli" / f"{name}.json").read_text("utf-8"))
     found = jsonschema_rs.validator_for(schema).iter_errors(document)
     return [f"{'/'.join(map(str, fault.instance_path))}: {fault.message}" for fault in found]

@@ -1,4 +1,4 @@
-"""What `docs/reference/CONFIGURATION.md` shows: its complete example, its login, and one line for each setting."""
+"""The complete example, the credentials example and the settings in `docs/reference/CONFIGURATION.md`."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Contract documents that the tests of this folder share."""
+"""Contract documents and Hypothesis strategies that several tests share."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from finality.core.contracts.contract import Contract, compile_contract
 from finality.core.hashing import encode
 
 # The same examples on every run, however slow the machine is.
-STEADY = settings(
+DETERMINISTIC = settings(
     deadline=None,
     derandomize=True,
     database=None,
@@ -21,7 +21,7 @@ STEADY = settings(
 
 HEAD = "apiVersion: finality.dev/v1alpha1\nkind: StatefulJob\nmetadata: {name: x}\nspec:\n"
 
-# Without y and n, which PyYAML writes without quotes although YAML 1.1 takes them for truth values.
+# This excludes y and n, which PyYAML writes without quotes although YAML 1.1 reads them as booleans.
 WORDS = st.from_regex(r"[A-Za-z][A-Za-z0-9_]{0,8}", fullmatch=True).filter(lambda word: word.lower() not in "yn")
 DURATIONS = st.builds(
     lambda count, unit: f"{count}{unit}", st.integers(1, 999), st.sampled_from(["ms", "s", "m", "h", "d"])

@@ -1,6 +1,6 @@
-"""The generated parts of `docs/internals/FOLD.md`: the diagram of a job's life, and one example of each entry.
+"""The generated parts of `docs/internals/FOLD.md`: the job lifecycle diagram, and one example of each entry.
 
-Run as a program it writes them again.
+Run this module as a program to rewrite them.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ _STATES = re.compile(r"\b(open|settling|compensating|quarantined|final)\b")
 
 
 def diagram() -> str:
-    """The table of life as a mermaid state diagram, one arrow for each pair of states."""
+    """The lifecycle table as a Mermaid state diagram, with one arrow for each pair of states."""
     arrows: dict[str, list[str]] = {}
     for begin, when, end in LIFE:
         for source in _STATES.findall(begin) or ["[*]"]:
@@ -41,14 +41,15 @@ def examples() -> str:
     part.event("DONE", "default/s/i/run/3")
     part.event("RUNNING", at=4)
     part.event("RUNNING", at=5)
-    first = {entry["kind"]: entry for entry in reversed(part.said)}
+    first = {entry["kind"]: entry for entry in reversed(part.entries)}
     return "\n".join(["```json", *[canonical(first[kind]).decode() for kind in RANKS], "```"])
 
 
-def current(text: str) -> str:
-    """The document with its made parts made again."""
+def regenerate(text: str) -> str:
+    """The document with its generated parts regenerated."""
     for name, made in (("life", diagram()), ("examples", examples())):
-        begin, end = f"<!-- made: {name} -->", "<!-- end -->"
+        begin = f"<!-- made: {name} -->"
+        end = "<!-- end -->"
         head, _, rest = text.partition(begin)
         _, _, tail = rest.partition(end)
         text = f"{head}{begin}\n\n{made}\n\n{end}{tail}"
@@ -56,11 +57,11 @@ def current(text: str) -> str:
 
 
 def quoted_json(text: str) -> list[object]:
-    """Every JSON document in the text's code blocks, one a line."""
+    """Every JSON document in the text's code blocks, which have one per line."""
     blocks = re.findall(r"```json\n(.*?)\n```", text, re.DOTALL)
     return [json.loads(line) for block in blocks for line in block.splitlines()]
 
 
 if __name__ == "__main__":
-    DOCUMENT.write_text(current(DOCUMENT.read_text()))
+    DOCUMENT.write_text(regenerate(DOCUMENT.read_text()))
     sys.stdout.write(f"wrote {DOCUMENT.name}\n")

@@ -1,4 +1,4 @@
-"""Data that is not in the repository: tests that read it are left out, with one line, where it is not at hand."""
+"""A pytest plugin that deselects the tests that need external data if FINALITY_DATA is not set, and reports that."""
 
 from __future__ import annotations
 
@@ -34,5 +34,5 @@ def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter, config: p
 
 @pytest.fixture
 def outside_data() -> Path:
-    """The directory that FINALITY_DATA names."""
+    """The directory in FINALITY_DATA."""
     return Path(os.environ["FINALITY_DATA"])

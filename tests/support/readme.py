@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+import shutil
 from pathlib import Path
 from typing import NamedTuple
 
@@ -11,7 +12,6 @@ from support.tree import ROOT
 README = (ROOT / "README.md").read_text("utf-8")
 DEMO_PAGE = (ROOT / "docs/DEMO.md").read_text("utf-8")
 (CONTRACT,) = re.findall(r"^```yaml\n(.*?)^```$", README, re.M | re.S)
-(SETTINGS,) = re.findall(r"^```toml\n(.*?)^```$", README, re.M | re.S)
 (CRONTAB,) = re.findall(r"^```crontab\n(.*?)\n```$", README, re.M | re.S)
 (SERVE,) = re.findall(r"Run `(\S+ serve --local)`", README)
 _FENCE = re.compile(r"^```(\w+)\n(.*?)^```$", re.M | re.S)
@@ -39,18 +39,20 @@ def blocks() -> list[Block]:
 
 
 def block_with(words: str) -> Block:
-    """The only block in which a line holds these words."""
+    """The only block that has a line containing this text."""
     (found,) = [block for block in blocks() if any(words in line for line in block.lines)]
     return found
 
 
-def cron_command(folder: Path, url: str) -> str:
-    """The command of the README's crontab line, for a clone in this folder and an API at this URL."""
-    return CRONTAB.split(maxsplit=5)[5].replace("~/finality", str(folder)).replace("http://127.0.0.1:8080", url)
+def cron_command(folder: Path, url: str, saved: str = "docs") -> str:
+    """The README's cron job for a clone in `folder` and an API at `url`. It makes a backup of the folder `saved`."""
+    command = CRONTAB.split(maxsplit=5)[5].replace(" docs ", f" {saved} ")
+    return command.replace("~/finality", str(folder)).replace("http://127.0.0.1:8080", url)
 
 
 def checkout(folder: Path) -> Path:
-    """A folder that looks like a clone after `make setup`, so that what commands leave behind stays out of ours."""
-    for name in (".venv", "docs", "services", "tests"):
+    """Make the folder look like a clone after `make setup`, so that commands leave no files in the real checkout."""
+    for name in (".venv", "deploy", "services", "tests"):
         (folder / name).symlink_to(ROOT / name)
+    shutil.copytree(ROOT / "docs", folder / "docs")  # The README's backup would hold only the link.
     return folder

@@ -12,7 +12,9 @@ from pathlib import Path
 from support.cases.running import Running
 from support.tree import ROOT
 
-__all__ = ["start_released", "unpack_source"]
+__all__ = ["LAST_RELEASE", "start_released", "unpack_source"]
+
+LAST_RELEASE = "13ee16f7"
 
 
 def unpack_source(commit: str, folder: Path, *more: str) -> Path:

@@ -22,8 +22,11 @@ class Site:
     """An input log of one partition, with its reader and a clock. head: the first offset that retention has left."""
 
     def __init__(self) -> None:
-        self.kafka, self.names, self.genesis = None, Names(), SimpleNamespace(partitions=1)
-        self.now, self.head = START + 30 * MINUTE, 0
+        self.kafka = None
+        self.names = Names()
+        self.genesis = SimpleNamespace(partitions=1)
+        self.now = START + 30 * MINUTE
+        self.head = 0
         self.readers = []
         self.are_new_readers_stuck = False
         self.records: list[Record] = []

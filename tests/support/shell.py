@@ -9,11 +9,11 @@ import time
 from contextlib import suppress
 from pathlib import Path
 
-SECONDS = 300
+TIMEOUT_S = 300
 
 
 class Shell:
-    """One shell that is told lines, as a person would type them."""
+    """One shell that receives lines as a user would type them."""
 
     def __init__(self, folder: Path) -> None:
         self.folder = folder
@@ -23,28 +23,28 @@ class Shell:
             self._process = subprocess.Popen(
                 ["bash"], cwd=folder, env=clean, stdin=subprocess.PIPE, stdout=log, stderr=log, start_new_session=True
             )
-        self._told = 0
+        self._line_count = 0
 
-    def tell(self, line: str) -> int:
-        """Type a line; the exit code once the shell is ready for the next."""
-        self._told += 1
-        mark = self.folder / f"line-{self._told}"
+    def run(self, line: str) -> int:
+        """Run a line, and return its exit code once the shell is ready for the next one."""
+        self._line_count += 1
+        mark = self.folder / f"line-{self._line_count}"
         assert self._process.stdin is not None
         self._process.stdin.write(f"{line}\necho $? > {mark}.new; mv {mark}.new {mark}\n".encode())
         self._process.stdin.flush()
-        deadline = time.monotonic() + SECONDS
+        deadline = time.monotonic() + TIMEOUT_S
         while not mark.exists():
-            assert time.monotonic() < deadline, f"{line}: no end\n{self.said()}"
-            assert self._process.poll() is None, self.said()
+            assert time.monotonic() < deadline, f"{line}: no end\n{self.output()}"
+            assert self._process.poll() is None, self.output()
             time.sleep(0.05)
         return int(mark.read_text())
 
-    def said(self) -> str:
-        """All that was printed so far."""
+    def output(self) -> str:
+        """The shell's output so far."""
         return self._log.read_text(errors="replace")
 
     def close(self) -> None:
-        """End it with everything that it started in the background."""
+        """Stop the shell and everything that it started in the background."""
         with suppress(ProcessLookupError):
             os.killpg(self._process.pid, signal.SIGTERM)
         try:

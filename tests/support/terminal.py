@@ -1,7 +1,7 @@
-"""A command on a terminal, as a person sees it: 100 columns, a keyboard, and a recording of the session.
+"""Runs a command on a 100-column pseudo-terminal, sends it keystrokes and records its output.
 
-Recordings are kept under `tests/golden/terminal`, without what no two runs share: times, rates, ports, hashes,
-places in the log. The terminal is a plain one, so live lines, which a recording cannot hold, are not drawn.
+The golden recordings in `tests/golden/terminal` have placeholders for values that vary between runs: times, rates,
+ports, hashes and log positions. The terminal type is `dumb`, so live progress lines are not drawn.
 """
 
 from __future__ import annotations
@@ -21,12 +21,12 @@ from pathlib import Path
 
 from support.tree import ROOT
 
-__all__ = ["Terminal", "kept", "recording"]
+__all__ = ["Terminal", "golden_and_actual", "normalize_output"]
 
 GOLDEN = ROOT / "tests" / "golden" / "terminal"
 COLUMNS = 100
-PATIENCE_S = 900.0
-_PASSING = re.compile(  # lines that depend on how fast the machine is, or on what it did before
+TIMEOUT_S = 900.0
+_TRANSIENT_LINES = re.compile(  # lines that depend on how fast the machine is, or on what it did before
     r"^(Apache Kafka .*: |creating a class|formatting|waiting for|another process is filling|[\d,]+ sent, ).*\n",
     re.M,
 )
@@ -38,7 +38,7 @@ _VOLATILE = (
     (re.compile(r"\brecords not replicated: \d+"), "records not replicated: ‹n›"),
     (re.compile(r"\b\d{8}T\d{6}-"), "‹time›-"),
     (re.compile(r"[\d,]+ events/s"), "‹rate› events/s"),
-    (re.compile(r"[\d,]+ entries in"), "‹n› entries in"),  # records that ingest repeats may bring one more digest
+    (re.compile(r"[\d,]+ entries in"), "‹n› entries in"),  # Duplicates from ingest may add a digest.
     (re.compile(r"\b(after|index|position|in|port|process) \d+(?:,\d{3})*(?=[ ,:\n])"), r"\1 ‹n›"),
     (re.compile(r"(needs|to|--port) \d{4,5}\b"), r"\1 ‹n›"),
     (re.compile(r"demo-[0-9a-f]{6}"), "demo-‹name›"),
@@ -63,58 +63,58 @@ class Terminal:
             start_new_session=True,
         )
         os.close(other)
-        self._said = b""
+        self._output = b""
 
     @property
-    def said(self) -> str:
-        """All that was shown so far."""
-        return self._said.decode(errors="replace").replace("\r\n", "\n")
+    def output(self) -> str:
+        """The terminal's output so far."""
+        return self._output.decode(errors="replace").replace("\r\n", "\n")
 
     def until(self, words: str) -> None:
-        """Wait until the words are shown."""
-        deadline = time.monotonic() + PATIENCE_S
-        while words not in self.said:
-            assert time.monotonic() < deadline, f"waited for {words!r}\n{self.said}"
-            assert self._read(1.0), f"ended before {words!r}\n{self.said}"
+        """Wait until the output contains this text."""
+        deadline = time.monotonic() + TIMEOUT_S
+        while words not in self.output:
+            assert time.monotonic() < deadline, f"waited for {words!r}\n{self.output}"
+            assert self._read(1.0), f"ended before {words!r}\n{self.output}"
 
     def type(self, keys: str) -> None:
         """Press keys."""
         os.write(self._own, keys.encode())
 
     def end(self) -> int:
-        """Wait for the end; the exit code."""
-        deadline = time.monotonic() + PATIENCE_S
+        """Wait until the command exits, and return its exit code."""
+        deadline = time.monotonic() + TIMEOUT_S
         while self._read(1.0):
-            assert time.monotonic() < deadline, f"no end\n{self.said}"
+            assert time.monotonic() < deadline, f"no end\n{self.output}"
         return self._process.wait(30)
 
     def close(self) -> None:
-        """End it, whatever it does."""
+        """Kill the command if it is still running, and close the terminal."""
         if self._process.poll() is None:
             os.killpg(self._process.pid, signal.SIGKILL)
             self._process.wait()
         os.close(self._own)
 
     def _read(self, wait_s: float) -> bool:
-        """Take in what is shown now. Returns False when nobody can show anything any more."""
+        """Read the available output. Return False once all writers have closed the terminal."""
         if not select.select([self._own], [], [], wait_s)[0]:
             return True
         try:
             fresh = os.read(self._own, 65_536)
-        except OSError:  # Linux says so; others give nothing
+        except OSError:  # Linux raises an error at the end, whereas other systems return no bytes.
             fresh = b""
-        self._said += fresh
+        self._output += fresh
         return bool(fresh)
 
 
-def recording(said: str) -> str:
-    """What was shown, without what no two runs share."""
-    text = _PASSING.sub("", said)
+def normalize_output(output: str) -> str:
+    """Remove transient lines from the output, and replace the values that vary between runs."""
+    text = _TRANSIENT_LINES.sub("", output)
     for pattern, word in _VOLATILE:
         text = pattern.sub(word, text)
     return text
 
 
-def kept(name: str, said: str) -> tuple[str, str]:
-    """The recording that is kept under this name, and the one of what was shown: equal, or somebody must look."""
-    return (GOLDEN / f"{name}.txt").read_text("utf-8"), recording(said)
+def golden_and_actual(name: str, output: str) -> tuple[str, str]:
+    """Return the golden recording with this name and the normalized output, which should be equal."""
+    return (GOLDEN / f"{name}.txt").read_text("utf-8"), normalize_output(output)

@@ -47,7 +47,8 @@ def pytest_runtest_protocol(item: pytest.Item) -> Generator[None, object, object
     folder = os.environ.get(VARIABLE)
     if not folder:
         return (yield)
-    wall, cpu = time.monotonic(), cpu_seconds()
+    wall = time.monotonic()
+    cpu = cpu_seconds()
     try:
         return (yield)
     finally:

@@ -16,7 +16,7 @@ PACKAGE = ROOT / "services" / "finality"
 
 @cache
 def files() -> tuple[Path, ...]:
-    """Every file that belongs to the project: known to git, or new and not ignored; without git, what was unpacked."""
+    """Every project file: tracked by git, or new and not ignored. Without git, every file that is not ignored."""
     if (ROOT / ".git").exists() and shutil.which("git"):
         words = ["git", "ls-files", "-z", "--cached", "--others", "--exclude-standard"]
         found = subprocess.run(words, cwd=ROOT, capture_output=True, check=True).stdout.decode().split("\0")
@@ -36,7 +36,7 @@ def python_files() -> tuple[Path, ...]:
 
 @cache
 def text_of(path: Path) -> str | None:
-    """A file's text, None for what is no text (packed data, pictures)."""
+    """A file's text, or None for a binary file."""
     try:
         return path.read_text("utf-8")
     except UnicodeDecodeError:
@@ -58,7 +58,7 @@ def nodes_of(path: Path) -> tuple[ast.AST, ...]:
 
 
 def name_of(path: Path) -> str:
-    """A path as people write it, from the checkout."""
+    """A path relative to the checkout."""
     return path.relative_to(ROOT).as_posix()
 
 

@@ -1,4 +1,4 @@
-"""What programs and people can rely on, as one document: commands, JSON, routes, settings, Python names and so on.
+"""The public interface as one document: commands, JSON, routes, settings, Python names and so on.
 
 `tests/unit/released/` holds such a document for each release, and tests compare the present with them. To record one,
 run this in a checkout of the release: PYTHONPATH=services:tests python -m support.visible > COMMIT.json
@@ -27,14 +27,14 @@ from finality.redis.acl_users import acl_lines, read_model_lines
 from support.command import finality
 from support.tree import PACKAGE, ROOT
 
-__all__ = ["PARTS", "broken_calls", "missing", "parameters_of", "signature", "visible"]
+__all__ = ["PARTS", "breaking_changes", "broken_calls", "parameters_of", "public_interface", "signature"]
 
 Parameters = dict[str, dict[str, Any]]
 SUPPORTED = ("finality.client", "finality.client.celery_relay", "finality.plugins", "finality.testing")
-GUESTS = ("finality.client.airflow",)  # run in a foreign program, whose packages are not here
+GUESTS = ("finality.client.airflow",)  # These run inside another program, whose packages are not installed here.
 MODELS = PACKAGE / "data"
 _NAMES = Names("finality", 2)
-# Commands that need no server, on data of our own whose answers are known.
+# Commands that need no server, on sample data with known results.
 OFFLINE = {
     "sources list": ("sources", "list", "--json"),
     "sources check": ("sources", "check", "models.ndjson", "--json"),
@@ -47,31 +47,31 @@ OFFLINE = {
 
 
 class Arguments(int):
-    """How many arguments a command takes. least: how many it needs; one more that may be left out is no break."""
+    """The maximum number of a command's arguments. least: the minimum. A new optional argument is compatible."""
 
     least = 0
 
 
-def visible() -> dict[str, Any]:
-    """All of it, at this commit."""
+def public_interface() -> dict[str, Any]:
+    """The public interface at this commit."""
     return {name: part() for name, part in PARTS.items()} | {"modules": dict(_modules()), "signatures": _signatures()}
 
 
-def missing(was: Any, now: Any, at: str = "") -> Iterator[str]:
-    """Places at which something that was there is gone or another; new members are no difference."""
+def breaking_changes(was: Any, now: Any, at: str = "") -> Iterator[str]:
+    """Describe everything that was removed or changed. Additions are not reported."""
     if isinstance(was, dict) and isinstance(now, dict):
         for name, value in was.items():
             if name not in now:
                 yield f"{at}/{name} is gone"
             else:
-                yield from missing(value, now[name], f"{at}/{name}")
+                yield from breaking_changes(value, now[name], f"{at}/{name}")
     elif isinstance(was, list) and all(isinstance(item, str) for item in was) and isinstance(now, list):
         yield from (f"{at}: {item} is gone" for item in was if item not in now)
     elif isinstance(was, list) and isinstance(now, list) and all("name" in item for item in (*was, *now)) and was:
-        yield from missing({item["name"]: item for item in was}, {item["name"]: item for item in now}, at)
+        yield from breaking_changes({item["name"]: item for item in was}, {item["name"]: item for item in now}, at)
     elif isinstance(was, list) and isinstance(now, list) and len(was) == len(now):
         for number, (old, new) in enumerate(zip(was, now, strict=True)):
-            yield from missing(old, new, f"{at}/{number}")
+            yield from breaking_changes(old, new, f"{at}/{number}")
     elif isinstance(now, Arguments) and now.least <= was <= now:
         return
     elif was != now:
@@ -179,7 +179,8 @@ def _fields(schema: Any, shared: dict[str, Any], at: str = "", within: tuple[str
 
 
 def _chart_values() -> list[str]:
-    found, tables = [], [("", yaml.safe_load((ROOT / "deploy" / "helm" / "values.yaml").read_text("utf-8")))]
+    found = []
+    tables = [("", yaml.safe_load((ROOT / "deploy" / "helm" / "values.yaml").read_text("utf-8")))]
     while tables:
         prefix, table = tables.pop()
         found += [prefix + name for name in table]
@@ -260,7 +261,7 @@ def _modules() -> Iterator[tuple[str, list[str]]]:
         yield name, sorted(importlib.import_module(name).__all__)
 
 
-# The parts that `missing` compares. Module names and signatures are checked by importing what a release recorded.
+# `breaking_changes` compares these parts. Modules and signatures are checked by importing what a release recorded.
 PARTS: dict[str, Callable[[], Any]] = {
     "commands": lambda: {words: rest for words, *rest in _commands(_command_tree())},
     "services": _services,
@@ -275,4 +276,4 @@ PARTS: dict[str, Callable[[], Any]] = {
 }
 
 if __name__ == "__main__":
-    sys.stdout.write(json.dumps(visible(), indent=1, sort_keys=True) + "\n")
+    sys.stdout.write(json.dumps(public_interface(), indent=1, sort_keys=True) + "\n")

@@ -1,4 +1,4 @@
-"""Waiting for what must come, in tests: for a generous time, and not one that the machine slept through."""
+"""Polls for a condition, with a generous timeout that excludes the time for which the machine was suspended."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from collections.abc import Callable
 from typing import TypeVar
 
 T = TypeVar("T")
-PATIENCE_S = 90.0
+TIMEOUT_S = 90.0
 LOAD_PAUSE_S = 0.1  # Each step of a load causes some twenty Kafka requests, and 30 steps a second would take a core.
 
 
@@ -15,24 +15,27 @@ def until(
     condition: Callable[[], T],
     what: str | Callable[[], str],
     meanwhile: Callable[[], object] | None = None,
-    patience_s: float = PATIENCE_S,
+    patience_s: float = TIMEOUT_S,
 ) -> T:
-    """The first true value of `condition`. meanwhile: done between two questions. Fails when the time is over.
+    """Return the first truthy value of `condition`, or fail at the timeout. meanwhile: called between two polls.
 
-    A round counts for two seconds at most: while the whole machine stands still, nothing under test could go on either.
+    Each poll counts as at most two seconds, because the code under test makes no progress while the machine is
+    suspended.
     """
-    spent_s, asked_at = 0.0, time.monotonic()
+    spent_s = 0.0
+    checked_at = time.monotonic()
     while True:
-        began = time.monotonic()
+        started = time.monotonic()
         value = condition()
         if value:
             return value
         if spent_s >= patience_s:
             raise AssertionError(f"waited {patience_s:g} s for {what() if callable(what) else what}")
-        if meanwhile is None:  # a costly question, such as a command, leaves the processor to what it waits for
-            time.sleep(0.02 + min(2 * (time.monotonic() - began), 1.5))
+        if meanwhile is None:  # Sleep longer after an expensive poll, to leave CPU time for the code under test.
+            time.sleep(0.02 + min(2 * (time.monotonic() - started), 1.5))
         else:
             meanwhile()
             time.sleep(LOAD_PAUSE_S)
         now = time.monotonic()
-        spent_s, asked_at = spent_s + min(now - asked_at, 2.0), now
+        spent_s = spent_s + min(now - checked_at, 2.0)
+        checked_at = now

@@ -692,6 +692,11 @@ spec:
                 - info
                 - warning
                 type: string
+              pingId:
+                description: Pings by this UUID count as runs of the selected series. Needs fold version 5.
+                type: string
+                maxLength: 40
+                pattern: ^([0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}|[0-9a-f]{40})$
           status:
             type: object
             properties:

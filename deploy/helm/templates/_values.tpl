@@ -146,11 +146,15 @@ prometheusRule: {enabled: false, labels: {}}
 {{- range regexFindAll `"bootstrap\.servers"\s*=\s*"[^"]*"` $text -1 }}
 {{- range regexFindAll `:[0-9]+\s*[,"]` . -1 }}{{ $ports = append $ports (regexFind `[0-9]+` . | atoi) }}{{ end }}
 {{- end }}
-{{- $usual := dict "http" 80 "https" 443 "s3" 443 "smtp" 587 "smtps" 465 "redis" 6379 "rediss" 6379 }}
+{{- $usual := dict "http" 80 "https" 443 "s3" 443 "smtp" 587 "smtps" 465 "redis" 6379 "rediss" 6379 "sentinel" 26379 "sentinels" 26379 }}
 {{- range regexFindAll `[a-z0-9]+://[^/?"'\s]+` $text -1 }}
-{{- $ports = append $ports (regexFind `:[0-9]+$` . | trimPrefix ":" | default (get $usual (splitList ":" . | first)) | int) }}
+{{- $default := get $usual (splitList ":" . | first) }}
+{{- range regexReplaceAll `^[a-z0-9]+://(.*@)?` . "" | splitList "," }}
+{{- $port := regexFind `:[0-9]{1,5}$` . | trimPrefix ":" | default $default | int }}
+{{- if le $port 65535 }}{{ $ports = append $ports $port }}{{ end }}
 {{- end }}
-{{- if contains `"pagerduty"` $text }}{{ $ports = append $ports 443 }}{{ end }}
+{{- end }}
+{{- if regexMatch `kind\s*=\s*["'](pagerduty|slack|apprise)["']` $text }}{{ $ports = append $ports 443 }}{{ end }}
 {{- end }}
 {{- toJson (dict "ports" (without (uniq $ports) 0)) }}
 {{- end }}

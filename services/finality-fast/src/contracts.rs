@@ -25,7 +25,7 @@ pub struct Contracts {
 }
 
 fn tenant_of(key: &str) -> &str {
-    key.split_once('/').map_or(key, |parts| parts.0)
+    &key[..key.bytes().position(|byte| byte == b'/').unwrap_or(key.len())]
 }
 
 fn remember(answers: &mut HashMap<String, Known>, question: &str, answer: Bound<PyAny>) -> PyResult<Known> {
@@ -84,7 +84,7 @@ impl Contracts {
     }
 
     /// The contract that a new job gets. `value` holds the bytes of the event.
-    pub fn chosen(&mut self, oracle: &Bound<PyAny>, event: &Event, value: &Bound<PyAny>) -> PyResult<Known> {
+    pub fn chosen(&mut self, oracle: &Bound<PyAny>, event: &Event, value: &[u8]) -> PyResult<Known> {
         let tenant = tenant_of(event.job);
         self.load_selectors(oracle, tenant)?;
         let (by_name, by_series, labels) = &self.selectors[tenant];

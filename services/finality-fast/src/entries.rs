@@ -15,15 +15,27 @@ pub struct Statement<'a> {
     pub time: i64,
 }
 
+fn pluses_in(signature: &str) -> usize {
+    signature.bytes().filter(|&byte| byte == b'+').count()
+}
+
 impl Statement<'_> {
     fn unmet(&self) -> impl Iterator<Item = (&str, &str)> {
         self.findings.iter().filter(|one| !one.verdict.is_empty()).map(|one| (one.item, one.verdict))
     }
 
     /// The end of a signature, which changes when the name, the series or the URL becomes known.
-    fn gains(&self) -> String {
-        let known = [(NAME, " +name"), (SERIES, " +series"), (URL, " +url")];
-        known.iter().filter(|row| !self.job.description.text(row.0).is_empty()).map(|row| row.1).collect()
+    fn gains(&self) -> &'static str {
+        match [NAME, SERIES, URL].map(|which| !self.job.description.text(which).is_empty()) {
+            [false, false, false] => "",
+            [false, false, true] => " +url",
+            [false, true, false] => " +series",
+            [false, true, true] => " +series +url",
+            [true, false, false] => " +name",
+            [true, false, true] => " +name +url",
+            [true, true, false] => " +name +series",
+            [true, true, true] => " +name +series +url",
+        }
     }
 
     /// The signature is equal for two deltas with the same content.
@@ -34,12 +46,12 @@ impl Statement<'_> {
             out.raw(" ").raw(item).raw("=").raw(verdict);
         }
         out.raw(if is_history(self.job, self.shape) { " HISTORY" } else { "" });
-        out + &self.gains()
+        out + self.gains()
     }
 
     pub fn delta(&self, class: &str) -> String {
         let (job, previous, gains) = (self.job, self.job.signature, self.gains());
-        let has_same_gains = previous.ends_with(&gains) && previous.matches('+').count() == gains.matches('+').count();
+        let has_same_gains = pluses_in(previous) == pluses_in(gains) && (gains.is_empty() || previous.ends_with(gains));
         let is_whole = previous.is_empty() || !has_same_gains;
         let mut out = self.begin();
         out.integer_if_set("attempts", job.attempts()).member("class").text(class);

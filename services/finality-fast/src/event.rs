@@ -68,13 +68,25 @@ pub fn first_known<const N: usize>(times: [i64; N]) -> Option<i64> {
 }
 
 pub fn is_key(key: &str) -> bool {
+    let bytes = key.as_bytes();
+    let slashes = bytes.iter().fold(0u16, |count, &byte| count.wrapping_add(u16::from(byte == b'/')));
+    let has_two_slashes =
+        bytes.iter().zip(bytes.iter().skip(1)).fold(false, |found, two| found | (two == (&b'/', &b'/')));
     key.len() <= 512
         && is_plain(key)
-        && key.split('/').try_fold(0, |parts, part| (!part.is_empty()).then_some(parts + 1)) == Some(5)
+        && slashes == 4
+        && !has_two_slashes
+        && !key.starts_with('/')
+        && !key.ends_with('/')
 }
 
 pub fn is_plain_name(name: &str) -> bool {
     (1..=128).contains(&name.len()) && is_plain(name)
+}
+
+pub fn is_link(url: &str) -> bool {
+    let rest = url.strip_prefix("https://").or_else(|| url.strip_prefix("http://")).unwrap_or_default();
+    is_plain(url) && !url.contains(' ') && !rest.is_empty() && !rest.starts_with(['/', '?', '#'])
 }
 
 fn is_metric(value: &str) -> bool {
@@ -161,7 +173,7 @@ impl<'a> Event<'a> {
     }
 
     /// Lengths are compared in escaped bytes, which are at least as many as the characters.
-    fn is_usual(&self) -> bool {
+    pub fn is_usual(&self) -> bool {
         let is_code = |byte: u8| byte.is_ascii_uppercase() || byte.is_ascii_digit() || byte == b'_';
         is_key(self.job)
             && [self.parent, self.root].iter().all(|key| key.is_empty() || is_key(key))

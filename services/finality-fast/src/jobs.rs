@@ -20,6 +20,8 @@ type Body = Box<str>;
 pub struct Open {
     pub body: Body,
     parent: Option<Key>,
+    /// Whether the job is in `waiting`.
+    is_waiting: bool,
 }
 
 /// A job that has changed since the last digest.
@@ -67,13 +69,15 @@ impl Jobs {
         for (kind, timer) in [(DEADLINE, job.deadline), (SETTLE, job.settle)] {
             if timer > 0 {
                 self.due.push(Reverse((timer, key.clone(), kind)));
-            } else if timer < 0 {
-                self.waiting.push(key.clone());
             }
+        }
+        let is_waiting = job.deadline < 0 || job.settle < 0;
+        if is_waiting {
+            self.waiting.push(key.clone());
         }
         let parent = Some(job.description.text(PARENT)).filter(|parent| !parent.is_empty());
         let parent = parent.map(|parent| self.file_child(parent, &key));
-        self.open.insert(key, Open { body: body.into(), parent });
+        self.open.insert(key, Open { body: body.into(), parent, is_waiting });
     }
 
     /// Applies a change that leaves the job open. `at`: where the job is in `open`, if it exists.
@@ -86,7 +90,9 @@ impl Jobs {
             None => {
                 let key = Key::from(key);
                 self.touched.insert(key.clone(), Touched { old: None, finished: None });
-                self.open.insert_full(key, Open { body: change.body.as_str().into(), parent: None }).0
+                self.open
+                    .insert_full(key, Open { body: change.body.as_str().into(), parent: None, is_waiting: false })
+                    .0
             }
         };
         let key = self.key_at(at);
@@ -99,7 +105,8 @@ impl Jobs {
         if let Some(due) = change.deadline_due {
             self.due.push(Reverse((due, key.clone(), DEADLINE)));
         }
-        if change.is_waiting {
+        if change.is_waiting && !self.open[at].is_waiting {
+            self.open[at].is_waiting = true;
             self.waiting.push(key);
         }
     }
@@ -143,6 +150,7 @@ impl Jobs {
     pub fn arm(&mut self, previous: i128, log_time: i128) {
         for key in std::mem::take(&mut self.waiting) {
             let Some(at) = self.open.get_index_of(&key) else { continue };
+            self.open[at].is_waiting = false;
             let mut job = read_kept(&self.open[at].body);
             if job.deadline >= 0 && job.settle >= 0 {
                 continue;

@@ -8,6 +8,9 @@ use std::cmp::Ordering;
 /// An unknown time.
 pub const NO_TIME: i64 = i64::MIN;
 
+const MAX_DEPTH: usize = 32;
+
+#[derive(Clone)]
 pub struct Reader<'a> {
     source: &'a str,
     at: usize,
@@ -28,14 +31,29 @@ impl<'a> Reader<'a> {
         }
     }
 
+    /// The place at which the next value begins.
+    pub fn place(&mut self) -> Option<usize> {
+        self.peek().map(|_| self.at)
+    }
+
+    /// The number of bytes that have been read.
+    pub fn consumed(&self) -> usize {
+        self.at
+    }
+
     pub fn is_at_end(&mut self) -> bool {
         self.peek().is_none()
+    }
+
+    #[inline(always)]
+    fn is_next(&self, word: &str) -> bool {
+        self.source.as_bytes()[self.at..].starts_with(word.as_bytes())
     }
 
     /// Consumes `word` if it comes next.
     #[inline(always)]
     pub fn skip(&mut self, word: &str) -> bool {
-        let found = self.peek().is_some() && self.source.as_bytes()[self.at..].starts_with(word.as_bytes());
+        let found = self.is_next(word) || (self.peek().is_some() && self.is_next(word));
         self.at += if found { word.len() } else { 0 };
         found
     }
@@ -52,21 +70,32 @@ impl<'a> Reader<'a> {
     }
 
     /// A string, still escaped.
+    #[inline(always)]
     pub fn text(&mut self) -> Option<&'a str> {
         self.expect("\"")?;
-        let (bytes, start) = (self.source.as_bytes(), self.at);
+        let start = self.at;
+        self.at += plain_length(&self.source.as_bytes()[start..]);
+        if self.source.as_bytes().get(self.at) != Some(&b'"') {
+            self.pass_escapes()?;
+        }
+        self.at += 1;
+        Some(&self.source[start..self.at - 1])
+    }
+
+    /// Moves to the closing quote of a string.
+    #[cold]
+    fn pass_escapes(&mut self) -> Option<()> {
+        let bytes = self.source.as_bytes();
         loop {
             self.at += plain_length(&bytes[self.at..]);
             self.at += match bytes[self.at..] {
-                [b'"', ..] => break,
+                [b'"', ..] => return Some(()),
                 [b'\\', b'"' | b'\\' | b'b' | b'f' | b'n' | b'r' | b't', ..] => 2,
                 [b'\\', b'u', b'0', b'0', b'0', b'0'..=b'7' | b'b' | b'e' | b'f', ..] => 6,
                 [b'\\', b'u', b'0', b'0', b'1', b'0'..=b'9' | b'a'..=b'f', ..] => 6,
                 _ => return None,
             };
         }
-        self.at += 1;
-        Some(&self.source[start..self.at - 1])
     }
 
     pub fn is_at_text(&mut self) -> bool {
@@ -104,7 +133,28 @@ impl<'a> Reader<'a> {
         }
     }
 
+    /// Checks the next value, and moves past it.
+    #[inline(always)]
+    pub fn pass(&mut self) -> Option<()> {
+        self.pass_within(MAX_DEPTH)
+    }
+
+    fn pass_within(&mut self, levels: usize) -> Option<()> {
+        let inner = levels.checked_sub(1)?;
+        match self.peek()? {
+            b'"' => self.text().map(drop),
+            b'[' => self.each(LIST, |reader| reader.pass_within(inner)),
+            b'{' => self.each(OBJECT, |reader| {
+                reader.text()?;
+                reader.expect(":")?.pass_within(inner)
+            }),
+            b't' | b'f' | b'n' => ["true", "false", "null"].iter().any(|word| self.skip(word)).then_some(()),
+            _ => self.integer().map(drop),
+        }
+    }
+
     /// Calls `each` at every element of a list or member of an object.
+    #[inline(always)]
     pub fn each(&mut self, brackets: [&str; 2], mut each: impl FnMut(&mut Self) -> Option<()>) -> Option<()> {
         if self.expect(brackets[0])?.skip(brackets[1]) {
             return Some(());
@@ -118,9 +168,33 @@ impl<'a> Reader<'a> {
     }
 }
 
-/// The number of bytes before the first quote, backslash or control character. It tests eight bytes at a time.
-#[inline]
+/// The number of bytes before the first quote, backslash or control character. It tests sixteen bytes at a time.
+#[cfg(target_arch = "x86_64")]
+#[inline(always)]
 pub fn plain_length(bytes: &[u8]) -> usize {
+    use std::arch::x86_64::*;
+    let mut at = 0;
+    while let Some(chunk) = bytes[at..].first_chunk::<16>() {
+        // SAFETY: every x86-64 processor has these instructions, and the load reads only `chunk`.
+        let found = unsafe {
+            let chunk = _mm_loadu_si128(chunk.as_ptr().cast());
+            let equal_to = |byte: u8| _mm_cmpeq_epi8(chunk, _mm_set1_epi8(byte as i8));
+            let controls = _mm_cmpeq_epi8(chunk, _mm_min_epu8(chunk, _mm_set1_epi8(0x1f)));
+            _mm_movemask_epi8(_mm_or_si128(controls, _mm_or_si128(equal_to(b'"'), equal_to(b'\\'))))
+        };
+        if found != 0 {
+            return at + found.trailing_zeros() as usize;
+        }
+        at += 16;
+    }
+    at + plain_length_portably(&bytes[at..])
+}
+
+#[cfg(not(target_arch = "x86_64"))]
+pub use plain_length_portably as plain_length;
+
+/// The same for any processor. It tests eight bytes at a time.
+pub fn plain_length_portably(bytes: &[u8]) -> usize {
     const ONES: u64 = u64::MAX / 255;
     let below = |word: u64, limit: u64| word.wrapping_sub(ONES * limit) & !word & (ONES * 0x80);
     let (words, rest) = bytes.as_chunks::<8>();
@@ -142,13 +216,34 @@ pub fn decimal(text: &str) -> Option<i128> {
     if digits.is_empty() || digits.len() > 38 || (digits[0] == b'0' && text.len() > 1) {
         return None;
     }
-    let (head, tail) = digits.split_at(digits.len().saturating_sub(19));
-    let value = |part: &[u8]| {
-        let add = |sum: u64, byte: &u8| sum.wrapping_mul(10).wrapping_add(u64::from(byte & 0x0f));
-        part.iter().all(u8::is_ascii_digit).then(|| part.iter().fold(0, add)) // Nineteen digits always fit.
-    };
-    let size = i128::from(value(head)?) * 10i128.pow(19) + i128::from(value(tail)?);
+    let (head, tail) = digits.split_at(digits.len().saturating_sub(16));
+    let (highest, middle) = head.split_at(head.len().saturating_sub(16));
+    let mut size = i128::from(value_of(tail)?);
+    if !head.is_empty() {
+        size += (i128::from(value_of(highest)?) * 10i128.pow(16) + i128::from(value_of(middle)?)) * 10i128.pow(16);
+    }
     Some(if digits.len() < text.len() { -size } else { size })
+}
+
+/// The value of up to sixteen digits. It converts eight at a time, by joining neighbours into ever larger numbers.
+#[inline(always)]
+fn value_of(digits: &[u8]) -> Option<u64> {
+    const ONES: u64 = u64::MAX / 255;
+    let (first, words) = digits.as_rchunks::<8>();
+    let mut value = 0;
+    for byte in first {
+        value = 10 * value + u64::from(byte.is_ascii_digit().then(|| byte - b'0')?);
+    }
+    for word in words {
+        let singles = u64::from_be_bytes(*word) ^ (ONES * u64::from(b'0'));
+        if (singles | singles.wrapping_add(ONES * 6)) & (ONES * 0xf0) != 0 {
+            return None;
+        }
+        let pairs = (singles >> 8 & 0x00ff_00ff_00ff_00ff) * 10 + (singles & 0x00ff_00ff_00ff_00ff);
+        let fours = (pairs >> 16 & 0x0000_ffff_0000_ffff) * 100 + (pairs & 0x0000_ffff_0000_ffff);
+        value = value * 100_000_000 + (fours >> 32) * 10_000 + (fours & 0xffff_ffff);
+    }
+    Some(value)
 }
 
 /// Orders two escaped texts as their contents are ordered. Escapes would distort that.
@@ -158,7 +253,8 @@ pub fn compare(one: &str, other: &str) -> Option<Ordering> {
 
 /// Whether a text is printable ASCII that needs no escape.
 pub fn is_plain(text: &str) -> bool {
-    text.is_ascii() && plain_length(text.as_bytes()) == text.len() && !text.as_bytes().contains(&0x7f)
+    // Without an early exit, the compiler tests many bytes at once.
+    text.bytes().fold(true, |is_plain, byte| is_plain & matches!(byte, b' '..=b'~') & (byte != b'"') & (byte != b'\\'))
 }
 
 /// Appends canonical JSON. A method that takes a `name` writes a member of an object, with the comma before it.

@@ -71,7 +71,8 @@ pub fn observe<'a>(mut job: Job<'a>, shape: &Shape, event: &Event<'a>, time: Tim
     let statement = Statement { key: event.job, job: &job, shape, findings: &findings, time: time.log_time };
     let signature = statement.signature(class);
     let entry = (signature != job.signature).then(|| statement.delta(class));
-    let new_parent = Some(job.description.text(PARENT)).filter(|&new| new != parent).map(String::from);
+    let new_parent =
+        Some(job.description.text(PARENT)).filter(|new| parent.is_empty() && !new.is_empty()).map(String::from);
     let is_waiting = job.deadline < 0 || job.settle < 0;
     let body = Job { signature: &signature, ..job }.write();
     fitting(Change { body, entry, is_final: false, is_waiting, limit_due, deadline_due, parent: new_parent })

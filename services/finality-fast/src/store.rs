@@ -1,16 +1,17 @@
 //! The job store as Python sees it. `core/jobs/accelerated/state.py` describes how jobs pass between the two.
 
 use crate::contracts::Contracts;
+use crate::emitted::{Emitted, Entry};
 use crate::event::Event;
 use crate::job::Job;
 use crate::jobs::{read_kept, Jobs, Key, DEADLINE};
 use crate::json::Reader;
 use crate::limits::first_wait;
+use crate::pack::PackedEvents;
 use crate::rules::{conclude, observe, Change, Time};
 use crate::shake::Sum;
-use pyo3::intern;
 use pyo3::prelude::*;
-use pyo3::types::{PyBytes, PyDict, PyList};
+use pyo3::types::{PyBytes, PyDict};
 use std::cmp::Reverse;
 use std::collections::VecDeque;
 
@@ -44,9 +45,11 @@ impl Scene<'_> {
     }
 
     fn may_be_forgotten(&self, event: &Event) -> PyResult<bool> {
+        if self.2.is_empty() {
+            return Ok(false);
+        }
         let source = event.job.rsplitn(3, '/').last().unwrap_or_default();
-        let horizon = if self.2.is_empty() { None } else { self.2.get_item(source)? };
-        match (horizon, event.date()) {
+        match (self.2.get_item(source)?, event.date()) {
             (Some(horizon), Some(date)) => horizon.ge(date),
             _ => Ok(false),
         }
@@ -67,14 +70,13 @@ fn item_of(key: &str, body: &str) -> String {
     ["j/", key, "\0", body].concat()
 }
 
-/// `made_type` is the class `EmittedEntry` of `core/jobs/entries.py`.
 #[pyclass]
+#[derive(Default)]
 pub struct Store {
     jobs: Jobs,
     contracts: Contracts,
     /// Jobs whose settle window has ended in this step. Their outcomes have no index yet.
     settled: VecDeque<(Key, Change)>,
-    made_type: Py<PyAny>,
 }
 
 impl Store {
@@ -83,7 +85,7 @@ impl Store {
         scene: &Scene,
         event: &Event,
         at: Option<usize>,
-        value: &Bound<PyAny>,
+        value: &[u8],
     ) -> PyResult<Option<Change>> {
         let change = if let Some(at) = at {
             let job = read_kept(&self.jobs.open[at].body);
@@ -112,16 +114,21 @@ impl Store {
         key: &str,
         change: &Change,
         place: (u64, usize),
-        made: &Bound<PyList>,
+        made: &mut Emitted,
         finished: &Bound<PyDict>,
     ) -> PyResult<()> {
-        let (py, (index, ordinal)) = (made.py(), place);
-        let kind = if change.is_final { intern!(py, "outcome") } else { intern!(py, "delta") };
+        let (index, ordinal) = place;
+        let kind = if change.is_final { "outcome" } else { "delta" };
         if let Some(entry) = &change.entry {
-            made.append(self.made_type.call1(py, (index, ordinal, kind, bytes(py, entry)))?)?;
+            made.entries.push(Entry {
+                index,
+                ordinal: ordinal.try_into()?,
+                kind: kind.into(),
+                bytes: entry.as_bytes().into(),
+            });
         }
         if change.is_final {
-            finished.set_item(key, bytes(py, self.jobs.finish(key, &change.body, index)))?;
+            finished.set_item(key, bytes(finished.py(), self.jobs.finish(key, &change.body, index)))?;
         }
         Ok(())
     }
@@ -130,8 +137,8 @@ impl Store {
 #[pymethods]
 impl Store {
     #[new]
-    fn new(made_type: Py<PyAny>) -> Self {
-        Self { jobs: Jobs::default(), contracts: Contracts::default(), settled: VecDeque::new(), made_type }
+    fn new() -> Self {
+        Self::default()
     }
 
     /// Folds `values` from `number` on. Returns the number of the first event that is left to Python.
@@ -142,13 +149,21 @@ impl Store {
         values: Bound<PyAny>,
         mut number: usize,
         mut index: u64,
-        made: Bound<PyList>,
+        made: &mut Emitted,
         finished: Bound<PyDict>,
     ) -> PyResult<usize> {
         let count = values.len()?;
+        let packed = values.cast::<PackedEvents>().ok().map(Bound::get);
         while number < count {
-            let value = values.get_item(number)?;
-            let Some(event) = Event::read(value.cast::<PyBytes>()?.as_bytes()) else { break };
+            let item;
+            let value = match packed {
+                Some(packed) => packed.event(values.py(), number),
+                None => {
+                    item = values.get_item(number)?;
+                    item.cast::<PyBytes>()?.as_bytes()
+                }
+            };
+            let Some(event) = Event::read(value) else { break };
             if scene.5 < 4 && event.needs_version_4() {
                 break;
             }
@@ -160,12 +175,12 @@ impl Store {
                 continue;
             }
             let at = self.jobs.open.get_index_of(event.job);
-            let Some(change) = self.change_for(&scene, &event, at, &value)? else { break };
+            let Some(change) = self.change_for(&scene, &event, at, value)? else { break };
             index += u64::from(change.entry.is_some());
             if !change.is_final {
                 self.jobs.update(event.job, at, &change);
             }
-            self.publish(event.job, &change, (index, made.len()), &made, &finished)?;
+            self.publish(event.job, &change, (index, made.entries.len()), made, &finished)?;
             number += 1;
         }
         Ok(number)
@@ -213,12 +228,12 @@ impl Store {
         &mut self,
         count: usize,
         place: (u64, usize),
-        made: Bound<PyList>,
+        made: &mut Emitted,
         finished: Bound<PyDict>,
     ) -> PyResult<()> {
         for number in 0..count {
             let (key, change) = self.settled.pop_front().expect("`fire` has counted it");
-            self.publish(&key, &change, (place.0 + number as u64, place.1 + number), &made, &finished)?;
+            self.publish(&key, &change, (place.0 + number as u64, place.1 + number), made, &finished)?;
         }
         Ok(())
     }

@@ -60,7 +60,7 @@ fn digits(text: &str) -> Option<i64> {
 }
 
 /// Only the years 1971 to 2199, without leap seconds, and with `Z` or a full offset.
-fn rfc_3339(text: &str) -> Option<(i64, &'static str)> {
+pub fn rfc_3339(text: &str) -> Option<(i64, &'static str)> {
     let part = |from: usize, to: usize, most: i64| digits(text.get(from..to)?).filter(|&found| found <= most);
     let has = |at: usize, byte: u8| text.as_bytes().get(at) == Some(&byte);
     let (end, east) = match text.strip_suffix('Z') {

@@ -94,7 +94,9 @@ def _run(settings: AgentSettings, http: str) -> None:
     from finality.runtime.telemetry.http_endpoints import address_of, serve_pages
     from finality.runtime.telemetry.simple_metrics import plain_registry
 
-    address, pulse, stops = address_of(http) if http else None, Pulse(), []
+    address = address_of(http) if http else None
+    pulse = Pulse()
+    stops = []
     most = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
     resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
     for number in (signal.SIGTERM, signal.SIGINT, signal.SIGHUP):

@@ -22,6 +22,7 @@ from finality.features.alerts.silences import Silence
 from finality.features.alerts.try_receivers import Tried, require_testable
 from finality.features.series.destinations import is_destination
 from finality.features.series.profile import parse_labels
+from finality.options import SLACK_CHANNEL_ID
 from finality.settings import local_server_of
 from finality.settings.local_server import await_reload
 
@@ -175,7 +176,7 @@ def try_out(
     Example: finality alerts test oncall
     """
     _use_running_server(target, receiver)
-    if is_destination(receiver):
+    if is_destination(receiver) or (SLACK_CHANNEL_ID.fullmatch(receiver) and not _is_receiver(target, receiver)):
         try_destination(target, tenant, receiver, as_json)
         return
     tried = target.run(_send_test_alerts, receiver)
@@ -323,6 +324,12 @@ def _use_running_server(target: Target, receiver: str) -> None:
             )
         elif not receiver and target.backend.settings.alerts.receivers:
             require_testable(target.backend.settings.alerts)  # The API omits receivers that have only destinations.
+
+
+def _is_receiver(target: Target, name: str) -> bool:
+    if target.client is None:
+        return name in target.backend.settings.alerts.receivers
+    return any(row.name == name for row in target.client.receivers().receivers)
 
 
 def _is_open(url: str) -> bool:

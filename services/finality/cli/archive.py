@@ -93,7 +93,8 @@ def restore(
     """
     from finality.api.access.tokens import TOKENS
 
-    context, store = context_of(ctx), open_store(archive_options(ctx, location))
+    context = context_of(ctx)
+    store = open_store(archive_options(ctx, location))
     versions = report_versions(store)
     if not accept_deleted:
         versions.require_intact(store.location)

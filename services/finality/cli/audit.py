@@ -39,6 +39,7 @@ class _Kind(StrEnum):
     REPLAY = "replay"
     INTERFACE = "interface"
     GAP = "gap"
+    SUMMARY = "summary"
 
 
 @with_target(site=False)

@@ -73,4 +73,6 @@ class Offline(NamedTuple):
             recording.read(records, bar.show)
         if rejected := recording.rejected + records.refused.total():
             note(f"{counted(rejected, 'record')} rejected; 'finality sources check' shows why")
+        for line in records.zone_warnings():
+            note(line)
         return recording

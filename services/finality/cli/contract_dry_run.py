@@ -57,6 +57,7 @@ Source = Annotated[str, typer.Option(help="Use this source instead of detecting 
 MOST_RUNS = 500_000  # The most runs of a history that a command reads from the log.
 MOST_S = 3_600.0
 _NAMES = 20  # rows that a dry run shows if it selects nothing
+_TIME_LIMITS = ("runTime", "latency", "finishBy")
 _GAPS = ("unread", "unknown", "empty")
 
 
@@ -146,12 +147,13 @@ def _on_files(contracts: Sequence[Contract], records: FileRecords, limit: int, a
         present = {name: rows for name, rows in more.items() if rows}
         show_json({**numbers, "results": results, **present} | ({} if results else {"names": rehearsal.names()}))
     else:
-        _print_results(contracts, results, rehearsal, rejected, limit)
+        _print_results(contracts, results, rehearsal, rejected, limit, bool(records.zone_warnings()))
         _print_objectives(objectives)
     for line in rehearsal.schedules.notes if as_json else notes:
         note(line)
     show_notes(warnings)
-    return _Findings(counts, results, rejected + records.partly_read, records.unknown_statuses)
+    unread = rejected + records.partly_read
+    return _Findings(counts, results, unread, records.unknown_statuses, rehearsal.untimed().total())
 
 
 def _tenant_at_api(target: Target, namespace: str) -> str:
@@ -228,7 +230,12 @@ def _print_objectives(objectives: Sequence[ObjectiveResult]) -> None:
 
 
 def _print_results(
-    contracts: Sequence[Contract], results: Sequence[dict[str, Any]], rehearsal: Rehearsal, rejected: int, limit: int
+    contracts: Sequence[Contract],
+    results: Sequence[dict[str, Any]],
+    rehearsal: Rehearsal,
+    rejected: int,
+    limit: int,
+    lacks_zone: bool,
 ) -> None:
     if results or not rehearsal.said:
         show_table(("outcome", "jobs"), [(name, str(count)) for name, count in rehearsal.count(results).items()])
@@ -240,7 +247,7 @@ def _print_results(
         typer.echo(plain(f"{row['outcome']:9}  {row['job']}: {unmet_text(row)}"))
         if about := ": ".join(filter(None, (row["name"] or row["series"], short_error(row["message"])))):
             typer.echo(plain(f"{'':9}  {about}"))
-        if advice := what_to_send(row["outcome"], row["delta"], row["actual"]):
+        if advice := _advice(row, lacks_zone):
             typer.echo(plain(f"{'':9}  {advice}"))
     if 0 < limit < len(short):
         note(
@@ -254,6 +261,15 @@ def _print_results(
     note("the settle time was allowed to pass after the last event; jobs that had not ended by then are OPEN")
 
 
+def _advice(row: Mapping[str, Any], lacks_zone: bool) -> str:
+    """Say how to supply a job's missing evidence. Times that only lack a zone need not be sent again."""
+    unmet = [item for item in row["delta"] if not (lacks_zone and item in _TIME_LIMITS)]
+    advice = what_to_send(row["outcome"], unmet, row["actual"])
+    if advice == what_to_send(row["outcome"], row["delta"], row["actual"]):
+        return advice
+    return "; ".join(filter(None, ("times without a zone were left out, so name it with --zone", advice)))
+
+
 def unmet_text(row: Mapping[str, Any]) -> str:
     """Describe a job's unmet requirements, each with its expected and actual value."""
     if row.get("reason") == "NEVER_BEGAN" or ("reason" not in row and is_placeholder_key(row.get("key", ""))):
@@ -263,12 +279,13 @@ def unmet_text(row: Mapping[str, Any]) -> str:
 
 
 class _Findings(NamedTuple):
-    """A dry run's outcomes and results, and how many records were rejected or had an unknown status."""
+    """A dry run's outcomes and results, and the numbers of rejected records, unknown statuses and untimed runs."""
 
     counts: Mapping[str, int]
     results: Sequence[Mapping[str, Any]]
     unread: int
     unknown: int = 0
+    untimed: int = 0
 
 
 def _allowed_gaps(text: str) -> list[str]:
@@ -285,12 +302,13 @@ def _failures(found: _Findings, outcomes: Collection[str], allowed: Collection[s
 
     These are input that could not be evaluated, and overdue or cut-short runs that count as a listed outcome.
     """
-    gaps = {
-        "unread": found.unread and f"{counted(found.unread, 'record')} could not be read",
-        "unknown": found.unknown and f"{counted(found.unknown, 'record')} had an unknown status",
-        "empty": not any(found.counts.values()) and "no job was selected",
-    }
-    lines = [f"{text}; to accept this, add --allow {gap}" for gap, text in gaps.items() if text and gap not in allowed]
+    gaps = [
+        ("unread", found.unread and f"{counted(found.unread, 'record')} could not be read"),
+        ("unknown", found.unknown and f"{counted(found.unknown, 'record')} had an unknown status"),
+        ("unknown", found.untimed and f"{counted(found.untimed, 'run')} had unknown times"),
+        ("empty", not any(found.counts.values()) and "no job was selected"),
+    ]
+    lines = [f"{text}; to accept this, add --allow {gap}" for gap, text in gaps if text and gap not in allowed]
     for outcome, state, cause in (("OPEN", "overdue", "EXPIRED"), ("CANCELLED", "cut short", "VIOLATED")):
         jobs = [row["job"] for row in found.results if row["outcome"] == outcome and miss_of_result(row) in outcomes]
         if jobs:

@@ -11,7 +11,7 @@ from typing import Annotated
 import msgspec
 import typer
 
-from finality.cli.contract_dry_run import MOST_RUNS, EventFiles, History, Source, check_input
+from finality.cli.contract_dry_run import MOST_RUNS, History, Source, check_input
 from finality.cli.namespaces import tenants_of
 from finality.cli.output import AsJson, note, plain, show_json, show_notes
 from finality.cli.progress import Bar
@@ -23,6 +23,7 @@ from finality.core.errors import FinalityError, UsageError
 from finality.core.event import Event
 from finality.core.plurals import counted
 from finality.features.contracts.documents import Suggestions
+from finality.features.contracts.healthchecks import is_check_list, suggest_from_checks
 from finality.features.contracts.lineage import Lineage
 from finality.features.contracts.stored_runs import Effort
 from finality.features.contracts.suggest import suggest_from_events, zone_of
@@ -37,11 +38,14 @@ _NAMED = 10  # skipped series for each reason
 @with_target(had_api=True)
 def suggest(
     target: Target,
-    files: EventFiles = None,
+    files: Annotated[
+        list[Path] | None,
+        typer.Argument(help="Files of job events, or lists of checks from healthchecks.io; - = standard input."),
+    ] = None,
     history: History = "",
     output: Annotated[Path | None, typer.Option(help="Write one file for each contract to this folder.")] = None,
     tenant: Annotated[
-        str, typer.Option(help="Only series of this tenant. For --crontab, the default is that of the token.")
+        str, typer.Option(help="Only series of this tenant. For a crontab or checks, the default is that of the token.")
     ] = "",
     zone: Annotated[str, typer.Option(help="Time zone of the schedules, and of recorded times without one.")] = "",
     source: Source = "",
@@ -61,7 +65,7 @@ def suggest(
     """Write a contract for each series, with the schedule, limits and metric bounds that its past runs show.
 
     A comment in each contract says how many past runs it would have flagged, and what it notices. Nothing is
-    applied.
+    applied. A list of checks from the management API of healthchecks.io gives a contract for each check.
 
     Example: finality contracts suggest --history 30d --output contracts/
     """
@@ -74,11 +78,17 @@ def suggest(
     if dependencies and not files:
         raise UsageError("a site does not store datasets, so --dependencies needs files of OpenLineage events")
     preferred = zone_of(zone)
-    if crontab is not None:
+    checks = [] if source or mapping else list(filter(is_check_list, files or ()))
+    if checks and (checks != files or zone or dependencies):
+        raise UsageError(
+            f"{checks[0]} lists checks, which have their own zones; remove other files, --zone and --dependencies"
+        )
+    if checks:
+        found = suggest_from_checks(checks, _tenant_of_jobs(target, tenant))
+    elif crontab is not None:
         from finality.features.contracts.crontabs.suggest import suggest_from_crontab  # It loads the shell grammar.
 
-        tenant = tenant or os.environ.get("FINALITY_TENANT", "").strip() or _tenant_of_token(target)
-        found = suggest_from_crontab(crontab, tenant, zone and preferred, system_crontab)
+        found = suggest_from_crontab(crontab, _tenant_of_jobs(target, tenant), zone and preferred, system_crontab)
     elif files:
         declared = declared_source(mapping, source, tenants_of(target.ctx))
         records = FileRecords(files, source, zone, rules=rules_of(target.ctx), mapping=declared)
@@ -92,11 +102,16 @@ def suggest(
         show_json(found)
     elif output is None:
         typer.echo("---\n".join(one.text for one in found.contracts), nl=False)
-    _summarize(found, has_runs=crontab is None)
+    _summarize(found, unchanged="the checks were" if checks else "the crontab was" if crontab else "")
 
 
 class _Session(msgspec.Struct):
     tenants: list[str] | None
+
+
+def _tenant_of_jobs(target: Target, chosen: str) -> str:
+    """Return the tenant to which scripts will report."""
+    return chosen or os.environ.get("FINALITY_TENANT", "").strip() or _tenant_of_token(target)
 
 
 def _tenant_of_token(target: Target) -> str:
@@ -166,7 +181,8 @@ def _write(found: Suggestions, folder: Path) -> None:
     note(f"wrote {counted(len(paths), 'file')} to {folder}")
 
 
-def _summarize(found: Suggestions, has_runs: bool) -> None:
+def _summarize(found: Suggestions, unchanged: str) -> None:
+    """Print the notes and the totals. `unchanged` names an input that has no runs, with its verb."""
     reasons = defaultdict(list)
     for one in found.skipped:
         reasons[one.reason].append(one.series[:60])
@@ -174,8 +190,8 @@ def _summarize(found: Suggestions, has_runs: bool) -> None:
         more = f" and {len(names) - _NAMED:,} more (--json lists them all)" if len(names) > _NAMED else ""
         note(plain(f"skipped because {reason}: {', '.join(names[:_NAMED])}{more}"))
     show_notes(found.notes)
-    if not has_runs:
-        note(f"{counted(len(found.contracts), 'contract')} suggested; the crontab was not changed")
+    if unchanged:
+        note(f"{counted(len(found.contracts), 'contract')} suggested; {unchanged} not changed")
         return
     runs = sum(one.runs for one in found.contracts)
     flagged = sum(one.flagged for one in found.contracts)

@@ -230,7 +230,8 @@ def _own_stack(keep: bool) -> Iterator[Stack]:
     With `keep`, it is stored where `finality stack` finds it.
     """
     with ended_by_signals():
-        folder, name = DIRECTORY if keep else Path(".finality/demo"), f"demo-{secrets.token_hex(3)}"
+        folder = DIRECTORY if keep else Path(".finality/demo")
+        name = f"demo-{secrets.token_hex(3)}"
         try:
             stack = Stack.start(folder, name, with_dr=False, tied=not keep, progress=note)
         except KeyboardInterrupt:  # A failed start keeps its logs, but an interrupted one does not need them.
@@ -289,7 +290,8 @@ def _what_is_wrong(report: Report) -> str:
 
 
 def _print(report: Report) -> None:
-    figures, truth = report.figures, report.truth
+    figures = report.figures
+    truth = report.truth
     typer.echo(
         f"\n{figures['events_in']:,} events of {figures['jobs']:,} Google Borg jobs; contract: SUCCEEDED within 1 h"
     )

@@ -49,6 +49,7 @@ PANELS: Mapping[str, Mapping[str, tuple[str, str]]] = {
         "actions": ("actions", "app"),
         "causes": ("causes", "causes"),
         "report": ("report", "report"),
+        "summaries": ("summaries", "app"),
     },
     "Capacity": {
         "agent": ("agent", "agent"),

@@ -22,7 +22,7 @@ _LINE = 100  # characters of a message in a table
 
 
 def rules_of(ctx: typer.Context) -> RuleSettings:
-    """Return the configured settings for redaction and URL templates, or the defaults if there is no usable
+    """Return the configured settings for redaction and for each source, or the defaults if there is no usable
     configuration.
     """
     config = (ctx.obj or {}).get("config")
@@ -34,7 +34,7 @@ def rules_of(ctx: typer.Context) -> RuleSettings:
         try:
             context = local_context(config, _NO_SITE)
         except UsageError:
-            note(f"redaction and URL templates are not applied, because the configuration is invalid: {error}")
+            note(f"redaction and the sources' settings are not applied, because the configuration is invalid: {error}")
             return RuleSettings()
     return RuleSettings(with_plugins(context).redact, context.sources, secrets_of(context))
 

@@ -103,7 +103,8 @@ def run(
     row = COMPONENTS[service.value]
     bound = {"service": service.value, "site": name, **({"replica": replica} if row.has_replica else {})}
     logging = Logging(context, log_format, log_level, bound)
-    shared, traces = Shared(context, name, index), open_traces(bound, SERVICE_LOG)
+    shared = Shared(context, name, index)
+    traces = open_traces(bound, SERVICE_LOG)
     launch = Launch(
         shared, replica, slot, origin, topic or (), listen or row.address, tls_cert, tls_key, drills, traces
     )._replace(start_locked=start_locked)

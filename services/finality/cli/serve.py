@@ -87,7 +87,8 @@ def serve(
         raise UsageError("--private and --local-port apply to the local Kafka and Redis; add --local, or remove them")
     settings = LocalSettings((ctx.obj or {}).get("config"), _print_choice)
     context = settings.load() if local else context_of(ctx)
-    name, selected = choose_site(context, site), select(context, only or ())
+    name = choose_site(context, site)
+    selected = select(context, only or ())
     replica = choose_replica(context, name, replica, selected)
     addresses = {"api": listen, "validator": grpc_listen, "scaler": scaler_listen}
     _check_options(selected, addresses, tls_cert, tls_key)
@@ -107,7 +108,8 @@ def serve(
         shared = Shared(context, name, index or _INDEXES / f"{context.namespace}.{name}.sqlite")
         launch = Launch(shared, replica, cert=tls_cert, key=tls_key, drills=drills, supervised=True)
         launch = launch._replace(traces=open_traces(labels, SERVICE_LOG), announce=announce, start_locked=start_locked)
-        origin, host = Origin(load, partial(select, only=only or ())), Host(logging.form)
+        origin = Origin(load, partial(select, only=only or ()))
+        host = Host(logging.form)
         build = _builder(host, launch, origin, addresses, partitions or (2 if local else 8), log_time.value, private)
         run_process(host, Runner(labels, build, Policy(inf, is_main=True)), launch, logging, origin, http)
 

@@ -163,7 +163,8 @@ def redis_users(
     if not rows or any(len(row) != 2 for row in rows):
         raise UsageError(f"{passwords}: each line must have the form 'VOTER PASSWORD'")
     handle = open_site(context_of(ctx), site)
-    names, voters = vote_store_names(handle), dict(rows)
+    names = vote_store_names(handle)
+    voters = dict(rows)
     # A voter may have the same name as a user of the job table.
     free = voters.keys() - set(handle.context.site(site).voters)
     others = {name: voters.pop(name) for name in _TABLE_USERS if name in free}
@@ -241,7 +242,8 @@ def resume(
         raise UsageError(
             f"{topic} partition {partition} does not exist; the output topics are {', '.join(PLAIN_TOPICS)}"
         )
-    seen, last = None, 0
+    seen = None
+    last = 0
     for attested in entries_left(handle, partition):
         last = max(last, attested.number)
         if last == after:

@@ -81,7 +81,8 @@ def _show_commands(commands: list[bytes]) -> None:
 
 def _judge(report: dict[str, Any], commands: int) -> None:
     """Raise `Failed` if records or commands are still to be recovered."""
-    old, new = report["from"]["site"], report["to"]["site"]
+    old = report["from"]["site"]
+    new = report["to"]["site"]
     copies = sum(row["fate"] == "OPEN" and row["kind"] == "command" for row in report["orphans"])
     records = report["sums"]["fates"]["OPEN"] - copies
     unread = report["sums"]["unread"]
@@ -119,7 +120,8 @@ def _line_of(record: Record) -> str:
 
 def _show(report: dict[str, Any]) -> None:
     """Print the report as text."""
-    old, new = report["from"]["site"], report["to"]["site"]
+    old = report["from"]["site"]
+    new = report["to"]["site"]
     fenced = f" ({old}: {plain(report['ordered']['fenced'])})" if report["ordered"]["fenced"] else ""
     typer.echo(
         f"epoch {report['epoch']}: {new} took over from {old} at {report['ordered']['at']}, {report['kind']}{fenced}"
@@ -143,7 +145,8 @@ def _show(report: dict[str, Any]) -> None:
     show_table((*columns, f"records only {old}", f"entries only {old}", f"entries only {new}"), rows)
     if not report["complete"]:
         return
-    point, fates = report["recovery_point"], report["sums"]["fates"]
+    point = report["recovery_point"]
+    fates = report["sums"]["fates"]
     if any(fates.values()):
         counts = ", ".join(f"{count} {fate}" for fate, count in fates.items() if count)
         typer.echo(

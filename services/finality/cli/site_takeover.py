@@ -100,7 +100,8 @@ def takeover(
 
 def _show(document: dict[str, Any]) -> None:
     """Print the result of a switchover or failover as text."""
-    old, new = document["from"], document["to"]
+    old = document["from"]
+    new = document["to"]
     if not document["ordered"]:
         typer.echo(f"{new} is ready to take over from {old}; nothing was changed")
         return

@@ -15,7 +15,7 @@ from finality.core.errors import UsageError
 from finality.sources.declared.document import SourceError, load_source_documents, read_source_documents
 from finality.sources.declared.mapping import Declared, compile_source
 from finality.sources.declared.presets import preset_names, preset_text
-from finality.sources.files import FileRecords
+from finality.sources.files import FileRecords, label_of
 from finality.sources.suggesting.suggest import suggest_for_file
 
 __all__ = ["MappingFile", "declared_source", "mapping_warnings", "preset", "suggest"]
@@ -51,10 +51,10 @@ def declared_source(mapping: Path | None, source: str, tenant_of: TenantOf = str
 
 def mapping_warnings(records: FileRecords, with_problems: bool = False) -> list[str]:
     """Return warnings about skipped records, and about mapping paths that matched nothing and may be misspelt."""
-    lines = []
+    lines: list[str] = []
     if with_problems:
-        for word, count in records.unknown.most_common(_SHOWN):
-            lines.append(f"unknown: {word} ({count})")
+        common = [f"{label_of(word)}: {word} ({count})" for word, count in records.unknown.most_common(_SHOWN)]
+        lines += dict.fromkeys((*records.zone_warnings(), *common))
         for code, count in records.refused.most_common(_SHOWN):
             lines.append(f"rejected: {code} ({count}), first {records.first[code]}")
     if records.skipped:

@@ -29,7 +29,8 @@ from finality.core.log.genesis import FOLD_VERSION, Genesis, Parameters, Voters
 from finality.core.plurals import counted
 from finality.core.records import EVENT
 from finality.runtime.stderr_messages import note
-from finality.sources.files import FileRecords
+from finality.sources.base import NOT_COUNTED
+from finality.sources.files import FileRecords, label_of
 from finality.sources.lookalike_names import lookalike_series
 from finality.sources.registry import SOURCES
 from finality.sources.suggesting.id_uniqueness import RunIdentity
@@ -119,7 +120,7 @@ def _show(found: dict[str, Any], limit: int) -> None:
     for code, count in list(found["rejections"].items())[:_CODES]:
         note(f"  rejected: {code} ({count}), first {plain(found['first_rejections'][code])}")
     for word, count in list(found["unknown_words"].items())[:_CODES]:
-        note(f"  unknown: {plain(word)} ({count})")
+        note(f"  {label_of(word)}: {plain(word)} ({count})")
     for row in [row for row in found["evidence"] if row["ended"]][:_KINDS]:
         note(
             f"a contract for source {plain(row['source'])}, kind {plain(row['kind'])} can evaluate the runTime of "
@@ -167,7 +168,6 @@ def check_files(files: list[Path], source: str = "", zone: str = "") -> dict[str
 
 
 def _check(records: FileRecords) -> dict[str, Any]:
-    words: Counter[str] = Counter()
     seen: set[bytes] = set()  # Only hashes are kept, because a file may be larger than memory.
     unknown = duplicates = 0
     fold = _rehearsal()
@@ -179,8 +179,7 @@ def _check(records: FileRecords) -> dict[str, Any]:
             digest = sha256(reading.value).digest()
             duplicates += digest in seen
             seen.add(digest)
-            words.update(mapped.unknown)
-            unknown += bool(mapped.unknown)
+            unknown += any(not word.endswith(NOT_COUNTED) for word in mapped.unknown)
             for event in mapped.events:
                 position += 1
                 identity.take(event)
@@ -205,7 +204,7 @@ def _check(records: FileRecords) -> dict[str, Any]:
         "by_phase": dict(sorted(Counter(job["phase"] for job in jobs).items())),
         "rejections": dict(records.refused.most_common()),
         "first_rejections": records.first,
-        "unknown_words": dict(words.most_common()),
+        "unknown_words": dict(records.unknown.most_common()),
         "evidence": _evidence(found),
     } | {name: value for name, value in optional.items() if value}
 

@@ -55,13 +55,16 @@ class _EventLog:
     """Reads new events from Dagster's event log, run by run, because its default storage has one database per run."""
 
     def __init__(self, dagster: Any, instance: Any, since: datetime) -> None:
-        self._dagster, self._instance, self._since = dagster, instance, since
+        self._dagster = dagster
+        self._instance = instance
+        self._since = since
         self._names = {dagster.DagsterEventType[name]: name for name in _EVENTS}
         self._positions: dict[str, _Position] = {}
 
     def records(self) -> Iterator[dict[str, Any]]:
         """The new events of all runs that are open or have changed."""
-        began, seen = datetime.now(UTC), set()
+        began = datetime.now(UTC)
+        seen = set()
         active = [self._dagster.DagsterRunStatus[name] for name in ("STARTED", "CANCELING")]
         for terms in ({"statuses": active}, {"updated_after": self._since}):
             for run in self._runs(self._dagster.RunsFilter(**terms)):
@@ -87,7 +90,8 @@ class _EventLog:
             page = self._instance.get_records_for_run(run.run_id, position.cursor, set(self._names), _PAGE)
             position.cursor = page.cursor
             for entry in (row.event_log_entry for row in page.records):
-                name, step = self._names[entry.dagster_event.event_type], entry.step_key
+                name = self._names[entry.dagster_event.event_type]
+                step = entry.step_key
                 at = datetime.fromtimestamp(entry.timestamp, UTC).isoformat()
                 record = shared | {"dagster_event": name, "timestamp": at}
                 if name.startswith("STEP_"):

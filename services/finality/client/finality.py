@@ -236,7 +236,8 @@ class Finality(Operations):
             line = msgspec.json.encode(event)
             if lines and size + len(line) > _BODY:
                 sent += self._send_in_turn(source, lines, sent)
-                lines, size = [], 0
+                lines = []
+                size = 0
             lines.append(line)
             size += len(line) + 1
         return sent + (self._send_in_turn(source, lines, sent) if lines else 0)
@@ -261,10 +262,8 @@ class Finality(Operations):
             except Refused as error:
                 if error.status != 404:
                     raise
-                answered, said = (
-                    time.monotonic(),
-                    "is unknown: no event has reported it, or the token does not have permission to see it",
-                )
+                answered = time.monotonic()
+                said = "is unknown: no event has reported it, or the token does not have permission to see it"
             except Unavailable as error:
                 if time.monotonic() - answered > self._patience:
                     raise
@@ -324,7 +323,8 @@ class Finality(Operations):
                 time.sleep(max(1.0, error.retry_after))
 
     def _send(self, source: str, lines: list[bytes]) -> int:
-        path, body = f"/events/{quote(source, safe='')}", b"\n".join(lines)
+        path = f"/events/{quote(source, safe='')}"
+        body = b"\n".join(lines)
 
         def ask(server: Server) -> int:
             answer = server.ask(path, self._timeout, "POST", body, "application/x-ndjson")

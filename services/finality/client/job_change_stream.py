@@ -103,7 +103,9 @@ def _events(lines: Iterable[bytes]) -> Iterator[_Event]:
                 data.append(content)
             elif not name:  # the end of an event, or a comment
                 yield _Event(kind if data else "", place if data else "", b"\n".join(data))
-                kind, place, data = "", "", []
+                kind = ""
+                place = ""
+                data = []
     # A ValueError means that the response was closed meanwhile.
     except (OSError, http.client.HTTPException, ValueError) as error:
         raise Unavailable(f"the stream was interrupted: {error}") from None

@@ -165,6 +165,23 @@ class Operations(ABC):
         fields = {"notify": list(notify), "series": series, "contract": contract, "tenant": tenant, "reason": reason}
         return self.call("/destinations/set", fields, Document)
 
+    def summaries(self) -> list[Document]:
+        """The receivers and the destinations that get a daily or weekly summary."""
+        return self.call("/summaries/list", {}, list[Document], read_only=True)
+
+    def set_summary(self, destination: str, every: str, *, zone: str = "UTC", tenant: str = "") -> Document:
+        """Send a Slack channel or a mail address a summary at a time such as `Mon 08:00`."""
+        fields = {"destination": destination, "every": every, "zone": zone, "tenant": tenant}
+        return self.call("/summaries/set", fields, Document)
+
+    def remove_summary(self, destination: str, *, tenant: str = "") -> None:
+        """End the summaries of a Slack channel or a mail address."""
+        self.call("/summaries/remove", {"destination": destination, "tenant": tenant}, object)
+
+    def preview_summary(self, recipient: str, *, tenant: str = "") -> Document:
+        """The summary that a receiver or a destination would get now."""
+        return self.call("/summaries/preview", {"recipient": recipient, "tenant": tenant}, Document, read_only=True)
+
     def test_destination(self, destination: str, *, tenant: str = "") -> Document:
         """Send a test message to a Slack channel or a mail address."""
         return self.call("/destinations/test", {"destination": destination, "tenant": tenant}, Document)

@@ -43,12 +43,16 @@ class ReportedBlock:
         return self._run
 
     def __exit__(self, kind: object, error: BaseException | None, frames: TracebackType | None) -> None:
-        phase, reason, message = "SUCCEEDED", "", ""
+        phase = "SUCCEEDED"
+        reason = ""
+        message = ""
         if error is not None and not (isinstance(error, SystemExit) and error.code in (None, 0)):
             phase, reason = ("CANCELLED", "SIGNAL") if isinstance(error, KeyboardInterrupt) else ("FAILED", "ERROR")
             message = "".join(traceback.format_exception(type(error), error, frames))
         if isinstance(error, GeneratorExit):
-            phase, reason, message = "CANCELLED", "", "The generator was closed before its end."
+            phase = "CANCELLED"
+            reason = ""
+            message = "The generator was closed before its end."
         if os.getpid() == self._process:  # A forked worker that leaves the block does not end the run.
             used = {"cpu_seconds": round(_cpu_seconds() - self._cpu_before, 3), **_peak_memory()}
             self._run.end(phase, reason, message, used)

@@ -71,7 +71,14 @@ def build(launch: Launch) -> HttpService:
             receiver_routes(gate, lambda: shared.context.alerts),
             issuer_routes(gate, gate.issuer, context.api.oidc.callback, context.api.oidc.session),
             intake_routes(context, gate, outbox, buckets),
-            script_routes(Admission(gate, outbox, buckets), runs, backend.rules, backend.runs.index, outputs),
+            script_routes(
+                Admission(gate, outbox, buckets),
+                runs,
+                backend.rules,
+                backend.runs.index,
+                outputs,
+                backend.contracts.as_set,
+            ),
             job_alert_routes(backend, gate),
             agent_routes(backend, Admission(gate, outbox, buckets), by_root),
         ]

@@ -36,7 +36,8 @@ def check(context: Context) -> None:
 
 def build(launch: Launch) -> Loop:
     """Build the collectors. They wait while another site is active."""
-    shared, options = launch.shared, launch.shared.context.collectors
+    shared = launch.shared
+    options = launch.shared.context.collectors
     site = open_site(shared.context, shared.site)
     with ExitStack() as on_failure:
         notes = shared.notes()

@@ -39,7 +39,8 @@ def _origin(launch: Launch) -> OpenSite | None:
 
 def ingest(launch: Launch) -> Loop:
     """Build the ingest service, which reads the source topics of its own site or of `launch.origin`."""
-    site, origin = _own(launch), _origin(launch)
+    site = _own(launch)
+    origin = _origin(launch)
     loop = ingest_of(site, launch.topics, traces=launch.traces, origin=origin, stands_by=bool(launch.origin))
     if not site.context.topics.allow or launch.topics:
         return loop

@@ -28,7 +28,8 @@ from finality.site.takeover.finish_unattended import COMPLETED, complete_takeove
 __all__ = ["SiteUpkeep"]
 
 _PATIENCE_S = 30.0
-_AGAIN_S, _RETRY_S = 0.5, 5.0
+_AGAIN_S = 0.5
+_RETRY_S = 5.0
 
 
 class _Background:
@@ -38,9 +39,11 @@ class _Background:
     """
 
     def __init__(self, name: str, pool: Executor) -> None:
-        self._name, self._pool = name, pool
+        self._name = name
+        self._pool = pool
         self._running: Future[int | None] | None = None
-        self._due, self._failing_since = -inf, inf
+        self._due = -inf
+        self._failing_since = inf
 
     def step(self, work: Callable[[], int | None] | None, now: float) -> int | None:
         """Start `work` if it is given, due and not running.
@@ -77,8 +80,11 @@ class SiteUpkeep:
     """
 
     def __init__(self, shared: Shared, notes: Notes, clock: Clock, pool: Executor) -> None:
-        self._context, self._site, self._active = shared.context, shared.site, shared.active_site()
-        self._notes, self._clock = notes, clock
+        self._context = shared.context
+        self._site = shared.site
+        self._active = shared.active_site()
+        self._notes = notes
+        self._clock = clock
         self._commands = _Background("replicate-commands", pool)
         self._takeover = _Background("complete-takeover", pool)
         self._sources = _Background("complete-sources", pool)
@@ -89,7 +95,8 @@ class SiteUpkeep:
         """Start the background tasks that are due, and collect their results. This never blocks."""
         if (epoch := self._active.epoch()) is None:
             return
-        now, wall = self._clock.monotonic_ns() / 1e9, self._clock.wall_ns()
+        now = self._clock.monotonic_ns() / 1e9
+        wall = self._clock.wall_ns()
         is_behind = self._active.last_command(self._site) < self._active.last_command(epoch.active.site)
         is_copied = is_behind and self._context.site(self._site).fed_by == "copier"
         self._commands.step(partial(self._replicate, epoch) if is_copied else None, now)
@@ -105,7 +112,8 @@ class SiteUpkeep:
 
         The wait lasts at most 30 seconds, because alerts without their rules are better than none.
         """
-        epoch, now = self._active.epoch(), self._clock.monotonic_ns() / 1e9
+        epoch = self._active.epoch()
+        now = self._clock.monotonic_ns() / 1e9
         if epoch is None or not self._is_taking_over(epoch):
             return False
         self._waiting_since = min(self._waiting_since, now)

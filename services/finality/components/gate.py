@@ -22,7 +22,8 @@ def gate_of(launch: Launch) -> tuple[Address, Gate]:
     `DependencyError` under `serve`: creating a token needs the topics that `serve` creates, so it has to keep running.
     With `start_locked` it is served anyway. That is safe, because only a loopback address allows anonymous access.
     """
-    address, shared = address_of(launch.listen, "--listen"), launch.shared
+    address = address_of(launch.listen, "--listen")
+    shared = launch.shared
     is_local = address.host in _LOOPBACK
     gate = access_of(shared.context, shared.site, is_local=is_local, notes=shared.notes())
     if not (is_local or gate.knows_anybody or launch.start_locked):

@@ -33,7 +33,9 @@ class Behaviour(NamedTuple):
 
 
 _ENDED_NS = 7 * 86_400 * 10**9  # A restored alert that has ended is kept this long.
-_COPIED, _RESTORED, _OWN = "Replicated", "Restored", "Each site has its own"
+_COPIED = "Replicated"
+_RESTORED = "Restored"
+_OWN = "Each site has its own"
 TOPICS = (
     Behaviour("input log", "Replicated by the copier", _RESTORED),
     Behaviour("control", "Replicated by the standby's validator", _RESTORED),
@@ -49,7 +51,7 @@ NOTES = (
     Behaviour("token token-use receiver-test audit audit-sent sender-key rejected-report", _COPIED, _RESTORED),
     Behaviour("order approval actions redaction", _COPIED, _RESTORED),
     Behaviour("alert alert-closing alert-heartbeat alert-message alert-miss alert-unwanted", _COPIED, _RESTORED),
-    Behaviour("acknowledgement silence system-alert", _COPIED, _RESTORED),
+    Behaviour("acknowledgement silence system-alert summary summary-sent", _COPIED, _RESTORED),
     Behaviour("destinations series series-break series-share excuse series-names receiver-names", _COPIED, _RESTORED),
     Behaviour("alert-mark", "Replicated, and checked against the log", "Restored, and checked against the log"),
     Behaviour("source", "Replicated; a returning site adds its offsets", _RESTORED),

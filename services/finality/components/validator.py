@@ -14,11 +14,13 @@ from finality.core.errors import UsageError
 from finality.core.interfaces import Clock
 from finality.core.metrics import Figure
 from finality.core.notes import Followed
+from finality.features.alerts.http_post import receiver_route
 from finality.features.alerts.rate_limited_sender import Senders
 from finality.features.alerts.receivers.factory import kind_of
 from finality.features.alerts.service import Alerting
 from finality.features.alerts.top_causes import TopCauses
 from finality.features.self_monitoring.monitor import Monitor
+from finality.features.summaries.subscriptions import check_receivers
 from finality.host.shared_resources import Shared
 from finality.runtime.telemetry.http_endpoints import Address
 from finality.settings import Context
@@ -97,9 +99,11 @@ class ValidatorService(Validator):
 
 
 def check(context: Context) -> None:
-    """Raise `UsageError` if the key of a receiver cannot be used."""
+    """Raise `UsageError` if the key, the route or the summary of a receiver cannot be used."""
+    check_receivers(context.alerts.receivers)
     for name, row in context.alerts.receivers.items():
         kind_of(name, row)
+    receiver_route(context.alerts)
 
 
 def _alerting(shared: Shared, clock: Clock, on_failure: ExitStack) -> Alerting:
@@ -115,7 +119,8 @@ def build(launch: Launch) -> Validator:
     """Build the validator, with the gRPC job stream if `launch.listen` is set."""
     if launch.listen:
         return _with_stream(launch, LOOK_S)
-    shared, clock = launch.shared, SystemClock()
+    shared = launch.shared
+    clock = SystemClock()
     with ExitStack() as on_failure:
         notes = shared.notes()
         on_failure.callback(notes.close)
@@ -129,7 +134,8 @@ def _with_stream(launch: Launch, look_s: float) -> ValidatorService:
     _stream_class()
     from finality.components.gate import gate_of
 
-    shared, clock = launch.shared, SystemClock()
+    shared = launch.shared
+    clock = SystemClock()
     with ExitStack() as on_failure:
         address, gate = gate_of(launch)
         on_failure.callback(gate.close)

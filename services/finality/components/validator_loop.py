@@ -101,7 +101,8 @@ class Validator:
         self.notes = notes
         self.monitor: Monitor | None = None
         self._drift = Drift()
-        self._inbox, self._starts = _Inbox(), 0
+        self._inbox = _Inbox()
+        self._starts = 0
         self._index = shared.index()
         self._index.subscribe(self._inbox)
         self._pool = pool or ThreadPoolExecutor(8, "probe")

@@ -9,6 +9,7 @@ from functools import partial
 
 from finality.core.contracts.contract import Contract
 from finality.core.contracts.parse_durations import parse_written_duration
+from finality.core.heartbeat_probe import SYSTEM_TENANT
 from finality.core.interfaces import Clock
 from finality.core.metrics import Figure
 from finality.core.notes import Followed
@@ -40,6 +41,7 @@ from finality.features.schedules.slot_pauses_and_labels import SeriesSlots
 from finality.features.self_monitoring.monitor_liveness import PRESENCES
 from finality.features.series.retirement_and_excuse_expiry import end_retirements, expire_excuses
 from finality.features.series.settings_lookup import Registry
+from finality.features.summaries.sender import SiteState, SummarySender
 from finality.host.shared_resources import Shared
 from finality.index.contract_version_cache import SplitLabels
 from finality.index.read_index import Row
@@ -54,7 +56,9 @@ __all__ = ["CAUGHT_UP", "ActiveTasks"]
 CAUGHT_UP = 1_000  # An index that lags by at most this many log records has caught up.
 _MAX_VERSIONS = 20_000
 _FRESH_S = 20.0
-_SOON_S, _RETURN_S, _HOUR_S = 2.0, 5.0, 3_600.0
+_SOON_S = 2.0
+_RETURN_S = 5.0
+_HOUR_S = 3_600.0
 _PATIENCE_S = 5.0  # for the first read of the contracts
 
 
@@ -74,9 +78,15 @@ class ActiveTasks:
         pool: Executor,
         every_s: float,
     ) -> None:
-        self._index, self._active, self._clock = shared.index(), shared.active_site(), clock
-        site, jobs, options = self._index.opened(), self._index.jobs, shared.context.alerts
-        self._site, self._notes, self._context = site, notes, shared.context
+        self._index = shared.index()
+        self._active = shared.active_site()
+        self._clock = clock
+        site = self._index.opened()
+        jobs = self._index.jobs
+        options = shared.context.alerts
+        self._site = site
+        self._notes = notes
+        self._context = shared.context
         self._alerting = alerting
         registry = self._registry = Registry(notes.notes, clock.wall_ns)
         self._max_age_ms = parse_written_duration(options.max_age) // 10**6
@@ -85,7 +95,8 @@ class ActiveTasks:
         self._contracts: list[Contract] | None = None
         self._history: ContractHistory | None = None
         self._history_of: list[tuple[int, int]] | None = None  # the commands that were applied when it was read
-        self._is_outdated, self._drift_at = False, 0
+        self._is_outdated = False
+        self._drift_at = 0
         self._outages = Outages(notes.notes)
         self._collectors = CollectorLag(shared.context, notes.notes)
         known_until = self._collectors.known_until
@@ -138,17 +149,22 @@ class ActiveTasks:
         self._budgets = Budgets(jobs, alerting, clock, self._problems.problem, self._now, self._problems.is_history)
         probes = Probes(options.probes, pool, options.probe_proxy, options.ca_file)
         self._open_jobs = OpenJobAlerts(jobs, alerting, self._problems.problem, probes, clock)
-        ledger, trail = Ledger(), Trail(site)
+        ledger = Ledger()
+        trail = Trail(site)
         rollouts = RolloutSite(jobs, partial(ledger.read, site), partial(send, site, ledger), known_until)
         self._rollouts = RolloutController(rollouts, notes.notes, clock, pool)
         self._changes = ChangeSender(
             options, notes.notes, clock, lambda: trail.changes(notes.notes, clock.wall_ns()), alerting.senders
         )
         self._approvals = Approvals(options, jobs, alerting, notes.notes, clock, self._problems.problem)
+        self._summaries = SummarySender(options, notes.notes, clock, self._current_state, pool, alerting.senders)
+        self._count_tenants()
         self._table = TaskTable("validator", self._tasks(drift, every_s), clock)
 
     def _tasks(self, drift: Drift, every_s: float) -> list[Task]:
-        jobs, registry, days = self._index.jobs, self._registry, self._context.index.retention_days
+        jobs = self._index.jobs
+        registry = self._registry
+        days = self._context.index.retention_days
         return [
             Task("uptime", self._record_uptime),
             Task("collectors", self._follow_collectors),
@@ -173,6 +189,9 @@ class ActiveTasks:
             Task("forecast", partial(self._with_contracts, self._check_risks), every_s),
             Task("last-selected", partial(self._with_contracts, self._record_selected), every_s),
             Task("known-names", self._publish_names, every_s),
+            Task("tenants", self._count_tenants, _RETURN_S),
+            Task("summaries", self._summaries.plan, _SOON_S),
+            Task("summary-delivery", self._summaries.deliver),
             Task("excuses", partial(expire_excuses, jobs, registry, days), _HOUR_S),
         ]
 
@@ -195,13 +214,14 @@ class ActiveTasks:
     def figures(self) -> list[Figure]:
         """The metrics of all tasks."""
         parts = (self.evidence, self._rollouts, self._changes, self._collectors, self._budgets, self._open_jobs)
-        return [figure for part in (*parts, self._table) for figure in part.figures()]
+        return [figure for part in (*parts, self._summaries, self._table) for figure in part.figures()]
 
     def close(self) -> None:
         """Release the connections and threads."""
         with ExitStack() as closing:
             for part in (self._table, self.schedules, self._changes, self.evidence, self._attempts, self._own_events):
                 closing.callback(part.close)
+            closing.callback(self._summaries.close)
 
     def _notice_attempts(self, row: Row) -> None:
         self._attempts.notice(row)
@@ -264,6 +284,17 @@ class ActiveTasks:
 
     def _publish_names(self) -> None:
         publish_names(self._index.jobs, self._context.alerts.receivers, self._notes.notes, self._clock.wall_ns())
+
+    def _count_tenants(self) -> None:
+        tenants = self._index.jobs.tenants() - {SYSTEM_TENANT}
+        tenants |= {contract.tenant for contract in self._contracts or ()}
+        self._alerting.only_tenant = tenants.pop() if len(tenants) == 1 else ""
+
+    def _current_state(self) -> SiteState | None:
+        is_current = self.schedules.is_current and 0 <= self._index.behind() <= CAUGHT_UP
+        if not is_current or self._contracts is None or self._history is None:
+            return None
+        return SiteState(self._index.jobs, self._contracts, self._history, self._alerting.only_tenant)
 
     def _now(self) -> int:
         """Return the wall-clock time in ns, or the log time at a site where events drive log time."""

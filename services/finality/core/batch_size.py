@@ -9,7 +9,8 @@ from finality.core.records import Record
 __all__ = ["Portion"]
 
 _BYTES = 300_000  # some two thousand events, which take 20 to 50 ms
-_FIRST, _LEAST = 20, 4
+_FIRST = 20
+_LEAST = 4
 
 
 class Portion:

@@ -154,7 +154,8 @@ class _Scan:
         selected: set[str] = set()
         optional: set[str] = set()
         for at, token in enumerate(self.tokens):
-            before, after = self._text(at - 1), self._text(at + 1)
+            before = self._text(at - 1)
+            after = self._text(at + 1)
             if token.text == "." and not (self._kind(at - 1) in ("word", "text") or before in (")", "]")):
                 raise ValueError(f"has a name that starts with a dot at character {token.at + 1}; remove the dot")
             if token.text in ("/", "%") and not (self._kind(at + 1) == "number" and float(after) != 0):
@@ -218,7 +219,8 @@ class _Scan:
         """Return the expression on one line with integer literals as doubles, and each character's position in the
         source.
         """
-        text, origin = "", []
+        text = ""
+        origin = []
         for token in self.tokens:
             piece = f"{token.text}.0 " if token.kind == "number" and token.text.isdecimal() else f"{token.text} "
             text += piece

@@ -255,7 +255,11 @@ def check_event(event: Event, key_is_known: bool = False) -> None:
 
 def fault_of(event: Event) -> str:
     """Describe the first invalid field among an event's common fields, or return "". It does not check the job key."""
-    at, start, end, created, revision = event.at, event.start, event.end, event.created, event.revision
+    at = event.at
+    start = event.start
+    end = event.end
+    created = event.created
+    revision = event.revision
     if event.phase and event.phase not in _RANKS:
         return "phase is none of the known ones"
     if (

@@ -219,6 +219,9 @@ FIGURES: Mapping[str, MetricDefinition] = {
     "finality_unsent_changes": MetricDefinition(
         "gauge", "Audit trail entries that a receiver has not accepted", ("receiver",)
     ),
+    "finality_unsent_summaries": MetricDefinition(
+        "gauge", "Recipients whose due summary a receiver has not accepted", ("receiver",)
+    ),
     "finality_rollout_percent": MetricDefinition(
         "gauge", "The share of new runs in a running rollout", ("tenant", "contract")
     ),

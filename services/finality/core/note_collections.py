@@ -178,7 +178,8 @@ class Index(Generic[_T]):
     """
 
     def __init__(self, collection: Collection[_T], group_of: Callable[[_T], Hashable]) -> None:
-        self._collection, self._group_of = collection, group_of
+        self._collection = collection
+        self._group_of = group_of
 
     def attach(self, notes: Notes) -> None:
         """Register the index with `notes`, which then keeps it up to date.
@@ -203,13 +204,15 @@ class Derived(Generic[_T]):
     """
 
     def __init__(self, build: Callable[[Notes, int], _T], *collections: Collection[Any]) -> None:
-        self._build, self._collections = build, collections
+        self._build = build
+        self._collections = collections
         self._known: tuple[object, _T] | None = None
 
     def get(self, notes: Notes, now: int) -> _T:
         """Return the cached value, rebuilding it first if a collection has changed."""
         tables = [notes.table(collection.kind) for collection in self._collections]
-        state, known = [(table, table.revision, table.count_expired(now)) for table in tables], self._known
+        state = [(table, table.revision, table.count_expired(now)) for table in tables]
+        known = self._known
         if known is None or known[0] != state:
             known = self._known = (state, self._build(notes, now))
         return known[1]
@@ -217,7 +220,9 @@ class Derived(Generic[_T]):
 
 class _View(Mapping[str, _T]):
     def __init__(self, collection: Collection[_T], notes: Notes, now: int) -> None:
-        self._collection, self._notes, self._now = collection, notes, now
+        self._collection = collection
+        self._notes = notes
+        self._now = now
 
     def __getitem__(self, ident: str) -> _T:
         if (document := self._collection.get(self._notes, ident, self._now)) is None:
@@ -241,7 +246,8 @@ class _View(Mapping[str, _T]):
 
 
 def _require_room(table: NoteTable, limit: Limit, share: float, tenant: str, now: int) -> None:
-    maximum, count = int(limit.maximum * share), table.count(now, tenant if limit.per_tenant else None)
+    maximum = int(limit.maximum * share)
+    count = table.count(now, tenant if limit.per_tenant else None)
     if count < maximum:
         return
     if limit.per_tenant or not has_room(maximum, count, table.counts_by_tenant(now), [tenant], 2 * limit.maximum):

@@ -119,16 +119,19 @@ class Notes:
 
         After the first call for a topic, it compares only the keys that were missing, have changed or have expired.
         """
-        keys, since = self._unchecked.get(place, {}), self._checked_at.get(place)
+        keys = self._unchecked.get(place, {})
+        since = self._checked_at.get(place)
         for table in self._tables.copy().values():
             keys.update(dict.fromkeys(table.entries if since is None else table.expiring(*sorted((since, now)))))
-        there, found = self._last.get(place, {}), {}
+        there = self._last.get(place, {})
+        found = {}
         for key in keys:
             if (entry := self._entry(key)) is not None:
                 wanted = None if entry.has_ended(now) else entry.value
                 if there.get(key) != wanted:
                     found[key] = wanted
-        self._unchecked[place], self._checked_at[place] = dict.fromkeys(found), now
+        self._unchecked[place] = dict.fromkeys(found)
+        self._checked_at[place] = now
         return found
 
     def drop_ended(self, now: int, home: str | None = None) -> list[bytes]:

@@ -55,7 +55,8 @@ class Scrubber:
     def __init__(self, secrets: Iterable[str] = (), common_forms: bool = True, patterns: Sequence[Any] = ()) -> None:
         self._secrets = frozenset(filter(None, secrets))
         self.known = tuple({text for secret in self._secrets for text in _spellings(secret)})
-        self.common_forms, self._patterns = common_forms, patterns
+        self.common_forms = common_forms
+        self._patterns = patterns
 
     def knowing(self, secrets: Iterable[str]) -> Scrubber:
         """Return a copy of this scrubber that also masks the literal values in `secrets`."""
@@ -86,13 +87,16 @@ def _spellings(secret: str) -> tuple[str, ...]:
 
 def _private_keys(data: bytes) -> Iterator[_Span]:
     """Yield the spans of PEM private keys. A truncated key extends to the start or the end of the text."""
-    start, is_open = 0, False
+    start = 0
+    is_open = False
     for line in _KEY_LINE.finditer(data):
         if line[1] == b"END":
             yield start, line.end()
-            start, is_open = line.end(), False
+            start = line.end()
+            is_open = False
         elif not is_open:
-            start, is_open = line.start(), True
+            start = line.start()
+            is_open = True
     if is_open:
         yield start, len(data)
 

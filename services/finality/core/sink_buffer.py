@@ -13,6 +13,8 @@ from __future__ import annotations
 
 from bisect import bisect_right
 from collections import deque
+from collections.abc import Iterator, Sequence
+from itertools import chain
 from operator import attrgetter
 
 from finality.core.errors import IntegrityFault
@@ -20,9 +22,36 @@ from finality.core.interfaces import Sink
 from finality.core.progress import Work
 from finality.core.records import Out
 
-__all__ = ["Transfer"]
+__all__ = ["Transfer", "records_after"]
 
 _place_of = attrgetter("place")
+
+
+def records_after(records: Sequence[Out], place: int) -> Sequence[Out]:
+    """Return the records that come after a position. There must be at least one record."""
+    if records[0].place > place:
+        return records
+    if records[-1].place <= place:
+        return ()
+    return records[bisect_right(records, place, key=_place_of) :]
+
+
+def _size_of(records: Sequence[Out]) -> int:
+    known: int | None = getattr(records, "size", None)  # The accelerator knows it without building the records.
+    return sum([len(record.value or b"") for record in records]) if known is None else known
+
+
+class _Batch:
+    """The records of one submit, in groups."""
+
+    def __init__(self, groups: list[Sequence[Out]]) -> None:
+        self._groups = groups
+
+    def __len__(self) -> int:
+        return sum(map(len, self._groups))
+
+    def __iter__(self) -> Iterator[Out]:
+        return chain.from_iterable(self._groups)
 
 
 class Transfer:
@@ -31,28 +60,40 @@ class Transfer:
 
     `tail` is the highest position in the target, or -1 before the first report. `opened` counts how often the sink has
     opened, and `size` is the total size of the buffered values in bytes.
+
+    The buffer keeps records in the groups in which it gets them, so that the accelerator's records are built only when
+    the sink writes them.
     """
 
     def __init__(self, name: str, sink: Sink, batch: int) -> None:
         self._name = name
         self._sink = sink
         self._batch = batch
-        self._waiting: deque[Out] = deque()
-        self._under_way: deque[list[Out]] = deque()  # submitted batches, without their confirmed records
-        self._sent = 0  # the number of records in `_under_way`
+        self._under_way: deque[Sequence[Out]] = deque()  # These were submitted, but are not confirmed.
+        self._waiting: deque[Sequence[Out]] = deque()
+        self._newest: list[Out] = []  # These were put one by one, and come after the waiting groups.
+        self._count = 0
         self.tail = -1
         self.opened = 0
         self.size = 0
 
     def __len__(self) -> int:
         """Return the number of records that are not yet confirmed in the target."""
-        return len(self._waiting) + self._sent
+        return self._count
 
     def put(self, record: Out) -> None:
         """Buffer the next record in position order, unless the target already contains it."""
         if record.place > self.tail:
-            self._waiting.append(record)
+            self._newest.append(record)
+            self._count += 1
             self.size += len(record.value or b"")
+
+    def put_all(self, records: Sequence[Out]) -> None:
+        """Buffer a group of records that are all after `tail`. The group must not change afterwards."""
+        self._close_group()
+        self._waiting.append(records)
+        self._count += len(records)
+        self.size += _size_of(records)
 
     def poll(self) -> int:
         """Process the sink's reports, and return the number of newly confirmed records. Raises `IntegrityFault`."""
@@ -66,12 +107,11 @@ class Transfer:
                 )
             if report.afresh:
                 self.opened += 1
-                for batch in reversed(self._under_way):
-                    self._waiting.extendleft(reversed(batch))
+                self._waiting.extendleft(reversed(self._under_way))
                 self._under_way.clear()
-                self._sent = 0
             self.tail = report.place
-            landed += self._drop(report.place)
+            self._close_group()
+            landed += self._drop(self._under_way, report.place) + self._drop(self._waiting, report.place)
         return landed
 
     def work(self) -> list[Work]:
@@ -81,31 +121,42 @@ class Transfer:
     @property
     def ready(self) -> bool:
         """Whether records are waiting and the sink can accept them now."""
-        return bool(self._waiting) and self._sink.ready
+        return bool(self._waiting or self._newest) and self._sink.ready
 
     def send(self) -> None:
         """Submit the next batch to the sink. Call this only while `ready`."""
-        waiting = self._waiting
-        batch = [waiting.popleft() for _ in range(min(self._batch, len(waiting)))]
-        self._under_way.append(batch)
-        self._sent += len(batch)
-        self._sink.submit(batch)
+        self._close_group()
+        groups = []
+        room = self._batch
+        while room and self._waiting:
+            group = self._waiting.popleft()
+            if len(group) > room:
+                self._waiting.appendleft(group[room:])
+                group = group[:room]
+            groups.append(group)
+            room -= len(group)
+        self._under_way += groups
+        self._sink.submit(groups[0] if len(groups) == 1 else _Batch(groups))
 
     def close(self) -> None:
         """Close the sink. In-flight records may still be written, which the next link detects when it opens."""
         self._sink.close()
 
-    def _drop(self, place: int) -> int:
+    def _close_group(self) -> None:
+        if self._newest:
+            self._waiting.append(self._newest)
+            self._newest = []
+
+    def _drop(self, groups: deque[Sequence[Out]], place: int) -> int:
         """Discard the records up to a position, and return their number."""
-        gone: list[Out] = []
-        while self._under_way and self._under_way[0][0].place <= place:
-            batch = self._under_way.popleft()
-            landed = len(batch) if batch[-1].place <= place else bisect_right(batch, place, key=_place_of)
-            gone += batch[:landed]
-            if landed < len(batch):
-                self._under_way.appendleft(batch[landed:])
-        self._sent -= len(gone)
-        while self._waiting and self._waiting[0].place <= place:
-            gone.append(self._waiting.popleft())
-        self.size -= sum([len(record.value or b"") for record in gone])
-        return len(gone)
+        before = self._count
+        while groups:
+            group = groups.popleft()
+            rest = records_after(group, place)
+            if gone := len(group) - len(rest):
+                self._count -= gone
+                self.size -= _size_of(group[:gone])
+            if rest:
+                groups.appendleft(rest)
+                break
+        return before - self._count

@@ -36,7 +36,7 @@ def waits_for(run: Run) -> str:
     if is_cancelled or (run.standing_success and not run.is_repeating):
         return "a further attempt was cancelled, so the earlier success still counts"
     if last is not None and last.missed and run.outcome == "SATISFIED":
-        return "a further attempt has missed the contract, and the outcome waits for a prompt retry"
+        return "a further attempt did not meet the contract, and the outcome waits for a prompt retry"
     if is_reopened(run) or run.is_repeating:
         if run.is_overdue or (last is not None and last.decides):
             return "a further attempt is still open beyond its time limit"
@@ -51,8 +51,8 @@ def standing_miss(run: Run) -> str:
         return ""
     values = ", ".join(f"{item} was {failure.actual.get(item, 'unknown')}" for item in failure.delta)
     details = f" ({values})" if values else ""
-    what = "failed" if failure.phase == "FAILED" else f"missed the contract{details}"
-    return f"an earlier attempt {what} and no later one has succeeded, so the run still counts as a miss ({run.miss})"
+    what = "failed" if failure.phase == "FAILED" else f"did not meet the contract{details}"
+    return f"an earlier attempt {what} and no later one has succeeded, so the run is still unsuccessful ({run.miss})"
 
 
 def standing_miss_of(row: Row) -> str:

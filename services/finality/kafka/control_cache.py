@@ -43,7 +43,8 @@ def follow_control(settings: KafkaSettings, topic: str, recheck: bool = True) ->
     replacement of exactly the same length. Raises as `read_to_end` does.
     """
     key = (topic, *settings.options.items())
-    known, end = _snapshots.get(key), end_offsets(settings, topic, (0,))[0]
+    known = _snapshots.get(key)
+    end = end_offsets(settings, topic, (0,))[0]
     if not recheck and known is not None and known.newest is not None and known.newest.offset + 1 == end:
         return known
     start = start_offsets(settings, topic, (0,))[0]
@@ -67,7 +68,9 @@ def _continued(settings: KafkaSettings, topic: str, known: ControlSnapshot, end:
 
 
 def _extended(known: ControlSnapshot, records: Iterable[Record]) -> ControlSnapshot:
-    log, counted, newest = known.log.copy(), list(known.records), known.newest
+    log = known.log.copy()
+    counted = list(known.records)
+    newest = known.newest
     for newest in records:
         log.read(newest)
         if len(log.commands) > len(counted):

@@ -24,7 +24,9 @@ class EventWriter:
     """
 
     def __init__(self, topic: str, connect: Callable[[], tuple[Appender, int]], timeout_s: float) -> None:
-        self._topic, self._connect, self._timeout_s = topic, connect, timeout_s
+        self._topic = topic
+        self._connect = connect
+        self._timeout_s = timeout_s
         self._appender: Appender | None = None
         self.written = self._unconfirmed = self._partitions = 0
 

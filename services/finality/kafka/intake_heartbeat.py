@@ -26,7 +26,8 @@ from finality.kafka.client.sharing_consumer import SharingConsumer
 __all__ = ["BEAT_S", "EVIDENCE_BEAT", "BeatReader", "IntakeBeat", "IntakeWatch"]
 
 BEAT_S = 1.0
-_API, EVIDENCE_BEAT = b"intake", b"evidence"
+_API = b"intake"
+EVIDENCE_BEAT = b"evidence"
 _SECOND = 10**9
 _SILENCE = 6 * _SECOND  # five seconds beyond the next beat
 _FRESH = 3 * _SECOND
@@ -42,7 +43,9 @@ class IntakeBeat:
     """Writes heartbeats. Call `beat` at least every `BEAT_S` seconds while the service is working."""
 
     def __init__(self, settings: KafkaSettings, topic: str, key: bytes = _API) -> None:
-        self._settings, self._topic, self._key = settings, topic, key
+        self._settings = settings
+        self._topic = topic
+        self._key = key
         self._appender: KafkaAppender | None = None
         self._retry_at = 0.0
         self._lock = threading.Lock()
@@ -80,7 +83,9 @@ class BeatReader:
     """Reads the timestamps of a service's heartbeats from Kafka."""
 
     def __init__(self, settings: KafkaSettings, topic: str, key: bytes = _API) -> None:
-        self._settings, self._topic, self._key = settings, topic, key
+        self._settings = settings
+        self._topic = topic
+        self._key = key
         self._consumer: SharingConsumer | None = None
         self._next = {0: 0}
         self._has_topic = False  # whether the last request for its end succeeded
@@ -132,7 +137,9 @@ class IntakeWatch:
     """
 
     def __init__(self, read: Callable[[int], Iterator[int]], clock: Clock, is_inline: bool = False) -> None:
-        self._read, self._clock, self._is_inline = read, clock, is_inline
+        self._read = read
+        self._clock = clock
+        self._is_inline = is_inline
         self._past: deque[tuple[int, int]] = deque(maxlen=100)
         self._since: int | None = None
         self._backlog: list[int] = []  # the beats of the first read, until it is complete
@@ -163,7 +170,10 @@ class IntakeWatch:
                 threading.Thread(target=self._run, name="intake-watch", daemon=True).start()
         if self._is_inline:
             self._look()
-        looked_at, has_failed, beat = self._looked_at, self._has_failed, self._beat  # `_look` sets them in reverse.
+        # `_look` sets them in reverse.
+        looked_at = self._looked_at
+        has_failed = self._has_failed
+        beat = self._beat
         is_fresh = now - looked_at <= _FRESH or self._lacks_topic
         if is_fresh or abs(now - self._asked_at) > _SILENCE:
             self._fresh_at = now
@@ -196,13 +206,15 @@ class IntakeWatch:
                 self._beat = min(max(self._beat, at), self._clock.wall_ns())
             self._lacks_topic = False
         except UsageError:  # The topic is missing, so no API can beat.
-            self._beat, self._lacks_topic = 0, True
+            self._beat = 0
+            self._lacks_topic = True
         except (FinalityError, KafkaException):
             self._has_failed = True
             return
         if self._has_failed and not self._beat and self._looked_at and began - self._looked_at > _SILENCE:
             self._past.append((self._looked_at, began))
-        self._has_failed, self._looked_at = False, began
+        self._has_failed = False
+        self._looked_at = began
 
     def _new_beats(self) -> Iterator[int]:
         since = self._since or 0

@@ -47,7 +47,10 @@ class Lease:
     """A thread-safe lease. The holder must call `is_held` at least every few seconds, which responds to challenges."""
 
     def __init__(self, key: bytes, open_reader: Callable[[], RecordReader], appender: Appender, clock: Clock) -> None:
-        self._key, self._open_reader, self._appender, self._clock = key, open_reader, appender, clock
+        self._key = key
+        self._open_reader = open_reader
+        self._appender = appender
+        self._clock = clock
         self._lock = threading.Lock()
         self._reader: RecordReader | None = open_reader()
         self._is_closed = False
@@ -56,7 +59,8 @@ class Lease:
     def _start_over(self) -> None:
         self._process = token_hex(8)
         self._last: _Entry | None = None
-        self._offset, self._is_free = -1, True
+        self._offset = -1
+        self._is_free = True
         self._sent = (-1, -inf)  # after which offset this process last wrote, and when
         self._read_at = self._confirmed_at = self._challenged_at = -inf
         self.is_owner = False  # according to the records that have been read
@@ -126,7 +130,8 @@ class Lease:
 
     def _act(self, complete_at: float) -> None:
         """Claim, confirm or challenge the lease. Every record that was written before `complete_at` has been read."""
-        last, now = self._last, self._now()
+        last = self._last
+        now = self._now()
         self.is_waiting = not (self.is_owner or self._is_free)
         if self.is_owner and last is not None and (last.op, last.process) == ("claim", self._process):
             self._confirmed_at = complete_at

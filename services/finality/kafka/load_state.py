@@ -94,9 +94,11 @@ def recover(
     found = {}
     for partition, contents, answer in site.start_all():
         if not isinstance(answer, str):
-            start, offset = answer[1], answer[0].offset + 1
+            start = answer[1]
+            offset = answer[0].offset + 1
         elif (stranded := site.stranded(partition, contents, answer)) is not None:
-            start, offset = _after_loss(stranded), stranded.upto
+            start = _after_loss(stranded)
+            offset = stranded.upto
         else:
             site.require_beginning(partition, answer)
             found[partition] = LoadedReplica(Replica(genesis, partition, home), 0, 0, 1, answer, contents.records)
@@ -114,7 +116,8 @@ def stranded_partitions(
 ) -> list[Stranded]:
     """The partitions that cannot start because retention deleted input that their saved state does not cover."""
     wanted = list(partitions)
-    site, found = _Site(settings, names, genesis, home, wanted), []
+    site = _Site(settings, names, genesis, home, wanted)
+    found = []
     for partition in [one for one in wanted if site.first_input(one)]:
         contents = Contents()
         answer = site.start(partition, contents)
@@ -128,7 +131,8 @@ def _after_loss(stranded: Stranded) -> Start:
 
     Otherwise raises RETENTION_OVERTOOK, with the command to run.
     """
-    control, home = read_control(stranded.settings, stranded.names), stranded.home
+    control = read_control(stranded.settings, stranded.names)
+    home = stranded.home
     loss = control.input_loss(home, stranded.partition)
     if loss is not None and stranded.is_accepted_by(loss):
         return stranded.resume(loss, control)
@@ -335,7 +339,8 @@ class _Site:
         marker = commit_of(contents, self._genesis, partition)
         if reason != "INPUT_GONE" or isinstance(marker, str) or marker.offset >= first:
             return None
-        block, state = self._block(partition, marker), restore_state(contents, self._genesis, marker)
+        block = self._block(partition, marker)
+        state = restore_state(contents, self._genesis, marker)
         if isinstance(block, str) or isinstance(state, str):
             return None
         return found._replace(saved=Start(state, marker.chain, marker.after, block), since=marker.offset + 1)
@@ -362,7 +367,8 @@ class _Site:
             found = find_block((record,), marker.tip, marker.log_records, self._home, marker)
             if not isinstance(found, str):
                 return found
-        topic, first = self._names.topic("log"), self._firsts["log"][partition]
+        topic = self._names.topic("log")
+        first = self._firsts["log"][partition]
         if record is None and marker.block_offset < first:
             return "BLOCK_GONE"
         if first == 0:
@@ -379,7 +385,8 @@ class _Site:
 
     def _record(self, kind: str, partition: int, offset: int) -> Record | None:
         """The record at an offset, None when it is not there."""
-        topic, ends = self._names.topic(kind), self._ends[kind]
+        topic = self._names.topic(kind)
+        ends = self._ends[kind]
         if offset >= ends[partition]:
             ends |= end_offsets(self._settings, topic, (partition,))  # The topic may have grown.
         if not self._firsts[kind][partition] <= offset < ends[partition]:

@@ -68,8 +68,10 @@ def resume_log(
     found = last_state(settings, names, genesis, home, partition, needed=not is_whole)
     if found is None:
         return None
-    tip, offset = found.block.before, found.block.offset
-    reached, earlier = tip.index, []
+    tip = found.block.before
+    offset = found.block.offset
+    reached = tip.index
+    earlier = []
     wanted = min([index for index in held if index], default=reached)
     if reached > wanted:
         for entries in blocks_before(settings, topic, partition, offset, tip):

@@ -204,7 +204,9 @@ class FollowedNotes:
 
     def settle(self, timeout_s: float) -> None:
         """Block until this site has stored all of this process's writes. Raises `DependencyError`."""
-        self._calm_until, self.trouble, self._looked = 0.0, "", (-1, 0.0)
+        self._calm_until = 0.0
+        self.trouble = ""
+        self._looked = (-1, 0.0)
         self.follow()
         self._appender.flush(timeout_s)
         self._look_after_lost_ones()
@@ -248,5 +250,6 @@ class FollowedNotes:
             self._pause(explained(errors[0]))
 
     def _pause(self, trouble: str) -> None:
-        self.trouble, self._looked = trouble, (-1, 0.0)
+        self.trouble = trouble
+        self._looked = (-1, 0.0)
         self._calm_until = self._seconds() + _CALM_S

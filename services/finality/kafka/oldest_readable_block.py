@@ -44,15 +44,19 @@ class LogHead(NamedTuple):
 
 def log_head(settings: KafkaSettings, names: Names, genesis: bytes, home: Home, partition: int) -> LogHead:
     """Return the oldest point from which the retained certified log can be validated. Raises as `last_state` does."""
-    topic, document = names.topic("log"), decode_genesis(genesis)
+    topic = names.topic("log")
+    document = decode_genesis(genesis)
     if not start_offsets(settings, topic, (partition,))[partition]:
         return LogHead(first_tip(genesis, document, partition), 0, 0)
     saved = last_state(settings, names, genesis, home, partition, needed=True)
     assert saved is not None
-    known, offset, blocks = saved.block.before, saved.block.offset, 0
+    known = saved.block.before
+    offset = saved.block.offset
+    blocks = 0
     change: tuple[int, int] | None = None  # the epoch and number of the oldest retained change of voters
     for entries in blocks_before(settings, topic, partition, offset, known):
-        offset, blocks = entries[0].offset, blocks + 1
+        offset = entries[0].offset
+        blocks = blocks + 1
         last = msgspec.json.decode(entries[-1].entry)  # A change of voters always ends its block.
         if (last["kind"], last.get("op")) == ("control", "voters") and "error" not in last:
             change = last["epoch"], last["number"]

@@ -27,14 +27,18 @@ def blocks_before(
     `tip` is the log's hash-chain position at that offset.
     """
     first = start_offsets(settings, topic, (partition,))[partition]
-    index, chain, count = tip.index, tip.chain, 100
+    index = tip.index
+    chain = tip.chain
+    count = 100
     while index and offset > first:
         begin = max(first, offset - count)
         records = list(read_to_end(settings, topic, partition, begin, upto=offset))
         for record in reversed(records):
             entries = leads_to(record, tip.stream, index, chain)
             if entries:
-                index, chain = entries[0].number - 1, entries[0].previous
+                index = entries[0].number - 1
+                chain = entries[0].previous
                 yield entries
         size = sum([len(record.value or b"") for record in records])
-        offset, count = begin, max(1, min(_MOST, _CHUNK_BYTES * len(records) // max(size, 1)))
+        offset = begin
+        count = max(1, min(_MOST, _CHUNK_BYTES * len(records) // max(size, 1)))

@@ -39,7 +39,8 @@ def offset_behind(settings: KafkaSettings, names: Names, source: str, partition:
 
 def _flushed(settings: KafkaSettings, names: Names, partition: int, key: bytes) -> tuple[Coordinate | None, int]:
     """Return a source's coordinate in the last saved state, and the input offset that follows that state."""
-    mark, behind = None, 0
+    mark = None
+    behind = 0
     for record in read_to_end(settings, names.topic("state"), partition, isolation="read_committed"):
         if record.key == key and record.value is not None:
             mark = Coordinate(*map(int, msgspec.json.decode(record.value.partition(b" ")[2])))

@@ -73,7 +73,8 @@ def _behind_copy_of(source: KafkaSettings, topic: str, partition: int, tail: Tai
     That is the source offset after the first replica of the target's last record (`tail.place`). `since` is an earlier
     position and its source offset. It bounds the search, because each position takes at least one record.
     """
-    first, place = start_offsets(source, topic, (partition,))[partition], tail.place
+    first = start_offsets(source, topic, (partition,))[partition]
+    place = tail.place
     since = since or _first_place(source, topic, partition, first)
     is_gone = first > 0  # until an earlier copy shows that the source reaches back far enough
     start = first if since is None else max(first, since.offset + place - since.position)

@@ -41,7 +41,8 @@ def copy_control(
 
     `upto` is the (epoch, number) of the last command to copy. This is safe to repeat. Raises `DependencyError`.
     """
-    known, read = read_control(target, names), ControlLog()
+    known = read_control(target, names)
+    read = ControlLog()
     with closing(KafkaAppender(target, names.control, message_timeout_s=_TIMEOUT_S)) as appender:
         for record in read_to_end(source, names.control, 0):
             before = read.last
@@ -79,7 +80,8 @@ def append_commands(
     whenever one is confirmed.
     """
     done: dict[int, Numbered] = {}
-    waiting, deadline = list(range(len(builds))), monotonic() + timeout_s
+    waiting = list(range(len(builds)))
+    deadline = monotonic() + timeout_s
     with closing(KafkaAppender(settings, names.control, message_timeout_s=timeout_s)) as appender:
         while waiting and monotonic() < deadline:
             epoch, number = follow_control(settings, names.control).log.last
@@ -107,7 +109,8 @@ def append_commands(
 
 def _batch(builds: Sequence[Build], epoch: int, last: int) -> list[bytes]:
     """Encode as many commands as fit in one batch, numbering them from `last` + 1."""
-    values, size = [], 0
+    values = []
+    size = 0
     for number, build in enumerate(builds, last + 1):
         values.append(encode(build(epoch, number)))
         size += len(values[-1])

@@ -51,7 +51,9 @@ def why_unavailable(settings: KafkaSettings, names: Names) -> str:
 
 def read_checkpoint(settings: KafkaSettings, names: Names, partition: int) -> Snapshot | Unreadable | None:
     """The checkpoint in the `state` topic as a snapshot, or None if there is none yet."""
-    topic, contents, read = names.topic("state"), Contents(), 0
+    topic = names.topic("state")
+    contents = Contents()
+    read = 0
     origin = f"the checkpoint in {topic}"
     found: Snapshot | Unreadable | None = None
     for _ in range(_REREADS):  # Compaction may have removed a value whose replacement is beyond the end read so far.
@@ -60,7 +62,8 @@ def read_checkpoint(settings: KafkaSettings, names: Names, partition: int) -> Sn
             break
         for record in read_to_end(settings, topic, partition, read or "beginning", "read_committed", upto=end):
             contents.read(record.key, record.value)
-        read, found = end, _snapshot_in(contents, origin)
+        read = end
+        found = _snapshot_in(contents, origin)
         if isinstance(found, Snapshot):
             break
     return found
@@ -81,7 +84,8 @@ def _snapshot_in(contents: Contents, origin: str) -> Snapshot | Unreadable | Non
 
 def write_snapshot(settings: KafkaSettings, names: Names, partition: int, snapshot: Snapshot) -> None:
     """Append a snapshot. Raises `DependencyError` unless all of it was acknowledged."""
-    data, name = snapshot.data, sha256(snapshot.data).hexdigest()
+    data = snapshot.data
+    name = sha256(snapshot.data).hexdigest()
     starts = range(0, len(data), _PART)
     appender = KafkaAppender(settings, names.snapshots, max_bytes=write_limit("snapshots"), message_timeout_s=30)
     with closing(appender):

@@ -56,7 +56,8 @@ _CALL_S = 5.0
 _STALLED_MS = 2_500  # By default, this is one round.
 _TELL_NS = 1_000_000_000
 _CALM_S = 60.0  # a former leader stops calling, so its log condition must expire
-_SHORTEST_S, _LONGEST_S = 0.2, 5.0  # limits of the polling interval
+_SHORTEST_S = 0.2  # the shortest polling interval
+_LONGEST_S = 5.0  # the longest polling interval
 _FETCH: dict[str, object] = {  # the first unread record of a partition is enough
     "enable.partition.eof": True,
     "fetch.message.max.bytes": 1_024,
@@ -134,7 +135,8 @@ class KafkaLagWatch:
 
     def held(self) -> str:
         """Return the reason why log time is paused, or "" if it may advance. Never blocks."""
-        reason, now = next(iter(self.late().values()), ""), self._clock.monotonic_ns()
+        reason = next(iter(self.late().values()), "")
+        now = self._clock.monotonic_ns()
         if reason not in ("", NOT_KNOWN_YET) and now - self._told_at > _TELL_NS:
             self._told_at = now
             self._log.begins("log_time_held", f"log time is HELD: {reason}", calm_s=_CALM_S)
@@ -151,7 +153,8 @@ class KafkaLagWatch:
         self._want_round()
         now = self._clock.monotonic_ns()
         if now - self._called_at > self._bound_ms * 1_000_000:  # A new leader must not use an earlier result.
-            self._since, self._answer = now, None
+            self._since = now
+            self._answer = None
         self._called_at = now
         asked_at, late = self._answer or (self._since, {"": NOT_KNOWN_YET})
         if now - asked_at > self._bound_ms * 1_000_000:
@@ -191,7 +194,8 @@ class KafkaLagWatch:
     def _run(self) -> None:
         round_ = _Round(self._settings, self._group, self._is_source, self._clock, self._bound_ms // 2)
         for _ in self._demand.rounds(self._every_s):
-            asked_at, stalled = self._clock.monotonic_ns(), self._stalled if self._silence_holds else frozenset()
+            asked_at = self._clock.monotonic_ns()
+            stalled = self._stalled if self._silence_holds else frozenset()
             try:
                 unread = round_.unread()
                 stalled = frozenset(row.topic for row in unread if row.waited_ms >= _STALLED_MS and not row.is_open)
@@ -228,7 +232,8 @@ class _Round:
         self._open_consumer = partial(open_consumer, settings, f"{group}.lag", config)
         self._consumer, _ = self._open_consumer()
         self._has_failed = False
-        self._settings, self._peek = settings, {**config, "isolation.level": "read_uncommitted"}
+        self._settings = settings
+        self._peek = {**config, "isolation.level": "read_uncommitted"}
         self._peeking: Consumer | None = None  # reads open transactions; created on first use
         self._open: dict[_Place, int] = {}  # offsets where open transactions begin
         self._ends: dict[_Place, int] = {}  # the end offsets of the previous round
@@ -298,7 +303,8 @@ class _Round:
             [one for one in fresh if ends[one]], "start", "read_uncommitted"
         )
         moved = [place for place in places if ends[place] != self._ends.get(place, 0)]  # or with an open transaction
-        self._ends, self._ends_at = ends | self._edges(moved, "end", "read_committed"), now
+        self._ends = ends | self._edges(moved, "end", "read_committed")
+        self._ends_at = now
         self._open = {place: end for place, end in self._ends.items() if end < ends[place]}
         return {place: stands[place] for place, end in self._ends.items() if stands[place] < before.get(place, end)}
 
@@ -342,7 +348,8 @@ class _Round:
         Producers may set timestamps, so the age is at least the time it was seen unread.
         """
         now = self._clock.monotonic_ns()
-        seen, rows = {}, []
+        seen = {}
+        rows = []
         for place, (offset, timestamp) in found.items():
             known = self._seen.get(place)
             seen[place] = known if known is not None and known[0] == offset else (offset, now)

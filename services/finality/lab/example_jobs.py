@@ -12,8 +12,10 @@ from finality.core.job_key import job_key
 
 __all__ = ["FAILED", "JOBS", "MISSED", "contract_specs", "recurring_events"]
 
-FAILED, MISSED = "billing-export", "warehouse-load"
-MINUTE, HOUR = 60 * 10**9, 3_600 * 10**9
+FAILED = "billing-export"
+MISSED = "warehouse-load"
+MINUTE = 60 * 10**9
+HOUR = 3_600 * 10**9
 ERROR = 'psycopg2.OperationalError: connection to server at "billing-db.internal", port 5432 failed: timeout expired'
 
 
@@ -68,7 +70,8 @@ def _run(job: Recurring, back: int, start: int, chance: Random) -> Iterator[Even
     took = int(job.takes * MINUTE * chance.uniform(0.85, 1.15) * (1 - back * job.every / 1_500))
     attempts = 2 if job.error == ERROR and not back else 1
     for attempt in range(1, attempts + 1):
-        first, last = start + (attempt - 1) * (took + 5 * MINUTE), start + attempt * took + (attempt - 1) * 5 * MINUTE
+        first = start + (attempt - 1) * (took + 5 * MINUTE)
+        last = start + attempt * took + (attempt - 1) * 5 * MINUTE
         said |= {"attempt": attempt, "max_attempts": attempts, "start": str(first)}
         yield Event(**said, phase="RUNNING", at=str(first))
         if phase != "RUNNING":
@@ -76,7 +79,8 @@ def _run(job: Recurring, back: int, start: int, chance: Random) -> Iterator[Even
             more: dict[str, Any] = {"metrics": rows if job.tier == "critical" else {}}
             more["message"] = job.error if phase == "FAILED" else ""
             if phase == "UNMEASURED":
-                phase, more = "SUCCEEDED", {}
+                phase = "SUCCEEDED"
+                more = {}
             yield Event(**said, **more, phase=phase, at=str(last), end=str(last))
     if attempts > 1:
         yield from _tasks(key, first, took)

@@ -71,7 +71,8 @@ def read_model_lines(names: Names, site: str, projector: str, reader: str, reads
     if not NAME.fullmatch(site):
         raise UsageError(f"site {site!r}: use up to 63 letters, digits, '_', '.', '-'")
     partition = names.redis(site, 0, "").replace(":0}", ":*}")
-    reading, readable = _READING, f"%R~{partition}jobs"
+    reading = _READING
+    readable = f"%R~{partition}jobs"
     if reads_votes:
         reading += " +mget +pttl"
         readable += "".join(f" %R~{partition}{what}" for what in ("lease", "prop", "vote:*"))

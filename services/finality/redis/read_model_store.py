@@ -27,7 +27,9 @@ __all__ = ["JOBS", "Head", "RedisReadModel"]
 
 JOBS = 500_000
 _SCAN = 1_000
-_MARK, _DROPPED = b"mark", b"dropped"
+_ARGUMENTS_OF_ROW = 3
+_MARK = b"mark"
+_DROPPED = b"dropped"
 
 
 class Head(NamedTuple):
@@ -114,7 +116,10 @@ class RedisReadModel:
 
     def _call(self, write: Extension) -> Call:
         head = (write.before.decode(), write.after.decode(), str(int(write.fresh)), self._jobs)
-        return Call(self._script, self._key(write.partition), head, _arguments(write.rows))
+        call = Call(self._script, self._key(write.partition), head)
+        if (packed := getattr(write.rows, "packed", None)) is not None:  # The accelerator holds these rows.
+            return call._replace(packed=(_ARGUMENTS_OF_ROW * len(write.rows), packed()))
+        return call._replace(data=_arguments(write.rows))
 
     def _ask(self, commands: Sequence[tuple[str, ...]]) -> list[Any]:
         for _ in range(self._server.tries):

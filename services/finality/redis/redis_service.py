@@ -182,7 +182,8 @@ class RedisService:
         if self._home != url:
             return
         if self._sentinels:
-            self._home, self._left = None, server
+            self._home = None
+            self._left = server
             return
         others = list(self._servers)
         self._home = others[(others.index(url) + 1) % len(others)]

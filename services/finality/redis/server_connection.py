@@ -95,12 +95,16 @@ class Script(NamedTuple):
 
 
 class Call(NamedTuple):
-    """One run of a script on one key. `data` holds further arguments, which are already encoded."""
+    """One run of a script on one key. `data` holds further arguments, which are already encoded.
+
+    `packed` has the number of the last arguments, and those in RESP.
+    """
 
     script: Script
     key: str
     args: tuple[str, ...]
     data: Sequence[bytes] = ()
+    packed: tuple[int, bytes] = (0, b"")
 
 
 class _Wire(Protocol):
@@ -187,7 +191,9 @@ def _packed(call: Call, is_loaded: bool) -> bytes:
     """The call in RESP. The library's packer takes four times as long for the many arguments of a write."""
     script = ("EVALSHA", call.script.digest) if is_loaded else ("EVAL", call.script.text)
     parts = [*[text.encode() for text in (*script, "1", call.key, *call.args)], *call.data]
-    return b"*%d\r\n%b" % (len(parts), b"".join([b"$%d\r\n%b\r\n" % (len(part), part) for part in parts]))
+    arguments = b"".join([b"$%d\r\n%b\r\n" % (len(part), part) for part in parts])
+    count, packed = call.packed
+    return b"*%d\r\n%b%b" % (len(parts) + count, arguments, packed)
 
 
 def _without_secret(url: str) -> str:
@@ -254,7 +260,10 @@ class Server:
         self._began = self._clock()
         if self._began < self._resume:
             return False
-        self._calls, self._reads, self._expected, self.moved = calls, reads, expected, {}
+        self._calls = calls
+        self._reads = reads
+        self._expected = expected
+        self.moved = {}
         try:
             self._send()
         except (RedisError, OSError, ValueError) as error:

@@ -25,7 +25,8 @@ def facts_of(url: str, options: RedisOptions) -> ServerFacts:
         return ServerFacts((), None)
     scheme, mark, rest = url.partition("://")
     first = url if scheme == "unix" else re.sub(r",[^/]*", "", f"{scheme}{mark}{rest}")
-    clock, hello = _ask(first, options, "TIME"), _ask(first, options, "HELLO")
+    clock = _ask(first, options, "TIME")
+    hello = _ask(first, options, "HELLO")
     told = dict(zip(hello[::2], hello[1::2], strict=False)) if hello else {}
     version = re.findall(rb"\d+", told.get(b"version", b""))
     return ServerFacts(tuple(map(int, version)), int(clock[0]) + int(clock[1]) / 1e6 if clock else None)

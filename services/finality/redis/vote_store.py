@@ -179,7 +179,8 @@ class RedisVoteStore:
         proposal: Proposal | None = None
         rows: dict[str, VoterState] = {}
         for number, (place, answer) in enumerate(answers):
-            values, remaining_ms = answer[at], answer[at + 1]
+            values = answer[at]
+            remaining_ms = answer[at + 1]
             if number == 0:
                 lease = read_lease(values[0], remaining_ms)
             proposed = read_proposal(values[1])

@@ -70,11 +70,9 @@ def ingest_of(
         admin.require_inputs(place, admin.GenesisRecord(site.genesis, site.genesis_value))
     clock = SystemClock()
     options = site.context.sources
-    prefix, sources, roles = (
-        site.names.raw(""),
-        sources_of(site.context),
-        roles_of(site, stands_by or origin is not None),
-    )
+    prefix = site.names.raw("")
+    sources = sources_of(site.context)
+    roles = roles_of(site, stands_by or origin is not None)
     keys: dict[str, PartitionKey] = {
         site.names.raw(topic): by_root if row.partition_by == "root" else by_job
         for name, row in options.items()
@@ -160,7 +158,8 @@ def chooser(
     `commanded` returns the fold version that the control topic selects, and `dependants` the applied contracts. Raises
     `UsageError` for an invalid rule.
     """
-    prefix, switch = site.names.raw(""), FoldSwitch(site)
+    prefix = site.names.raw("")
+    switch = FoldSwitch(site)
     settings = RuleSettings(site.context.redact, site.context.sources, secrets_of(site.context), dependants)
     ruled = {fold: {one.name: with_rules(one, settings, fold) for one in sources.values()} for fold in FOLD_VERSIONS}
     tenants = TenantSources(site.context.sources)
@@ -170,7 +169,8 @@ def chooser(
         return with_rules(source, settings, fold)
 
     def choose(topic: str, value: bytes, headers: Headers) -> Source | None:
-        source, fold = pick(sources, topic.removeprefix(prefix), value, headers), commanded()
+        source = pick(sources, topic.removeprefix(prefix), value, headers)
+        fold = commanded()
         fold = 2 if fold >= 3 and not switch.is_done() else fold
         if source is not None:
             return ruled[fold][source.name]

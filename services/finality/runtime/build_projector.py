@@ -44,7 +44,8 @@ def plain_projector_of(site: OpenSite, slot: str, probe: StepHook | None = None)
     """Build the loop that writes the output topics, with the real drivers."""
     require_start(site, "projector")
     clock = SystemClock()
-    kafka, names = site.kafka, site.names
+    kafka = site.kafka
+    names = site.names
     partitions = slot_of(slot, site.genesis.partitions)
     topics = site.context.outputs.topics
     tails = plain_tails(kafka, names, partitions, topics)

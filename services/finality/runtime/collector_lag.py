@@ -43,7 +43,8 @@ class Expected(NamedTuple):
 
 def expected_collectors(context: Context) -> dict[str, Expected]:
     """Return the timing limits of each configured collector, by the name under which it saves its progress."""
-    ingest, found = int(2_000 * context.max_source_lag_s), {}
+    ingest = int(2_000 * context.max_source_lag_s)
+    found = {}
     for name, row in context.collectors.items():
         tenant = row.tenant or context.sources.get(row.kind, SourceOptions()).tenant
         interval = max(parse_written_duration(row.interval) // _MS, _SHORTEST_INTERVAL_MS)
@@ -76,7 +77,8 @@ class CollectorHolds:
         ]
 
     def _holds(self, name: str, expected: Expected, position: Position, now: int) -> bool:
-        saved, slack = max(position.saved, position.ahead_saved), expected.interval + expected.ingest
+        saved = max(position.saved, position.ahead_saved)
+        slack = expected.interval + expected.ingest
         failing = {item: since for item, since in position.failing.items() if saved - since <= _PATIENCE_MS}
         awaited = [item for item in expected.items if item in failing or item not in position.failing]
         until = min((position.ahead.get(item, position.until) for item in awaited), default=position.until)
@@ -98,7 +100,9 @@ class CollectorWatch:
     """
 
     def __init__(self, site: OpenSite, context: Callable[[], Context], clock: Clock) -> None:
-        self._site, self._context, self._clock = site, context, clock
+        self._site = site
+        self._context = context
+        self._clock = clock
         self._holds = CollectorHolds()
         self._answer: tuple[int, list[str]] | None = None
         self._demand = Demand()
@@ -125,7 +129,8 @@ class CollectorWatch:
         self._demand.close()
 
     def _run(self) -> None:
-        site, tail = self._site, None
+        site = self._site
+        tail = None
         for _ in self._demand.rounds(_LOOK_S):
             try:
                 tail = tail or NotesTail({site.name: site.kafka}, site.names, POSITIONS.kind)

@@ -47,7 +47,8 @@ def lag_watch_of(site: OpenSite, clock: Clock, others: OtherSites) -> LagWatch:
         return NoLagWatch()
 
     def watch(settings: KafkaSettings, *, is_own: bool) -> KafkaLagWatch:
-        group, prefix = site.names.group("ingest"), site.names.raw("")
+        group = site.names.group("ingest")
+        prefix = site.names.raw("")
         return KafkaLagWatch(
             settings, group, prefix, site.context.max_source_lag_s, clock, SERVICE_LOG, silence_holds=is_own
         )

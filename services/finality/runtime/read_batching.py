@@ -32,7 +32,10 @@ class _Gathering:
     def __init__(
         self, reader: Any, interval_s: float, now: Callable[[], float], sleep: Callable[[float], None]
     ) -> None:
-        self._reader, self._interval_s, self._now, self._sleep = reader, interval_s, now, sleep
+        self._reader = reader
+        self._interval_s = interval_s
+        self._now = now
+        self._sleep = sleep
         self._due = float("-inf")
 
     def __getattr__(self, name: str) -> Any:

@@ -62,7 +62,9 @@ class ProgressReports:
             self._appender.close()
 
     def _report(self) -> None:
-        site, marks, is_idle = self._site, self._projector.marks, self._projector.drained()
+        site = self._site
+        marks = self._projector.marks
+        is_idle = self._projector.drained()
         if self._appender is not None and (errors := [row.error for row in self._appender.poll() if row.error]):
             self._give_up(errors[0])
             return

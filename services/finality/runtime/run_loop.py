@@ -117,7 +117,9 @@ def patiently(
     Raises the last error after `limit_s` or when `stop` is requested, and a non-retriable error immediately.
     """
     deadline = time.monotonic() + limit_s
-    log, pulse, stop = _log_of(log), pulse or Pulse(), stop or Stop()
+    log = _log_of(log)
+    pulse = pulse or Pulse()
+    stop = stop or Stop()
     failures = 0
     while True:
         try:

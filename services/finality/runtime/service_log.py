@@ -187,7 +187,9 @@ class ServiceLog:
             state = self._states[key] = _State(level, text, now)
             ended_at, state.returns = self._ended.get(key, (-_AGAIN_S, 0))
             state.returns = state.returns + 1 if now - ended_at < _AGAIN_S else 0
-        state.seen, state.text, state.values = now, text, values
+        state.seen = now
+        state.text = text
+        state.values = values
         state.calm_s = None if calm_s is None else min(calm_s * 2**state.returns, _AGAIN_S)
         words = _NUMBER.sub("", text)
         if words not in state.told and len(state.told) < causes:

@@ -47,7 +47,8 @@ class TaskTable:
 
     def step(self) -> int:
         """Run the tasks that are due. Raises only `IntegrityFault` and `Fenced`."""
-        count, now = 0, self._now()
+        count = 0
+        now = self._now()
         for task in self._tasks:
             if now < task.due_s and task.unfinished is None:
                 continue

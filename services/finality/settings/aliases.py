@@ -41,7 +41,8 @@ def resolve_aliases(document: Mapping[str, Any], path: str) -> dict[str, Any]:
     such as a table of the wrong type, are left for the caller's own validation.
     """
     resolved = dict(document)
-    actions, fleets = document.get("actions"), document.get("fleets")
+    actions = document.get("actions")
+    fleets = document.get("fleets")
     if isinstance(actions, dict):
         resolved["actions"] = _renamed(actions, ACTION_ALIASES, ActionOptions, f"{path}: actions")
     if isinstance(fleets, dict):
@@ -89,8 +90,10 @@ def _check_worker_range(table: Mapping[str, Any], where: str) -> None:
     Each may be given under either name, or be omitted.
     """
     defaults = FleetOptions()
-    low_key, high_key = ("least" if "least" in table else "min_workers", "most" if "most" in table else "max_workers")
-    low, high = table.get(low_key, defaults.least), table.get(high_key, defaults.most)
+    low_key = "least" if "least" in table else "min_workers"
+    high_key = "most" if "most" in table else "max_workers"
+    low = table.get(low_key, defaults.least)
+    high = table.get(high_key, defaults.most)
     if type(low) is int and type(high) is int and low > high:
         default = "" if high_key in table else " by default"
         raise UsageError(

@@ -33,6 +33,7 @@ _PROTECTED = re.compile(r"https://[^/]|http://(?:127\.0\.0\.1|localhost|\[::1\])
 _NAME = re.compile(r"[A-Za-z0-9_-]{1,60}")
 _KEYS = {"pagerduty": "the integration's routing key", "webhook": "the signing secret, whsec_…"}
 _PRIVATE = (".svc", ".local", ".internal", ".lan", ".home.arpa")  # Kubernetes: NAME.SPACE.svc, and .svc.cluster.local
+_APPRISE = re.compile(r"[A-Za-z0-9]{2,32}://\S{0,4000}")
 _SMTP = re.compile(r"smtps?://([\w.%+-]+@)?(?:[\w.-]+|\[[0-9a-f:]+\])(?::([0-9]{1,5}))?/?", re.ASCII)
 _EMAIL = re.compile(r"[\w.%+'-]{1,64}@[\w.-]{1,255}", re.ASCII)
 _MOST_RECIPIENTS = 50
@@ -93,7 +94,8 @@ def check_context(context: Context) -> None:
 
 def _check_index(context: Context) -> None:
     """Validate `index.url`. It appears in messages and in the chart's values, so it must not hold a password."""
-    url, where = context.index.url, f"{context.path}: index.url"
+    url = context.index.url
+    where = f"{context.path}: index.url"
     if url and not re.fullmatch(r"postgres(ql)?://\S*", url):
         raise UsageError(f"{where} must look like postgresql://USER@HOST:5432/DATABASE")
     if re.search(r"//[^/@]*:[^/@]*@|[?&](ssl)?password=", unquote(url)):
@@ -162,7 +164,8 @@ def _check_api(context: Context) -> None:
 
 
 def _check_sign_in(context: Context) -> None:
-    oidc, prefix = context.api.oidc, context.api.prefix
+    oidc = context.api.oidc
+    prefix = context.api.prefix
     if "openid" not in oidc.scopes or not all(re.fullmatch(r"[!#-\[\]-~]+", scope) for scope in oidc.scopes):
         raise UsageError(
             f'{context.path}: api.oidc.scopes must list single words and "openid", as in ["openid", "groups"]'
@@ -182,7 +185,8 @@ def _check_sign_in(context: Context) -> None:
 
 
 def _check_alerts(context: Context) -> None:
-    alerts, place = context.alerts, f"{context.path}: alerts"
+    alerts = context.alerts
+    place = f"{context.path}: alerts"
     checked_duration(context, "alerts.quiet", alerts.quiet)
     checked_duration(context, "alerts.max_age", alerts.max_age)
     written = (("alerts.link", filter(None, [alerts.link])), ("alerts.probes", alerts.probes))
@@ -221,7 +225,8 @@ def _check_outbound(context: Context) -> None:
 
     The messages never quote a proxy or a receiver's URL, because both can contain a secret.
     """
-    alerts, oidc = context.alerts, context.api.oidc
+    alerts = context.alerts
+    oidc = context.api.oidc
     for name, proxy in (
         ("alerts.proxy", alerts.proxy),
         ("alerts.probe_proxy", alerts.probe_proxy),
@@ -238,7 +243,7 @@ def _check_outbound(context: Context) -> None:
     urls = {
         f"alerts.receivers.{name}": row.url or (SLACK_URL if row.kind == "slack" else PAGERDUTY_URL)
         for name, row in alerts.receivers.items()
-        if row.kind not in ("email", "plugin")
+        if row.kind not in ("email", "apprise", "plugin")
     }
     if alerts.heartbeat_url:
         heartbeat = _parts(alerts.heartbeat_url)
@@ -291,6 +296,10 @@ def _wrong_receiver(name: str, row: ReceiverOptions) -> str:
     if (row.kind in ("pagerduty", "webhook")) != bool(row.key or row.key_file):
         return (
             f"key or key_file is missing: {_KEYS[row.kind]}" if row.kind in _KEYS else f"{row.kind} does not use a key"
+        )
+    if row.kind == "apprise":
+        return (
+            "" if _APPRISE.fullmatch(row.url) else "url must be one Apprise URL, such as ntfys://ntfy.example.com/jobs"
         )
     parts = _parts(row.url) if row.url else None
     if row.url and parts is None:

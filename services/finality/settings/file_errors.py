@@ -51,9 +51,11 @@ def syntax_error(path: str, text: str, error: tomllib.TOMLDecodeError) -> UsageE
     """Return the error for a file that `tomllib` rejected."""
     position = _POSITION.search(str(error))
     message = _POSITION.sub("", str(error))
-    line, character = text.rstrip().count("\n") + 1, ""
+    line = text.rstrip().count("\n") + 1
+    character = ""
     if position and position[1]:
-        line, column = int(position[1]), int(position[2])
+        line = int(position[1])
+        column = int(position[2])
         character = text.split("\n")[line - 1][column - 1 : column]
     if character and character in ODD_SPACES:
         cause = f"the line contains {name_of_space(character)}; replace it with a normal space"

@@ -72,7 +72,8 @@ def sections_of(settings: Flat, components: Collection[str]) -> dict[str, str]:
     defaults = flatten(Context({}))
     parts: dict[str, dict[Key, Any]] = {name: {} for name, users in _USERS.items() if set(users) & set(components)}
     for key, value in shared_settings(settings).items():
-        section, users = key[0], _USERS.get(key[0])
+        section = key[0]
+        users = _USERS.get(key[0])
         if section == "plugins":
             section = f"plugins.{settings['plugins', key[1], 'kind']}"
             users = _USERS[section]
@@ -95,11 +96,14 @@ def _default(key: Key) -> Any:
     is_named = False
     for part in key:
         if not (isinstance(kind, type) and issubclass(kind, msgspec.Struct)):
-            kind, is_named = getattr(kind, "__args__", (None,))[-1], True
+            kind = getattr(kind, "__args__", (None,))[-1]
+            is_named = True
             continue
         fields = _fields_of(kind)
         field = next((row for row in fields if row.encode_name == part), None)
         if field is None or (is_named and part == ("voters" if key[0] == "sites" else fields[0].name)):
             return msgspec.NODEFAULT
-        kind, default, is_named = field.type, field.default, False
+        kind = field.type
+        default = field.default
+        is_named = False
     return msgspec.NODEFAULT if is_named else list(default) if isinstance(default, tuple) else default

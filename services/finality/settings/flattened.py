@@ -106,7 +106,8 @@ def changed(before: Flat, after: Flat) -> list[Key]:
 
 def files_of(context: Context) -> dict[Key, Path]:
     """Return the files that the settings name, for change detection. Kubernetes files are watched by that component."""
-    folder, found = Path(context.path).parent, {}
+    folder = Path(context.path).parent
+    found = {}
     for key, value in flatten(context).items():
         if value and isinstance(value, str) and _FILE.search(key[-1]) and key[0] not in ("kubernetes", "plugins"):
             # The loader has resolved the other names, and Kafka's client resolves its own from the working folder.
@@ -116,7 +117,8 @@ def files_of(context: Context) -> dict[Key, Path]:
 
 def action_files(context: Context) -> dict[Key, Path]:
     """The files in the action folder, if any action is allowed to run."""
-    actions, found = Path(context.path).parent / context.actions.folder, dict[Key, Path]()
+    actions = Path(context.path).parent / context.actions.folder
+    found = dict[Key, Path]()
     with suppress(OSError):  # The folder may be in the middle of a change.
         for file in actions.rglob("*") if has_actions(context) else ():
             parts = file.relative_to(actions).parts

@@ -41,7 +41,9 @@ _DURATIONS = {"sample": ("1s", "1h"), "retry_after": ("1s", "7d"), "max_lease": 
 def _scaled(quantity: _Quantity, factor: int) -> int:
     match = _QUANTITY.fullmatch(str(quantity))
     if match is not None:
-        number, exponent, unit = Decimal(match[1]) * factor, int(match[2] or 0), match[3] or ""
+        number = Decimal(match[1]) * factor
+        exponent = int(match[2] or 0)
+        unit = match[3] or ""
         if unit.endswith("i"):
             number *= 1024 ** ("KMGTPE".index(unit[0]) + 1)
         if (found := ceil(number.scaleb(_POWERS.get(unit, exponent)))) <= _LARGEST:

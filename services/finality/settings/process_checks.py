@@ -38,7 +38,8 @@ def check_process_tables(context: Context) -> None:
         if len(msgspec.json.encode(row.settings)) > _MOST_BYTES:
             raise UsageError(f"{place}.settings is larger than 64 KiB; move large values to a file")
     for name, receiver in context.alerts.receivers.items():
-        place, plugin = f"{context.path}: alerts.receivers.{name}", context.plugins.get(receiver.plugin)
+        place = f"{context.path}: alerts.receivers.{name}"
+        plugin = context.plugins.get(receiver.plugin)
         if receiver.kind != "plugin":
             if receiver.plugin:
                 raise UsageError(f'{place}: plugin is a setting of kind = "plugin"')

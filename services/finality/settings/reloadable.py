@@ -61,7 +61,8 @@ def readers_of(keys: Iterable[Key], *contexts: Context) -> set[str]:
 
 def reloadable_part(running: Context, wanted: Context) -> Context:
     """The wanted settings, except that those which need a restart keep their running values."""
-    old, new = document_of(running), document_of(wanted)
+    old = document_of(running)
+    new = document_of(wanted)
     merged = _merged(old, new, ())
     merged["sites"] = old["sites"]
     for name in old["sites"].keys() & new["sites"].keys():

@@ -59,10 +59,12 @@ def give_commands(
 ) -> list[Numbered]:
     """Like `give_command` for several commands that do not depend on each other. See `append_commands`."""
     own = read_control(site.kafka, site.names).leads
-    newest, knowing = own, site.name
+    newest = own
+    knowing = site.name
     for name in site.context.sites:
         if name != site.name and (said := _said_at(site.context, name)) and (newest is None or said > newest):
-            newest, knowing = said, name
+            newest = said
+            knowing = name
     if newest is not None and newest.site != site.name:
         raise UsageError(f"{newest.site} is active, not {site.name}; use --site {newest.site}")
     if newest is not None and newest != own:

@@ -53,7 +53,8 @@ def await_command(
     if not wait:
         return {}
     topic = site.names.topic("log")
-    firsts, ends = start_offsets(site.kafka, topic, partitions), end_offsets(site.kafka, topic, partitions)
+    firsts = start_offsets(site.kafka, topic, partitions)
+    ends = end_offsets(site.kafka, topic, partitions)
     starts: dict[int, LogStart | None] = {}
     passed: set[int] = set()
     for partition in partitions:

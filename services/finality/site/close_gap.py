@@ -47,7 +47,9 @@ def close_gap(site: OpenSite, source: str, partition: int) -> dict[str, Any]:
 
 def record_gap(site: OpenSite, gap: dict[str, Any], topic_id: str) -> dict[str, Any]:
     """Append the command that accepts the loss of a range of source offsets, unless the range is empty."""
-    partition, since, upto = gap["partition"], gap["since"], gap["upto"]
+    partition = gap["partition"]
+    since = gap["since"]
+    upto = gap["upto"]
     if since >= upto:
         return gap
     give_command(

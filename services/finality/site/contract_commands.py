@@ -42,7 +42,8 @@ class _Progress:
         """Read the new commands."""
         commands = self._tail.read(site, recheck=True)
         if self._tail.was_replaced:
-            self.last, self.all = {}, []
+            self.last = {}
+            self.all = []
         elif commands:
             self.last = dict(self.last)  # Callers still hold the earlier one.
         for given in commands:

@@ -141,7 +141,8 @@ def latest_entries(site: OpenSite, is_wanted: Callable[[str], bool] = lambda key
                 try:
                     mark = _copy(site, model, partition, found, is_wanted)
                 except (FinalityError, _Unfit) as error:
-                    trouble, found = str(error), {}
+                    trouble = str(error)
+                    found = {}
             true_to = mark.tip.index if mark is not None else 0
             if mark is None:
                 mark, found = _remembered(site, partition)

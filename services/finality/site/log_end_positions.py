@@ -27,7 +27,8 @@ from finality.site.open_site import OpenSite
 
 __all__ = ["tails_of", "tips_of"]
 
-_TAIL, _SHORT_TAIL = 200, 12  # records
+_TAIL = 200  # records
+_SHORT_TAIL = 12  # records
 _RULES = 4  # The number of voter changes that the tail may span.
 _MAX_LOGS = 16
 
@@ -75,7 +76,8 @@ class _Log:
     """
 
     def __init__(self, site: OpenSite) -> None:
-        self._site, self.topic = site, site.names.topic("log")
+        self._site = site
+        self.topic = site.names.topic("log")
         self._homes, self._rules = _ruling(site)
         ruling = (*self._homes.items(), *self._rules)
         self.key = (self.topic, site.genesis_value, site.home, *site.kafka.options.items(), *ruling)
@@ -127,7 +129,8 @@ def _ruling(site: OpenSite) -> tuple[dict[int, Home], list[tuple[Voters, ...]]]:
     A standby's control topic may lack the commands that were given at the active site, so its saved state is read too.
     """
     control = read_control(site.kafka, site.names)
-    homes, rules = control.homes, control.rules[-_RULES:]
+    homes = control.homes
+    rules = control.rules[-_RULES:]
     if control.active != site.home:
         with suppress(UsageError):  # This user may not read the saved state.
             commit = last_commit(site.kafka, site.names, 0)

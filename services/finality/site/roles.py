@@ -61,7 +61,8 @@ def statuses_of(context: Context, names: Sequence[str]) -> list[dict[str, Any]]:
         except FinalityError:
             continue  # The site's own document reports the error.
         if control.leads is not None:
-            opened[name], controls[name] = site, control
+            opened[name] = site
+            controls[name] = control
             said[name] = Said(control.leads, control.is_forced, site.names.generation)
     newest = max(controls.values(), key=lambda control: control.last, default=ControlLog())
     said = {name: row._replace(is_forked=_is_forked(opened[name], newest)) for name, row in said.items()}

@@ -24,7 +24,7 @@ from finality.core.errors import Rejected, UsageError
 from finality.core.event import Event
 from finality.core.job_key import MAX_KEY_BYTES, job_key
 
-__all__ = ["NOTHING", "Headers", "Keys", "Mapped", "Reading", "Source", "SourceSettings"]
+__all__ = ["NOTHING", "NOT_COUNTED", "Headers", "Keys", "Mapped", "Reading", "Source", "SourceSettings"]
 
 # In IDs that match this, percent-encoding changes only / and #.
 _PLAIN = re.compile(r"[A-Za-z0-9._~:@!$'()*+,;=/#-]+", re.ASCII)
@@ -65,6 +65,7 @@ class Mapped(NamedTuple):
 
 
 NOTHING = Mapped(())
+NOT_COUNTED = "do not count"  # An entry of `unknown` that ends like this explains why a valid record gave no run.
 
 
 class Keys:

@@ -25,6 +25,7 @@ Source: cdevents/spec 0.3 to 0.5, core.md, continuous-integration.md, testing-ev
 from __future__ import annotations
 
 from collections.abc import Iterator
+from datetime import UTC
 from pathlib import Path
 from typing import Any
 
@@ -33,7 +34,7 @@ from finality.core.event import Event
 from finality.sources.base import NOTHING, Headers, Keys, Mapped, Reading, SourceSettings
 from finality.sources.reading.descriptions import message_of, series_of, url_of, with_trigger
 from finality.sources.reading.payload import clip, json_object, object_at, read_json, text_at
-from finality.sources.reading.times import iso, zone_of
+from finality.sources.reading.times import NO_ZONE, iso, zone_of
 from finality.sources.reading.top_level_fields import members
 
 __all__ = ["CUSTOM", "PREFIX", "CDEvents"]
@@ -86,21 +87,25 @@ class CDEvents:
 
     def of(self, document: dict[str, Any]) -> Mapped:
         """The event of a parsed document. Raises `Rejected`."""
-        context, subject = object_at(document, "context"), object_at(document, "subject")
+        context = object_at(document, "context")
+        subject = object_at(document, "subject")
         kind = text_at(context, "type").lower()
         if kind.startswith(CUSTOM):
             return NOTHING
         words = kind.removeprefix(PREFIX).split(".")
         if not kind.startswith(PREFIX) or len(words) < 2:
             raise Rejected("NOT_CDEVENT", f"context.type {clip(kind, 80)!r}")
-        name, predicate = words[0], words[1]
+        name = words[0]
+        predicate = words[1]
         if name not in _SUBJECTS:
             return NOTHING
         if predicate not in _PREDICATES:
             return Mapped((), (clip(f"{name}.{predicate}", 80),))
         content = object_at(subject, "content")
         outcome = text_at(content, "outcome") or text_at(content, "status")
-        phase, reason, word = _PREDICATES[predicate], "", predicate
+        phase = _PREDICATES[predicate]
+        reason = ""
+        word = predicate
         unknown: tuple[str, ...] = ()
         if predicate == "finished":
             known = _OUTCOMES.get(outcome.lower())
@@ -108,6 +113,8 @@ class CDEvents:
             word = f"finished {clip(outcome, 64)}".rstrip()
             unknown = (f"outcome {clip(outcome, 64)}",) if known is None else ()
         at, precision = iso(text_at(context, "timestamp"), self._zone)
+        if not at and iso(text_at(context, "timestamp"), UTC)[0]:
+            unknown += (f"timestamp {NO_ZONE if self._zone is None else 'in the hour of a clock change'}",)
         source = text_at(subject, "source") or text_at(context, "source")
         trigger = _TRIGGERS.get(text_at(content, "trigger", "type").lower(), "event")
         event = Event(

@@ -111,7 +111,8 @@ def _tells_mode(headers: Headers) -> bool:
 
 def open_envelope(value: bytes, headers: Headers) -> Envelope:
     """Attributes and data of one message. Raises `Rejected`."""
-    named, kinds = [], []
+    named = []
+    kinds = []
     for name, content in headers:
         if name.startswith("ce_"):
             named.append((name[3:], content))
@@ -134,7 +135,8 @@ def _structured(value: bytes, content_type: str) -> Envelope:
     if form not in ("", "+json"):
         raise Rejected("UNSUPPORTED_FORMAT", content_type[:80])
     envelope = json_object(value)
-    data, packed = envelope.pop("data", None), envelope.pop("data_base64", None)
+    data = envelope.pop("data", None)
+    packed = envelope.pop("data_base64", None)
     attributes = {name: item for name, item in envelope.items() if item is not None}
     _check(attributes)
     if packed is not None:

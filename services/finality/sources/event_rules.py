@@ -23,7 +23,17 @@ from finality.core.cel import compiled_pattern
 from finality.core.contracts.glob import Glob
 from finality.core.error_excerpt import start_with_error
 from finality.core.errors import UsageError
-from finality.core.event import MAX_MESSAGE, MAX_SERIES, MAX_URL, MAX_WORD, ORDER_LABEL, TRIGGER, UNSCHEDULED, Event
+from finality.core.event import (
+    MAX_MESSAGE,
+    MAX_SERIES,
+    MAX_URL,
+    MAX_WORD,
+    ORDER_LABEL,
+    TRIGGER,
+    UNSCHEDULED,
+    Event,
+    decode_event,
+)
 from finality.core.job_key import is_job_key, parse_job_key
 from finality.core.jobs.describing.description import MAX_LABELS, is_plain_name
 from finality.core.scrubber import HINTS, MASK, Scrubber
@@ -33,6 +43,7 @@ from finality.sources.canonical import Canonical
 from finality.sources.google_borg import GoogleBorg
 from finality.sources.legacy_series_names import Dependants, KeepingFormer
 from finality.sources.older_fold_versions import as_folded
+from finality.sources.openlineage import LineageKernel, OpenLineage
 from finality.sources.reading.descriptions import OTHER_CAUSES
 from finality.sources.reading.payload import UNCUT, clip
 from finality.sources.reading.rerun_marks import MARK_LABELS, MARK_PREFIX, has_mark, with_repairs
@@ -126,6 +137,10 @@ class EventRules:
         known = ["".join(f"\\x{{{ord(letter):x}}}" for letter in text[:64]) for text in self._scrub.known]
         return compiled_pattern("|".join([f"(?i:{HINTS})", r"\\", *known]) if self._scrub.common_forms else r"\A\z")
 
+    def has_no_secret(self, event: bytes) -> bool:
+        """Whether an encoded event has no secret to mask."""
+        return self._is_clean(decode_event(event))
+
     def _is_clean(self, event: Event) -> bool:
         """Whether an event has no secret. Labels and statuses recur, so the results for them are cached."""
         if (message := event.message) and not self._is_harmless(message) and self.scrub_message(message) != message:
@@ -146,7 +161,8 @@ class EventRules:
             name: value if name.startswith("finality") else _scrubbed(value, scrub, uncut)
             for name, value in event.labels.items()
         }
-        message, word = _scrubbed(event.message, self.scrub_message, uncut), _scrubbed(event.word, scrub, uncut)
+        message = _scrubbed(event.message, self.scrub_message, uncut)
+        word = _scrubbed(event.word, scrub, uncut)
         word = word if word == event.word else word[:MAX_WORD]
         return replace(event, labels=labels, message=message, url=scrub(event.url), word=word)
 
@@ -204,10 +220,16 @@ class EventRules:
 
 
 class Kernel(NamedTuple):
-    """What the accelerator needs to map a source's usual records; see `ingest.rs`."""
+    """What the accelerator needs to map a source's usual records; see `ingest.rs`.
+
+    It looks for secrets before it maps a record. OpenLineage records are large and mostly not kept, so their events are
+    checked instead, with `has_no_secret`.
+    """
 
     borg_prefixes: tuple[str, str] | None
+    lineage: LineageKernel | None
     keeps_messages: bool
+    has_no_secret: Callable[[bytes], bool]
     suspect_records: Callable[[Sequence[bytes]], set[int]]  # The accelerator does not get such records.
     rerun_labels: tuple[str, ...] = MARK_LABELS
     rerun_prefix: str = MARK_PREFIX
@@ -225,13 +247,16 @@ class _Ruled:
         self._rules = rules
         self.name = source.name
         prefixes = source.prefixes if type(source) is GoogleBorg else None
-        is_known = prefixes is not None or type(source) is Canonical
-        kernel = Kernel(prefixes, rules.keeps_messages, rules.suspect_records)
+        lineage = source.lineage_kernel() if type(source) is OpenLineage else None
+        is_known = prefixes is not None or lineage is not None or type(source) is Canonical
+        suspects = rules.suspect_records if lineage is None else lambda records: set()
+        kernel = Kernel(prefixes, lineage, rules.keeps_messages, rules.has_no_secret, suspects)
         self.kernel = kernel if is_known and not rules.is_configured else None
 
     def map(self, value: bytes, headers: Headers) -> Mapped:
         """Map a record, and apply the redaction, URL and size rules to its events."""
-        found, rules = self._rules.scrubbed(self._map, value, headers), self._rules
+        found = self._rules.scrubbed(self._map, value, headers)
+        rules = self._rules
         if self._has_reruns and any(map(has_mark, found.events)):
             found = Mapped(tuple(with_repairs(found.events, self.name)), found.unknown)
         for event in found.events:

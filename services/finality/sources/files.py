@@ -16,7 +16,8 @@ from msgspec.structs import replace
 
 from finality.core.contracts.contract import Contract
 from finality.core.errors import Rejected, UsageError
-from finality.sources.base import Mapped, Reading, Source, SourceSettings
+from finality.options import SourceOptions
+from finality.sources.base import NOT_COUNTED, Mapped, Reading, Source, SourceSettings
 from finality.sources.declared.mapping import Declared, compile_source
 from finality.sources.declared.paths import Getter, compile_path
 from finality.sources.declared.used_paths import paths_by_type
@@ -26,16 +27,17 @@ from finality.sources.reading.input_file import InputFile
 from finality.sources.reading.lenient_json import text_of
 from finality.sources.reading.split_records import read_json
 from finality.sources.reading.unsupported_formats import remedy, shown_path
-from finality.sources.registry import SOURCES, build, detect, source_by_name
+from finality.sources.registry import SOURCES, build, detect, known_names, source_by_name
 from finality.sources.suggesting.matching_preset import preset_advice
 
-__all__ = ["FileRecords"]
+__all__ = ["FileRecords", "label_of", "lacks_times"]
 
 _PROBE = 200  # The number of records that detection examines.
 _PROBE_BYTES = 16 << 20  # Their maximum total size.
 _PATH_PROBE = 100_000  # The number of records in which a mapping's paths are searched for.
 _SUGGEST = "; or run 'finality sources suggest'"
 _STATUS = re.compile(r"(?:status|state|task state|word|outcome|conclusion|result|eventType|record type)\b")
+_TIME = re.compile(r"(?:times|timestamp|eventTime|at|created|slot|start|end|[a-z]+At) ")
 _HEAD = 65_536  # The number of bytes that are used to identify an unsupported format.
 
 
@@ -43,13 +45,15 @@ class FileRecords:
     """Iterates over the records of some files, and maps each one.
 
     An empty `source` is detected from each record's shape. `zone` applies to timestamps without a time zone. `rules`
-    has the settings for redaction and URLs, and `mapping` is a declared source that reads every record. With `shows`,
-    the caller displays the rejections and then calls `check_read`. Otherwise, the iteration calls it at its end.
+    has the settings for redaction and for each source, whose zone `zone` overrides. `mapping` is a declared source that
+    reads every record. With `shows`, the caller displays the rejections and then calls `check_read`. Otherwise, the
+    iteration calls it at its end.
 
     The results are:
     - `total`: the number of records read so far.
     - `refused`, `first`: by rejection code, the count, and the location and reason of the first record.
-    - `skipped`, `unknown`: the records for which the mapping gave no event, and the values that it could not interpret.
+    - `skipped`: the records for which the mapping gave no event.
+    - `unknown`: the values that a source could not interpret.
     - `unknown_statuses`, `partly_read`: the records, of any source, with an unknown status or a rejected item.
 
     Raises `UsageError` for an unknown source or zone. Iteration raises it for a file that no source recognises, or in
@@ -67,9 +71,9 @@ class FileRecords:
     ) -> None:
         self._files = files
         self._shows = shows
-        self._sources = build({kind.name: SourceSettings(zone=zone) for kind in SOURCES})
         self._dependants = Dependants()
         rules = (rules or RuleSettings())._replace(dependants=lambda: self._dependants)
+        self._sources = build({name: _settings_of(rules, name, zone) for name in known_names()})
         self._ruled = {name: with_rules(one, rules, 4) for name, one in self._sources.items()}
         self._pinned: Source | None = None
         self._mapping = mapping
@@ -85,7 +89,7 @@ class FileRecords:
                 self._unmatched |= own
                 self._unseen_types[at] = list(own)
         elif source:
-            self._pinned = source_by_name(source, SourceSettings(zone=zone))
+            self._pinned = source_by_name(source, _settings_of(rules, source, zone))
         self.total = self.skipped = self.unknown_statuses = self.partly_read = 0
         self.unknown: Counter[str] = Counter()
         self.refused: Counter[str] = Counter()
@@ -102,7 +106,9 @@ class FileRecords:
             reader = self._pinned or self._reader_of(file)
             if self._mapping is None or self._mapping.document.spec.builtin:
                 file.settle()  # A mapping first checks whether the file is JSON or CSV.
-            before, read, first = self.total, 0, ""
+            before = self.total
+            read = 0
+            first = ""
             for reading in reader.read(file):
                 self.total += 1
                 try:
@@ -116,7 +122,6 @@ class FileRecords:
                         self._count_gaps(mapped)
                     if self._mapping is not None:
                         self.skipped += not (mapped.events or mapped.unknown)
-                        self.unknown.update(mapped.unknown)
                     yield reading, mapped
             if not read and self.total > before:
                 self._unread.append(
@@ -126,6 +131,7 @@ class FileRecords:
             self.check_read()
 
     def _count_gaps(self, mapped: Mapped) -> None:
+        self.unknown.update(mapped.unknown)
         has_unknown_phase = any(event.phase == "UNKNOWN" for event in mapped.events)
         self.unknown_statuses += has_unknown_phase or any(map(_STATUS.match, mapped.unknown))
         self.partly_read += any(word.startswith("item:") for word in mapped.unknown)
@@ -141,6 +147,10 @@ class FileRecords:
         """
         if self._unread:
             raise UsageError(self._unread[0])
+
+    def zone_warnings(self) -> list[str]:
+        """Return a line for each kind of time that was left out because its zone is not known."""
+        return [f"unknown: {text} ({count})" for text, count in self.unknown.items() if "--zone" in text]
 
     def unmatched_paths(self) -> list[str]:
         """The mapping's fields, with their paths, for which no record had a value. Empty for a large input."""
@@ -179,7 +189,8 @@ class FileRecords:
         forms = [form for kind in SOURCES for form in getattr(kind, "other_forms", ())]
         hint = remedy(head, forms) or _fault(head) or preset_advice(read_json(file))
         hint = hint or "specify one with --source (see 'finality sources list')"
-        said, path = f": no source recognises these records; {hint}{_SUGGEST}", shown_path(file)
+        said = f": no source recognises these records; {hint}{_SUGGEST}"
+        path = shown_path(file)
         room = max(300 - len(said), 20)  # The path is shortened, so that the advice stays complete.
         raise UsageError((path if len(path) <= room else f"…{path[1 - room :]}") + said)
 
@@ -196,6 +207,22 @@ class FileRecords:
             if looked == _PROBE or size > _PROBE_BYTES:
                 break
         return looked, known
+
+
+def label_of(word: str) -> str:
+    """Return the label under which a command lists an entry of `unknown`."""
+    return "left out" if word.endswith(NOT_COUNTED) else "unknown"
+
+
+def lacks_times(mapped: Mapped) -> bool:
+    """Whether the source left out a time of the record, for example because it has no zone or is ambiguous."""
+    return any(map(_TIME.match, mapped.unknown))
+
+
+def _settings_of(rules: RuleSettings, name: str, zone: str) -> SourceSettings:
+    """Return the settings with which ingest would build a source, with `zone` instead of its own if that is set."""
+    options = rules.sources.get(name, SourceOptions())
+    return SourceSettings(options.tenant, options.instance, zone or options.zone)
 
 
 def _told(refusal: Rejected, reading: Reading) -> str:

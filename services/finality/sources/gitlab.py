@@ -162,7 +162,8 @@ class GitLab:
         return map_items(jobs, lambda job: self._job(job | {"pipeline": pipeline}, record), whole)
 
     def _pipeline(self, box: Box, hook: Box, jobs: list[Box]) -> Mapped:
-        key, box = self._key("pipeline", box), self._with_branch(box)
+        key = self._key("pipeline", box)
+        box = self._with_branch(box)
         parent = number_text(object_at(hook, "source_pipeline").get("pipeline_id"))
         above = self._keys.of("pipeline", parent) if parent else ""
         latest = [text_at(job, name) for job in jobs for name in _TIMES]
@@ -173,7 +174,8 @@ class GitLab:
         return found._replace(events=(_described(_timed(found.events[0], box, jobs), "pipelines", box, hook),))
 
     def _job(self, box: Box, hook: Box) -> Mapped:
-        key, box = self._key("job", box), self._with_branch(box)
+        key = self._key("job", box)
+        box = self._with_branch(box)
         run = number_text(object_at(box, "pipeline").get("id"))
         parent = self._keys.of("pipeline", run) if run else ""
         labels = _labels(box, hook, ref="ref", stage="stage")
@@ -264,7 +266,8 @@ def _described(event: Event, pages: str, box: Box, hook: Box) -> Event:
     url = url_of(text_at(box, "web_url"), text_at(box, "url"), built)
     named = _PAGE.fullmatch(url)
     project = event.labels.get("project") or (named[1] if named else "")
-    ref, source = text_at(box, "ref") or text_at(pipeline, "ref"), text_at(pipeline, "source")
+    ref = text_at(box, "ref") or text_at(pipeline, "ref")
+    source = text_at(pipeline, "source")
     part = event.name if pages == "jobs" else "child" if source == "parent_pipeline" else ""
     labels = with_placement(
         event.labels,

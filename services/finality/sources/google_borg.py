@@ -133,7 +133,8 @@ class GoogleBorg:
             case 8:
                 time, missing, ident, code, user, priority, label, logical = row
                 job = self._job + _digits(ident)
-                name, series = _text(label), series_of(_text(logical))
+                name = _text(label)
+                series = series_of(_text(logical))
             case 13:
                 time, missing, ident, index, node, code, user, priority, *_ = row
                 parent = self._job + _digits(ident)

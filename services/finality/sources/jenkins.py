@@ -166,7 +166,8 @@ class Jenkins:
         """Map a build from the API. `path` is that of its job, if it is known."""
         key = self._key(box, path)
         start = _timestamp(box.get("timestamp"))
-        result, building = text_at(box, "result"), box.get("building", box.get("inProgress"))
+        result = text_at(box, "result")
+        building = box.get("building", box.get("inProgress"))
         labels = with_trigger(_placement(box), _trigger(box) if self._is_version_3 else "")
         event = Event(job=key, labels=labels, snapshot=True, url=url_of(text_at(box, "url")))
         if building is True or (building is None and not result and "result" in box):
@@ -182,7 +183,8 @@ class Jenkins:
         href = text_at(box, "_links", "self", "href").partition("/wfapi")[0]
         event = Event(job=self._key({"number": box.get("id"), "url": href}, ""), snapshot=True)
         word = text_at(box, "status")
-        start, end = _timestamp(box.get("startTimeMillis")), _timestamp(box.get("endTimeMillis"))
+        start = _timestamp(box.get("startTimeMillis"))
+        end = _timestamp(box.get("endTimeMillis"))
         errors = (text_at(stage, "error", "message") for stage in rows_of(box, "stages"))
         event = replace(event, message=message_of(_ending(word)[0], *errors) if word not in _STAGE_VIEW else "")
         if word in _STAGE_VIEW:

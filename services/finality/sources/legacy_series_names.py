@@ -63,13 +63,16 @@ class KeepingFormer:
     """Wraps a source so that an event keeps its legacy series and labels if a contract still depends on them."""
 
     def __init__(self, corrected: Source, former: Source, dependants: Callable[[], Dependants]) -> None:
-        self._corrected, self._former, self._dependants = corrected, former, dependants
+        self._corrected = corrected
+        self._former = former
+        self._dependants = dependants
         self._marker: re.Pattern[bytes] = getattr(former, "former_marker", re.compile(b""))
         self.name = corrected.name
 
     def map(self, value: bytes, headers: Headers) -> Mapped:
         """Map a record, and use an event's legacy form wherever a contract depends on it."""
-        found, dependants = self._corrected.map(value, headers), self._dependants()
+        found = self._corrected.map(value, headers)
+        dependants = self._dependants()
         if dependants.is_empty or not found.events or not self._marker.search(value):
             return found
         pairs = zip(self._former.map(value, headers).events, found.events, strict=True)

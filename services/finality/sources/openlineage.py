@@ -36,6 +36,8 @@ rows_in, rows_out and bytes_out. The name is `namespace.job`, and the labels com
 A facet that does not match its schema is ignored, so that the event's ending is not lost. Clients up to 0.13 call the
 parent facet `parentRun`. A page of Marquez' API (`events`) is read event by event.
 
+The accelerator repeats the mapping of the usual events in `openlineage.rs`, so change both together.
+
 The rejection codes are those of `payload`, NO_RUN (a dataset or job event, or a run without an ID), KEY_TOO_LONG,
 KEY_NOT_TEXT and TOO_MANY_TASKS (over 4,096 tasks in one event).
 
@@ -45,10 +47,11 @@ Source: OpenLineage spec 2-0-2; apache-airflow-providers-openlineage facets; Ope
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from datetime import UTC
+from functools import partial
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -56,7 +59,7 @@ from msgspec.structs import replace
 from finality.core.errors import Rejected
 from finality.core.event import MAX_ATTEMPT, MAX_SERIES, Event
 from finality.sources.base import Headers, Keys, Mapped, Reading, SourceSettings
-from finality.sources.reading.cleared_dag_runs import dag_run_of, first_run
+from finality.sources.reading.cleared_dag_runs import FirstRun, dag_run_of, first_run
 from finality.sources.reading.descriptions import message_of, series_of, with_placement, with_trigger
 from finality.sources.reading.lineage_facets import (
     WANTED,
@@ -74,7 +77,7 @@ from finality.sources.reading.times import iso, zone_of
 from finality.sources.reading.top_level_fields import members
 from finality.sources.reading.unsupported_formats import OtherForm
 
-__all__ = ["OpenLineage"]
+__all__ = ["LineageKernel", "OpenLineage"]
 
 # The phase and reason for each event type.
 _TYPES = {
@@ -135,6 +138,16 @@ class _Seen(Struct, gc=False):
     trigger: str
 
 
+class LineageKernel(NamedTuple):
+    """What the accelerator needs to map the usual events; see `openlineage.rs`. The prefixes are those of job keys."""
+
+    parts: Any
+    run_prefix: str
+    task_prefix: str
+    launcher_of: Callable[[dict[str, Any]], str]
+    first_run: Callable[[str, str, dict[str, Any]], FirstRun] = first_run
+
+
 class OpenLineage:
     """Reads the run events of any OpenLineage producer."""
 
@@ -164,6 +177,12 @@ class OpenLineage:
         self._keys = Keys(settings, self.name, ("run", "task"))
         self._tenant = settings.tenant
         self._zone = zone_of(settings.zone)
+
+    def lineage_kernel(self) -> LineageKernel:
+        """Return what the accelerator needs to map this source's usual events."""
+        run_prefix = self._key("run", "x")[:-1]
+        task_prefix = self._key("task", "x")[:-1]
+        return LineageKernel(_PARTS.parts, run_prefix, task_prefix, partial(launcher_of, tenant=self._tenant))
 
     def looks_like(self, value: bytes, headers: Headers) -> bool:
         """Recognise an object with an `eventTime`, and an OpenLineage run, job or dataset."""
@@ -258,9 +277,12 @@ class OpenLineage:
     def _run(self, seen: _Seen, event: dict[str, Any]) -> Event:
         """The event of the run itself, or of the Airflow task whose try it is."""
         phase, reason = _TYPES.get(seen.kind, ("UNKNOWN", ""))
-        attempt, most, revision = 1, 0, ""
+        attempt = 1
+        most = 0
+        revision = ""
         job = self._keys.of("run", seen.run_id)
-        is_task, has_error = "airflow" in seen.facets, "errorMessage" in seen.facets
+        is_task = "airflow" in seen.facets
+        has_error = "errorMessage" in seen.facets
         instance = object_at(seen.facets, "airflow", "taskInstance") if is_task else {}
         labels = _labels(seen.job_facets, seen.facets)
         if is_task and seen.parent_id and (task_id := text_at(seen.facets, "airflow", "task", "task_id")):
@@ -269,12 +291,14 @@ class OpenLineage:
             place = count_of(instance.get("map_index"))
             mapped = f"[{place}]" if place >= 0 else ""
             job = self._key("task", f"{seen.parent_id}/{task_id}{mapped}")
-            attempt, most = max(tries, 1), max(retries, 0) + 1
+            attempt = max(tries, 1)
+            most = max(retries, 0) + 1
             if phase == "FAILED" and attempt < most:
                 phase = "RETRYING"
         elif labels.get("integration") == "AIRFLOW" and (task_id := _task_by_name(event, seen)):
             job = self._key("task", f"{seen.parent_id}/{task_id}")
-            attempt, revision = 0, seen.at if phase == "SUCCEEDED" else ""
+            attempt = 0
+            revision = seen.at if phase == "SUCCEEDED" else ""
         if labels.get("integration") == "DBT" and labels.get("type") != "JOB":
             phase = {"ABORT": "SKIPPED", "OTHER": "INCONCLUSIVE"}.get(seen.kind, phase)
         if phase in _LAST_WORDS and not _is_airflow(labels, seen.facets):
@@ -381,7 +405,8 @@ def _doubt_about_application(query: Event) -> Event:
 def _task_by_name(event: dict[str, Any], seen: _Seen) -> str:
     """Derive an Airflow task's ID from its name if its event has no `airflow` facet. Returns "" for any other run."""
     kind = object_at(event, "job", "facets", "jobType")
-    dag, name = text_at(seen.facets, "parent", "job", "name"), text_at(event, "job", "name")
+    dag = text_at(seen.facets, "parent", "job", "name")
+    name = text_at(event, "job", "name")
     is_task = (text_at(kind, "integration"), text_at(kind, "jobType")) == ("AIRFLOW", "TASK")
     return name.removeprefix(f"{dag}.") if is_task and seen.parent_id and name.startswith(f"{dag}.") else ""
 
@@ -393,7 +418,8 @@ def _is_airflow(labels: dict[str, str], facets: dict[str, Any]) -> bool:
 
 def _name(event: dict[str, Any]) -> str:
     """Return the job's name in the form `namespace.name`, which is what contract selectors match."""
-    namespace, name = text_at(event, "job", "namespace"), text_at(event, "job", "name")
+    namespace = text_at(event, "job", "namespace")
+    name = text_at(event, "job", "name")
     return clip(f"{namespace}.{name}" if namespace and name else namespace or name)
 
 

@@ -25,7 +25,7 @@ from finality.sources.openlineage import OpenLineage
 from finality.sources.slurm.accounting import Slurm
 from finality.sources.temporal import Temporal
 
-__all__ = ["NAMED", "SOURCES", "build", "detect", "pick", "pin", "source_by_name", "use_plugins"]
+__all__ = ["NAMED", "SOURCES", "build", "detect", "known_names", "pick", "pin", "source_by_name", "use_plugins"]
 
 NAMED = "fn-source"  # The header with which a producer names the source of its record.
 
@@ -51,6 +51,11 @@ def use_plugins(sources: Mapping[str, Callable[[SourceSettings], Source]]) -> No
     """Register the plugin sources, replacing any registered before. They are tried after the built-in sources."""
     global _plugins
     _plugins = sources
+
+
+def known_names() -> list[str]:
+    """Return the names of the built-in sources and of those from plugins."""
+    return [*(kind.name for kind in SOURCES), *_plugins]
 
 
 def build(settings: Mapping[str, SourceSettings] | None = None) -> dict[str, Source]:

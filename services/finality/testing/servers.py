@@ -27,7 +27,8 @@ __all__ = ["Servers", "Where", "servers_of"]
 
 Where = Literal["", "containers", "stack"]
 
-_KAFKA, _VALKEY = "apache/kafka:4.1.0", "valkey/valkey:9"
+_KAFKA = "apache/kafka:4.1.0"
+_VALKEY = "valkey/valkey:9"
 _SECONDS = 180.0
 
 
@@ -44,10 +45,8 @@ def servers_of(kafka: str = "", redis: str = "", where: Where = "") -> Iterator[
 
     Raises `UsageError` if none are available.
     """
-    kafka, redis = (
-        kafka or os.environ.get("FINALITY_TEST_KAFKA", ""),
-        redis or os.environ.get("FINALITY_TEST_REDIS", ""),
-    )
+    kafka = kafka or os.environ.get("FINALITY_TEST_KAFKA", "")
+    redis = redis or os.environ.get("FINALITY_TEST_REDIS", "")
     if bool(kafka) != bool(redis):
         raise UsageError("specify the addresses of both Kafka and Redis, or of neither")
     has_docker = importlib.util.find_spec("testcontainers") is not None and shutil.which("docker") is not None

@@ -32,7 +32,8 @@ def check_outcomes(wanted: Mapping[str, tuple[str, str]], found: Mapping[str, tu
     """Return a finding for each job whose phase and outcome are not the expected ones."""
     findings = []
     for job in sorted(wanted.keys() | found.keys()):
-        want, have = wanted.get(job), found.get(job)
+        want = wanted.get(job)
+        have = found.get(job)
         if want == have:
             continue
         name = "LOST" if have is None else "FOREIGN" if want is None else "FLIPPED"

@@ -67,7 +67,8 @@ class FarLog:
             block = self._at(hint)
             if block is not None and block.first <= index <= block.last:
                 return block
-        low, high = self._start, self._end
+        low = self._start
+        high = self._end
         while low < high:
             middle = (low + high) // 2
             place = next((offset for offset in range(middle, high) if self._at(offset) is not None), high)
@@ -114,7 +115,8 @@ def compare_logs(near: LogTail, records: Iterable[Record], far: FarLog) -> dict[
     """
     blocks: list[_Near] = []
     end = CopyEnd()
-    start, far_first = near.tip.index, far.first()
+    start = near.tip.index
+    far_first = far.first()
     for record in records:
         before = near.tip.index
         if near.take(record):

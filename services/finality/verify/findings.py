@@ -27,8 +27,10 @@ def compare_sequences(wanted: Sequence[Hashable], found: Sequence[Hashable], wha
         return []
     if len(found) < len(wanted) and list(wanted[: len(found)]) == list(found):
         return [Finding("BEHIND", f"{what} {len(found)}", f"{len(wanted) - len(found)} of {len(wanted)} are missing")]
-    have, want = Counter(found), Counter(wanted)
-    lost, more = want - have, have - want
+    have = Counter(found)
+    want = Counter(wanted)
+    lost = want - have
+    more = have - want
     places = {item: place for place, item in enumerate(wanted)}
     findings = _take_torn(lost, more, places, what)
     if len(wanted) == len(found) and lost and not any(item in want for item in more):

@@ -103,7 +103,10 @@ class _Recomputation:
 
 class _Verification:
     def __init__(self, genesis: bytes, partition: int, home: Home, stored: Stored) -> None:
-        self._genesis, self._partition, self._home, self._stored = genesis, partition, home, stored
+        self._genesis = genesis
+        self._partition = partition
+        self._home = home
+        self._stored = stored
         self._stream = stream_of(genesis, partition)
         self._claims = _Claims(self._stream)
         self._differences: list[dict[str, Any]] = []
@@ -141,7 +144,8 @@ class _Verification:
         return starts
 
     def _open(self, run: Run) -> tuple[LogWalk | None, Iterator[Record]]:
-        records, genesis = iter(run.read(run.first)), json.loads(self._genesis)
+        records = iter(run.read(run.first))
+        genesis = json.loads(self._genesis)
         if not run.first:
             return LogWalk(Log.begin(genesis, self._stream), self._home), records
         window = list(islice(records, HEAD_WINDOW))
@@ -185,7 +189,8 @@ class _Verification:
         return refold
 
     def _resume(self, walk: LogWalk, snapshot: Snapshot, run: Run) -> _Recomputation | None:
-        marker, refold = snapshot.marker, self._refold(walk)
+        marker = snapshot.marker
+        refold = self._refold(walk)
         if not self._claims.is_certified(marker):
             return None
         after = Input(marker.after.position, marker.after.chain, marker.after.epoch, marker.after.active)
@@ -199,7 +204,8 @@ class _Verification:
     def _finish(self, work: _Recomputation | None, *, is_last: bool) -> None:
         if work is None:
             return
-        refold, is_open = work.refold, is_last and work.run.end is None
+        refold = work.refold
+        is_open = is_last and work.run.end is None
         if is_open and refold.verdict() is None:
             work.read_input(float("inf"))
             self._behind = max(0, refold.index - refold.log.index)

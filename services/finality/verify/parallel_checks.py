@@ -54,7 +54,9 @@ class _Checks:
     """Schedules the checks. A `place` is a partition's index in the list. The condition guards all fields."""
 
     def __init__(self, check: Check, partitions: Sequence[int], progress: Callable[[int], None]) -> None:
-        self._check, self._partitions, self._progress = check, partitions, progress
+        self._check = check
+        self._partitions = partitions
+        self._progress = progress
         self._changed = Condition()
         self._waiting = list(range(len(partitions)))  # a heap
         self._results: dict[int, Verdict | FinalityError] = {}

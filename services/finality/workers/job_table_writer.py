@@ -30,16 +30,14 @@ from finality.core.records import Record
 from finality.core.results.job_table import (
     Checkpoint,
     Extension,
-    LatestEntry,
     ReadModelStart,
     ReadModelStore,
     decode_checkpoint,
     encode_checkpoint,
-    gather,
     is_being_begun,
     row_of,
-    rows_of,
 )
+from finality.core.results.pending_rows import PendingRows
 
 __all__ = ["ReadModelOptions", "ReadModelWriter"]
 
@@ -80,7 +78,7 @@ class _Partition:
     waiting: tuple[bytes, int] = (b"", 0)
     queue: deque[Extension] = field(default_factory=deque)
     beginning: Iterator[Extension] | None = None
-    gathered: dict[str, tuple[list[int], LatestEntry | None]] = field(default_factory=dict)
+    gathered: PendingRows = field(default_factory=PendingRows)
 
 
 class ReadModelWriter:
@@ -176,7 +174,7 @@ class ReadModelWriter:
         part.mark = None  # If this method fails, the checkpoint is fetched again.
         part.queue.clear()
         part.beginning = None
-        part.gathered = {}
+        part.gathered = PendingRows()
         if self._is_another_ones(part, text):
             return
         mark = decode_checkpoint(text, part.first.stream)
@@ -211,16 +209,19 @@ class ReadModelWriter:
     ) -> Iterator[Extension]:
         """Lazily yield the writes that seed the table. Only the last one leaves a valid checkpoint."""
         rows = (row_of(job, word) for job, word in origin.words)
-        written, some = 0, list(islice(rows, self._options.rows))
+        written = 0
+        some = list(islice(rows, self._options.rows))
         while True:
             more = list(islice(rows, self._options.rows))
             after = encode_checkpoint(structs.replace(mark, offset=-1 - written) if more else mark)
             write = Extension(partition, part.last, after, some, part.fresh)
-            part.last, part.fresh = after, False
+            part.last = after
+            part.fresh = False
             yield write
             if not more:
                 return
-            written, some = written + len(some), more
+            written = written + len(some)
+            some = more
 
     def _read(self) -> int:
         records = self._log.poll(self._portion.count, 0)
@@ -228,7 +229,7 @@ class ReadModelWriter:
         ends: dict[int, Record] = {}
         for record in records:
             part = self._parts[record.partition]
-            gather(part.view.read(record), part.gathered)
+            part.gathered.add(part.view.read_block(record))
             ends[record.partition] = record
             if len(part.gathered) >= self._options.rows:
                 self._close(part, ends.pop(record.partition))
@@ -239,8 +240,10 @@ class ReadModelWriter:
     def _close(self, part: _Partition, record: Record) -> None:
         """Queue the rows that were collected up to a record as one write."""
         after = encode_checkpoint(Checkpoint(part.build, record.offset + 1, part.view.tip, part.since))
-        part.queue.append(Extension(record.partition, part.last, after, rows_of(part.gathered), part.fresh))
-        part.last, part.fresh, part.gathered = after, False, {}
+        part.queue.append(Extension(record.partition, part.last, after, part.gathered.rows(), part.fresh))
+        part.last = after
+        part.fresh = False
+        part.gathered = PendingRows()
 
     def _offer(self) -> None:
         for part in self._parts.values():

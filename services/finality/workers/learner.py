@@ -44,7 +44,9 @@ class _Place:
     def __init__(self, genesis_value: bytes, partition: int, home: Home, start: LearnerStart | None) -> None:
         genesis = decode_genesis(genesis_value)
         if start is None:
-            self.fold, self.input, self.skipped = Fold(genesis), InputTip(), 0
+            self.fold = Fold(genesis)
+            self.input = InputTip()
+            self.skipped = 0
             self.log = LogView(genesis_value, partition, home)
         else:
             marker = start.marker
@@ -158,6 +160,7 @@ class Learner:
                 f"DIFFERS: {where}: this learner disagrees with the quorum; first at index {first.number} (input "
                 f"position {first.position}), {first.name}; {count} so far. Do not make it a voter until you know why"
             )
-            cause, site = first.name, self._home.site
+            cause = first.name
+            site = self._home.site
             found.append(Alert("DIFFERS", site, self._name, partition, cause, text, first.number, first.position))
         return found

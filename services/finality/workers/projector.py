@@ -25,20 +25,20 @@ from __future__ import annotations
 from collections import Counter, deque
 from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass, field
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 from finality.core.batch_size import Portion
 from finality.core.errors import DependencyError, Disposition, IntegrityFault
 from finality.core.heartbeat_probe import PROBE_PREFIX
 from finality.core.interfaces import Clock, RecordReader, Sink, StepHook, unread_of
 from finality.core.jobs.outcome import OUTCOMES
-from finality.core.log.read_entries import CertifiedEntry, LogView
+from finality.core.log.read_entries import CertifiedEntry, LogView, PackedEntries
 from finality.core.metrics import Figure, Spread, by_label
 from finality.core.names import PLAIN_TOPICS
 from finality.core.progress import Work
 from finality.core.records import Record
 from finality.core.results.output_record import TOPICS, EntrySummary, PlainRecords, read_said
-from finality.core.sink_buffer import Transfer
+from finality.core.sink_buffer import Transfer, records_after
 
 __all__ = ["Projector", "ProjectorOptions"]
 
@@ -59,6 +59,14 @@ class ProjectorOptions(NamedTuple):
     quiet_s: float = 0.5
 
 
+@dataclass(slots=True)
+class _Group:
+    """The accelerator's output records for consecutive entries of one kind."""
+
+    kind: str
+    records: Any
+
+
 @dataclass(slots=True, eq=False)
 class _Target:
     """The projector's state for one partition of an output topic.
@@ -66,13 +74,15 @@ class _Target:
     - `opened_at` is when its last index was read (monotonic ns), or -1 once the log is known to reach that index.
     - `begins` is the index of the digest entry that the topic must start with. It is 0 to start with the log's first
       entry, and -1 until that digest is read.
-    - `read` has the entries for the topic that are not yet in the write buffer, `link`.
+    - `read` has the entries for the topic that are not yet in the write buffer, `link`. An item is an entry with
+      its summary, or a group. `unbuffered` counts the entries.
     - `timed` is one unpublished entry and its block's append time, for the latency metric.
     """
 
     link: Transfer
     begins: int
-    read: deque[tuple[CertifiedEntry, EntrySummary]] = field(default_factory=deque)
+    read: deque[tuple[CertifiedEntry, EntrySummary] | _Group] = field(default_factory=deque)
+    unbuffered: int = 0
     opened: int = 0
     opened_at: int = -1
     timed: tuple[int, int] | None = None
@@ -204,7 +214,7 @@ class Projector:
     def _has_room(self) -> bool:
         window = self._options.window
         return all(
-            len(target.link) + len(target.read) < window
+            len(target.link) + target.unbuffered < window
             for targets in self._targets.values()
             for target in targets.values()
         )
@@ -215,20 +225,52 @@ class Projector:
         records = self._log.poll(self._portion.count, options.quiet_s if is_quiet else options.poll_s)
         self._portion.learn(records)
         for record in records:
-            ways = self._ways[record.partition]
-            for attested in self._views[record.partition].read(record):
-                said = read_said(attested.entry)
-                if said.job.startswith(PROBE_PREFIX):
-                    continue
-                for target in ways.get(said.kind, ()):
-                    if target.begins < 0:
-                        if said.kind != "digest":
-                            continue
-                        target.begins = attested.number
-                    target.read.append((attested, said))
-                    if target.timed is None and attested.number > target.link.tail >= 0:
-                        target.timed = attested.number, record.timestamp
+            entries = self._views[record.partition].read_block(record)
+            if isinstance(entries, PackedEntries):
+                self._route_packed(entries, record)
+            else:
+                self._route(entries, record)
         return len(records)
+
+    def _route_packed(self, entries: PackedEntries, record: Record) -> None:
+        """Queue a block's entries for their topics. The accelerator takes the deltas and outcomes in groups."""
+        place = 0
+        while place < len(entries):
+            usual = entries.rows.next_usual(place)
+            self._route(entries.between(place, usual), record)
+            if usual == len(entries):
+                return
+            groups, place = self._records[record.partition].split(entries, usual)
+            for kind, records in groups.items():
+                if records:
+                    self._route_group(_Group(kind, records), record)
+
+    def _route_group(self, group: _Group, record: Record) -> None:
+        for target in self._ways[record.partition].get(group.kind, ()):
+            if target.begins < 0:
+                continue
+            target.read.append(group)
+            target.unbuffered += len(group.records)
+            tail = target.link.tail
+            if target.timed is None and tail >= 0 and (unpublished := records_after(group.records, tail)):
+                target.timed = unpublished[0].place, record.timestamp
+
+    def _route(self, entries: list[CertifiedEntry], record: Record) -> None:
+        """Queue entries for their topics."""
+        ways = self._ways[record.partition]
+        for attested in entries:
+            said = read_said(attested.entry)
+            if said.job.startswith(PROBE_PREFIX):
+                continue
+            for target in ways.get(said.kind, ()):
+                if target.begins < 0:
+                    if said.kind != "digest":
+                        continue
+                    target.begins = attested.number
+                target.read.append((attested, said))
+                target.unbuffered += 1
+                if target.timed is None and attested.number > target.link.tail >= 0:
+                    target.timed = attested.number, record.timestamp
 
     def _fill(self, partition: int, target: _Target) -> None:
         """Build the records that the target is missing.
@@ -237,19 +279,34 @@ class Projector:
         dead letter that is already published. If the bytes cannot be fetched now, the entry is retried in the next
         step.
         """
-        link, read, make = target.link, target.read, self._records[partition].make
-        tail = link.tail
-        while read:
-            attested, said = read[0]
-            if attested.number > tail:
-                if said.kind == "digest":
-                    link.put(make(attested, "mark", ""))
-                else:
-                    raw = self._raw(partition, said.position, said.sha256) if said.sha256 else None
-                    link.put(make(attested, said.kind, said.job, raw))
-                    if said.kind != "delta":
-                        self._count(said)
-            read.popleft()
+        while target.read:
+            item = target.read[0]
+            if isinstance(item, _Group):
+                self._buffer_group(target.link, item)
+                target.unbuffered -= len(item.records)
+            else:
+                self._buffer_entry(partition, target.link, *item)
+                target.unbuffered -= 1
+            target.read.popleft()
+
+    def _buffer_entry(self, partition: int, link: Transfer, attested: CertifiedEntry, said: EntrySummary) -> None:
+        if attested.number <= link.tail:
+            return
+        make = self._records[partition].make
+        if said.kind == "digest":
+            link.put(make(attested, "mark", ""))
+            return
+        raw = self._raw(partition, said.position, said.sha256) if said.sha256 else None
+        link.put(make(attested, said.kind, said.job, raw))
+        if said.kind != "delta":
+            self._count(said)
+
+    def _buffer_group(self, link: Transfer, group: _Group) -> None:
+        records: Any = records_after(group.records, link.tail)
+        if records:
+            link.put_all(records)
+            if group.kind == "outcome":
+                self.outcomes.update(dict(records.outcomes()))
 
     def _count(self, said: EntrySummary) -> None:
         if said.kind == "outcome":

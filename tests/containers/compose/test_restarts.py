@@ -25,7 +25,7 @@ def test_services_restarted_one_after_the_other(sites: Project, tmp_path: Path) 
     ended = {}
     for words in ("stop", "kill --signal KILL"):
         for service in SERVICES:
-            with load.flowing():
+            with load.replaying_next_batch():
                 sites.compose(f"{words} {service}")
                 ended[words, service] = {row["Service"]: row["ExitCode"] for row in sites.states()}[service]
                 sites.start(service)

@@ -52,7 +52,8 @@ def test_no_secret_is_to_be_seen(sites: Project) -> None:
     keys = [path.read_text().splitlines()[1] for path in SECRETS.glob("*.key")]
     hidden = {*keys, *(password for _, password in users)}
     assert len(hidden) == len(users) + 6
-    logs, containers = sites.compose("logs"), sites.engine.sh("docker inspect $(docker ps -aq)")
+    logs = sites.compose("logs")
+    containers = sites.engine.sh("docker inspect $(docker ps -aq)")
     assert all(name in logs for name in SERVICES)
     assert "/run/secrets/finality.toml" in containers
     assert [secret for secret in hidden if secret in logs or secret in containers] == []

@@ -25,5 +25,6 @@ def test_its_servers_are_containers_and_gone_at_the_end(engine: Engine, tmp_path
     program.write_text(PROGRAM)
     no_reaper = {"TESTCONTAINERS_RYUK_DISABLED": "true"}  # an image of its own, which only a registry has
     *containers, outcome = engine.sh(f"{' '.join(engine.inside)} '{sys.executable}' '{program}'", **no_reaper).split()
-    assert (len(containers), outcome) == (2, "SATISFIED")
+    assert len(containers) == 2
+    assert outcome == "SATISFIED"
     assert engine.sh(LIST) == ""

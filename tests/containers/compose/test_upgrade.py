@@ -67,6 +67,6 @@ def test_an_upgrade_one_service_after_the_other_and_back(old: Project, engine: E
         load = Load(new, tmp_path, 2 * len(SERVICES))
         for release in (new, old):
             for service in SERVICES:
-                with load.flowing():
+                with load.replaying_next_batch():
                     release.start(service)
         load.judge()

@@ -18,11 +18,11 @@ from finality.core.records import Coordinate
 from finality.sources.base import Reading
 from finality.sources.registry import source_by_name
 from support.cases.fault_case import Case
-from support.cases.plain_reader import PlainRecord
-from support.cases.plain_topics import await_plain, plain
+from support.cases.plain_reader import OutputRecord
+from support.cases.plain_topics import await_output_topics, read_output_topics
 from support.cases.workload import Workload
-from support.records.source_records import SHAPES, Shape
-from support.records.sourced import give
+from support.records.source_records import RECORD_TEMPLATES, RecordTemplate
+from support.records.sourced import map_record
 from support.waiting import until
 
 PART = 1_048_576  # bytes of one input record's value
@@ -32,7 +32,7 @@ GRAVEST = ("FAILED", "VIOLATED")  # OpenLineage's parts of a run may end at one 
 CONTESTED = ("SUCCEEDED", "UNPROVEN")  # it ended in two ways: which one counts cannot be known
 
 
-def _hostile(shape: Shape) -> list[bytes]:
+def _hostile(shape: RecordTemplate) -> list[bytes]:
     """Records of one topic, the good ones between the others."""
     good = [shape.record(number, shape.good) for number in range(8)]
     packed = b"p" * (2 * PART + 5)
@@ -49,10 +49,10 @@ class _Mixed(Workload):
         super().__init__([])
         self.letters: Counter[bytes] = Counter()
         self._becomes: dict[bytes, list[bytes]] = {}
-        for name, shape in SHAPES.items():
+        for name, shape in RECORD_TEMPLATES.items():
             source = source_by_name(name)
             for value in _hostile(shape):
-                given = give(source, Reading(value))
+                given = map_record(source, Reading(value))
                 parts = [value[at : at + PART] for at in range(0, len(value), PART)]
                 self._becomes[value] = parts if given.code else [encode_event(event) for event in given.events]
                 if given.code:
@@ -60,7 +60,7 @@ class _Mixed(Workload):
                 for event in given.events:
                     is_known = b"WOBBLE" not in value
                     self.outcomes[event.job] = GOOD if is_known else UNEXPLAINED if event.phase in ENDED else ("", "")
-            [contested] = {event.job for event in give(source, Reading(shape.record(5, shape.bad))).events}
+            [contested] = {event.job for event in map_record(source, Reading(shape.record(5, shape.bad))).events}
             self.outcomes[contested] = GRAVEST if name == "openlineage" else CONTESTED
 
     def coordinates(self, raw: Iterable[tuple[int, bytes]]) -> Iterator[tuple[Coordinate, bytes]]:
@@ -71,11 +71,11 @@ class _Mixed(Workload):
 
 
 def test_bad_records_of_every_source_become_dead_letters_and_harm_no_neighbour(case: Callable[..., Case]) -> None:
-    here = case(log_time="events", sources=sorted(SHAPES))
+    here = case(log_time="events", sources=sorted(RECORD_TEMPLATES))
     producer = Producer(
         {"bootstrap.servers": here.kafka.servers, "compression.type": "zstd", "message.max.bytes": 10_000_000}
     )
-    for name, shape in SHAPES.items():
+    for name, shape in RECORD_TEMPLATES.items():
         for value in _hostile(shape):
             producer.produce(here.site.names.raw(name), value, partition=1)
     assert producer.flush(90) == 0
@@ -84,13 +84,15 @@ def test_bad_records_of_every_source_become_dead_letters_and_harm_no_neighbour(c
         here.launch(service)
     here.await_outcomes(work)
 
-    def letters_there() -> list[PlainRecord]:
-        return [row for partition in range(2) for row in plain(here, partition)["dead-letters"] if row.entry]
+    def letters_there() -> list[OutputRecord]:
+        return [
+            row for partition in range(2) for row in read_output_topics(here, partition)["dead-letters"] if row.entry
+        ]
 
     until(lambda: len(letters_there()) >= work.letters.total(), "the last dead letter, which no outcome waits for")
-    await_plain(here)
+    await_output_topics(here)
     letters = letters_there()
     assert Counter(row.value for row in letters) == work.letters
     assert all(json.loads(row.entry)["code"] for row in letters)
-    assert {row.key for row in letters} == {f"{here.site.names.raw(name)}/1".encode() for name in SHAPES}
+    assert {row.key for row in letters} == {f"{here.site.names.raw(name)}/1".encode() for name in RECORD_TEMPLATES}
     here.judge(work)

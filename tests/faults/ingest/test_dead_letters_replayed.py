@@ -16,14 +16,14 @@ from finality.kafka.client.connection import open_admin
 from finality.lab.expected_outcomes import truth_of_rows
 from support.cases.fault_case import Case
 from support.cases.workload import Workload, borg_rows
-from support.command import Ended, faults_of, finality
+from support.command import CommandResult, faults_of, finality
 from support.waiting import until
 
 WRONG = "slurm"  # its rows have other columns
 FAILED = b"3"  # of a Borg job, in the column of events
 
 
-def ask(case: Case, *words: str) -> Ended:
+def ask(case: Case, *words: str) -> CommandResult:
     """A command of the product."""
     return finality(*words, folder=case.folder, FINALITY_CONFIG=str(case.config))
 
@@ -92,7 +92,8 @@ def test_a_record_sent_to_the_right_source_changes_its_job(case: Callable[..., C
     assert [row["kind"] for row in history[-2:]] == ["outcome", "amendment"]
 
     again = ask(here, "dead-letters", "replay", second["place"], "--source", "google-borg")
-    assert (again.code, "--again" in again.err) == (1, True), again
+    assert again.code == 1, again
+    assert "--again" in again.err, again
     repeat = ask(here, "dead-letters", "replay", first["place"])  # to its own topic, where nobody knows it still
     assert repeat.code == 0, repeat
     until(lambda: len(letters()) == 3, lambda: f"one more dead letter, not {letters()}")

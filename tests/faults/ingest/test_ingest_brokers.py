@@ -19,7 +19,7 @@ from finality.core.records import Coordinate
 from finality.kafka.client.read_to_end import describe
 from finality.lab.stack import Stack
 from finality.verify import Finding, check_sent
-from support.cases.case_fixtures import case_on_brokers_that_return
+from support.cases.case_fixtures import case_with_broker_restart
 from support.cases.fault_case import Case
 from support.cases.running import Running
 from support.cases.workload import SOURCE
@@ -32,7 +32,7 @@ TOOL = "org.apache.kafka.tools.VerifiableProducer"
 @pytest.fixture
 def whole(stack3: Stack, tmp_path: Path) -> Iterator[Case]:
     """A case on three brokers, all of which are running when it is over."""
-    with case_on_brokers_that_return(stack3, tmp_path, log_time="events") as here:
+    with case_with_broker_restart(stack3, tmp_path, log_time="events") as here:
         yield here
 
 
@@ -49,7 +49,8 @@ def _acknowledged(producer: Running) -> list[dict[str, Any]]:
 def test_every_value_that_was_acknowledged_is_in_the_input_once(
     whole: Case, stack3: Stack, tmp_path: Path, values: int, rate: int, deaths: int
 ) -> None:
-    here, topic = whole, whole.site.names.raw(SOURCE)
+    here = whole
+    topic = whole.site.names.raw(SOURCE)
     members = [here.launch("ingest"), here.launch("ingest")]
     settings = tmp_path / "producer.properties"
     settings.write_text("retries=100\n")  # On a busy machine, most values can be in flight when the broker dies.

@@ -31,9 +31,9 @@ def test_frozen_and_killed_members_lose_and_repeat_nothing_that_counts(case: Cal
     load = here.raw_load(work, each=1)
     share = len(work.rows) // 8  # each phase has rows of its own, however long it takes
     first = here.launch("ingest", "--session-ms", "6000", "--at", "ingest.append:60:stop")
-    first.stands_still(meanwhile=lambda: load.step(share))
+    first.wait_until_suspended(meanwhile=lambda: load.step(share))
     second = here.launch("ingest", "--session-ms", "6000", "--at", "ingest.commit:1:stop")
-    second.stands_still(meanwhile=lambda: load.step(2 * share))
+    second.wait_until_suspended(meanwhile=lambda: load.step(2 * share))
     third = here.launch("ingest", "--session-ms", "6000")
     _writes_on(here, load, 4 * share, third)
     for woken in (first, second):

@@ -63,7 +63,8 @@ def test_records_that_retention_took_unread_are_named_and_ingest_goes_on(case: C
     load = here.raw_load(everything, each=third)
     load.step()
     here.flush()
-    topic, group = here.site.names.raw(SOURCE), here.site.names.group("ingest")
+    topic = here.site.names.raw(SOURCE)
+    group = here.site.names.group("ingest")
     ingest = here.launch("ingest")
     ends = end_offsets(here.kafka, topic)
     until(

@@ -32,14 +32,15 @@ def recreate(here, topic):
 
 def test_every_event_of_a_recreated_source_topic_is_processed(case) -> None:
     here = case(log_time="events", sources=("canonical",))
-    topic, group = here.site.names.raw("canonical"), here.site.names.group("ingest")
+    topic = here.site.names.raw("canonical")
+    group = here.site.names.group("ingest")
     ingest = here.launch("ingest")
     here.launch("reconciler")
 
     def arrive(jobs):
         def missing():
             here.watch.read()
-            return [job for job in jobs if job not in here.watch.said]
+            return [job for job in jobs if job not in here.watch.latest_outcomes]
 
         until(lambda: not missing(), lambda: f"{missing()}; {ingest}", patience_s=45)
         until(lambda: progress_of(here.kafka, group, topic, 0).committed == len(jobs), "the committed offset")

@@ -28,11 +28,11 @@ def test_no_tick_overtakes_an_unread_source_record(case: Callable[..., Case]) ->
     here.raw_load(work).finish()
     here.flush()
     sent = time.time_ns()
-    reconciler.says(f"log time is HELD: {here.site.names.raw(SOURCE)}, partition ")
+    reconciler.wait_for_line(f"log time is HELD: {here.site.names.raw(SOURCE)}, partition ")
     until(lambda: time.time_ns() > sent + 4 * BOUND_S * 10**9, "ticks that must not come")
     assert _ticks(here)[-1] < sent + 3 * BOUND_S * 10**9, "twice the bound, and a moment for a busy machine"
     here.launch("ingest")
-    reconciler.says("log time has resumed")
+    reconciler.wait_for_line("log time has resumed")
     until(lambda: _ticks(here)[-1] > sent + 4 * BOUND_S * 10**9, lambda: f"ticks again; {reconciler}")
     here.await_outcomes(work)
     here.judge(work)

@@ -5,6 +5,8 @@ from __future__ import annotations
 import json
 import secrets
 import time
+from datetime import datetime
+from zoneinfo import ZoneInfo
 
 from manual.gallery.page import KINDS, titles
 from support.tree import ROOT
@@ -14,24 +16,27 @@ _ROWS = {"metrics": {"rows": "> 0"}}
 _AFTER_IMPORT = {"after": [{"series": "orders-import", "within": "6h"}]}
 _AFTER_LEDGER = {"after": [{"series": "ledger-close", "within": "6h"}]}
 _OWNERS = {"data": "ingest", "finance": "accounting", "ops": "platform"}
+_ZONE = "Europe/Zurich"
 _PATIENCE_S = 240
 
 
 def play(site):
-    """It takes about six minutes, because updates, reminders and slots have to become due."""
+    """It takes about seven minutes, because updates, reminders and slots have to become due."""
     for receiver in ("slack", "mail"):
         site.command("alerts", "test", receiver)
     minute = int(time.time()) // 60 + 1
     _apply_contracts(site, minute)
     _fail(site)
-    _await(site, "Failed", "Incident with dependants", "Needs approval", "Summary")
+    _await(site, "Failed", "Incident with dependants", "Needs approval", "Many series at once")
     _run(site, "data", "sales-report", rows=0)
     _fail_and_close(site)
     _await(site, "Update", "Reminder", "Missed", "At risk", "Error budget", "Overdue", "Aged out", "System alert")
     _recover(site)
     site.command("series", "set", "stock-sync", "--owner", "warehouse", "--reason", "the warehouse team runs it now")
-    _await(site, "Recovery", "Recovery of an incident", "Recovery of a summary", "End of a warning")
+    _await(site, "Recovery", "Recovery of an incident", "Recovery of many series", "End of a warning")
     _await(site, "Failed, while a retry could still succeed", "Liveness probe", "Change from the audit trail")
+    _subscribe(site)
+    _await(site, "Daily summary", "Weekly summary of a quiet week")
     _miss_slot_during_outage(site)
     _await(site, *KINDS)
 
@@ -49,6 +54,8 @@ def _apply_contracts(site, minute):
         ("data", "train-ranker", {"deadline": "1h", "alerts": by_series | {"atRisk": True}}),
         ("data", "price-feed", {"settle": "1h"}),
         ("data", "model-server", {"livenessProbe": probe}),
+        ("data", "thumbnails", {}),
+        ("finance", "tax-export", {}),
         ("finance", "ledger-close", {"severity": "critical", "description": "Closes the books for the day"}),
         ("finance", "invoices", _AFTER_LEDGER),
         ("finance", "payouts", _AFTER_LEDGER),
@@ -63,7 +70,11 @@ def _apply_contracts(site, minute):
 
 
 def _daily(minute):
-    return {"cron": f"{minute % 60} {minute // 60 % 24} * * *", "grace": "20s"}
+    return {"cron": f"{_local(minute):%M %H} * * *", "zone": _ZONE, "grace": "20s"}
+
+
+def _local(minute):
+    return datetime.fromtimestamp(minute * 60, ZoneInfo(_ZONE))
 
 
 def _apply(site, contracts):
@@ -113,6 +124,26 @@ def _recover(site):
     _run(site, "finance", "payouts", took_s=1)
     for number in range(14):
         _run(site, "fleet", f"snapshot-{number + 1}", host="store-3", took_s=1)
+
+
+def _subscribe(site):
+    """One team has had a bad night, and the other a quiet week. Their series notify them only from now on."""
+    for hours in range(1, 7):
+        _run(site, "data", "thumbnails", ago_s=hours * 3_600, took_s=(14 if hours <= 3 else 6) * 60)
+        _run(site, "finance", "tax-export", ago_s=hours * 86_400)
+    _run(site, "data", "vacuum-logs")
+    until(lambda: "vacuum-logs" in site.command("series", "list"), "the last series")
+    due = _local((int(time.time()) + 45) // 60 + 1)
+    teams = {
+        "data": (f"{due:%H:%M}", ("orders-import", "stock-sync", "customer-export", "thumbnails", "vacuum-logs")),
+        "finance": (f"{due:%a %H:%M}", ("tax-export",)),
+    }
+    for tenant, (every, names) in teams.items():
+        destinations = (f"#{tenant}", f"{tenant}@example.com")
+        for destination in destinations:
+            site.post("summaries/set", {"tenant": tenant, "destination": destination, "every": every, "zone": _ZONE})
+        for name in names:
+            site.post("destinations/set", {"tenant": tenant, "series": name, "notify": destinations})
 
 
 def _miss_slot_during_outage(site):

@@ -18,17 +18,19 @@ _TITLES = {
     "Incident with dependants": r"(Update: )?ledger-close \(finance\) failed \(2 more",
     "Update": r"Update: orders-import",
     "Reminder": r"Still open: customer-export",
-    "Summary": r"\d+ series of fleet have failed",
+    "Many series at once": r"\d+ series of fleet have failed",
     "At risk": r"train-ranker \(data\) is at risk",
     "Error budget": r"cleanup \(ops\) is using",
     "Not judged": r"Scheduled runs were not judged",
     "Needs approval": r"rerun for fx-rates needs approval",
     "System alert": r"Finality at ",
     "Change from the audit trail": r".* series \S*stock-sync",
+    "Daily summary": r"Daily summary: ",
+    "Weekly summary of a quiet week": r"Weekly summary: nothing",
     "Test": r"TEST, nothing is wrong: this is",
     "Recovery": r"Recovered .* customer-export",
     "Recovery of an incident": r"Recovered .* ledger-close",
-    "Recovery of a summary": r"Recovered .* series of fleet",
+    "Recovery of many series": r"Recovered .* series of fleet",
     "End of a warning": r"Resolved .* train-ranker",
     "Closed": r"Closed .* log-shipper",
     "Aged out": r"Aged out .* migration",
@@ -39,6 +41,7 @@ _INTRODUCTION = """\
 
 This page has each kind of [message](../monitor/MESSAGES.md), as a running site has sent it to a stand-in for
 Slack's API and to a mail server. `make gallery` generates it. Slack's buttons are shown in square brackets.
+This site has several tenants, so the messages name them.
 """
 
 
@@ -53,6 +56,7 @@ def page_of(site):
         post = next(post for post in site.slack.posts if pattern.match(_slack_title(post)))
         mail = next(mail for mail in site.inbox.messages if pattern.match(_mail_title(mail)))
         place = ", in the thread of the first message" if "thread_ts" in post.arguments else ""
+        place += " and in the channel" if post.arguments.get("reply_broadcast") else ""
         buttons = " ".join(f"[{label}]" for label in post.buttons)
         body = mail.get_content().replace("\r\n", "\n")
         parts.append(f"## {kind}\n\nSlack, {post.colour}{place}:\n\n{_block(post.text, buttons)}")

@@ -38,6 +38,8 @@ kind = "slack"
 url = "{slack}"
 key = "{token}"
 recipients = ["#alerts"]
+allow.data = ["#data"]
+allow.finance = ["#finance"]
 causes = {causes}
 
 [alerts.receivers.mail]
@@ -45,6 +47,8 @@ kind = "email"
 url = "smtp://127.0.0.1:{mail}"
 sender = "finality@example.com"
 recipients = ["oncall@example.com"]
+allow.data = ["example.com"]
+allow.finance = ["example.com"]
 causes = {causes}
 
 [alerts.receivers.tickets]
@@ -71,7 +75,7 @@ class RecordingSlack(SlackApiServer):
     """`posts` has each message as it was posted, before any edit."""
 
     def __init__(self):
-        super().__init__(now_ms, "#alerts")
+        super().__init__(now_ms, "#alerts", "#data", "#finance")
         self.posts = []
 
     def _post(self, arguments):

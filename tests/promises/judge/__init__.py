@@ -1,7 +1,7 @@
-"""Compares the company's truth with what a user observed. It imports no product code.
+"""Compares the company's ground truth with what a user observed. It imports no product code.
 
-`case.py` relates the observations to the runs, and `alerts.py` says when each alert must end. Each other module has
-the checks for one or two promises.
+`evidence.py` matches the observations to the runs, and `alerts.py` computes when each alert must end. Each other module
+has the checks for one or two promises. The number that starts a check's docstring is its promise.
 """
 
 from __future__ import annotations
@@ -9,26 +9,39 @@ from __future__ import annotations
 from promises.judge import (
     agreement,
     delivery,
+    false_positives,
     messages,
     other_receivers,
     output_topic,
     receipts,
-    restraint,
     results,
     site,
+    summaries,
+    times,
 )
 from promises.judge.alerts import Alerts
-from promises.judge.case import Case, Violation
+from promises.judge.evidence import Evidence, Violation
 
 __all__ = ["Judge", "Violation"]
 
 
-class Judge(Case):
+class Judge(Evidence):
     def __init__(self, company, seen):
         super().__init__(company, seen)
         self.alerts = Alerts(self)
 
     def violations(self):
-        modules = (results, delivery, messages, other_receivers, receipts, restraint, site, agreement, output_topic)
+        modules = (
+            results,
+            delivery,
+            messages,
+            other_receivers,
+            receipts,
+            false_positives,
+            site,
+            agreement,
+            output_topic,
+        )
+        modules += (times, summaries)
         found = [violation for module in modules for check in module.CHECKS for violation in check(self)]
         return sorted(found, key=lambda violation: (violation.promise, violation.at))

@@ -1,4 +1,4 @@
-"""Promise 9: after a quiet minute, all views give one answer.
+"""Promise 9: after a quiet minute, all views are consistent.
 
 These checks compare the views with each other. They never decide what a run's verdict should be.
 """
@@ -9,87 +9,87 @@ from collections import Counter
 from functools import wraps
 
 from promises.exemptions import exempt
-from promises.judge.case import Violation
+from promises.judge.evidence import Violation
 from promises.terms import seconds
-from promises.views import TROUBLED, status_run
+from promises.views import UNHEALTHY_STATUSES, status_run
 
 _LISTED_RUNS = 30
-_EDGE_S = 600  # A budget and a report may date one run this differently, so at the window's start it may be in either.
+_EDGE_S = 600  # A budget and a report may date a run this far apart, so near the window's start either may omit it.
 _REASONS = ("silenced", "below_threshold", "history", "failed", "no_receiver")
 
 
-def _once(check):
-    """A disagreement that lasts for several quiet minutes is one violation."""
+def _deduplicated(check):
+    """Report a disagreement that lasts for several quiet minutes as one violation."""
 
     @wraps(check)
-    def first_of_each(case):
+    def first_of_each(judge):
         first = {}
-        for violation in check(case):
+        for violation in check(judge):
             first.setdefault((violation.symptom, violation.detail.partition(" ")[0]), violation)
         return first.values()
 
     return first_of_each
 
 
-@_once
-def status_agrees_with_alerts(case):
-    """A series is failing or late while an alert calls it failing, and otherwise only for a stated reason."""
-    for views, series in _quiet_series(case):
+@_deduplicated
+def status_agrees_with_alerts(judge):
+    """A series is failing or late while it has a firing alert, and otherwise only for a stated reason."""
+    for views, series in _quiet_series(judge):
         status = series["status"]
-        run = case.run_of(status_run(series)["key"], views.at)
+        run = judge.run_of(status_run(series)["key"], views.at)
         is_firing = bool(views.firing(series["tenant"], series["name"]))
-        if is_firing and status not in TROUBLED:
+        if is_firing and status not in UNHEALTHY_STATUSES:
             yield Violation(9, f"{status} beside a firing alert", run, views.at, series["name"])
-        elif status in TROUBLED and not is_firing and not _needs_no_alert(views, series, run):
+        elif status in UNHEALTHY_STATUSES and not is_firing and not _needs_no_alert(views, series, run):
             yield Violation(9, f"{status} without an alert", run, views.at, series["name"])
 
 
-@_once
-def status_agrees_with_report(case):
+@_deduplicated
+def status_agrees_with_report(judge):
     """The run that makes a series failing or late is a miss in the report.
 
     After a gap, the promises let a run alert as UNPROVEN while the report calls it not judged.
     """
-    for views, series in _quiet_series(case):
+    for views, series in _quiet_series(judge):
         job = status_run(series)
-        run = case.run_of(job["key"], views.at)
+        run = judge.run_of(job["key"], views.at)
         rows = [row for row in views.report if job["key"] in row.keys]
-        if series["status"] in TROUBLED and rows and not _is_waiting(job, run):
+        if series["status"] in UNHEALTHY_STATUSES and rows and not _is_waiting(job, run):
             row = max(rows, key=lambda row: row.at)
             if row.verdict != "missed" and not exempt("open-in-gap", not row.is_judged):
                 symptom = f"{series['status']} for a run that counts as {row.verdict}"
                 yield Violation(9, symptom, run, views.at, job["key"])
 
 
-@_once
-def success_rate_agrees_with_report(case):
+@_deduplicated
+def success_rate_agrees_with_report(judge):
     """A series lists each of its last 30 runs once, and its success rate counts them as the report does."""
-    for views, routine in case.seen.quiet_minutes:
+    for views, routine in judge.seen.quiet_minutes:
         for series in views.series:
             if (recent := routine.get((series["tenant"], series["name"]))) is not None:
-                yield from _compare_success_rate(case, views, series, _keys_of(recent))
+                yield from _compare_success_rate(judge, views, series, _job_keys(recent))
 
 
-@_once
-def budget_agrees_with_report(case):
+@_deduplicated
+def budget_agrees_with_report(judge):
     """A budget counts the runs of its window as the report does."""
-    for views, routine in case.seen.quiet_minutes:
+    for views, routine in judge.seen.quiet_minutes:
         for budget in views.objectives:
-            place = (budget["tenant"], budget["contract"])
-            own = [run.place for run in case.company.runs if run.terms.place == place]
+            contract_key = (budget["tenant"], budget["contract"])
+            own = [run.series_key for run in judge.company.runs if run.terms.contract_key == contract_key]
             if own and all(series in routine for series in own):
-                yield from _compare_budget(views, budget, _keys_of(routine[own[0]]))
+                yield from _compare_budget(views, budget, _job_keys(routine[own[0]]))
 
 
-def _quiet_series(case):
-    """A routine run can recover a miss, so the status is compared only in a minute without any run."""
-    for views, routine in case.seen.quiet_minutes:
+def _quiet_series(judge):
+    """Yield the series that had no run in a quiet minute, because even a routine run can recover a miss."""
+    for views, routine in judge.seen.quiet_minutes:
         for series in views.series:
             if routine.get((series["tenant"], series["name"])) == []:
                 yield views, series
 
 
-def _keys_of(runs):
+def _job_keys(runs):
     return {attempt.key for run in runs for attempt in run.attempts}
 
 
@@ -107,15 +107,15 @@ def _is_recurring(run):
 
 
 def _is_waiting(job, run):
-    """Whether it is a failure that has no outcome yet, because a retry or an action may follow."""
+    """Whether the job is a failure without an outcome yet, because a retry or an action may follow."""
     has_action = run is not None and bool(run.terms.action)
     is_failure = job["state"] == "failed" or (job["state"] == "missed" and has_action)
     return exempt("waiting-failure", not job["outcome"] and is_failure)
 
 
-def _compare_success_rate(case, views, series, recent):
+def _compare_success_rate(judge, views, series, recent):
     name = series["name"]
-    rows = [row for row in views.report if _is_of(case, row, series) and row.keys[0] not in recent]
+    rows = [row for row in views.report if _belongs_to(judge, row, series) and row.keys[0] not in recent]
     rows.sort(key=lambda row: -row.at)
     unlisted = list(rows)
     verdicts = Counter()
@@ -128,14 +128,14 @@ def _compare_success_rate(case, views, series, recent):
             verdicts[row.verdict] += 1
         else:
             symptom = "run listed twice" if any(key in row.keys for row in rows) else "listed run not in the report"
-            yield Violation(9, symptom, case.run_of(key, views.at), views.at, key)
+            yield Violation(9, symptom, judge.run_of(key, views.at), views.at, key)
             return
-    unlisted = [row for row in unlisted if not exempt("beyond-retention", views.at - row.at >= case.company.retention)]
+    unlisted = [row for row in unlisted if not exempt("beyond-retention", views.at - row.at >= judge.company.retention)]
     elsewhere = {listed["key"] for other in views.series if other is not series for listed in other["runs"]}
     unlisted = [row for row in unlisted if not exempt("slot-before-first-run", elsewhere.intersection(row.keys))]
     if unlisted and len(series["runs"]) < _LISTED_RUNS:
         row = unlisted[0]
-        yield Violation(9, "reported run not listed", case.run_of(row.keys[0], row.at), views.at, row.keys[0])
+        yield Violation(9, "reported run not listed", judge.run_of(row.keys[0], row.at), views.at, row.keys[0])
         return
     judged = verdicts["met"] + verdicts["missed"]
     rate = series["success_rate"]
@@ -144,19 +144,19 @@ def _compare_success_rate(case, views, series, recent):
         yield Violation(9, "success rate differs from the report", None, views.at, detail)
 
 
-def _is_of(case, row, series):
-    return row.tenant == series["tenant"] and series["name"] in map(case.seen.series.get, row.keys)
+def _belongs_to(judge, row, series):
+    return row.tenant == series["tenant"] and series["name"] in map(judge.seen.series.get, row.keys)
 
 
 def _compare_budget(views, budget, recent):
     since = views.at - seconds(budget["over"])
     rows = [row for row in views.report if (row.tenant, row.contract) == (budget["tenant"], budget["contract"])]
     rows = [row for row in rows if row.keys[0] not in recent]
-    least = Counter(row.verdict for row in rows if row.at >= since + _EDGE_S)
-    most = Counter(row.verdict for row in rows if row.at >= since - _EDGE_S) + Counter(met=len(recent))
+    minimum = Counter(row.verdict for row in rows if row.at >= since + _EDGE_S)
+    maximum = Counter(row.verdict for row in rows if row.at >= since - _EDGE_S) + Counter(met=len(recent))
     for verdict in ("missed", "met"):
-        if not least[verdict] <= budget[verdict] <= most[verdict]:
-            detail = f"{budget['contract']} has {budget[verdict]} {verdict}, but the report has {least[verdict]}"
+        if not minimum[verdict] <= budget[verdict] <= maximum[verdict]:
+            detail = f"{budget['contract']} has {budget[verdict]} {verdict}, but the report has {minimum[verdict]}"
             yield Violation(9, "budget differs from the report", None, views.at, detail)
 
 

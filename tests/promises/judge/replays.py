@@ -1,6 +1,6 @@
-"""Promise 9: neither the order of the reports nor a restart changes the final verdicts or the standing misses.
+"""Promise 9: neither the order of the reports nor a restart changes the final verdicts or the unresolved misses.
 
-These checks compare two plays of one tape. They never decide which of two answers is right.
+These checks compare two replays of one recording. They never decide which of two results is correct.
 """
 
 from __future__ import annotations
@@ -11,7 +11,7 @@ from typing import NamedTuple
 from promises.judge.output_topic import verdict_of
 from promises.judge.results import is_placeholder
 from promises.model import TENANTS
-from promises.views import TROUBLED
+from promises.views import UNHEALTHY_STATUSES
 
 _OUTCOME = ("last outcome", "neither")
 
@@ -26,26 +26,30 @@ class Difference(NamedTuple):
     other: str
 
 
-def order_changes_nothing(views):
-    """The first tenant got the reports in order, and the second one got the same reports in disorder."""
+def order_differences(views):
+    """Compare the first tenant, which got the reports in order, with the second, which got them out of order."""
     in_order, disordered = TENANTS
-    return _differences(_answers(views, in_order), _answers(views, disordered), "the order", disordered)
+    return _differences(_final_state(views, in_order), _final_state(views, disordered), "the order", disordered)
 
 
-def restart_changes_nothing(views, restarted, kind):
+def restart_differences(views, restarted, kind):
     found = []
     for tenant in TENANTS:
-        found += _differences(_answers(views, tenant), _answers(restarted, tenant), f"a {kind}", tenant)
+        found += _differences(_final_state(views, tenant), _final_state(restarted, tenant), f"a {kind}", tenant)
     return found
 
 
-def _answers(views, tenant):
-    """The verdict of each run, and what stands in each series. A slot and its late run are known by the run's key."""
+def _final_state(views, tenant):
+    """Return each run's verdict and each series' state. A slot and its late run are both filed under the run's key."""
     rows = [row for row in views.report if row.tenant == tenant and row.verdict != "neither"]
     verdicts = {}
     for row in rows:
         verdicts.setdefault(_subject(row.keys[-1]), []).append(row.verdict)
-    names = {series["name"] for series in views.series if series["tenant"] == tenant and series["status"] in TROUBLED}
+    names = {
+        series["name"]
+        for series in views.series
+        if series["tenant"] == tenant and series["status"] in UNHEALTHY_STATUSES
+    }
     alerts = {name: views.firing(tenant, name) for alert in views.alerts for name in alert["affected"]}
     published = [entry for key, entry in (views.outcomes or {}).items() if key.startswith(f"{tenant}/")]
     own = [entry for entry in published if not is_placeholder(entry["job"]) and verdict_of(entry) != "neither"]
@@ -53,24 +57,24 @@ def _answers(views, tenant):
         "last outcome": {entry["job"].partition("/")[2]: verdict_of(entry) for entry in own},
         "verdict": {key: " and ".join(sorted(own)) for key, own in verdicts.items()},
         "status": {name.removeprefix(f"{tenant}/"): "failing or late" for name in names},
-        "alert": {name: _standing(own) for name, own in alerts.items() if own},
+        "alert": {name: _alert_state(own) for name, own in alerts.items() if own},
     }
 
 
 def _subject(key):
-    """A slot that a late report has revealed has seconds in its key. It is the same slot as without them."""
+    """Normalize a key. A slot that a late report revealed has seconds in its key, but is the same slot without them."""
     subject = key.partition("/")[2]
     return re.sub(r"(T\d\d:\d\d):\d\dZ", r"\1Z", subject) if is_placeholder(key) else subject
 
 
-def _standing(alerts):
-    """An incident counts the misses of several series together, and what joins it depends on the order of arrival."""
+def _alert_state(alerts):
+    """Describe the firing alerts. An incident's count is omitted, because it depends on the order of arrival."""
     is_alone = all(alert["series"] and alert["affected_count"] == 1 for alert in alerts)
     return f"firing for {sum(alert['jobs'] for alert in alerts)} runs" if is_alone else "firing"
 
 
 def _differences(usual, other, cause, tenant):
-    """A different verdict explains a different status or alert, so only the first kind of difference is returned."""
+    """Return the differences in the first view that has any, since a different verdict explains the other views."""
     for view, absent in (("verdict", "neither"), ("status", "not failing"), ("alert", "not firing"), _OUTCOME):
         found = []
         for subject in sorted(usual[view].keys() | other[view].keys()):

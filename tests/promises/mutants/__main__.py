@@ -1,7 +1,7 @@
-"""Draws mutants from the lines of the schedule, alert, action and report code that the stories execute.
+"""Chooses random mutants from the lines of the schedule, alert, action and report code that the stories execute.
 
-A mutant is found if a story then has a kind of violation that is not known, or cannot be played to its end. Each
-mutant gets the stories that execute its line most often.
+A mutant is detected if a story then has a violation or cannot be played to its end. Each mutant gets the stories that
+execute its line most often.
 """
 
 from __future__ import annotations
@@ -46,30 +46,33 @@ def count_lines():
         return trace_line
 
     sys.settrace(lambda frame, *_: trace_line if frame.f_code.co_filename.startswith(FOLDERS) else None)
-    return lambda: {"lines": [[*place, count] for place, count in counts.items() if count]}
+    return lambda: {"lines": [[*position, count] for position, count in counts.items() if count]}
 
 
-def executed_lines(chosen):
-    """For each story, its lines. A story with a violation that is not known would find every mutant."""
-    if chosen.lines and chosen.lines.exists():
-        return json.loads(chosen.lines.read_text())
-    from promises.playing import Stage, kinds_in
+def executed_lines(options):
+    """Return the lines that each story executes.
 
-    stories = [story for seed in range(1, chosen.seeds + 1) for story in stories_of(seed)]
+    A story that already fails is omitted: it would detect every mutant.
+    """
+    if options.lines and options.lines.exists():
+        return json.loads(options.lines.read_text())
+    from promises.case_runner import CaseRunner, kinds_in
+
+    stories = [story for seed in range(1, options.seeds + 1) for story in stories_of(seed)]
     lines = {}
-    for result in Stage(os.cpu_count(), measure=count_lines).results(stories):
+    for result in CaseRunner(os.cpu_count(), measure=count_lines).results(stories):
         print(f"story {result['seed']} ({len(lines) + 1} of {len(stories)})", file=sys.stderr)
         if kinds := kinds_in(result):
             print(f"It is left out, because it breaks promise {min(kinds)}", file=sys.stderr)
         else:
             lines[result["seed"]] = result["lines"]
-    if chosen.lines:
-        chosen.lines.write_text(json.dumps(lines))
+    if options.lines:
+        options.lines.write_text(json.dumps(lines))
     return lines
 
 
-def draw_mutants(lines, chosen):
-    """Each mutant with the seeds of its stories. Every line that can be mutated has the same chance."""
+def draw_mutants(lines, options):
+    """Return each mutant with the seeds of its stories. Every mutable line is equally likely."""
     counts = defaultdict(Counter)
     for seed, executed in lines.items():
         for file, line, count in executed:
@@ -78,40 +81,40 @@ def draw_mutants(lines, chosen):
     for file in sorted({file for file, _ in counts}):
         for mutation in mutations_of(file):
             possible[file, mutation.line].append(mutation)
-    dice = Random(chosen.draw)
-    places = dice.sample(sorted(counts.keys() & possible.keys()), chosen.count)
+    rng = Random(options.draw)
+    positions = rng.sample(sorted(counts.keys() & possible.keys()), options.count)
     return [
-        (dice.choice(possible[place]), [seed for seed, _ in counts[place].most_common(chosen.stories)])
-        for place in places
+        (rng.choice(possible[position]), [seed for seed, _ in counts[position].most_common(options.stories)])
+        for position in positions
     ]
 
 
 def try_mutant(mutation, seeds):
-    """What the first story that finds it reports, or "". The product is imported again, in another process."""
+    """Return the finding of the first story that detects the mutant, or an empty string. This uses a new process."""
     words = [sys.executable, "-m", "promises.mutants", "--try", json.dumps([mutation, seeds])]
     return subprocess.run(words, capture_output=True, text=True, check=True).stdout.strip()
 
 
 def play_with(mutation, seeds):
     plant(mutation)
-    from promises.playing import Stage, kinds_in
+    from promises.case_runner import CaseRunner, kinds_in
 
-    for result in Stage(1).results([draw_story(seed) for seed in seeds]):
+    for result in CaseRunner(1).results([draw_story(seed) for seed in seeds]):
         if kinds := kinds_in(result):
             print(f"story {result['seed']}, promise {min(kinds)}")
             return
 
 
 def main():
-    chosen = parse_arguments()
+    options = parse_arguments()
     if os.environ.get("PYTHONHASHSEED") != "0":
         os.execve(sys.executable, [sys.executable, *sys.orig_argv[1:]], os.environ | {"PYTHONHASHSEED": "0"})
-    if chosen.trial:
-        mutation, seeds = json.loads(chosen.trial)
+    if options.trial:
+        mutation, seeds = json.loads(options.trial)
         play_with(Mutation(*mutation), seeds)
         return
-    mutants = dict(enumerate(draw_mutants(executed_lines(chosen), chosen), 1))
-    numbers = chosen.only or list(mutants)
+    mutants = dict(enumerate(draw_mutants(executed_lines(options), options), 1))
+    numbers = options.only or list(mutants)
     found = 0
     with ThreadPoolExecutor(os.cpu_count()) as pool:
         for number, finding in zip(numbers, pool.map(lambda at: try_mutant(*mutants[at]), numbers), strict=True):

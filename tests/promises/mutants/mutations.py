@@ -24,7 +24,7 @@ _FUNCTIONS = {"min": "max", "max": "min", "any": "all", "all": "any"}
 
 
 class Mutation(NamedTuple):
-    """`node` is the changed node's place in the order of `ast.walk`."""
+    """One change to a file. `node` is the index of the changed node in the order of `ast.walk`."""
 
     file: str
     line: int
@@ -35,9 +35,9 @@ class Mutation(NamedTuple):
 
 def mutations_of(file):
     found = []
-    for place, node in enumerate(ast.walk(ast.parse(Path(file).read_text("utf-8")))):
+    for position, node in enumerate(ast.walk(ast.parse(Path(file).read_text("utf-8")))):
         if (changed := _changed(node)) is not None:
-            found.append(Mutation(file, node.lineno, place, ast.unparse(node), ast.unparse(changed)))
+            found.append(Mutation(file, node.lineno, position, ast.unparse(node), ast.unparse(changed)))
     return found
 
 
@@ -64,7 +64,7 @@ class _Replacer(ast.NodeTransformer):
 
 
 def _changed(node):
-    """The node with its meaning reversed or its effect removed, or None."""
+    """Return the node with its meaning reversed or its effect removed, or None."""
     match node:
         case ast.Compare(ops=[first, *rest]):
             return ast.Compare(node.left, [_COMPARISONS[type(first)](), *rest], node.comparators)

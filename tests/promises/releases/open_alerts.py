@@ -11,11 +11,11 @@ from promises.releases.stored_site import SECOND
 
 _WATCH_S = 240  # A miss is due at its receivers within two minutes.
 _BY_SERIES = {"groupBy": "series"}
-_STANDING = {"open", "doubtful", "merged-a", "merged-b", "upstream", "dependant", "slot", "cancelled-next"}
+_FIRING = {"open", "doubtful", "merged-a", "merged-b", "upstream", "dependant", "slot", "cancelled-next"}
 
 
 def before_upgrade(site):
-    """The previous release leaves open, silenced, doubtful and merged alerts, and misses that need none."""
+    """The previous release leaves open, silenced, unconfirmed and merged alerts, and misses that need no alert."""
     site.memo |= {"since": iso(site.site.now()), "runs": {}}
     for name in ("open", "doubtful", "silenced", "upstream", "cancelled-next", "recovered", "closed", "excused"):
         site.apply("acme", name, alerts=_BY_SERIES)
@@ -37,7 +37,7 @@ def before_upgrade(site):
     site.command("jobs", "excuse", excused, "--reason", "planned work")
     site.ask("acme", "operations/alerts/close", {"alert": _alert_of(site, "closed")})
     site.site.wait(_WATCH_S)
-    site.unanswered.add("acme")
+    site.lost_response_receivers.add("acme")
     doubtful = _run(site, "doubtful", "FAILED")
     site.site.wait(30)
 
@@ -45,24 +45,24 @@ def before_upgrade(site):
     assert [_receipt(site, job)["alert"] for job in merged] == [_receipt(site, job)["alert"] for job in roots]
     states = [_receipt(site, job)["state"] for job in (roots[0], merged[0], doubtful, _first_run(site, "silenced"))]
     assert states == ["sent", "merged", "pending", "silenced"], states
-    assert _firing(site) == _STANDING, site.sent("acme")
+    assert _firing(site) == _FIRING, site.sent("acme")
     with closing(sqlite3.connect(site.site.folder / "primary.sqlite")) as tables, tables:
         tables.execute("insert into facts values ('test', 'kept')")  # A rebuild would drop this row.
 
 
 def after_upgrade(site):
-    _check_restart(site, _STANDING)
+    _check_restart(site, _FIRING)
     assert _receipt(site, _first_run(site, "doubtful"))["state"] == "sent"
     _replace_failing_series(site, recovering="open", failing="upgraded")
 
 
 def after_rollback(site):
-    _check_restart(site, _STANDING - {"open"} | {"upgraded"})
+    _check_restart(site, _FIRING - {"open"} | {"upgraded"})
     _replace_failing_series(site, recovering="upgraded", failing="rolled-back")
 
 
 def after_second_upgrade(site):
-    _check_restart(site, _STANDING - {"open"} | {"rolled-back"})
+    _check_restart(site, _FIRING - {"open"} | {"rolled-back"})
     _replace_failing_series(site, recovering="rolled-back", failing="upgraded-again")
     before = _openings(site)
     (silence,) = site.ask("acme", "silences")
@@ -71,12 +71,12 @@ def after_second_upgrade(site):
     assert _series_of_new_openings(site, before) == ["silenced"]
 
 
-def _check_restart(site, standing):
-    """Nothing opens and nothing ends, and every run of the earlier turns is listed and counted."""
+def _check_restart(site, firing):
+    """Check that no alert opens or ends, and that every run of the earlier turns is listed and counted."""
     before = _openings(site)
     site.site.wait(_WATCH_S)
     assert _series_of_new_openings(site, before) == []
-    assert _firing(site) == standing, site.sent("acme")
+    assert _firing(site) == firing, site.sent("acme")
     listed = {job["key"]: job["outcome"] for job in site.ask("acme", "jobs?limit=1000")["jobs"]}
     assert {key: listed.get(key) for key in site.memo["runs"]} == site.memo["runs"]
 
@@ -84,17 +84,19 @@ def _check_restart(site, standing):
     met = sum(row["met"] for row in report["contracts"])
     missed = sum(row["missed"] for row in report["contracts"])
     outcomes = list(site.memo["runs"].values())
-    assert (met, missed) == (outcomes.count("SATISFIED"), outcomes.count("VIOLATED") + 1), report  # The slot is empty.
+    # The slot is empty.
+    assert met == outcomes.count("SATISFIED"), report
+    assert missed == outcomes.count("VIOLATED") + 1, report
 
     statuses = {row["name"]: row["status"] for row in site.ask("acme", "series")["series"]}
     for name in statuses.keys() & {"open", "upgraded", "rolled-back"}:
-        assert statuses[name] == ("failing" if name in standing else "ok"), statuses
+        assert statuses[name] == ("failing" if name in firing else "ok"), statuses
     with closing(sqlite3.connect(site.site.folder / "primary.sqlite")) as tables:
         assert tables.execute("select text from facts where name = 'test'").fetchall() == [("kept",)]
 
 
 def _replace_failing_series(site, recovering, failing):
-    """An alert of the other version ends under its own ID, and a new failure opens one."""
+    """Check that an alert of the other version ends under its own ID, and that a new failure opens an alert."""
     before = _openings(site)
     alert = _alert_of(site, recovering)
     site.apply("acme", failing, alerts=_BY_SERIES)
@@ -103,7 +105,8 @@ def _replace_failing_series(site, recovering, failing):
     site.site.wait(90)
     assert _series_of_new_openings(site, before) == [failing]
     last = [one for one in site.sent("acme") if one["data"]["alert"] == alert][-1]
-    assert (last["type"], last["data"].get("why")) == ("finality.alert.resolved", "recovered"), last
+    assert last["type"] == "finality.alert.resolved", last
+    assert last["data"].get("why") == "recovered", last
 
 
 def _run(site, series, phase="SUCCEEDED", is_met=True):
@@ -122,7 +125,7 @@ def _receipt(site, job):
 
 
 def _openings(site):
-    """By message ID. An opening whose response was lost may be repeated under its ID."""
+    """Return the openings by message ID. An opening whose response was lost may be sent again with its ID."""
     return {one["id"]: one["data"] for one in site.sent("acme") if one["type"] == "finality.alert.opened"}
 
 
@@ -135,7 +138,7 @@ def _alert_of(site, series):
 
 
 def _firing(site):
-    """The series in the alerts that the receiver has as open."""
+    """Return the series in the alerts that are open at the receiver."""
     series = {}
     for one in site.sent("acme"):
         alert = one["data"]["alert"]

@@ -1,4 +1,4 @@
-"""Release 1.1 saves reports about runs that are hard to count, and today's code verifies them."""
+"""Release 1.1 saves reports about runs that are hard to count, and the current code verifies them."""
 
 from __future__ import annotations
 
@@ -46,7 +46,7 @@ _COUNTS = {
 
 
 def save(site):
-    """The turn of release 1.1."""
+    """Play the runs and save the reports. Release 1.1 runs this turn."""
     since = site.now
     for name in (*_PLAIN, *_RERUN_SERIES):
         terms = {"compensations": _RERUN} if name in _RERUN_SERIES else {}
@@ -64,7 +64,7 @@ def save(site):
 
 
 def verify(site):
-    """The turn of today's code. A report is rejected if one of its misses was turned into a met run."""
+    """Verify the saved reports, and reject one in which a miss was changed to met. The current code runs this turn."""
     for name in ("first", "second"):
         path = site.site.folder / f"{name}.json"
         code, text = site.site.command("verify", "--report", str(path), "--json")
@@ -77,7 +77,8 @@ def verify(site):
         counts["missed"] -= 1
     report["checksum"] = checksum_of(msgspec.convert(report, ComplianceReport))
     code, text = site.site.command("verify", "--report", site.day.write("forged.json", report))
-    assert (code, "acme/plain" in text) == (4, True), text
+    assert code == 4, text
+    assert "acme/plain" in text, text
 
 
 def _save_report(site, name, since):
@@ -144,7 +145,10 @@ def _play_slots(site):
 
 
 def _reuse_keys(site):
-    """The site counts a finished job's age from the next input after its first hours, and forgets it after a day."""
+    """Wait until the site has forgotten some job keys, and report new runs under them.
+
+    The site counts a finished job's age from the next input after its first hours, and forgets it after a day.
+    """
     for seconds in (2 * 3_600, 2 * _DAY_S):
         site.site.jump(seconds)
         site.site.wait(20)

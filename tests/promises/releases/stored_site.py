@@ -27,15 +27,16 @@ _STOPPED_S = 20
 
 
 class StoredSite(Teams):
-    """`settings` are fields of `Setup`, which a module of turns may give as `SETTINGS`.
+    """A virtual site that is saved between turns.
 
-    `memo` is kept from one turn to the next. The receivers in `unanswered` take requests but lose the responses.
+    `settings` are fields of `Setup`, which a module of turns may define as `SETTINGS`. `memo` is kept from one turn to
+    the next. The `lost_response_receivers` accept requests but do not respond.
     """
 
     def __init__(self, folder, settings):
         self._file = folder / "site.pickle"
         self.memo = {}
-        self.unanswered = set()
+        self.lost_response_receivers = set()
         setup = Setup([*usual_receivers(), system_receiver()], skips_idle_time=True, **settings)
         if self._file.exists():
             self._resume(folder, setup, pickle.loads(self._file.read_bytes()))
@@ -107,11 +108,11 @@ class StoredSite(Teams):
             group.committed = committed
 
     def _serve(self, url, headers, body):
-        status, answer = super()._serve(url, headers, body)
+        status, response = super()._serve(url, headers, body)
         name = url.rpartition("/")[2]
         if message_id := {key.lower(): value for key, value in headers.items()}.get("webhook-id"):
             self.posts[-1] = (name, json.dumps(json.loads(body) | {"id": message_id}))
-        return 0 if name in self.unanswered else status, answer
+        return 0 if name in self.lost_response_receivers else status, response
 
 
 def _main(module, function, folder, root):

@@ -28,7 +28,7 @@ _ENTRY_S = 10
 _HISTORY_S = 600  # The alert rules have read the imported entries after this long.
 
 
-class _Clock:
+class _CpuTimer:
     """Sums the CPU time of the method `step` of some objects or classes, which must not call each other."""
 
     def __init__(self, owners):
@@ -43,20 +43,20 @@ class _Clock:
 
     def _timed(self, step):
         def timed_step(*arguments):
-            began = time.process_time()
+            started_at = time.process_time()
             result = step(*arguments)
-            self._seconds += time.process_time() - began
+            self._seconds += time.process_time() - started_at
             return result
 
         return timed_step
 
 
 def compare(site):
-    """An import, a backlog with failures, and the overview. There is one contract for each series."""
+    """Time an import, a backlog with failures, and the overview. Each series has its own contract."""
     sizes = _sizes(site)
     names = [f"load-{number}" for number in range(sizes["series"])]
     _apply(site, names)
-    clock = _Clock(_services(site))
+    clock = _CpuTimer(_services(site))
     with _timed_services_held(site):
         _certify(site, _history(site, names, sizes["imported"], every_s=86_400))
     total = len(names) * sizes["imported"]
@@ -76,7 +76,7 @@ def compare(site):
 
 
 def grow(site):
-    """The cost of an entry in the index, the alert rules and the outbox, above that of the idle site.
+    """Measure the cost of an entry in the index, the alert rules and the outbox, relative to an idle site.
 
     Each round has a short series of its own. The two series and the idle site take turns, so that a busy machine slows
     them all. The periodic tasks are not timed, because their variation is greater than the cost of an entry.
@@ -89,7 +89,7 @@ def grow(site):
         _certify(site, _history(site, short_names, sizes["short"], every_s=60))
     _wait_for_index(site, sizes["long"] + len(short_names) * sizes["short"])
     site.site.wait(_HISTORY_S)
-    clock = _Clock((JobIndex, Problems, Alerting))
+    clock = _CpuTimer((JobIndex, Problems, Alerting))
     costs = {"long": [], "short": []}
     gc.collect()
     gc.disable()
@@ -126,7 +126,7 @@ def _timed_services_held(site):
 
 
 def _apply(site, names):
-    """No slot of the schedule comes during the benchmark."""
+    """Apply a contract for each series. None of their slots falls within the benchmark."""
     spec = {"settle": "none", "expect": {"cron": "0 3 1 6 *"}, "objective": {"met": "50%"}}
     head = {"apiVersion": "finality.dev/v1alpha1", "kind": "StatefulJob"}
     documents = [
@@ -146,7 +146,7 @@ def _event(series, ident, end_ns, is_failed):
 
 
 def _history(site, names, runs, every_s):
-    """Every thirtieth run has failed, but not the last one."""
+    """Yield historical events. Every thirtieth run fails, but not the last one."""
     for age in range(runs, 0, -1):
         for name in names:
             yield _event(name, f"old-{age}", site.now - age * every_s * SECOND, age % 30 == 0) | {"history": True}
@@ -192,16 +192,16 @@ def _wait_for(site, is_ready):
 
 
 def _overview_s(site, series, number):
-    """A new run comes first, so that no cache has the whole answer."""
+    """Time the overview after a new run, so that no cache holds the whole response."""
     _produce(site, [_event(series, f"seen-{number}", site.now, is_failed=False)])
     site.site.wait(_ENTRY_S)
-    began = time.process_time()
+    started_at = time.process_time()
     for path in _OVERVIEW:
         site.ask("acme", path)
-    return time.process_time() - began
+    return time.process_time() - started_at
 
 
 def _add_entry(site, series, prefix, number):
-    """Every fourth run fails, and the next one recovers it."""
+    """Add one run. Every fourth run fails, and the next one recovers it."""
     _produce(site, [_event(series, f"{prefix}-{number}", site.now, number % 4 == 0)])
     site.site.wait(_ENTRY_S)

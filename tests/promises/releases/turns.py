@@ -1,4 +1,4 @@
-"""Runs one turn on a stored virtual site, in a process that has either a release's code or today's."""
+"""Runs one turn on a stored virtual site, in a process that has either a release's code or the current code."""
 
 from __future__ import annotations
 

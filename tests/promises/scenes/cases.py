@@ -1,4 +1,4 @@
-"""Each case plays its reports, and returns the answer that "One answer" in the specification requires."""
+"""Each case plays its reports, and returns the views that the specification's section "One answer" requires."""
 
 from __future__ import annotations
 
@@ -10,8 +10,8 @@ _SCHEDULED = {"trigger": "scheduled"}
 _WEEK = 7 * 86_400
 
 
-def answer(status, met=0, missed=0, neither=0):
-    """All views follow from the status and the verdicts. In these cases, either all misses stand or none does."""
+def expected_views(status, met=0, missed=0, neither=0):
+    """Derive all views from the status and the verdicts. In these cases, the misses are all resolved or all firing."""
     is_firing = status != "ok"
     return {
         "status": status,
@@ -32,7 +32,7 @@ def many_punctual_runs_reported_late(team):
     for number, slot in enumerate(slots):
         team.wait_until(slot + 5)
         team.report(number, "SUCCEEDED", start=slot + 1, end=slot + 5)
-    return answer("ok", met=18)
+    return expected_views("ok", met=18)
 
 
 def late_start_withdraws_a_recovery(team, stops_validator=False):
@@ -48,7 +48,7 @@ def late_start_withdraws_a_recovery(team, stops_validator=False):
     team.report("second", "RUNNING", start=start)
     team.wait(20)
     team.start_validator()
-    return answer("failing", met=1, missed=1)
+    return expected_views("failing", met=1, missed=1)
 
 
 def recovery_gets_a_cancelled_retry(team, stops_validator=False, settle="none", retry_after_s=40):
@@ -59,20 +59,20 @@ def recovery_gets_a_cancelled_retry(team, stops_validator=False, settle="none", 
     team.finish("second", "SUCCEEDED", wait_s=retry_after_s, attempt=1)
     team.finish("second", "CANCELLED", attempt=2)
     team.start_validator()
-    return answer("ok", met=1, missed=1)
+    return expected_views("ok", met=1, missed=1)
 
 
 def cancelled_run_after_a_failure(team):
     team.apply_contract()
     team.finish("first", "FAILED")
     team.finish("second", "CANCELLED")
-    return answer("failing", missed=1, neither=1)
+    return expected_views("failing", missed=1, neither=1)
 
 
 def old_backfill_after_a_missed_slot(team):
     _miss_a_slot(team)
     team.finish("backfill", "SUCCEEDED", slot=team.hour - _WEEK, labels={"trigger": "backfill"})
-    return answer("late", met=1, missed=1)
+    return expected_views("late", met=1, missed=1)
 
 
 def rerun_fails_after_a_recovery(team):
@@ -82,14 +82,14 @@ def rerun_fails_after_a_recovery(team):
     code, output = team.site.command("jobs", "rerun", job, "--action", "rerun")
     assert code == 0, output
     team.finish("rerun", "FAILED", labels=team.await_rerun())
-    return answer("ok", met=1, missed=1)
+    return expected_views("ok", met=1, missed=1)
 
 
 def success_reported_late(team, start_s=1, names_slot=False):
     _miss_a_slot(team)
     slot = {"slot": team.hour, "labels": _SCHEDULED} if names_slot else {}
     team.report("own", "SUCCEEDED", start=team.hour + start_s, end=team.hour + 10, **slot)
-    return answer("ok", met=1)
+    return expected_views("ok", met=1)
 
 
 def failure_whose_start_is_reported_late(team):
@@ -97,24 +97,24 @@ def failure_whose_start_is_reported_late(team):
     team.report("own", "FAILED", end=team.now)
     team.wait(30)
     team.report("own", "RUNNING", start=team.hour + 1)
-    return answer("failing", missed=1)
+    return expected_views("failing", missed=1)
 
 
 def start_that_empties_a_slot(team, is_in_order):
-    """The ending seems to fill the slot, but the run began long before it."""
+    """The ending appears to fill the slot, but the run started long before it."""
     team.apply_contract(expect=_HOURLY, deadline="20m")
     reports = [("RUNNING", {"start": team.hour - 40}), ("SUCCEEDED", {"end": team.hour + 10})]
     team.wait_until(team.hour + 10)
     for phase, times in reports if is_in_order else reversed(reports):
         team.report("early", phase, **times)
         team.wait(0 if is_in_order else 60)
-    return answer("late", met=1, missed=1)
+    return expected_views("late", met=1, missed=1)
 
 
 def success_that_started_after_its_grace_period(team):
     _miss_a_slot(team)
     team.finish("own", "SUCCEEDED", slot=team.hour, labels=_SCHEDULED)
-    return answer("ok", missed=1)
+    return expected_views("ok", missed=1)
 
 
 def make_up_run_fails_after_a_late_success(team, after_s=5):
@@ -127,7 +127,7 @@ def make_up_run_fails_after_a_late_success(team, after_s=5):
     team.report("own", "SUCCEEDED", start=team.hour + 1, end=team.hour + 10, slot=team.hour, labels=_SCHEDULED)
     team.wait(after_s)
     team.report("make-up", "FAILED", start=start, end=team.now, labels=labels)
-    return answer("ok", met=1)
+    return expected_views("ok", met=1)
 
 
 def failure_and_hung_retry(team, is_in_order):
@@ -139,7 +139,7 @@ def failure_and_hung_retry(team, is_in_order):
     for phase, fields in reports if is_in_order else reversed(reports):
         team.report("run", phase, **fields)
         team.wait(1)
-    return answer("failing", missed=1)
+    return expected_views("failing", missed=1)
 
 
 def overrun_that_has_left_running(team):
@@ -149,7 +149,7 @@ def overrun_that_has_left_running(team):
     for phase, seconds in (("RUNNING", 0), ("RUNNING", 590), ("CANCELLING", 600)):
         team.report("run", phase, start=start, at=start + seconds)
     team.wait(60)
-    return answer("late", missed=1) | {"names_missed_slot": False}
+    return expected_views("late", missed=1) | {"names_missed_slot": False}
 
 
 def overtaken_failure_with_many_metrics(team):
@@ -159,7 +159,7 @@ def overtaken_failure_with_many_metrics(team):
     team.wait(10)
     team.finish("run", "CANCELLED", attempt=2, metrics=metrics)
     team.report("run", "FAILED", start=start, end=start + 10, attempt=1, metrics=metrics)
-    return answer("failing", missed=1)
+    return expected_views("failing", missed=1)
 
 
 def _miss_a_slot(team):

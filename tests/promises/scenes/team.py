@@ -1,4 +1,4 @@
-"""A team with one series on the virtual site, and what each view says about that series."""
+"""A team with one series on the virtual site, and what each view shows for that series."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ _QUIET_S = 90
 _DAY = 86_400
 
 
-class Team(Teams):
+class SceneTeam(Teams):
     """`hour` is the next full hour, which is over a minute away when the team starts."""
 
     def __init__(self, folder, index_url):
@@ -65,8 +65,8 @@ class Team(Teams):
     def start_validator(self):
         self.site.end_fault(self._stop)
 
-    def final_answer(self):
-        """What the views say after a quiet minute."""
+    def final_views(self):
+        """Return what the views show after a quiet minute."""
         self.wait(_QUIET_S)
         views = read_views(self._get, self.hour - 30 * _DAY, self.now)
         (series,) = views.series

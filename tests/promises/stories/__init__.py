@@ -1,5 +1,8 @@
-"""Short stories: one to three series, and a few dozen steps in which they run and people change things.
+"""Short stories: one to three series, and a few dozen steps in which jobs run and operators make changes.
 
-`draw.py` draws a story, `player.py` plays it, and `shrink.py` reduces one that fails. A step that does not apply at
-its turn does nothing, so that any part of a story is a story too.
+`draw.py` generates a story, `player.py` plays it, and `shrink.py` reduces one that fails. A step that does not apply at
+its turn does nothing, so any subset of a story's steps is a valid story.
+
+The names of steps, their parameters, and the fields of `Story`, `ContractDesign` and `RunScenario` are the keys of the
+files in `saved/`.
 """

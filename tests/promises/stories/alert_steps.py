@@ -4,20 +4,20 @@ from __future__ import annotations
 
 from math import inf
 
-from promises.model import Dismissal, Handling, Silence
-from promises.receivers import MISSES, Receiver
+from promises.model import AlertOperation, Dismissal, Silence
+from promises.receivers import MISS_OUTCOMES, Receiver
 
 _FILTERS = {
     "all": {},
     "owner": {"owner": "payments"},
     "contracts": {"team": "data"},
-    "misses": {"causes": MISSES},
+    "misses": {"causes": MISS_OUTCOMES},
     "budgets": {"causes": ("BUDGET", "APPROVAL")},
 }
 
 
 def silence(player, contract, scope="contract", minutes=3, through="dashboard"):
-    """scope: contract, series, owner or alert."""
+    """Add a silence. `scope` is contract, series, owner or alert."""
     yield from player.wait_for_site()
     alert = (yield from _open_alert(player, contract)) if scope == "alert" else {"id": ""}
     if alert is None or (scope == "series" and not contract.jobs[0].series.is_named):
@@ -28,14 +28,18 @@ def silence(player, contract, scope="contract", minutes=3, through="dashboard"):
         "owner": "payments",
         "alert": alert["id"],
     }
-    asked = {"tenant": contract.tenant, "reason": "Maintenance.", scope.replace("owner", "series_owner"): values[scope]}
+    request_body = {
+        "tenant": contract.tenant,
+        "reason": "Maintenance.",
+        scope.replace("owner", "series_owner"): values[scope],
+    }
     known = {one["id"] for one in (yield from player.get("silences"))}
     now = player.now
     if through == "dashboard":
-        is_added = player.try_request("POST", "silences", asked | {"minutes": minutes})
+        is_added = player.try_request("POST", "silences", request_body | {"minutes": minutes})
     else:
         times = {"begins": round(now * 1_000), "ends": round((now + 60 * minutes) * 1_000)}
-        stored = {"contract": "*", "owner": "operator", **asked, **times}
+        stored = {"contract": "*", "owner": "operator", **request_body, **times}
         is_added = player.try_request("POST", "operations/alerts/silence", {"silence": stored})
     if not is_added:
         return False
@@ -70,16 +74,16 @@ def acknowledge(player, contract, is_withdrawn=False):
         is_acknowledged = player.try_request("POST", "operations/alerts/acknowledge", {"alert": alert["id"]})
     if not is_acknowledged:
         return False
-    player.company.handlings.append(Handling(player.now, "acknowledge", alert["id"]))
+    player.company.alert_operations.append(AlertOperation(player.now, "acknowledge", alert["id"]))
     if is_withdrawn:
         yield player.now + 15
         if player.is_site_up() and player.try_request("DELETE", path):
-            player.company.handlings.append(Handling(player.now, "withdraw", alert["id"]))
+            player.company.alert_operations.append(AlertOperation(player.now, "withdraw", alert["id"]))
     return True
 
 
 def close_alert(player, contract, through="dashboard"):
-    """The company cannot tell which misses have joined the alert, so it may dismiss any of the related ones."""
+    """Close an alert. The company cannot know which misses joined it, so any related miss may be dismissed."""
     if (alert := (yield from _open_alert(player, contract))) is None:
         return False
     if through == "dashboard":
@@ -88,19 +92,19 @@ def close_alert(player, contract, through="dashboard"):
         is_closed = player.try_request("POST", "operations/alerts/close", {"alert": alert["id"]})
     if not is_closed:
         return False
-    player.company.handlings.append(Handling(player.now, "close", alert["id"]))
+    player.company.alert_operations.append(AlertOperation(player.now, "close", alert["id"]))
     yield player.now + 10
     sent = [one for one in player.seen.notifications if one.data["alert"] == alert["id"]]
     sent = [one for one in sent if one.type != "opened" or one.at <= player.now - 10]  # A later miss opens it again.
     named = {player.company.run_of(job["job"], job.get("series"), one.at) for one in sent for job in one.jobs}
     related = [one for one in player.contracts if one is contract or (one.role and contract.role)]
     for run in (run for one in related for job in one.jobs for run in job.runs):
-        run.dismissals.append(Dismissal(player.now - 10, "closed alert", is_certain=run in named and not run.doubt))
+        run.dismissals.append(Dismissal(player.now - 10, "closed alert", is_certain=run in named and not run.exemption))
     return True
 
 
 def set_receiver(player, contract, wants="all"):
-    """Add the receiver `team`, change its filters, or remove it if it `wants` nothing."""
+    """Add the receiver `team` or change its filters. Remove it if `wants` is "nothing"."""
     yield from player.wait_for_site()
     receivers = player.company.receivers
     current = [receiver for receiver in receivers if receiver.name == "team" and receiver.until == inf]
@@ -116,7 +120,7 @@ def set_receiver(player, contract, wants="all"):
 
 
 def try_receiver(player, contract):
-    """The test alert is not about the company's jobs, so the judge does not get it."""
+    """Send a test alert. It is not about the company's jobs, so it is hidden from the judge."""
     yield from player.wait_for_site()
     known = len(player.seen.notifications)
     is_sent = player.try_request("POST", "receivers/test", {"receiver": contract.tenant})
@@ -127,18 +131,18 @@ def try_receiver(player, contract):
 def read_report(player, contract):
     """Read the report on the story so far. The judge compares it with the same report at the end."""
     yield from player.wait_for_site()
-    yield from player.observer.read_past(player.now)
+    yield from player.observer.read_past_report(player.now)
 
 
 def _open_alert(player, contract):
-    """An alert on the contract's misses that a receiver has heard of, within a minute."""
+    """Wait up to a minute for an open, delivered alert about the contract's misses. Return it, or None."""
     until = player.now + (60 if any(job.runs for job in contract.jobs) else 0)
     while True:
         yield from player.wait_for_site()
         alerts = yield from player.get("job-alerts", contract.tenant)
-        heard = {one.data["alert"]: one.type for one in player.seen.notifications}
-        own = [one for one in alerts if one["contract"] == contract.name and one["cause"] in MISSES]
-        found = [one for one in own if heard.get(one["id"], "resolved") != "resolved"]
+        last_types = {one.data["alert"]: one.type for one in player.seen.notifications}
+        own = [one for one in alerts if one["contract"] == contract.name and one["cause"] in MISS_OUTCOMES]
+        found = [one for one in own if last_types.get(one["id"], "resolved") != "resolved"]
         if found or player.now >= until:
             return next(iter(found), None)
         yield player.now + 10

@@ -6,19 +6,19 @@ from dataclasses import dataclass, replace
 
 ZONE = "Europe/Zurich"
 WITHIN_S = 25  # of the terms `after` and `followedBy`
-MOST_RETRIES = 2
+MAX_RETRIES = 2
 STAGES = ("Extracted", "Loaded")
 TEAM_LABEL = {"team": "data"}
 FIXED_SCHEDULES = ("cron", "calendar", "anchored", "daily")
 ROLLING_SCHEDULES = ("every", "successEvery")
-LONGEST_SHORT_GRACE_S = 25
+MAX_SHORT_GRACE_S = 25
 _TERMS_OF_CHANNEL = {"exec": ("metrics", "predicate"), "ping": ()}
 _TERMS = {
     "metrics": {"targetState": {"metrics": {"quality": ">= 0.9"}}},
     "skipped": {"targetState": {"phase": ["SUCCEEDED", "SKIPPED"]}},
     "predicate": {"predicates": [{"name": "few_errors", "cel": "errors < 5"}]},
     "stages": {"stages": list(STAGES)},
-    "retries": {"limits": {"retries": MOST_RETRIES}},
+    "retries": {"limits": {"retries": MAX_RETRIES}},
     "strict": {"reconcilePolicy": "strict"},
     "relative": {
         "relative": {"metrics.rows": {"atMost": "2x", "atLeast": "0.5x", "of": "median", "last": 9, "minRuns": 1}},
@@ -33,8 +33,8 @@ def job_name(series):
 
 
 @dataclass(frozen=True)
-class Design:
-    """Any combination is valid, because `fitted` drops the choices that do not go together."""
+class ContractDesign:
+    """The choices for one contract. Any combination is valid, because `normalized` drops incompatible choices."""
 
     tenant: str = "acme"
     channel: str = "canonical"  # or exec, or ping
@@ -79,7 +79,7 @@ class Design:
 
     @property
     def has_long_grace(self):
-        return self.grace_s > LONGEST_SHORT_GRACE_S
+        return self.grace_s > MAX_SHORT_GRACE_S
 
     @property
     def allowed_s(self):
@@ -88,8 +88,8 @@ class Design:
             return 60 if self.limit_s < 60 else 120
         return self.limit_s
 
-    def fitted(self, role, is_at_clock_change):
-        """role: "", upstream, dependant, leader or follower."""
+    def normalized(self, role, is_at_clock_change):
+        """Return a copy without incompatible choices. `role` is empty, upstream, dependant, leader or follower."""
         design = self
         if role:
             schedule = design.schedule if role == "leader" and design.schedule in FIXED_SCHEDULES else ""
@@ -97,12 +97,12 @@ class Design:
             design = replace(design, channel="canonical", has_twins=False, is_split=False, reports_end=False)
             design = replace(design, selector="series" if design.selector == "label" else design.selector)
             design = replace(design, schedule=schedule, terms=terms, action=design.action and "ticket")
-        design = design._fitted_to_channel()._fitted_to_schedule(is_at_clock_change)
+        design = design._normalized_for_channel()._normalized_for_schedule(is_at_clock_change)
         is_rerun_refused = not design.is_repeatable or (design.channel == "ping" and design.limit == "deadline")
         return replace(design, action="ticket") if design.action and is_rerun_refused else design
 
     def spec(self, series, expect):
-        """series: the name or pattern that it selects. expect: the fields of its schedule."""
+        """Return the contract's spec. `series` is the name or pattern to select, and `expect` is the schedule."""
         parts = [_TERMS[term] for term in self.terms]
         parts.append({"selector": self._selector(series), "settle": f"{self.settle_s}s" if self.settle_s else "none"})
         parts.append({"description": f"Revision {self.revision}.", "runbook": "https://wiki.example.com/jobs"})
@@ -138,7 +138,7 @@ class Design:
         }
         return {name: value for name, value in alerts.items() if value}
 
-    def _fitted_to_channel(self):
+    def _normalized_for_channel(self):
         if (self.channel, self.selector) == ("canonical", "label"):
             terms = tuple(term for term in self.terms if term != "relative")
             design = replace(self, schedule="", terms=terms, has_twins=False, is_split=False, has_many_labels=False)
@@ -150,19 +150,19 @@ class Design:
         design = replace(self, selector="series", is_split=False, has_many_labels=False, is_routed=False)
         return replace(design, terms=terms, limit=limit, reports_end=False, names_slot=False)
 
-    def _fitted_to_schedule(self, is_at_clock_change):
+    def _normalized_for_schedule(self, is_at_clock_change):
         design = self
         if design.has_twins:
             kept = ("", "daily", "successEvery") if design.fails_at_first else ("", "daily")
             schedule = design.schedule if design.schedule in kept else "cron"
             design = replace(design, schedule=schedule, selector="series", is_split=False)
         if design.schedule not in ("cron", "calendar", "anchored") or design.reports_end:
-            design = replace(design, grace_s=min(design.grace_s, LONGEST_SHORT_GRACE_S))
+            design = replace(design, grace_s=min(design.grace_s, MAX_SHORT_GRACE_S))
         if design.fails_at_first:
             design = replace(design, is_new=True)
         if design.limit == "finishBy" and design.schedule != "daily":
             design = replace(design, limit="deadline")
-        if design.has_long_grace and design.limit == "deadline":  # Finality refuses a grace period beyond the deadline.
+        if design.has_long_grace and design.limit == "deadline":  # The grace period may not exceed the deadline.
             design = replace(design, limit="runTime")
         if design.schedule != "cron":
             design = replace(design, dialect="")

@@ -1,9 +1,9 @@
-"""Draws a story from a seed.
+"""Generates a random story from a seed.
 
-Each story uses only some groups of steps. A rare sequence is then likely in a few stories, and one bug does not
-hide other bugs in all of them. A third of the stories also focus on one combination of features, which would otherwise
-be rare, and a further fifth focus on how runs fill slots. A person usually reacts to the latest miss, so such steps
-tend to follow one.
+Each story uses only some groups of steps. A rare sequence is then likely in a few stories, and one bug does not hide
+other bugs in all of them. A third of the stories also focus on one combination of features, which would otherwise be
+rare, and a further fifth focus on how runs fill slots. A person usually reacts to the latest miss, so such steps tend
+to follow one.
 """
 
 from __future__ import annotations
@@ -14,11 +14,11 @@ from typing import NamedTuple
 
 from promises.model import OPEN_PHASES, TENANTS
 from promises.receivers import OTHER_KINDS
-from promises.stories.design import TERMS, Design
+from promises.stories.design import TERMS, ContractDesign
 from promises.stories.story import STARTS, Step, Story
 
 _SECONDS = 500  # of virtual time, by a rough estimate
-_MOST_STEPS = 48
+_MAX_STEPS = 48
 _DIALECTS = ("", "", "", "vixie", "kubernetes", "croniter", "airflow", "quartz", "spring", "aws", "jenkins")
 _SCHEDULES = ("cron", "cron", "cron", "calendar", "anchored", "every", "successEvery", "daily", "daily")
 _BAD_ENDINGS = ("failed", "failed", "failed", "killed", "skipped", "inconclusive", "continued")
@@ -50,14 +50,14 @@ _FAULT_GROUPS = {"restarts", "receiver outages", "jumps"}
 
 
 class _Focus(NamedTuple):
-    """Choices for the first contract, and the groups of steps and the fates that are then more frequent.
+    """Choices for the first contract, and the groups of steps and the scenarios that become more frequent.
 
     `step` is one of `slot_steps.py`, which then follows many runs of that contract.
     """
 
     choices: dict
     groups: tuple[str, ...] = ()
-    fates: tuple[str, ...] = ()
+    scenarios: tuple[str, ...] = ()
     step: str = ""
 
 
@@ -75,31 +75,31 @@ _LONG_GRACE = _SCHEDULED | {"period_minutes": 1}
 _INTERVAL = _SCHEDULED | {"has_twins": False, "period_minutes": 4}
 _NO_SUCCESS = _SCHEDULED | {"schedule": "successEvery", "fails_at_first": True}
 _SLOT_FOCUSES = (
-    _Focus(_LONG_GRACE | {"grace_s": 90}, fates=("absent",), step="extra_run"),
-    _Focus(_LONG_GRACE | {"grace_s": 150, "limit": "runTime", "names_slot": False}, fates=("absent", "edge")),
+    _Focus(_LONG_GRACE | {"grace_s": 90}, scenarios=("absent",), step="extra_run"),
+    _Focus(_LONG_GRACE | {"grace_s": 150, "limit": "runTime", "names_slot": False}, scenarios=("absent", "edge")),
     _Focus(_NO_SUCCESS | {"has_twins": False}),
     _Focus(_NO_SUCCESS | {"has_twins": True}),
-    _Focus(_SCHEDULED, fates=("absent",), step="extra_run"),
-    _Focus(_SCHEDULED | {"schedule": "daily", "limit": "finishBy"}, fates=("healthy",), step="extra_run"),
+    _Focus(_SCHEDULED, scenarios=("absent",), step="extra_run"),
+    _Focus(_SCHEDULED | {"schedule": "daily", "limit": "finishBy"}, scenarios=("healthy",), step="extra_run"),
     _Focus(_INTERVAL | {"schedule": "every"}, ("restarts",), step="restart_in_interval"),
     _Focus(_INTERVAL | {"schedule": "successEvery"}, ("restarts",), step="restart_in_interval"),
 )
 
 
 def draw_story(seed, profile="faults"):
-    """A calm story has independent series without objectives, and no step that is known to break a promise."""
-    return _Author(seed, profile).story()
+    """Generate a story. A calm one has independent series without objectives, and only the simpler steps."""
+    return _StoryGenerator(seed, profile).story()
 
 
-class _Author:
+class _StoryGenerator:
     def __init__(self, seed, profile):
         self._seed = seed
-        self._dice = Random(f"{seed}/story")
+        self._rng = Random(f"{seed}/story")
         self._is_calm = profile == "calm"
-        self._focus = self._dice.choice(_FOCUSES) if self._chance(0.35) and not self._is_calm else _NO_FOCUS
-        slot_dice = Random(f"{seed}/slots")  # Dice of its own leave the other stories as they are if this list grows.
-        if slot_dice.random() < 0.2 and not self._is_calm:
-            self._focus = slot_dice.choice(_SLOT_FOCUSES)
+        self._focus = self._rng.choice(_FOCUSES) if self._chance(0.35) and not self._is_calm else _NO_FOCUS
+        slot_rng = Random(f"{seed}/slots")  # A separate generator keeps other stories stable if this list grows.
+        if slot_rng.random() < 0.2 and not self._is_calm:
+            self._focus = slot_rng.choice(_SLOT_FOCUSES)
         self._groups = {name for name, share in _GROUPS.items() if self._chance(share)} | {*self._focus.groups}
         self._groups &= {"calm": _CALM_GROUPS, "no-faults": _GROUPS.keys() - _FAULT_GROUPS}.get(profile, self._groups)
         self._designs = []
@@ -108,95 +108,95 @@ class _Author:
         self._seconds = 0
 
     def story(self):
-        dice = self._dice
-        count = min(dice.choice((1, 1, 2, 2, 3)), 2 if self._focus.choices.get("has_twins") else 3)
+        rng = self._rng
+        count = min(rng.choice((1, 1, 2, 2, 3)), 2 if self._focus.choices.get("has_twins") else 3)
         self._designs = [self._design(may_have_twins=count < 3 and number == 0) for number in range(count)]
         self._designs[0] = replace(self._designs[0], **self._focus.choices)
         start = self._start() if self._focus is _NO_FOCUS else "ordinary"
         designs = tuple(self._designs)
         may_link = count > 1 and not self._is_calm and self._focus not in _SLOT_FOCUSES  # A link removes the schedule.
         has_link = may_link and self._chance(0.4)
-        self._link = dice.choice(("after", "after", "after-today", "after-shared", "followedBy")) if has_link else ""
-        while self._seconds < _SECONDS and len(self._steps) < _MOST_STEPS:
+        self._link = rng.choice(("after", "after", "after-today", "after-shared", "followedBy")) if has_link else ""
+        while self._seconds < _SECONDS and len(self._steps) < _MAX_STEPS:
             is_focused = self._focus is not _NO_FOCUS and self._chance(0.5)
-            self._add_episode(0 if is_focused else dice.randrange(count))
+            self._add_episode(0 if is_focused else rng.randrange(count))
         self._add_version_5_steps()
         self._add_second_host()
-        mirror = dice.choice(OTHER_KINDS) if self._chance(0.25) else ""
-        quiet = dice.choice(("", "2m", "2m"))
+        mirror = rng.choice(OTHER_KINDS) if self._chance(0.25) else ""
+        quiet = rng.choice(("", "2m", "2m"))
         return Story(self._seed, designs, tuple(self._steps), self._link, start, quiet, self._chance(0.7), mirror)
 
     def _add_version_5_steps(self):
-        """Let retries overtake some endings, and perhaps switch the fold version just after a run has started."""
-        dice = Random(f"{self._seed}/attempts")  # Dice of their own leave the rest of the story as it is.
+        """Make retries overtake some endings, and perhaps switch the fold version just after a run has started."""
+        rng = Random(f"{self._seed}/attempts")  # A separate generator keeps the rest of the story stable.
         runs = [at for at, step in enumerate(self._steps) if step.name == "run"]
         if self._is_calm or not runs:
             return
-        switch = dice.choice(runs) if dice.random() < 0.15 else -1
-        for at in runs if dice.random() < 0.3 else ():
+        switch = rng.choice(runs) if rng.random() < 0.15 else -1
+        for at in runs if rng.random() < 0.3 else ():
             step = self._steps[at]
             is_linked = self._link and step.contract < 2
             is_plain = step.options.get("ending") in (None, "failed") and not step.options.keys() & {
                 "term",
                 "is_shuffled",
             }
-            if at > switch and is_plain and not is_linked and dice.random() < 0.4:
-                retry = dice.choice(("killed", "killed", "hung", "succeeded", "failed"))
-                options = step.options | {"overtaken_s": dice.choice((3, 15, 70)), "overtaken_by": retry}
+            if at > switch and is_plain and not is_linked and rng.random() < 0.4:
+                retry = rng.choice(("killed", "killed", "hung", "succeeded", "failed"))
+                options = step.options | {"overtaken_s": rng.choice((3, 15, 70)), "overtaken_by": retry}
                 self._steps[at] = replace(step, options=options)
         if switch >= 0:
             self._steps.insert(switch + 1, Step("switch_fold"))
 
     def _add_second_host(self):
         """Let a second host join a scheduled job for some slots."""
-        dice = Random(f"{self._seed}/hosts")  # Dice of their own leave the rest of the story as it is.
-        if self._is_scheduled(0) and not self._is_calm and dice.random() < 0.4:
-            endings = tuple(dice.choice(("succeeded", "failed")) for _ in range(dice.randint(2, 4)))
-            self._steps.insert(dice.randrange(len(self._steps) + 1), Step("second_host", 0, {"endings": endings}))
+        rng = Random(f"{self._seed}/hosts")  # A separate generator keeps the rest of the story stable.
+        if self._is_scheduled(0) and not self._is_calm and rng.random() < 0.4:
+            endings = tuple(rng.choice(("succeeded", "failed")) for _ in range(rng.randint(2, 4)))
+            self._steps.insert(rng.randrange(len(self._steps) + 1), Step("second_host", 0, {"endings": endings}))
 
     def _start(self):
-        """A story that starts near a holiday or a change of the clocks has a schedule in that time zone."""
+        """Choose the start time. A story near a holiday or a daylight saving change gets a schedule in that zone."""
         if not self._chance(0.35):
             return "ordinary"
         starts = [name for name in STARTS if "jumps" in self._groups or not name.startswith("the day")]
-        start = self._dice.choice([*starts[1:], "as winter time starts"])
-        schedule = "daily" if start.startswith("the day") else self._dice.choice(("cron",) * 8 + ("calendar",))
-        dialect = self._dice.choice([dialect for dialect in _DIALECTS if dialect])
+        start = self._rng.choice([*starts[1:], "as winter time starts"])
+        schedule = "daily" if start.startswith("the day") else self._rng.choice(("cron",) * 8 + ("calendar",))
+        dialect = self._rng.choice([dialect for dialect in _DIALECTS if dialect])
         choices = {"selector": "series", "schedule": schedule, "dialect": dialect, "is_local": True, "has_pause": False}
         self._designs[0] = replace(self._designs[0], **choices)
         return start
 
     def _chance(self, share):
-        return self._dice.random() < share
+        return self._rng.random() < share
 
     def _design(self, may_have_twins):
-        dice = self._dice
+        rng = self._rng
         chance = self._chance
-        design = Design(
+        design = ContractDesign(
             tenant=TENANTS[chance(0.2)],
-            channel=dice.choice(("canonical",) * 6 + ("exec", "ping")),
-            selector=dice.choice((*["series"] * 7, "job", "job", "narrow", "narrow", "label")),
+            channel=rng.choice(("canonical",) * 6 + ("exec", "ping")),
+            selector=rng.choice((*["series"] * 7, "job", "job", "narrow", "narrow", "label")),
             has_twins=may_have_twins and chance(0.25),
             is_new=chance(0.15),
             is_split=chance(0.3),
             has_many_labels=chance(0.5),
-            limit=dice.choice(("", "runTime", "runTime", "runTime", "latency", "deadline", "deadline")),
-            limit_s=dice.choice((40, 40, 60)),
+            limit=rng.choice(("", "runTime", "runTime", "runTime", "latency", "deadline", "deadline")),
+            limit_s=rng.choice((40, 40, 60)),
             terms=tuple(term for term in TERMS if chance(0.15)),
-            settle_s=dice.choice((0, 5, 5, 30)),
-            action=dice.choice(("rerun", "rerun", "rerun", "approved", "ticket")) if chance(0.35) else "",
-            budget=dice.choice((1, 1, 2)),
-            owner=dice.choice(("", "payments", "ingest", "analytics")),
-            objective=dice.choice(("6h", "4d")) if chance(0.25) else "",
+            settle_s=rng.choice((0, 5, 5, 30)),
+            action=rng.choice(("rerun", "rerun", "rerun", "approved", "ticket")) if chance(0.35) else "",
+            budget=rng.choice((1, 1, 2)),
+            owner=rng.choice(("", "payments", "ingest", "analytics")),
+            objective=rng.choice(("6h", "4d")) if chance(0.25) else "",
             is_grouped_by_series=chance(0.5),
-            threshold=dice.choice((2, 3)) if chance(0.1) else 1,
+            threshold=rng.choice((2, 3)) if chance(0.1) else 1,
             reminds=chance(0.15),
             forecasts=chance(0.1),
             is_routed=chance(0.1),
         )
         if chance(0.7 if design.has_twins else 0.5) and design.selector != "label":
             design = replace(design, **self._schedule(), is_local=chance(0.25), names_slot=chance(0.4))
-            design = replace(design, has_pause=chance(0.15), dialect=dice.choice(_DIALECTS))
+            design = replace(design, has_pause=chance(0.15), dialect=rng.choice(_DIALECTS))
         if design.schedule == "daily" and chance(0.7):
             design = replace(design, limit="finishBy")
         elif design.schedule == "cron" and chance(0.12):
@@ -205,41 +205,41 @@ class _Author:
         return replace(design, **calm) if self._is_calm else design
 
     def _schedule(self):
-        dice = self._dice
-        minutes = dice.choice((1, 1, 2))
-        return {"schedule": dice.choice(_SCHEDULES), "period_minutes": minutes, "grace_s": dice.choice((20, 25))}
+        rng = self._rng
+        minutes = rng.choice((1, 1, 2))
+        return {"schedule": rng.choice(_SCHEDULES), "period_minutes": minutes, "grace_s": rng.choice((20, 25))}
 
     def _add(self, name, contract, cost_s=5, **options):
-        """Options that have a false value are left out."""
+        """Add a step, omitting the options that have a false value."""
         self._steps.append(Step(name, contract, {key: value for key, value in options.items() if value}))
         self._seconds += cost_s
 
     def _add_episode(self, contract):
-        """A run, what people do about it, and perhaps something unrelated."""
-        is_troubled = self._add_run(contract)
-        if is_troubled and self._chance(0.25):  # A success elsewhere must not pass for a recovery.
+        """Add a run, the operators' reaction to it, and perhaps an unrelated step."""
+        is_miss = self._add_run(contract)
+        if is_miss and self._chance(0.25):  # A success elsewhere must not count as a recovery.
             self._add("wait", contract, 12, seconds=12)
             self._add_run(contract, member="host" if self._designs[contract].is_split else "staging")
-        if self._chance(0.7 if is_troubled or "edits" in self._focus.groups else 0.3):
-            self._add_one_of(contract, _REACTIONS if is_troubled else ("further attempts", "edits"))
+        if self._chance(0.7 if is_miss or "edits" in self._focus.groups else 0.3):
+            self._add_one_of(contract, _REACTION_GROUPS if is_miss else ("further attempts", "edits"))
         if contract == 0 and self._focus.step and self._chance(0.5):
             self._add_slot_step(contract)
         if self._chance(0.4):
-            self._add_one_of(self._dice.randrange(len(self._designs)), _OTHERS)
+            self._add_one_of(self._rng.randrange(len(self._designs)), _UNRELATED_GROUPS)
         if not self._is_scheduled(contract) or self._chance(0.2):
-            seconds = self._dice.choice((10, 10, 10, 20, 45, 80))
+            seconds = self._rng.choice((10, 10, 10, 20, 45, 80))
             self._add("wait", contract, seconds, seconds=seconds)
 
     def _add_slot_step(self, contract):
         if self._focus.step == "extra_run":
-            self._add("extra_run", contract, 20, ending=self._dice.choice(("", "", "failed", "killed")))
+            self._add("extra_run", contract, 20, ending=self._rng.choice(("", "", "failed", "killed")))
         elif "restarts" in self._groups:
             self._add("restart_in_interval", contract, 200)
 
     def _add_one_of(self, contract, groups):
         if groups := [group for group in groups if group in self._groups]:
             weights = [4 if group in self._focus.groups else 1 for group in groups]
-            (group,) = self._dice.choices(groups, weights)
+            (group,) = self._rng.choices(groups, weights)
             getattr(self, f"_add_{group.replace(' ', '_')}")(contract)
 
     def _is_scheduled(self, contract):
@@ -247,14 +247,14 @@ class _Author:
         return self._designs[contract].schedule not in ("", "daily") and not is_linked
 
     def _add_run(self, contract, **chosen):
-        """Return whether it is meant to miss."""
-        dice = self._dice
+        """Add a run, and return whether it is meant to miss."""
+        rng = self._rng
         design = self._designs[contract]
-        options = chosen or self._fate(contract)
+        options = chosen or self._draw_scenario(contract)
         if design.action and self._chance(0.6):
             endings = ("succeeded", "failed", *(("killed", "hung") if "hangs" in self._groups else ()))
-            options["reruns"] = tuple(dice.choice(endings) for _ in range(design.budget))
-        options["phases"] = tuple(dice.sample(OPEN_PHASES, dice.randint(1, 4))) if self._chance(0.25) else ()
+            options["reruns"] = tuple(rng.choice(endings) for _ in range(design.budget))
+        options["phases"] = tuple(rng.sample(OPEN_PHASES, rng.randint(1, 4))) if self._chance(0.25) else ()
         options["is_queued"] = self._chance(0.15)
         options["is_retried"] = self._chance(0.12)
         options["is_shuffled"] = "late reports" in self._groups and self._chance(0.25)
@@ -262,11 +262,11 @@ class _Author:
         if options.get("ending") == "failed" and "tracebacks" in self._groups:
             options["has_traceback"] = design.channel == "canonical" or not self._is_calm
         if not chosen and "member" not in options and self._chance(0.3 if design.is_split else 0.15):
-            options["member"] = dice.choice(("host", "host", "host", "staging")) if design.is_split else "staging"
+            options["member"] = rng.choice(("host", "host", "host", "staging")) if design.is_split else "staging"
         if contract == 1 and self._link.startswith("after"):
             endings = ("succeeded", "failed", "failed", "killed", "just inside", "just outside")
             hangs = ("hung", "ends later", "reports again") if "hangs" in self._groups else ()
-            options["upstream"] = dice.choice((*endings, *hangs))
+            options["upstream"] = rng.choice((*endings, *hangs))
             options["has_gap"] = bool(self._groups & _FAULT_GROUPS) and self._chance(0.4)
             self._seconds += 30
         if self._is_calm and design.schedule:
@@ -278,11 +278,11 @@ class _Author:
         if options.get("ending") == "absent" and "restarts" in self._groups and self._chance(0.5):
             self._add("outage", contract, 35, seconds=70)  # The slot is then judged from what was stored.
         if design.action == "approved" and self._chance(0.7):
-            self._add("decide", contract, 25, is_rejected=self._chance(0.3), through=self._through())
+            self._add("decide", contract, 25, is_rejected=self._chance(0.3), through=self._draw_interface())
         return "ending" in options or options.get("is_outside") or "upstream" in options
 
-    def _fate(self, contract):
-        dice = self._dice
+    def _draw_scenario(self, contract):
+        rng = self._rng
         design = self._designs[contract]
         terms = [term for term in design.terms if term != "skipped"] + ["time"] * (3 if design.limit else 0)
         terms += ["missing metric"] if "metrics" in terms else []
@@ -296,32 +296,32 @@ class _Author:
             "absent": 2 if design.schedule else 0,
             "hung": 2 if "hangs" in self._groups else 0,
         }
-        for name in self._focus.fates if contract == 0 else ():
+        for name in self._focus.scenarios if contract == 0 else ():
             weights[name] *= 4
-        (kind,) = dice.choices(list(weights), list(weights.values()))
+        (kind,) = rng.choices(list(weights), list(weights.values()))
         if kind == "edge":
-            term = dice.choice(terms)
+            term = rng.choice(terms)
             return {"term": term, "is_outside": term not in ("early", "behind") and self._chance(0.5)}
         if kind == "hung":
-            afterwards = dice.choice(("succeeded", "failed", *OPEN_PHASES)) if self._chance(0.6) else ""
+            afterwards = rng.choice(("succeeded", "failed", *OPEN_PHASES)) if self._chance(0.6) else ""
             return {"ending": "hung", "afterwards": afterwards}
-        return {"healthy": {}, "absent": {"ending": "absent"}}.get(kind, {"ending": dice.choice(_BAD_ENDINGS)})
+        return {"healthy": {}, "absent": {"ending": "absent"}}.get(kind, {"ending": rng.choice(_BAD_ENDINGS)})
 
-    def _through(self):
-        return self._dice.choice(("", "command"))
+    def _draw_interface(self):
+        return self._rng.choice(("", "command"))
 
     def _add_further_attempts(self, contract):
-        ending = self._dice.choice(("", "", "failed", "killed", "hung"))
+        ending = self._rng.choice(("", "", "failed", "killed", "hung"))
         if self._chance(0.6):
             self._add("retry", contract, 35, ending=ending, is_slow=self._chance(0.4))
         else:
             self._add("rerun", contract, 35, ending=ending)
 
     def _add_edits(self, contract):
-        dice = self._dice
+        rng = self._rng
         design = self._designs[contract]
         options = [
-            {"owner": dice.choice(("", "payments", "ingest"))},
+            {"owner": rng.choice(("", "payments", "ingest"))},
             {"limit_s": 100 - design.limit_s},
             {"terms": tuple(sorted({*design.terms} ^ {"metrics"}))},
             {"objective": "" if design.objective else "4d"},
@@ -332,15 +332,15 @@ class _Author:
             grace_s = (240 if design.has_long_grace else 45) - design.grace_s
             options += [self._schedule(), {"grace_s": grace_s}, {"has_pause": not design.has_pause}]
             options += [{"period_minutes": abs(3 - design.period_minutes)}] * 3
-        changes = dice.choice(options)
+        changes = rng.choice(options)
         if design.period_minutes > 1 and self._chance(0.6):  # The edit then falls just after a minute without a slot.
             self._add("wait", contract, 60, seconds=60)
         if self._chance(0.12):
-            self._add("roll_out", contract, 35, is_aborted=self._chance(0.4), through=self._through())
+            self._add("roll_out", contract, 35, is_aborted=self._chance(0.4), through=self._draw_interface())
             return
         self._designs[contract] = replace(design, **changes)
         self._steps.append(
-            Step("edit", contract, changes | {"through": dice.choice(("dashboard", "contracts", "folders"))})
+            Step("edit", contract, changes | {"through": rng.choice(("dashboard", "contracts", "folders"))})
         )
         self._seconds += 15
 
@@ -350,17 +350,19 @@ class _Author:
         self._add("remove", contract, 15)
         if self._chance(0.4):
             self._add_run(contract)
-        seconds = self._dice.choice((20, 100, 130))
+        seconds = self._rng.choice((20, 100, 130))
         self._add("wait", contract, seconds, seconds=seconds)
         if self._chance(0.8):
             self._add("apply", contract, 15)
 
     def _add_silences(self, contract):
         if self._chance(0.2):
-            self._add("unsilence", contract, through=self._through())
+            self._add("unsilence", contract, through=self._draw_interface())
             return
-        scope = self._dice.choice(("", "", "", "series", "series", "series", "owner", "alert"))
-        self._add("silence", contract, scope=scope, minutes=self._dice.choice((2, 4, 10)), through=self._through())
+        scope = self._rng.choice(("", "", "", "series", "series", "series", "owner", "alert"))
+        self._add(
+            "silence", contract, scope=scope, minutes=self._rng.choice((2, 4, 10)), through=self._draw_interface()
+        )
         for other in range(len(self._designs)):
             if self._chance(0.7):
                 self._add_run(other, ending="failed")
@@ -374,42 +376,42 @@ class _Author:
 
     def _add_alerts(self, contract):
         if self._chance(0.5):
-            self._add("close_alert", contract, 40, through=self._through())
+            self._add("close_alert", contract, 40, through=self._draw_interface())
         else:
             self._add("acknowledge", contract, 30, is_withdrawn=self._chance(0.3))
 
     def _add_series(self, contract):
-        name = self._dice.choice(("set_owner", "set_owner", "pause", "pause", "retire", "resume"))
+        name = self._rng.choice(("set_owner", "set_owner", "pause", "pause", "retire", "resume"))
         if self._link == "after-shared" and self._chance(0.7):
-            name = self._dice.choice(("unshare", "unshare", "share"))
-        options = {"set_owner": {"owner": self._dice.choice(("", "payments", "treasury"))}}.get(name, {})
+            name = self._rng.choice(("unshare", "unshare", "share"))
+        options = {"set_owner": {"owner": self._rng.choice(("", "payments", "treasury"))}}.get(name, {})
         self._add(name, contract, 15, **options)
         if name in ("pause", "retire") and self._chance(0.6):
             self._add("wait", contract, 70, seconds=70)
             self._add("resume", contract, 10)
 
     def _add_runs(self, contract):
-        name = self._dice.choice(("close_run", "quarantine", "quarantine", "redact", "read_report"))
+        name = self._rng.choice(("close_run", "quarantine", "quarantine", "redact", "read_report"))
         if name == "close_run" and "hangs" in self._groups:
             self._add_run(contract, ending="hung")
         self._add(name, contract, 20, is_undone=name == "redact" and self._chance(0.5))
 
     def _add_actions(self, contract):
-        self._add("pause_actions", contract, seconds=self._dice.choice((40, 150)))
+        self._add("pause_actions", contract, seconds=self._rng.choice((40, 150)))
         self._add_run(contract, ending="failed")
 
     def _add_receivers(self, contract):
-        wants = self._dice.choice(("", "", "owner", "contracts", "misses", "budgets", "nothing", "nothing", "test"))
+        wants = self._rng.choice(("", "", "owner", "contracts", "misses", "budgets", "nothing", "nothing", "test"))
         self._add("try_receiver" if wants == "test" else "set_receiver", contract, 10, wants=wants != "test" and wants)
 
     def _add_restarts(self, contract):
-        kind, target = self._dice.choice(_FAULTS)
-        seconds = self._dice.choice((2, 2, 2, 20, 20, 20, 70, 70, 70, 320))
+        kind, target = self._rng.choice(_FAULTS)
+        seconds = self._rng.choice((2, 2, 2, 20, 20, 20, 70, 70, 70, 320))
         self._add("outage", contract, seconds // 2, kind=kind, target=target, seconds=seconds)
 
     def _add_receiver_outages(self, contract):
-        kind = self._dice.choice(("receiver-503", "receiver-503", "lost-response"))
-        self._add("outage", contract, 20, kind=kind, seconds=self._dice.choice((30, 90, 200)))
+        kind = self._rng.choice(("receiver-503", "receiver-503", "lost-response"))
+        self._add("outage", contract, 20, kind=kind, seconds=self._rng.choice((30, 90, 200)))
         self._add_run(contract, ending="failed")
         if self._chance(0.6):
             self._add("wait", contract, 20)
@@ -418,12 +420,12 @@ class _Author:
     def _add_jumps(self, contract):
         if self._chance(0.3):
             self._add("read_report", contract)
-        self._add("jump", contract, 100, days=self._dice.choice((1, 1, 2, 8, 8, 31)))
+        self._add("jump", contract, 100, days=self._rng.choice((1, 1, 2, 8, 8, 31)))
         if self._chance(0.5):
             self._add("reuse_key", contract, 20, is_oldest=True)
 
 
-_REACTIONS = ("further attempts", "further attempts", "edits", "removals", "excuses", "excuses", "alerts", "runs")
-_REACTIONS += ("series", "restarts")
-_OTHERS = ("edits", "removals", "silences", "silences", "series", "actions", "receivers", "restarts", "jumps")
-_OTHERS += ("silences", "receiver outages")
+_REACTION_GROUPS = ("further attempts", "further attempts", "edits", "removals", "excuses", "excuses", "alerts", "runs")
+_REACTION_GROUPS += ("series", "restarts")
+_UNRELATED_GROUPS = ("edits", "removals", "silences", "silences", "series", "actions", "receivers", "restarts", "jumps")
+_UNRELATED_GROUPS += ("silences", "receiver outages")

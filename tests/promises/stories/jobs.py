@@ -7,19 +7,19 @@ from dataclasses import replace
 from math import floor, inf
 
 from promises import reporters
-from promises.model import Run, Series
-from promises.stories.design import TEAM_LABEL, WITHIN_S, ZONE, Design
-from promises.stories.fates import BEHIND_S, EDGE_S, START_TERMS, USUAL, Fate, build_attempts
+from promises.model import Series, SimulatedRun
+from promises.stories.design import TEAM_LABEL, WITHIN_S, ZONE, ContractDesign
+from promises.stories.run_scenarios import BEHIND_S, EDGE_S, START_TERMS, USUAL_METRICS, RunScenario, build_attempts
 from promises.stories.schedule import Schedule
-from promises.terms import Terms
+from promises.terms import ContractTerms
 
 NAMES = ("data.orders", "analytics.sales", "ops.backup")
-DOUBT_S = 6  # A change takes effect within this time.
+PROPAGATION_S = 6  # A change takes effect within this time.
 _ROLLING_LEAD_S = 25  # A job without fixed times starts this long before its interval is over.
 _MANY_LABELS = {f"attribute{number:02}": "x" for number in range(32)}
 
 
-class Contract:
+class StoryContract:
     """A contract and the one or two jobs that it selects. `terms` is None while it is not applied."""
 
     def __init__(self, player, number, design, role):
@@ -27,24 +27,24 @@ class Contract:
         self.role = role
         self.series_name = NAMES[number]
         self.name = self.series_name.replace(".", "-")
-        self.design = self.fit(design)
+        self.design = self.normalize(design)
         self.tenant = design.tenant
         self.terms = None
         self.schedule = None
-        self.chosen_at = 0.0
+        self.schedule_chosen_at = 0.0
         self.removed_at = -inf
         suffixes = ("-eu", "-us") if self.design.has_twins else ("",)
-        self.jobs = [Job(self, self.series_name + suffix) for suffix in suffixes]
+        self.jobs = [StoryJob(self, self.series_name + suffix) for suffix in suffixes]
 
-    def fit(self, design):
-        return design.fitted(self.role, self.player.story.start.startswith("as "))
+    def normalize(self, design):
+        return design.normalized(self.role, self.player.story.start.startswith("as "))
 
-    def version(self, design, chosen_at):
-        """The terms and the schedule that a design stands for."""
-        schedule = Schedule(design, chosen_at) if design.schedule else None
+    def version(self, design, schedule_chosen_at):
+        """Return the terms and the schedule for a design."""
+        schedule = Schedule(design, schedule_chosen_at) if design.schedule else None
         pattern = self.series_name + ("-*" if design.has_twins else "")
         spec = design.spec(pattern, schedule.expect() if schedule else {}) | self._link()
-        return Terms(self.tenant, self.name, spec, schedule.period if schedule else inf), schedule
+        return ContractTerms(self.tenant, self.name, spec, schedule.period if schedule else inf), schedule
 
     def _link(self):
         link = self.player.story.link
@@ -60,127 +60,129 @@ class Contract:
         return {"after": [{"series": NAMES[0], **term}], "evidenceWait": "1m"}
 
 
-class Job:
-    """A series. Its scheduled runs are healthy, except for those whose `fates` a step has chosen."""
+class StoryJob:
+    """A series and its scheduler. Scheduled runs are healthy, unless a step has queued `scenarios` for them."""
 
     def __init__(self, contract, name):
         design = contract.design
         self.contract = contract
         self.player = contract.player
-        self.series = Series(contract.tenant, name, design.channel, Terms(contract.tenant), not design.is_new)
+        self.series = Series(contract.tenant, name, design.channel, ContractTerms(contract.tenant), not design.is_new)
         self.series.is_named = design.selector != "label"
         self.runs = []
-        self.fates = deque()
+        self.scenarios = deque()
         self.next_slot = inf
         self.owner = ""  # from `series set`
         self.paused_until = -inf
         self.is_retired = False
-        self._healthy_until = -inf  # It is open whether a slot before this time is expected, so a run fills it.
-        self._is_enrolled = False
+        self._healthy_until = -inf  # A slot before this time may or may not be expected, so a run fills it.
+        self._has_run_under_contract = False
 
     @property
-    def is_off(self):
+    def is_inactive(self):
         return self.is_retired or self.player.now < self.paused_until
 
-    def note_owner(self):
+    def record_owner(self):
         terms = self.contract.terms
         self.series.owners.append((self.player.now, self.owner or (terms.owner if terms else "")))
 
     def reschedule(self):
-        """Continue after a change of the schedule, or after a time in which no run was expected."""
+        """Find the next slot after a schedule change, or after a period in which no run was expected."""
         schedule = self.contract.schedule
         now = self.player.now
-        self._healthy_until = now + DOUBT_S
-        self._is_enrolled = False
+        self._healthy_until = now + PROPAGATION_S
+        self._has_run_under_contract = False
         if schedule is None:
             self.next_slot = inf
         elif self._fails_at_first():
             self._healthy_until = -inf
             self.next_slot = floor(now) + schedule.period
-            self.fates.append(Fate("failed"))
-        elif schedule.is_rolling:  # A run at once makes the interval's start certain.
-            self.next_slot = self._healthy_until = now + DOUBT_S + _ROLLING_LEAD_S
+            self.scenarios.append(RunScenario("failed"))
+        elif schedule.is_rolling:  # An immediate run makes the interval's start certain.
+            self.next_slot = self._healthy_until = now + PROPAGATION_S + _ROLLING_LEAD_S
         else:
             self.next_slot = schedule.next_slot(now)
         for run in [run for run in self.runs[-3:] if not run.attempts]:
             is_matched_by_time = run.terms.is_rolling or (schedule is not None and schedule.is_rolling)
             if is_matched_by_time and self.next_slot - _ROLLING_LEAD_S < run.due + run.terms.grace:
-                run.doubt = "first-run-after-edit"
+                run.exemption = "first-run-after-edit"
 
     def tick(self):
         """Start the next scheduled run, if its time has come."""
         slot = self.next_slot
         if slot - self.player.now > 60:
             return
-        is_free = self.fates and slot > max(self._healthy_until, self.paused_until + DOUBT_S)
-        fate = self._fitted(self.fates[0]) if is_free else Fate()
+        uses_scenario = self.scenarios and slot > max(self._healthy_until, self.paused_until + PROPAGATION_S)
+        scenario = self._normalized(self.scenarios[0]) if uses_scenario else RunScenario()
         is_inferred = self.contract.design.has_twins or self.contract.design.selector == "job"
-        is_empty = fate.ending == "absent" or (fate.term == "grace" and fate.is_outside)
-        if is_inferred and is_empty and not self._is_enrolled:
-            is_free = False  # Finality cannot know a series that has not run under this contract.
-            fate = Fate()
-        created = slot + self._offset(fate)
+        is_empty = scenario.ending == "absent" or (scenario.term == "grace" and scenario.is_outside)
+        if is_inferred and is_empty and not self._has_run_under_contract:
+            uses_scenario = False  # Finality cannot know a series that has not run under this contract.
+            scenario = RunScenario()
+        created = slot + self._offset(scenario)
         if self.player.now < min(slot, created):
             return
-        if self.is_retired or slot < self.paused_until - DOUBT_S:
+        if self.is_retired or slot < self.paused_until - PROPAGATION_S:
             self._skip(slot)
             return
-        if is_free:
-            self.fates.popleft()
-        self._fill(slot, fate, max(created, self.player.now))
+        if uses_scenario:
+            self.scenarios.popleft()
+        self._fill(slot, scenario, max(created, self.player.now))
 
-    def start_now(self, fate, **details):
-        """Start a run that fills no slot. It brings a retired series back."""
+    def start_now(self, scenario, **details):
+        """Start a run that fills no slot. This reactivates a retired series."""
         if self.is_retired:
             self.is_retired = False
             self.reschedule()
-        fate = self._fitted(fate, is_scheduled=False, **details)
+        scenario = self._normalized(scenario, is_scheduled=False, **details)
         trigger = "manual" if self.series.channel == "canonical" else "unscheduled"
-        return self.start(fate, self.player.now, self.player.now, **({"trigger": trigger} | details))
+        return self.start(scenario, self.player.now, self.player.now, **({"trigger": trigger} | details))
 
-    def start(self, fate, due, created, slot=None, **details):
+    def start(self, scenario, due, created, slot=None, **details):
         player = self.player
         design = self.contract.design
         is_selected = self.contract.terms and not (design.selector == "narrow" and "instance" in details)
-        terms = self.contract.terms if is_selected else Terms(self.series.tenant)
+        terms = self.contract.terms if is_selected else ContractTerms(self.series.tenant)
         details = {
             "id": f"r{1 + max((int(run.id[1:]) for run in player.company.runs), default=-1)}",
             "names_slot": design.names_slot,
         } | details
-        run = Run(series=self.series, due=due, attempts=[], version=terms, rerun_endings=fate.reruns, **details)
+        run = SimulatedRun(
+            series=self.series, due=due, attempts=[], version=terms, rerun_endings=scenario.reruns, **details
+        )
         run.labels = TEAM_LABEL | {"host": run.host} | (_MANY_LABELS if design.has_many_labels else {}) | run.labels
         run.labels |= {} if self.series.is_named else {"job": self.series.name}
-        design = design if is_selected else Design(channel=design.channel)
+        design = design if is_selected else ContractDesign(channel=design.channel)
         player.designs[run] = design
         build_attempts(
-            player.company, run, replace(design, reports_end=design.reports_end and bool(slot)), fate, created, slot
+            player.company, run, replace(design, reports_end=design.reports_end and bool(slot)), scenario, created, slot
         )
         self.runs.append(run)
         player.company.runs.append(run)
         if "followedBy" in terms.spec and run.attempts:
-            player.follow_up(run, fate)
+            player.follow_up(run, scenario)
         for attempt in run.attempts:
             reporters.start(player, run, attempt)
         return run
 
     def _fails_at_first(self):
-        """Whether its first interval begins now, with the first application of its contract."""
+        """Whether its first interval starts now, with the first application of its contract."""
         design = self.contract.design
         is_first = self is self.contract.jobs[0] and not self.runs and not design.revision
         return design.fails_at_first and design.schedule == "successEvery" and is_first
 
-    def _fitted(self, fate, is_scheduled=True, **details):
+    def _normalized(self, scenario, is_scheduled=True, **details):
         design = self.contract.design
         terms = self.contract.terms
         if terms is None or (design.selector == "narrow" and "instance" in details):
-            return replace(fate.fitted(Design(channel=design.channel)), term="")
-        fate = fate.fitted(design)
+            return replace(scenario.normalized(ContractDesign(channel=design.channel)), term="")
+        scenario = scenario.normalized(design)
         is_impossible = (
-            (fate.term in START_TERMS and not is_scheduled)
-            or (fate.term == "follow-up" and "followedBy" not in terms.spec)
-            or (fate.term.startswith("relative") and (details or not self._has_baseline()))
+            (scenario.term in START_TERMS and not is_scheduled)
+            or (scenario.term == "follow-up" and "followedBy" not in terms.spec)
+            or (scenario.term.startswith("relative") and (details or not self._has_baseline()))
         )
-        return replace(fate, term="") if is_impossible else fate
+        return replace(scenario, term="") if is_impossible else scenario
 
     def _has_baseline(self):
         """Whether the median of the last runs is the usual value, whichever of them Finality has counted."""
@@ -190,16 +192,16 @@ class Job:
         ]
         rows = [attempt.metrics.get("rows") for attempt in last if attempt.ending in ("succeeded", "skipped")]
         usual = [one for one in last if one.ending == "succeeded" and one.arrival("end") + 40 < self.player.now]
-        return len(usual) >= 2 and set(rows) == {USUAL["rows"]}
+        return len(usual) >= 2 and set(rows) == {USUAL_METRICS["rows"]}
 
-    def _offset(self, fate):
-        """How long after its slot a run appears."""
+    def _offset(self, scenario):
+        """Return how long after its slot a run is created."""
         design = self.contract.design
-        if fate.term == "grace":
-            return design.grace_s + (EDGE_S if fate.is_outside else -EDGE_S)
+        if scenario.term == "grace":
+            return design.grace_s + (EDGE_S if scenario.is_outside else -EDGE_S)
         if self.contract.schedule.is_rolling:
-            return 0 if fate.ending == "absent" else -_ROLLING_LEAD_S
-        is_early = fate.term == "early" and not design.names_slot and self._is_enrolled
+            return 0 if scenario.ending == "absent" else -_ROLLING_LEAD_S
+        is_early = scenario.term == "early" and not design.names_slot and self._has_run_under_contract
         return EDGE_S - design.grace_s if is_early else 1
 
     def _skip(self, slot):
@@ -211,31 +213,31 @@ class Job:
         else:
             self.next_slot = self._healthy_until = self.paused_until + _ROLLING_LEAD_S
 
-    def _fill(self, slot, fate, created):
+    def _fill(self, slot, scenario, created):
         schedule = self.contract.schedule
         design = self.contract.design
-        is_late = fate.term == "grace" and fate.is_outside
+        is_late = scenario.term == "grace" and scenario.is_outside
         fixed_slot = None if schedule.is_rolling else slot
         if is_late:
-            self.start(Fate("absent", reruns=fate.reruns), slot, slot)
+            self.start(RunScenario("absent", reruns=scenario.reruns), slot, slot)
             own_slot = fixed_slot if design.names_slot else None
-            run = self.start(Fate(), own_slot or created, created, own_slot, trigger="late")
-        elif fate.term == "behind":  # The next slot must be taken, or this run would fill that one.
+            run = self.start(RunScenario(), own_slot or created, created, own_slot, trigger="late")
+        elif scenario.term == "behind":  # The next slot must be taken, or this run would fill that one.
             self._healthy_until = slot + schedule.period
-            run = self.start(fate, slot, slot + schedule.period + BEHIND_S, slot)
+            run = self.start(scenario, slot, slot + schedule.period + BEHIND_S, slot)
         else:
-            due = slot if fixed_slot or fate.ending == "absent" else created
-            run = self.start(fate, due, created, fixed_slot)
-        self._is_enrolled = True
+            due = slot if fixed_slot or scenario.ending == "absent" else created
+            run = self.start(scenario, due, created, fixed_slot)
+        self._has_run_under_contract = True
         if not schedule.is_rolling:
             self.next_slot = schedule.next_slot(slot)
         elif not run.attempts:
             self.next_slot = slot + schedule.period
         elif design.schedule == "every":
             self.next_slot = floor(run.attempts[0].start) + schedule.period
-        elif fate.ending == "succeeded":
+        elif scenario.ending == "succeeded":
             self.next_slot = floor(run.attempts[-1].end) + schedule.period
         else:  # The interval passes without a success.
-            self.fates.appendleft(Fate("absent"))
-            is_enrolment = design.has_twins and len(self.runs) == 1  # Its own interval counts from its first run.
-            self.next_slot = floor(run.attempts[0].start) + schedule.period if is_enrolment else slot
+            self.scenarios.appendleft(RunScenario("absent"))
+            is_first_run = design.has_twins and len(self.runs) == 1  # Its own interval counts from its first run.
+            self.next_slot = floor(run.attempts[0].start) + schedule.period if is_first_run else slot

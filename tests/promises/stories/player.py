@@ -11,15 +11,16 @@ from zoneinfo import ZoneInfo
 
 from promises.configuration import Setup
 from promises.day import Day
-from promises.model import TENANTS, Attempt, Company, Intent, Run
+from promises.model import TENANTS, Attempt, Company, Intent, SimulatedRun
 from promises.receivers import Receiver, system_receiver, usual_receivers
 from promises.reporters import import_history
 from promises.stories import alert_steps, contract_steps, run_steps, series_steps, site_steps, slot_steps
-from promises.stories.contract_steps import NoQuietMomentError
+from promises.stories.contract_steps import NoSafeMomentError
 from promises.stories.design import TEAM_LABEL, WITHIN_S, ZONE
-from promises.stories.fates import EDGE_S, USUAL, USUAL_S, Fate, build_further_attempt
-from promises.stories.jobs import DOUBT_S, Contract
+from promises.stories.jobs import PROPAGATION_S, StoryContract
 from promises.stories.quiet_minutes import QuietMinutes
+from promises.stories.run_scenarios import EDGE_S, USUAL_DURATION_S, USUAL_METRICS, RunScenario, build_further_attempt
+from promises.summaries import SummaryPlan, read_reports
 
 STEPS = {
     step.__name__: step
@@ -27,12 +28,13 @@ STEPS = {
     for step in module.STEPS
 }
 _DAY = 86_400
-_TAIL_S = 220  # The last run can miss a minute after its step, and its receivers then have two minutes to hear of it.
+_TAIL_S = 220  # The last run can miss a minute after its step, and its notification may take two more minutes.
+_SUMMARY_S = 360  # The first summary is due this long after the start.
 _ROLES = {"": ("", ""), "followedBy": ("leader", "follower")}
 
 
 def prepare(story):
-    """The company before the story starts, and the settings of its installation."""
+    """Return the company's state before the story starts, and the settings of its installation."""
     receivers = [*usual_receivers(), system_receiver()]
     tenant = story.designs[0].tenant
     if story.mirror:
@@ -41,11 +43,13 @@ def prepare(story):
         receivers.append(Receiver("team"))
     company = Company(story.seed, story.begin, inf, 0, False, story.quiet, receivers=receivers)
     setup = Setup(receivers, ("rerun", "ticket", "approved"), skips_idle_time=True)
+    company.summary = SummaryPlan(tenant, story.begin + _SUMMARY_S)
+    setup.summary = company.summary
     if any(step.name in ("jump", "reuse_key") for step in story.steps):
         setup.digest_every = 5
     if any(step.name == "switch_fold" for step in story.steps):
         setup.fold = 4
-        company.switched_at = inf
+        company.fold_switched_at = inf
     if story.forgets_soon:
         setup.memory_days = 1
         setup.retention_days = 7
@@ -53,8 +57,8 @@ def prepare(story):
     return company, setup
 
 
-class Player(Day):
-    """`designs` has the design that each run started under. `played` has the names of the steps that did something."""
+class StoryPlayer(Day):
+    """Plays a story. `designs` has the design that each run started under, and `played` the steps that applied."""
 
     def __init__(self, story, company, finality):
         super().__init__(company, finality, finality.folder)
@@ -72,7 +76,7 @@ class Player(Day):
             other = next(tenant for tenant in TENANTS if tenant != designs[0].tenant)
             designs[1] = replace(designs[1], tenant=other if link == "after-shared" else designs[0].tenant)
         roles = [*_ROLES.get(link, ("upstream", "dependant")), ""]
-        self.contracts = [Contract(self, number, design, roles[number]) for number, design in enumerate(designs)]
+        self.contracts = [StoryContract(self, number, design, roles[number]) for number, design in enumerate(designs)]
         self.jobs = [job for contract in self.contracts for job in contract.jobs]
         company.series = [job.series for job in self.jobs]
 
@@ -83,28 +87,30 @@ class Player(Day):
     def play(self):
         yield from self._set_up()
         for step in self.story.steps:
-            with suppress(NoQuietMomentError):  # The step is left out, like any other that does not fit.
+            with suppress(NoSafeMomentError):  # The step is left out, like any other that does not fit.
                 if (yield from STEPS[step.name](self, self.contracts[step.contract], **step.options)) is not False:
                     self.played.add(step.name)
         yield from self.wait_for(
-            lambda: not any(job.fates and job.next_slot < self.now + 300 for job in self.jobs), 300
+            lambda: not any(job.scenarios and job.next_slot < self.now + 300 for job in self.jobs), 300
         )
         for job in self.jobs:
-            job.fates.clear()
+            job.scenarios.clear()
         yield from self.wait_for_site()
         yield self.now + _TAIL_S
         yield from self.observer.finish()
         self._quiet_minutes.read()
-        self._note_doubts()
+        self._assign_exemptions()
 
     def plan_rerun(self, run, started_by, ending):
-        return build_further_attempt(self.company, run, self.designs[run], Fate(ending), self.now + 1, started_by)
+        return build_further_attempt(
+            self.company, run, self.designs[run], RunScenario(ending), self.now + 1, started_by
+        )
 
-    def follow_up(self, run, fate):
-        """Start a run of the second series, just inside or outside the term if that is the one that the run is for."""
+    def follow_up(self, run, scenario):
+        """Start a run of the second series, just inside or outside the limit if the scenario targets that term."""
         run.labels["request"] = run.id
         attempt = run.attempts[-1]
-        delay = WITHIN_S + (EDGE_S if fate.is_outside else -EDGE_S) if fate.term == "follow-up" else 3
+        delay = WITHIN_S + (EDGE_S if scenario.is_outside else -EDGE_S) if scenario.term == "follow-up" else 3
         if attempt.ending == "succeeded":
             self._follow_ups_due = max(self._follow_ups_due, attempt.end + delay)
             self.finality.spawn(self._follow(run, attempt.end + delay))
@@ -116,17 +122,17 @@ class Player(Day):
         return json.loads((yield from self.call("POST", path, tenant, document)) or "null")
 
     def try_request(self, method, path, document=None):
-        """Return whether Finality accepted a request that it may refuse, for example because an alert has ended."""
+        """Return whether Finality accepted a request that it may reject, for example because an alert has ended."""
         body = b"" if document is None else json.dumps(document).encode()
-        status, answer = self.finality.request(method, f"/api/v1/{path}", self.tokens["*"], body)
-        assert status < 500 or status == 503, f"{method} {path} returned {status}: {answer}"
+        status, response = self.finality.request(method, f"/api/v1/{path}", self.tokens["*"], body)
+        assert status < 500 or status == 503, f"{method} {path} returned {status}: {response}"
         if 200 <= status < 300:
-            self.note_write(method, path)
+            self.record_write(method, path)
         return 200 <= status < 300
 
-    def wait_for(self, is_ready, patience_s, every_s=1):
-        """Return whether it became true in time."""
-        until = self.now + patience_s
+    def wait_for(self, is_ready, timeout_s, every_s=1):
+        """Wait until `is_ready` returns true, and return whether it did so before the timeout."""
+        until = self.now + timeout_s
         while not is_ready():
             if self.now >= until:
                 return False
@@ -134,7 +140,7 @@ class Player(Day):
         return True
 
     def is_site_up(self):
-        """Operators wait until an outage is over and the site has caught up."""
+        """Whether every outage of the site is over, and the site has had time to catch up."""
         return not any(fault.end + 15 > self.now for fault in self.company.faults if not fault.kind.startswith("rec"))
 
     def wait_for_site(self):
@@ -144,17 +150,17 @@ class Player(Day):
         """Whether every report of these jobs, or of all, has been sent. A run that hangs for ever does not count."""
         attempts = [attempt for job in jobs or self.jobs for run in job.runs for attempt in run.attempts]
         last = max((report.at + report.delay for attempt in attempts for report in attempt.reports), default=0)
-        return max(last, self._follow_ups_due) + DOUBT_S < self.now
+        return max(last, self._follow_ups_due) + PROPAGATION_S < self.now
 
     def key_of(self, run):
-        """The key of the run's own job, or of its missed slot once that has been seen."""
+        """Return the key of the run's own job, or of its missed slot once that has been observed."""
         if own := run.started_by("scheduler"):
             return own[0].key
         slots = (key for key in self.seen.jobs if "@" in key and "expected" in key)
         return next((key for key in slots if self.company.run_of(key, self.seen.series[key]) is run), "")
 
-    def shown(self, run):
-        """How the list of jobs showed the run at the last look, or None."""
+    def latest_snapshot(self, run):
+        """Return the run's state in the job list at the last poll, or None."""
         history = self.seen.jobs.get(self.key_of(run))
         is_current = (
             history and history[-1].at >= run.due and self.company.run_of(self.key_of(run), run.series.name) is run
@@ -162,29 +168,29 @@ class Player(Day):
         return history[-1] if is_current else None
 
     def is_shown_as_miss(self, run):
-        shown = self.shown(run)
+        shown = self.latest_snapshot(run)
         return shown is not None and shown.is_miss
 
-    def wait_until_shown(self, run, is_wanted, patience_s=150):
-        """Return whether the list of jobs shows the run as wanted, at a time when the site is up."""
+    def wait_until_shown(self, run, is_wanted, timeout_s=150):
+        """Wait until the site is up and the run's snapshot satisfies `is_wanted`. Return False on a timeout."""
 
         def is_ready():
-            self.observer.look()
-            return self.is_site_up() and (shown := self.shown(run)) is not None and is_wanted(shown)
+            self.observer.poll()
+            return self.is_site_up() and (shown := self.latest_snapshot(run)) is not None and is_wanted(shown)
 
-        return (yield from self.wait_for(is_ready, patience_s, every_s=6))
+        return (yield from self.wait_for(is_ready, timeout_s, every_s=6))
 
     def _set_up(self):
-        words = ("api", "token", "add", "--name", "admin", "--role", "admin", "--tenant", "*", "--expires", "300d")
-        self.tokens["*"] = json.loads((yield from self.command(*words, "--json")))["token"]
+        arguments = ("api", "token", "add", "--name", "admin", "--role", "admin", "--tenant", "*", "--expires", "300d")
+        self.tokens["*"] = json.loads((yield from self.command(*arguments, "--json")))["token"]
         yield self.now + 3
         for tenant in TENANTS:
-            asked = {"name": tenant, "role": "admin", "tenants": [tenant], "expires": "200d"}
-            self.tokens[tenant] = (yield from self.post("tokens", asked))["token"]
+            request_body = {"name": tenant, "role": "admin", "tenants": [tenant], "expires": "200d"}
+            self.tokens[tenant] = (yield from self.post("tokens", request_body))["token"]
         yield from self._import_history()
-        yield self.now + DOUBT_S
+        yield self.now + PROPAGATION_S
         yield from self.wait_for(lambda: self.seen.heartbeats, 60)
-        for activity in (self.observer.watch(), self._quiet_minutes.watch(), self._run_scheduler()):
+        for activity in (self.observer.watch(), self._quiet_minutes.watch(), self._run_scheduler(), read_reports(self)):
             self.finality.spawn(activity)
         if self.story.link == "after-shared" and len(self.contracts) > 1:
             yield from series_steps.share(self, self.contracts[0])
@@ -192,13 +198,13 @@ class Player(Day):
             yield from contract_steps.apply(self, contract)
 
     def _import_history(self):
-        """A series without a schedule is recurring once it has run on three days."""
+        """Import two days of runs, because an unscheduled series is recurring after runs on three days."""
         for job in self.jobs:
             series = replace(job.series, channel="canonical")
             for days in (3, 2) if series.is_recurring else ():
                 start = self.story.begin - days * _DAY
-                attempt = Attempt(start, USUAL_S, "succeeded", USUAL, intent=Intent())
-                run = Run(f"r{len(self.company.runs)}", series, start, [attempt], trigger="import")
+                attempt = Attempt(start, USUAL_DURATION_S, "succeeded", USUAL_METRICS, intent=Intent())
+                run = SimulatedRun(f"r{len(self.company.runs)}", series, start, [attempt], trigger="import")
                 run.labels = TEAM_LABEL | {"host": run.host}
                 run.predates_contract = True
                 self.company.runs.append(run)
@@ -213,10 +219,10 @@ class Player(Day):
 
     def _follow(self, run, at):
         yield at
-        self.contracts[1].jobs[0].start_now(Fate(), labels={"request": run.id})
+        self.contracts[1].jobs[0].start_now(RunScenario(), labels={"request": run.id})
 
-    def _note_doubts(self):
-        """Some circumstances that are known only afterwards allow several answers."""
+    def _assign_exemptions(self):
+        """Exempt the runs for which circumstances that are known only afterwards allow several results."""
         zone = ZoneInfo(ZONE)
         for run in (run for run in self.company.runs if run.attempts and run.trigger != "import"):
             reports = [report for attempt in run.attempts for report in attempt.reports]
@@ -224,11 +230,11 @@ class Player(Day):
             since = run.due - (WITHIN_S if last.intent.breaks == "upstream" else 0)
             gaps = [fault for fault in self.company.faults if fault.stops_intake and fault.end > since]
             if run.series.channel == "ping" and any(report.arrived > report.at + 0.5 for report in reports):
-                run.doubt = "delayed-ping"
+                run.exemption = "delayed-ping"
             if last.intent.breaks in ("follow-up", "upstream") and any(gap.begin < last.end + 60 for gap in gaps):
-                run.doubt = "other-run-in-gap"
+                run.exemption = "other-run-in-gap"
             if last.ending == "hung" and last.start < self.seen.until - 30 * _DAY and len(run.attempts) > 1:
-                run.doubt = "silent-run"
+                run.exemption = "silent-run"
             midnight = datetime.fromtimestamp(last.start, zone).replace(hour=0, minute=0, second=0, microsecond=0)
             before = run.upstream.attempts[-1] if run.upstream and self.story.link == "after-today" else None
             if before and before.ending != "hung" and before.end < midnight.timestamp():

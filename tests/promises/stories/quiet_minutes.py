@@ -1,6 +1,6 @@
 """Finds the moments at which a story's series have been quiet for a minute, and reads all views then.
 
-A series that runs every minute is never quiet. Its counts are still read at the end, if only routine runs disturb it.
+A series that runs every minute is never quiet. Its counts are still read at the end, if it had only routine runs.
 """
 
 from __future__ import annotations
@@ -8,7 +8,7 @@ from __future__ import annotations
 from math import inf
 from typing import NamedTuple
 
-from promises.model import Run
+from promises.model import SimulatedRun
 from promises.observer import HISTORY_S, POLL_S
 from promises.truth import truth_of
 from promises.views import Views, read_views
@@ -20,7 +20,7 @@ class QuietMinute(NamedTuple):
     """`routine` has the series that can be compared, by tenant and name, each with its routine runs of that minute."""
 
     views: Views
-    routine: dict[tuple[str, str], list[Run]]
+    routine: dict[tuple[str, str], list[SimulatedRun]]
 
 
 class QuietMinutes:
@@ -29,7 +29,7 @@ class QuietMinutes:
         self._read_at = {}  # for each job, when its views were last read in a quiet minute
 
     def watch(self):
-        """Read the views once in each quiet period of a series. The observer has always just looked."""
+        """Read the views once in each quiet period of a series, always just after the observer's poll."""
         player = self._player
         while True:
             yield (player.now // POLL_S + 1) * POLL_S
@@ -45,7 +45,7 @@ class QuietMinutes:
         routine = {}
         for job in player.jobs:
             recent = [run for run in self._related_runs(job) if self._last_change_of(run) > since]
-            if self._last_disturbance() <= since and all(map(_is_routine, recent)):
+            if self._last_site_change() <= since and all(map(_is_routine, recent)):
                 routine[job.series.tenant, job.series.name] = recent
         if routine:
             views = read_views(self._get, player.company.begin - HISTORY_S, player.now)
@@ -55,23 +55,26 @@ class QuietMinutes:
         return self._player.request("GET", path, "*")
 
     def _related_runs(self, job):
-        """The series of one contract share its budget, and linked series share their alerts."""
+        """Return the runs that affect a job's views.
+
+        A contract's series share a budget, and linked ones share alerts.
+        """
         own = job.contract
         related = [one for one in self._player.contracts if one is own or (one.role and own.role)]
         return [run for contract in related for other in contract.jobs for run in other.runs]
 
     def _last_change(self, job):
-        return max([self._last_disturbance(), *map(self._last_change_of, self._related_runs(job))])
+        return max([self._last_site_change(), *map(self._last_change_of, self._related_runs(job))])
 
-    def _last_disturbance(self):
-        """When an operator last changed something, or a pause or a fault of the site ended."""
+    def _last_site_change(self):
+        """Return when an operator last changed something, or a pause or a fault of the site ended."""
         player = self._player
         pauses = [end for job in player.jobs for _, end in job.series.pauses if end <= player.now]
         faults = [fault.end for fault in player.company.faults if fault.kind not in ("receiver-503", "lost-response")]
-        return max([player.operated_at, *pauses, *faults])
+        return max([player.last_operation_at, *pauses, *faults])
 
     def _last_change_of(self, run):
-        """When a run last reported, passed a limit, or changed in the list of jobs."""
+        """Return when a run last reported, passed a limit, or changed in the job list."""
         player = self._player
         reports = [report for attempt in run.attempts for report in attempt.reports]
         times = [run.due, *(report.at + report.delay + report.copies - 1 for report in reports)]
@@ -85,5 +88,5 @@ class QuietMinutes:
 
 
 def _is_routine(run):
-    """A punctual success at the first attempt can only add one to the runs that were met."""
+    """Whether the run is a punctual success at the first attempt, which only adds one to the met runs."""
     return len(run.attempts) == 1 and truth_of(run).verdict == "healthy"

@@ -1,4 +1,4 @@
-"""Steps that start runs, and steps in which a person does something with the latest run."""
+"""Steps that start runs, and steps in which a person acts on the latest run."""
 
 from __future__ import annotations
 
@@ -9,47 +9,47 @@ from promises import reporters
 from promises.model import Dismissal
 from promises.stories import site_steps
 from promises.stories.design import WITHIN_S
-from promises.stories.fates import EDGE_S, EVIDENCE_S, USUAL_S, Fate, build_further_attempt
-from promises.stories.jobs import DOUBT_S
+from promises.stories.jobs import PROPAGATION_S
+from promises.stories.run_scenarios import EDGE_S, EVIDENCE_S, USUAL_DURATION_S, RunScenario, build_further_attempt
 
 _NEXT_SLOT_S = 150  # A step waits at most this long for a slot. Otherwise it starts its run by hand.
-_UPSTREAM_FATES = {
-    "just inside": Fate(),  # The dependant starts this far from the limit of its term.
-    "just outside": Fate(),
-    "ends later": Fate("hung", afterwards="succeeded"),
-    "reports again": Fate("hung", afterwards="RUNNING"),
+_UPSTREAM_SCENARIOS = {
+    "just inside": RunScenario(),  # The dependant starts this far from the limit of its term.
+    "just outside": RunScenario(),
+    "ends later": RunScenario("hung", afterwards="succeeded"),
+    "reports again": RunScenario("hung", afterwards="RUNNING"),
 }
 _MEMBERS = {"": {}, "host": {"host": "worker-2"}, "staging": {"instance": "staging"}}
 
 
 def run(player, contract, is_twin=False, member="", upstream="succeeded", has_gap=False, is_push=False, **choices):
-    """Choose the fate of the next scheduled run and wait for its slot, or else start a run now.
+    """Choose the scenario of the next scheduled run and wait for its slot, or else start a run now.
 
-    member: host or staging. upstream: how the run ends that a dependant needs, or a key of `_UPSTREAM_FATES`.
-    has_gap: intake is down while that run is open. is_push: a push starts the run, in a series that has runs marked
-    `scheduled`. The other choices are those of `Fate`.
+    `member` is host or staging. `upstream` is the ending of the run that a dependant needs, or a key of
+    `_UPSTREAM_SCENARIOS`. With `has_gap`, intake is down while that run is open. With `is_push`, a push starts the run,
+    in a series that has runs marked `scheduled`. The other choices are fields of `RunScenario`.
     """
     job = contract.jobs[-1 if is_twin else 0]
-    fate = Fate(**choices)
+    scenario = RunScenario(**choices)
     has_members = job.series.channel == "canonical" and job.series.is_named and not contract.role
     details = _MEMBERS[member] if has_members else {}
     if is_push:
         details = details | {"trigger": "push"}
     if contract.role == "dependant" and contract.terms is not None:
-        return (yield from _run_after_upstream(player, job, fate, upstream, has_gap))
-    if not details and not job.is_off and job.next_slot < player.now + _NEXT_SLOT_S:
-        job.fates.append(fate)
-        yield from player.wait_for(lambda: not job.fates, _NEXT_SLOT_S)
-        job.fates.clear()
+        return (yield from _run_after_upstream(player, job, scenario, upstream, has_gap))
+    if not details and not job.is_inactive and job.next_slot < player.now + _NEXT_SLOT_S:
+        job.scenarios.append(scenario)
+        yield from player.wait_for(lambda: not job.scenarios, _NEXT_SLOT_S)
+        job.scenarios.clear()
         return True
-    if fate.ending == "absent" or not can_start_by_hand(job):
+    if scenario.ending == "absent" or not can_start_by_hand(job):
         return False
     if job.is_retired and contract.schedule and contract.schedule.next_slot(player.now - 1) == player.now:
-        yield player.now + 1  # A series that returns exactly at a slot would owe that slot, which was just skipped.
+        yield player.now + 1  # A series that resumes exactly at a slot would miss it, as it was just skipped.
     closed = max((one.due + one.terms.grace for one in job.runs if one.has_slot and not one.attempts), default=0)
     if job.series.channel != "canonical" and player.now <= closed:
         yield closed + EDGE_S  # The script would fill the last slot of a schedule that was just removed.
-    job.start_now(fate, **details)
+    job.start_now(scenario, **details)
     yield player.now + 2
     return True
 
@@ -59,15 +59,15 @@ def wait(player, contract, seconds=20):
 
 
 def retry(player, contract, ending="succeeded", is_slow=False):
-    """A person starts a further attempt of the latest run in its own system, as clearing a run in Airflow does."""
+    """Start another attempt of the latest run in its own system, as clearing a run in Airflow does."""
     found = _latest(player, contract, lambda run: _is_repeatable(player, contract, run))
     if found is None or found.series.channel != "canonical" or not (yield from _wait_until_final(player, found)):
         return False
-    if not found.attempts or found.started_by("action", "operator") or found.reruns_asked:
+    if not found.attempts or found.started_by("action", "operator") or found.rerun_requests:
         return False
-    fate = Fate(ending, "time" if is_slow and ending != "hung" else "").fitted(player.designs[found])
-    attempt = build_further_attempt(player.company, found, player.designs[found], fate, player.now + 1, "person")
-    if is_slow and not fate.term and ending != "hung":
+    scenario = RunScenario(ending, "time" if is_slow and ending != "hung" else "").normalized(player.designs[found])
+    attempt = build_further_attempt(player.company, found, player.designs[found], scenario, player.now + 1, "person")
+    if is_slow and not scenario.term and ending != "hung":
         attempt.seconds = 40
         attempt.reports[-1].at = attempt.end
     found.attempts.append(attempt)
@@ -77,26 +77,26 @@ def retry(player, contract, ending="succeeded", is_slow=False):
 
 
 def rerun(player, contract, ending="succeeded"):
-    """An operator reruns the latest miss with `jobs rerun`."""
-    found = _latest(player, contract, lambda run: _is_troubled(run) and _is_repeatable(player, contract, run))
+    """Rerun the latest miss with `jobs rerun`."""
+    found = _latest(player, contract, lambda run: _has_missed(run) and _is_repeatable(player, contract, run))
     if found is None or not (yield from _wait_until_final(player, found)) or not player.is_shown_as_miss(found):
         return False
-    if len(found.reruns_asked) > len(found.started_by("operator")):
+    if len(found.rerun_requests) > len(found.started_by("operator")):
         return False
-    yield max([player.now, *(at + 62 for at in (*found.actions, *found.reruns_asked))])  # Finality refuses it sooner.
+    yield max([player.now, *(at + 62 for at in (*found.actions, *found.rerun_requests))])  # An earlier one is rejected.
     yield from player.wait_for_site()
     done = len(found.started_by("action", "operator"))
-    ending = Fate(reruns=(ending,)).fitted(player.designs[found]).reruns[0]
+    ending = RunScenario(reruns=(ending,)).normalized(player.designs[found]).reruns[0]
     found.rerun_endings = (*[""] * done, ending)
-    found.reruns_asked.append(player.now)
+    found.rerun_requests.append(player.now)
     code, _ = player.try_command("jobs", "rerun", player.key_of(found), "--action", "rerun")
     if code:
-        found.reruns_asked.pop()
+        found.rerun_requests.pop()
     return not code
 
 
 def reuse_key(player, contract, ending="failed", is_oldest=False):
-    """Much later, a new run has the key of the latest or the oldest miss, which the site has forgotten by then."""
+    """Much later, start a run with the key of the latest or the oldest miss, which the site has forgotten."""
     ended = sorted((run for job in contract.jobs for run in job.runs if _has_ended_badly(run)), key=lambda run: run.due)
     old = ended[0 if is_oldest else -1] if ended else None
     job = next((job for job in contract.jobs if old in job.runs), None)
@@ -110,32 +110,32 @@ def reuse_key(player, contract, ending="failed", is_oldest=False):
     if not _is_forgotten(player, old):
         return False
     details = {"instance": old.instance} if old.instance != "prod" else {}
-    job.start_now(Fate(ending), id=old.id, **details)
+    job.start_now(RunScenario(ending), id=old.id, **details)
     yield player.now + 2
     return True
 
 
 def excuse(player, contract):
     """Excuse the latest miss. That also ends the earlier misses of its member."""
-    found = _latest(player, contract, _is_troubled)
+    found = _latest(player, contract, _has_missed)
     if found is None or not (yield from _wait_until_final(player, found)) or not player.is_shown_as_miss(found):
         return False
     yield from player.post("excuses", {"job": player.key_of(found), "reason": "The bank was closed."})
     found.dismissals.append(Dismissal(player.now, "excuse"))
-    began = max([found.due, *(attempt.start for attempt in found.attempts)])
+    started_at = max([found.due, *(attempt.start for attempt in found.attempts)])
     for other in player.company.runs:
-        if other is not found and other.shares_member(found) and other.due <= began:
+        if other is not found and other.shares_member(found) and other.due <= started_at:
             is_over = all(attempt.ending != "hung" and attempt.end < found.due for attempt in other.attempts)
             is_certain = (
                 is_over and found.series.is_named and other.member == found.member and player.is_shown_as_miss(other)
             )
             other.dismissals.append(Dismissal(player.now, "excuse of a later run", is_certain))
-    yield player.now + 2 * DOUBT_S
+    yield player.now + 2 * PROPAGATION_S
     return True
 
 
 def withdraw_excuse(player, contract):
-    """This does not reopen an alert."""
+    """Withdraw the latest excuse. This does not reopen an alert."""
     found = _latest(player, contract, lambda run: any(one.kind == "excuse" for one in run.dismissals))
     if found is None:
         return False
@@ -164,12 +164,12 @@ def quarantine(player, contract, seconds=30):
     found = _latest(player, contract, lambda run: run.attempts and run.attempts[0].start > player.now - 5)
     if found is None or not (yield from player.wait_until_shown(found, lambda shown: not shown.outcome, 5)):
         return False
-    asked = {"key": player.key_of(found), "wait": 0}
-    yield from player.post("operations/jobs/quarantine", asked)
+    request_body = {"key": player.key_of(found), "wait": 0}
+    yield from player.post("operations/jobs/quarantine", request_body)
     yield player.now + seconds
     yield from player.wait_for_site()
-    yield from player.post("operations/jobs/release", asked)
-    is_overdue = found.attempts[-1].intent.limit < player.now + DOUBT_S
+    yield from player.post("operations/jobs/release", request_body)
+    is_overdue = found.attempts[-1].intent.limit < player.now + PROPAGATION_S
     found.released_at = player.now
     found.timer_held_until = player.now + (60 if is_overdue else 0)
     return True
@@ -188,26 +188,28 @@ def redact(player, contract, is_undone=False):
 
 
 def can_start_by_hand(job):
-    """A script cannot say that it was started by hand, and under `successEvery` every success counts."""
+    """Whether a manual run fills no slot. A script cannot mark one, and `successEvery` counts every success."""
     design = job.contract.design
     return not design.schedule or (design.channel == "canonical" and design.schedule != "successEvery")
 
 
-def _run_after_upstream(player, job, fate, upstream, has_gap):
-    if fate.ending == "absent":
+def _run_after_upstream(player, job, scenario, upstream, has_gap):
+    if scenario.ending == "absent":
         return False
     yield from player.wait_for(player.is_idle, 200)
     is_edge = upstream.startswith("just") and player.story.link != "after-today"
-    first = player.contracts[0].jobs[0].start_now(_UPSTREAM_FATES.get(upstream) or Fate(upstream))
-    ended = first.attempts[-1].start + USUAL_S
+    first = player.contracts[0].jobs[0].start_now(_UPSTREAM_SCENARIOS.get(upstream) or RunScenario(upstream))
+    ended = first.attempts[-1].start + USUAL_DURATION_S
     if has_gap and player.current_fault is None:
         yield player.now + 1
-        yield from site_steps.outage(player, job.contract, "pause", "api", USUAL_S)
+        yield from site_steps.outage(player, job.contract, "pause", "api", USUAL_DURATION_S)
     is_outside = is_edge and upstream == "just outside"
     yield ended + (WITHIN_S + (EDGE_S if is_outside else -EDGE_S) if is_edge else 3)
     is_hidden = player.story.link == "after-shared" and not player.is_shared
-    fate = replace(fate, is_queued=False, is_retried=False, term="" if fate.term == "retries" else fate.term)
-    second = job.start_now(fate, upstream=None if is_outside or is_hidden else first)
+    scenario = replace(
+        scenario, is_queued=False, is_retried=False, term="" if scenario.term == "retries" else scenario.term
+    )
+    second = job.start_now(scenario, upstream=None if is_outside or is_hidden else first)
     attempt = second.attempts[-1]
     if is_outside or is_hidden:
         attempt.intent = attempt.intent._replace(breaks="not shared" if is_hidden else "upstream")
@@ -216,12 +218,12 @@ def _run_after_upstream(player, job, fate, upstream, has_gap):
 
 
 def _latest(player, contract, is_wanted):
-    """The contract's latest run that is wanted, and that the site has not forgotten."""
+    """Return the contract's latest run that satisfies `is_wanted` and that the site has not forgotten."""
     runs = [run for job in contract.jobs for run in job.runs if run.due > player.jumped_at]
     return max(filter(is_wanted, runs), key=lambda run: run.due, default=None)
 
 
-def _is_troubled(run):
+def _has_missed(run):
     if not run.attempts:
         return True
     last = run.attempts[-1]
@@ -238,15 +240,15 @@ def _is_forgotten(player, run):
 
 
 def _has_ended_badly(run):
-    return bool(run.attempts) and _is_troubled(run) and all(attempt.ending != "hung" for attempt in run.attempts)
+    return bool(run.attempts) and _has_missed(run) and all(attempt.ending != "hung" for attempt in run.attempts)
 
 
 def _is_repeatable(player, contract, run):
-    """A further attempt of a run that others depend on, or that was switched off, has no certain result."""
+    """Whether a further attempt has a certain result. It has none if the run is linked, inactive or dismissed."""
     is_dismissed = any(dismissal.kind != "excuse" for dismissal in run.dismissals)
-    is_off = any(job.is_off for job in contract.jobs) or run.closed_at < inf or run.trigger == "late"
+    is_inactive = any(job.is_inactive for job in contract.jobs) or run.closed_at < inf or run.trigger == "late"
     is_repeatable = player.designs[run].is_repeatable and contract.design.schedule != "successEvery"
-    return is_repeatable and not (contract.role or is_dismissed or is_off or run.doubt)
+    return is_repeatable and not (contract.role or is_dismissed or is_inactive or run.exemption)
 
 
 def _wait_until_final(player, run):
@@ -260,7 +262,7 @@ def _wait_until_final(player, run):
         reports = [report for attempt in run.attempts for report in attempt.reports]
         last = max((report.at + report.delay for report in reports), default=0)
         is_hanging = len(run.attempts) > 1 and run.attempts[-1].ending == "hung"
-        return bool(shown.outcome) and not is_hanging and last + run.terms.settle + DOUBT_S < player.now
+        return bool(shown.outcome) and not is_hanging and last + run.terms.settle + PROPAGATION_S < player.now
 
     return (yield from player.wait_until_shown(run, is_final))
 

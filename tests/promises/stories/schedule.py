@@ -1,4 +1,4 @@
-"""The company's scheduler: when it starts a job, and how a contract says the same."""
+"""The company's scheduler: when it starts a job, and how a contract expresses that schedule."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ _CRON = {"quartz": "0 {} * * * ?", "spring": "0 {} * * * *", "aws": "{} * * * ? 
 
 
 class Schedule:
-    """`chosen` is the time at which this form and period were chosen."""
+    """The schedule of a design. `chosen` is the time at which its form and period were chosen."""
 
     def __init__(self, design, chosen):
         self._design = design
@@ -27,7 +27,7 @@ class Schedule:
         self.period = _DAY if design.schedule == "daily" else 60 * design.period_minutes
 
     def next_slot(self, after):
-        """The first slot of a fixed schedule after this time."""
+        """Return the first slot of a fixed schedule after this time."""
         if self._design.schedule == "daily":
             local = self._local(self._first)
             while local.timestamp() <= after or self._is_off(local.timestamp()):
@@ -39,7 +39,7 @@ class Schedule:
         return slot
 
     def expect(self):
-        """The field `expect` of the contract."""
+        """Return the contract's field `expect`."""
         design = self._design
         expect = self._times() | {"grace": f"{design.grace_s}s"}
         if design.is_local:

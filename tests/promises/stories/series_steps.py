@@ -6,7 +6,7 @@ from math import inf
 
 from promises.model import Dismissal
 from promises.stories.contract_steps import wait_between_runs
-from promises.stories.jobs import DOUBT_S
+from promises.stories.jobs import PROPAGATION_S
 
 
 def set_owner(player, contract, owner=""):
@@ -15,7 +15,7 @@ def set_owner(player, contract, owner=""):
     if not (yield from _change(player, job, "settings", owner=owner)):
         return False
     job.owner = owner
-    job.note_owner()
+    job.record_owner()
     return True
 
 
@@ -35,23 +35,27 @@ def retire(player, contract):
     job = contract.jobs[0]
     yield from player.wait_for(player.is_idle, 200)
     yield from wait_between_runs(player, contract)
-    if job.is_off or not player.is_idle() or not (yield from _change(player, job, "retire", reason="It was replaced.")):
+    if (
+        job.is_inactive
+        or not player.is_idle()
+        or not (yield from _change(player, job, "retire", reason="It was replaced."))
+    ):
         return False
     job.is_retired = True
     _withdraw_slots(player, job, "retirement")
     for run in job.runs:
         if run.attempts:
             run.dismissals.append(Dismissal(player.now, "retirement", is_certain=player.is_shown_as_miss(run)))
-    yield player.now + 2 * DOUBT_S
+    yield player.now + 2 * PROPAGATION_S
     return True
 
 
 def resume(player, contract):
     job = contract.jobs[0]
     yield from player.wait_for_site()
-    if not job.is_off or job.paused_until - DOUBT_S < player.now < job.paused_until:
+    if not job.is_inactive or job.paused_until - PROPAGATION_S < player.now < job.paused_until:
         return False
-    yield player.now + DOUBT_S
+    yield player.now + PROPAGATION_S
     if not (yield from _change(player, job, "resume")):
         return False
     _end_pause(player, job)
@@ -61,7 +65,7 @@ def resume(player, contract):
 
 
 def share(player, contract):
-    """Sharing amends the recent runs that were UNPROVEN without it."""
+    """Share the upstream series. This amends the recent runs that were UNPROVEN without it."""
     if player.story.link != "after-shared" or len(player.contracts) < 2 or player.is_shared:
         return False
     yield from player.wait_for_site()
@@ -69,7 +73,7 @@ def share(player, contract):
     player.is_shared = yield from _change(player, upstream.jobs[0], "share", tenants=[dependant.tenant])
     for run in dependant.jobs[0].runs:
         if run.attempts[-1].intent.breaks == "not shared":
-            run.doubt = "sharing-changes"
+            run.exemption = "sharing-changes"
     return player.is_shared
 
 
@@ -80,11 +84,11 @@ def unshare(player, contract):
     upstream, dependant = player.contracts[:2]
     yield from _change(player, upstream.jobs[0], "unshare", tenants=[dependant.tenant])
     player.is_shared = False
-    player.observer.look()
+    player.observer.poll()
     for run in dependant.jobs[0].runs:
-        if (shown := player.shown(run)) is None or not shown.outcome:
-            run.doubt = "sharing-changes"
-    yield player.now + DOUBT_S
+        if (shown := player.latest_snapshot(run)) is None or not shown.outcome:
+            run.exemption = "sharing-changes"
+    yield player.now + PROPAGATION_S
     return True
 
 
@@ -126,7 +130,7 @@ def _resume_actions(player, at):
 
 
 def _change(player, job, verb, **fields):
-    """Return False if Finality does not know the series, because it has neither a run nor a contract."""
+    """Change a series. Return False if Finality does not know it, because it has neither a run nor a contract."""
     if not job.series.is_named:
         return False
     yield from player.wait_for_site()
@@ -142,11 +146,11 @@ def _end_pause(player, job):
 
 
 def _withdraw_slots(player, job, kind):
-    """A slot whose grace period is still running is not missed, and the alerts about earlier ones close."""
-    player.observer.look()
+    """Drop a slot that is still within its grace period, and dismiss the earlier missed slots."""
+    player.observer.poll()
     for run in [run for run in job.runs if not run.started_by("scheduler")]:
         left = run.due + run.terms.grace - player.now
-        if left > DOUBT_S and job.runs[-1] is run:
+        if left > PROPAGATION_S and job.runs[-1] is run:
             job.runs.remove(run)
             player.company.runs.remove(run)
             continue

@@ -6,7 +6,7 @@ from dataclasses import MISSING, fields, replace
 
 
 def shrink(story, first_failing):
-    """`first_failing` takes an iterable of stories, and returns the first that still fails, or None."""
+    """Return the smallest failing story. `first_failing` returns the first of some stories that fails, or None."""
     while True:
         before = story
         story = _drop_steps(story, first_failing)
@@ -22,9 +22,11 @@ def _drop_steps(story, first_failing):
 
 
 def _drop_choices(story, first_failing):
-    """A choice is a field or an option that does not have its default."""
-    choices = [("story", 0, name) for name in _chosen(story)]
-    choices += [("design", at, name) for at, design in enumerate(story.designs) for name in _chosen(design)]
+    """Reset as many fields and options as possible to their defaults."""
+    choices = [("story", 0, name) for name in _changed_field_names(story)]
+    choices += [
+        ("design", at, name) for at, design in enumerate(story.designs) for name in _changed_field_names(design)
+    ]
     choices += [("step", at, name) for at, step in enumerate(story.steps) for name in step.options]
 
     def with_only(kept):
@@ -39,7 +41,7 @@ def _drop_choices(story, first_failing):
 
 
 def _minimize(parts, story_of, first_failing):
-    """Drop ever smaller runs of parts, from the end, as delta debugging does."""
+    """Drop ever smaller chunks of parts, starting from the end, as delta debugging does."""
     parts = list(parts)
     size = max(1, len(parts) // 2)
     while size:
@@ -50,9 +52,9 @@ def _minimize(parts, story_of, first_failing):
             candidates = [story_of(rest) for rest in rests]
             if (found := first_failing(candidates)) is None:
                 break
-            place = candidates.index(found)
-            parts = rests[place]
-            end = ends[place] - size
+            position = candidates.index(found)
+            parts = rests[position]
+            end = ends[position] - size
         size //= 2
     return story_of(parts)
 
@@ -66,7 +68,7 @@ def _without_one_contract(story):
         yield replace(story, designs=designs, steps=steps, link=story.link if number > 1 else "")
 
 
-def _chosen(record):
+def _changed_field_names(record):
     return [one.name for one in fields(record) if one.default not in (MISSING, getattr(record, one.name))]
 
 

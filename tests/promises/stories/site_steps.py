@@ -6,20 +6,20 @@ from dataclasses import replace
 from math import inf
 
 from promises.model import Fault
-from promises.stories.contract_steps import store
-from promises.stories.fates import Fate
-from promises.stories.jobs import DOUBT_S
+from promises.stories.contract_steps import apply_version
+from promises.stories.jobs import PROPAGATION_S
+from promises.stories.run_scenarios import RunScenario
 
 _DAY = 86_400
 FIRST_HOURS_S = 2 * 3_600
-_MOST_JUMPS = 2
-_LANDING_S = 90  # A jump ends this long before the time of day at which a daily job runs.
+_MAX_JUMPS = 2
+_JUMP_LEAD_S = 90  # A jump ends this long before the time of day at which a daily job runs.
 _WARM_UP_S = 20
-_LONGEST_S = 31 * _DAY - 60  # After a longer jump, the reconciler distrusts the clock.
+_MAX_JUMP_S = 31 * _DAY - 60  # After a longer jump, the reconciler rejects the clock's time.
 
 
 def outage(player, contract, kind="stop", target="validator", seconds=5):
-    """The story continues meanwhile. A receiver's outage is that of the contract's tenant."""
+    """Start a fault while the story continues. A receiver outage affects the receiver of the contract's tenant."""
     yield from player.wait_for(lambda: player.current_fault is None, inf)
     if kind in ("receiver-503", "lost-response"):
         target = contract.tenant
@@ -27,67 +27,67 @@ def outage(player, contract, kind="stop", target="validator", seconds=5):
     player.company.faults.append(fault)
     player.current_fault = fault
     player.finality.begin_fault(fault)
-    player.finality.spawn(_repair(player, fault))
+    player.finality.spawn(_end_fault_later(player, fault))
     yield player.now + 1
 
 
 def jump(player, contract, days=1):
-    """The whole company closes for some days. Meanwhile its contracts keep only their daily schedules."""
-    if sum(fault.kind == "jump" for fault in player.company.faults) >= _MOST_JUMPS:
+    """Shut down the whole company for some days. Meanwhile, its contracts keep only their daily schedules."""
+    if sum(fault.kind == "jump" for fault in player.company.faults) >= _MAX_JUMPS:
         return False
     for job in player.jobs:
-        job.fates.clear()
+        job.scenarios.clear()
     frequent = {one: one.design for one in player.contracts if one.schedule and one.schedule.period < _DAY}
     for one, design in frequent.items():
-        yield from store(player, one, one.fit(replace(design, schedule="")), None)
-    is_ready = yield from player.wait_for(lambda: _is_ready(player), 400)
+        yield from apply_version(player, one, one.normalize(replace(design, schedule="")), None)
+    is_ready = yield from player.wait_for(lambda: _is_ready_to_jump(player), 400)
     if is_ready:
-        yield from _switch_off(player, days)
+        yield from _shut_down_for(player, days)
     for one, design in frequent.items():
-        yield from store(player, one, design, None)
+        yield from apply_version(player, one, design, None)
     return is_ready
 
 
 def switch_fold(player, contract):
-    """A story with this step starts on fold version 4. Whatever is open stays so during the switch."""
+    """Switch to fold version 5 while runs and alerts stay open. A story with this step starts on version 4."""
     yield from player.wait_for_site()
     yield from player.command("site", "fold", "5", "--wait", "0")
-    player.company.switched_at = player.now + DOUBT_S
+    player.company.fold_switched_at = player.now + PROPAGATION_S
 
 
-def _is_ready(player):
-    """No run is open or about to start, and nothing is broken or paused."""
-    is_calm = all(job.next_slot > player.now + 60 for job in player.jobs) and player.is_idle()
-    awaiting = (run for run in player.company.runs if len(run.reruns_asked) > len(run.started_by("operator")))
-    if any(player.now < run.reruns_asked[-1] + 60 for run in awaiting):
+def _is_ready_to_jump(player):
+    """Whether no run is open or about to start, and nothing is broken or paused."""
+    is_idle = all(job.next_slot > player.now + 60 for job in player.jobs) and player.is_idle()
+    awaiting = (run for run in player.company.runs if len(run.rerun_requests) > len(run.started_by("operator")))
+    if any(player.now < run.rerun_requests[-1] + 60 for run in awaiting):
         return False
     are_actions_paused = any(until == inf for _, until in player.company.action_pauses)
-    return is_calm and not are_actions_paused and player.current_fault is None and player.is_site_up()
+    return is_idle and not are_actions_paused and player.current_fault is None and player.is_site_up()
 
 
-def _switch_off(player, days):
+def _shut_down_for(player, days):
     daily = [job for job in player.jobs if job.next_slot < inf]
-    landing = player.now + days * _DAY - 600
+    jump_end = player.now + days * _DAY - 600
     if daily:
-        landing = daily[0].contract.schedule.next_slot(landing - _DAY / 2) - _LANDING_S
-    while landing - player.now >= _LONGEST_S:
-        landing -= _DAY
-    player.observer.look()
-    fault = Fault("jump", "", player.now, landing + _WARM_UP_S)
+        jump_end = daily[0].contract.schedule.next_slot(jump_end - _DAY / 2) - _JUMP_LEAD_S
+    while jump_end - player.now >= _MAX_JUMP_S:
+        jump_end -= _DAY
+    player.observer.poll()
+    fault = Fault("jump", "", player.now, jump_end + _WARM_UP_S)
     player.company.faults.append(fault)
     for job in daily:
-        while job.next_slot <= landing:
+        while job.next_slot <= jump_end:
             if not job.is_retired and job.next_slot > job.paused_until:
-                job.start(Fate("absent"), job.next_slot, job.next_slot)
+                job.start(RunScenario("absent"), job.next_slot, job.next_slot)
             job.next_slot = job.contract.schedule.next_slot(job.next_slot)
     player.finality.jump(FIRST_HOURS_S)
     yield player.now + 15  # The site counts the age of a finished job from the next such moment.
-    player.finality.jump(landing - player.now)
+    player.finality.jump(jump_end - player.now)
     player.jumped_at = player.now
     yield fault.end
 
 
-def _repair(player, fault):
+def _end_fault_later(player, fault):
     yield fault.end
     player.finality.end_fault(fault)
     player.current_fault = None

@@ -6,7 +6,7 @@ import json
 from dataclasses import MISSING, dataclass, field, fields
 from datetime import datetime
 
-from promises.stories.design import Design
+from promises.stories.design import ContractDesign
 
 # When a story can start, in UTC. In Zurich, the clocks change at 01:00 UTC on 31 March and on 27 October 2024.
 STARTS = {
@@ -30,10 +30,13 @@ class Step:
 
 @dataclass(frozen=True)
 class Story:
-    """link: how the second contract's series relates to the first's: after, after-today, after-shared or followedBy."""
+    """The contracts, steps and settings of one story.
+
+    `link` relates the second contract's series to the first's: after, after-today, after-shared or followedBy.
+    """
 
     seed: str
-    designs: tuple[Design, ...]
+    designs: tuple[ContractDesign, ...]
     steps: tuple[Step, ...]
     link: str = ""
     start: str = "ordinary"
@@ -48,13 +51,13 @@ class Story:
         return int(datetime.fromisoformat(STARTS[self.start]).timestamp())
 
     def document(self):
-        """Its JSON form, which leaves out the defaults."""
+        """Return the story's JSON form, without the defaults."""
         steps = [{"step": step.name, "contract": step.contract, **step.options} for step in self.steps]
         return changed_fields(self) | {"designs": list(map(changed_fields, self.designs)), "steps": steps}
 
     @classmethod
     def of(cls, document):
-        designs = tuple(Design(**_with_tuples(design)) for design in document["designs"])
+        designs = tuple(ContractDesign(**_with_tuples(design)) for design in document["designs"])
         steps = [_with_tuples(step) for step in document["steps"]]
         steps = tuple(Step(step.pop("step"), step.pop("contract"), step) for step in steps)
         if not 1 <= len(designs) <= 3 or any(step.contract not in range(len(designs)) for step in steps):
@@ -62,7 +65,7 @@ class Story:
         return cls(**document | {"designs": designs, "steps": steps})
 
     def file_text(self):
-        """Its JSON form with one line for the description, for the settings, and for each design and step."""
+        """Return the JSON text, with one line each for the description, the settings, and every design and step."""
         document = self.document()
         lists = {name: ",\n  ".join(map(json.dumps, document.pop(name))) for name in ("designs", "steps")}
         lines = [f'"description": {json.dumps(document.pop("description", ""))}', json.dumps(document)[1:-1]]
@@ -71,14 +74,18 @@ class Story:
 
     def text(self):
         settings = {name: value for name, value in changed_fields(self).items() if name not in ("designs", "steps")}
-        lines = [f"Story: {_words(settings)}"]
-        lines += [f"  Contract {at}: {_words(changed_fields(one)) or 'plain'}" for at, one in enumerate(self.designs)]
-        lines += [f"  - {step.name} (contract {step.contract}) {_words(step.options)}".rstrip() for step in self.steps]
+        lines = [f"Story: {_format_fields(settings)}"]
+        lines += [
+            f"  Contract {at}: {_format_fields(changed_fields(one)) or 'plain'}" for at, one in enumerate(self.designs)
+        ]
+        lines += [
+            f"  - {step.name} (contract {step.contract}) {_format_fields(step.options)}".rstrip() for step in self.steps
+        ]
         return "\n".join(lines)
 
 
 def changed_fields(record):
-    """The fields of a dataclass that do not have their default."""
+    """Return the fields of a dataclass that differ from their defaults."""
     values = {one: getattr(record, one.name) for one in fields(record)}
     return {one.name: value for one, value in values.items() if one.default is MISSING or value != one.default}
 
@@ -87,5 +94,5 @@ def _with_tuples(document):
     return {name: tuple(value) if isinstance(value, list) else value for name, value in document.items()}
 
 
-def _words(values):
+def _format_fields(values):
     return ", ".join(f"{name}={value}" for name, value in values.items())

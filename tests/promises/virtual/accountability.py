@@ -1,4 +1,4 @@
-"""Senders, the audit trail and secrets on the real services in virtual time. It needs a process of its own."""
+"""Checks senders, the audit trail and redaction on the real services in virtual time. It needs its own process."""
 
 import json
 import tempfile
@@ -14,12 +14,14 @@ def amendments(teams, job):
     return [row["entry"] for row in teams.ask("acme", f"jobs/{job}/history") if row["kind"] == "amendment"]
 
 
-def senders(teams):
-    job, kafka = teams.run("acme", "load", 1, "FAILED", attempt=1), teams.site.sites["primary"].kafka
+def check_senders(teams):
+    job = teams.run("acme", "load", 1, "FAILED", attempt=1)
+    kafka = teams.site.sites["primary"].kafka
     sent = teams.site.wall_ns()
     teams.run("acme", "load", 1, attempt=2)
     (entry,) = amendments(teams, job)
-    assert (entry["outcome"], entry["sender"]) == ("SATISFIED", "acme")
+    assert entry["outcome"] == "SATISFIED"
+    assert entry["sender"] == "acme"
     assert 0 < int(entry["arrived"]) - sent < 5 * 10**9
 
     signed = [row for row in kafka.records("finality.raw.canonical", 0) if SENDER in dict(row.headers)][-1]
@@ -33,7 +35,7 @@ def senders(teams):
     return job
 
 
-def trail(teams, job):
+def check_audit_trail(teams, job):
     running = teams.run("acme", "other", "open", "RUNNING", end="")
     teams.ask("acme", "operations/jobs/quarantine", {"key": running, "wait": 0})
     teams.command("jobs", "release", running, "--wait", "0")
@@ -50,7 +52,7 @@ def trail(teams, job):
     assert [row["kind"] for row in teams.ask("beta", "operations/audit", {"limit": 50})["changes"]] == ["token"]
 
 
-def redaction(teams):
+def check_redaction(teams):
     teams.apply("acme", "mail", alerts={"remindEvery": "5m"})
     texts = {"url": "https://ci.example.com/PRIVATE", "labels": {"to": "PRIVATE"}, "word": "PRIVATE"}
     job = teams.run("acme", "mail", 2, "FAILED", message="PRIVATE at postgres://app:hunter2@db", **texts)
@@ -72,7 +74,8 @@ def redaction(teams):
         ]
         return [path for path, (_, body) in found.items() if b"PRIVATE" in body] + searches
 
-    before, proof = leaks(), teams.ask("acme", f"jobs/{job}/contract-state")["proof"]
+    before = leaks()
+    proof = teams.ask("acme", f"jobs/{job}/contract-state")["proof"]
     assert len(before) >= 10, before
     teams.ask("acme", "operations/jobs/redact", {"key": job, "reason": "a customer's name"})
     assert leaks() == [], leaks()
@@ -80,9 +83,11 @@ def redaction(teams):
     teams.posts.clear()
     teams.site.wait(400)
     later = json.dumps(teams.sent("acme"))
-    assert (job in later, "PRIVATE" in later) == (True, False), later
+    assert job in later, later
+    assert "PRIVATE" not in later, later
     (change,) = teams.ask("acme", "operations/audit", {"name": job})["changes"]
-    assert (change["kind"], change["by"]) == ("redaction", "acme")
+    assert change["kind"] == "redaction"
+    assert change["by"] == "acme"
     teams.ask("acme", "operations/jobs/unredact", {"key": job})
     assert leaks() == before
 
@@ -93,5 +98,5 @@ if __name__ == "__main__":
         site = Teams(Path(folder), [])
         site.site._inside = nullcontext  # Time must pass while a request waits for the reconciler.
         site.apply("acme", "load")
-        trail(site, senders(site))
-        redaction(site)
+        check_audit_trail(site, check_senders(site))
+        check_redaction(site)

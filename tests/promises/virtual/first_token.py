@@ -1,4 +1,4 @@
-"""A team's first token on the real services in virtual time. It needs a process of its own."""
+"""A team adds its first token, on the real services in virtual time. This needs its own process."""
 
 import json
 import os
@@ -19,8 +19,8 @@ URL = "http://127.0.0.1:9"  # Nothing connects to it.
 PERIOD_S = 600
 
 
-class Team(Teams):
-    """It has no token yet. Its validator shares only Kafka with its API."""
+class TokenlessTeam(Teams):
+    """A team that has no token yet. Its validator shares only Kafka with its API."""
 
     def __init__(self, folder):
         company = SimpleNamespace(seed=1, begin=installation._BEGIN, quiet="", faults=[])
@@ -63,7 +63,7 @@ class Team(Teams):
         return self.ask("acme", "series?text=backup")["series"][0]
 
 
-def the_command_lists_what_reports_without_a_token(team):
+def token_command_lists_anonymous_series(team):
     assert team.wrapped_job() == []
     event = {"job": "beta/canonical/prod/run/1", "series": "load", "phase": "SUCCEEDED"}
     assert team.site.request("POST", "/api/v1/events/canonical", "", json.dumps(event).encode())[0] == 202
@@ -79,7 +79,7 @@ def the_command_lists_what_reports_without_a_token(team):
     assert team.ask("acme", "summary")["report_rejected"] == ""
 
 
-def a_stranger_causes_only_the_hint(team):
+def unauthenticated_reports_cause_only_the_hint(team):
     def seen():
         return [team.ask("acme", path) for path in ("jobs", "job-alerts")]
 
@@ -98,14 +98,14 @@ def a_stranger_causes_only_the_hint(team):
     assert b"STRANGE" not in b"".join(row.key + (row.value or b"") for row in team.primary.kafka.records("notes", 0))
 
 
-def a_missed_slot_names_the_rejections_and_the_spool_repairs_it(team):
+def missed_slot_mentions_rejections_and_recovers_from_spool(team):
     team.apply("acme", "backup", expect={"cron": "*/10 * * * *", "grace": "1m"}, deadline="5m")
     team.wait_for_slot()
     (warning,) = team.wrapped_job()
     assert warning.endswith("the next call that has a token for the tenant acme"), warning
-    said = team.messages()
-    assert "no run had started" in said, said
-    assert HINT in said, said
+    messages = team.messages()
+    assert "no run had started" in messages, messages
+    assert HINT in messages, messages
     made = team.command("api", "token", "add", "--name=jobs", "--role=producer", "--tenant=*")
     assert made["anonymous_series"] == []
     os.environ["FINALITY_TOKEN"] = made["token"]
@@ -119,16 +119,16 @@ def earlier_rejections_do_not_explain_a_later_miss(team):
     team.apply("acme", "report", expect={"cron": "*/10 * * * *", "grace": "1m"}, deadline="5m")
     team.wait_for_slot()
     assert team.wrapped_job() == []
-    said = team.messages()
-    assert "no run had started" in said, said
-    assert HINT not in said, said
+    messages = team.messages()
+    assert "no run had started" in messages, messages
+    assert HINT not in messages, messages
 
 
 if __name__ == "__main__":
     load_product()
     with tempfile.TemporaryDirectory() as folder:
-        site = Team(Path(folder))
-        the_command_lists_what_reports_without_a_token(site)
-        a_stranger_causes_only_the_hint(site)
-        a_missed_slot_names_the_rejections_and_the_spool_repairs_it(site)
+        site = TokenlessTeam(Path(folder))
+        token_command_lists_anonymous_series(site)
+        unauthenticated_reports_cause_only_the_hint(site)
+        missed_slot_mentions_rejections_and_recovers_from_spool(site)
         earlier_rejections_do_not_explain_a_later_miss(site)

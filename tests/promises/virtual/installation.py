@@ -28,23 +28,26 @@ from finality.runtime.service_log import SERVICE_LOG
 from finality.settings import load_context
 from promises.configuration import Setup, write_configuration
 from promises.day import Day
-from promises.faults import TAKEOVERS, draw_faults
+from promises.faults import SITE_SWITCHES, draw_faults
 from promises.model import iso
 from promises.plan import draw_company, end_some_hung_runs
 from promises.receivers import system_receiver
 from promises.reporters import TOPIC
-from promises.stories.player import Player, prepare
+from promises.stories.player import StoryPlayer, prepare
 from promises.stories.replay import Replay, company_of
 from promises.virtual.kafka import PARTITIONS
 from promises.virtual.lazy_routes import analyse_routes_lazily
-from promises.virtual.site import Site
+from promises.virtual.site import VirtualSite
 from promises.virtual.substitution import MissingSubstitute, load_product, substitute
 
 _EPOCH = 1_700_000_000  # The simulator's Kafka gives records this time at the start.
 _BEGIN = _EPOCH + 38_800  # 09:00 UTC
-_PERIOD, _ROUNDS = 180, 9
+_PERIOD = 180
+_ROUNDS = 9
 _URL = "http://127.0.0.1:9"  # Nothing connects to it.
-_BUSY_NS, _IDLE_NS = 2 * SECOND, 5 * SECOND  # between two rounds of steps
+# between two rounds of steps
+_BUSY_NS = 2 * SECOND
+_IDLE_NS = 5 * SECOND
 
 
 def play_day(seed, profile="faults", is_verbose=False):
@@ -68,17 +71,17 @@ def play_story(story, is_verbose=False, index_url=""):
     setup.index_url = index_url
     analyse_routes_lazily()
     with _installation(company, setup, is_verbose) as installation:
-        player = Player(story, company, installation)
+        player = StoryPlayer(story, company, installation)
         installation.serve = player.serve
         installation.run(player.play())
     return player
 
 
-def play_tape(tape, restart, is_verbose=False):
-    """Like `play_day`, for the tape of a story. `restart` may be None."""
+def play_recording(recording, restart, is_verbose=False):
+    """Like `play_day`, for the recording of a story. `restart` may be None."""
     analyse_routes_lazily()
-    with _installation(company_of(tape), Setup(skips_idle_time=True), is_verbose) as installation:
-        replay = Replay(tape, restart, installation)
+    with _installation(company_of(recording), Setup(skips_idle_time=True), is_verbose) as installation:
+        replay = Replay(recording, restart, installation)
         installation.serve = replay.serve
         installation.run(replay.play())
     return replay
@@ -98,17 +101,27 @@ def _installation(company, setup, is_verbose):
 
 
 class VirtualInstallation:
-    """It has a second site only on a day with a takeover. `running` is the service whose code is being executed."""
+    """The product's services in virtual time. `running` is the service whose code is being executed.
+
+    The installation has a second site only if the company's faults include a switchover or a failover.
+    """
 
     def __init__(self, company, folder, is_verbose, setup=None):
         self.setup = setup or Setup()
-        self.world, self.folder, self.hostname = World(str(company.seed)), folder, "finality"
+        self.world = World(str(company.seed))
+        self.folder = folder
+        self.hostname = "finality"
         self.world.skip((company.begin - 120 - _EPOCH) * SECOND)
-        self.running, self.deferred, self.standby = None, [], "dr"
-        self._agenda, self._order, self._errors, self._is_verbose = [], itertools.count(), [], is_verbose
-        self._round_at = self._news = 0
+        self.running = None
+        self.deferred = []
+        self.standby = "dr"
+        self._activity_queue = []
+        self._order = itertools.count()
+        self._errors = []
+        self._is_verbose = is_verbose
+        self._next_round_at = self._work_count = 0
         self._loop = asyncio.new_event_loop()
-        names = ("dr", "primary") if any(fault.kind in TAKEOVERS for fault in company.faults) else ("primary",)
+        names = ("dr", "primary") if any(fault.kind in SITE_SWITCHES for fault in company.faults) else ("primary",)
         table = '[sites.{0}]\nkafka = {{"bootstrap.servers" = "{0}:9092"}}\nredis = {{url = "redis://{0}"}}\n'
         sites = "".join(map(table.format, names))
         self._write_configuration = partial(write_configuration, folder, sites, _URL, company.quiet, self.setup)
@@ -116,7 +129,7 @@ class VirtualInstallation:
         self.context = load_context(self._config)
         substitute(self)
         SERVICE_LOG.write = self._log
-        self.sites = {name: Site(self, name) for name in reversed(names)}
+        self.sites = {name: VirtualSite(self, name) for name in reversed(names)}
         self._active = self.sites["primary"]
         self._active.is_quiet = False
         voters = tuple(Voters(1, name, ("r1",)) for name in names)
@@ -138,26 +151,30 @@ class VirtualInstallation:
         return self.wall_ns() / SECOND
 
     def spawn(self, activity):
-        heapq.heappush(self._agenda, (self.world.now, next(self._order), activity))
+        heapq.heappush(self._activity_queue, (self.world.now, next(self._order), activity))
 
     def run(self, activity):
         for time in activity:
             self.wait(time - self.now())
 
     def wait(self, seconds):
-        """Let time pass. A service that would wait returns at once instead, so that the others get their turn."""
-        world, until = self.world, self.world.now + ceil(seconds * SECOND)
+        """Advance the time. If a service calls this, it returns immediately, so that the other services can run."""
+        world = self.world
+        until = self.world.now + ceil(seconds * SECOND)
         while self.running is None and world.now < until:
-            if self._news != (news := sum(site.kafka.news for site in self.sites.values())):
-                self._news, self._round_at = news, min(self._round_at, world.now + _BUSY_NS)
-            world.sleep(min(until, self._round_at, self._agenda[0][0] if self._agenda else until) - world.now)
-            if world.now >= self._round_at:
+            if self._work_count != (work_count := sum(site.kafka.work_count for site in self.sites.values())):
+                self._work_count, self._next_round_at = work_count, min(self._next_round_at, world.now + _BUSY_NS)
+            world.sleep(
+                min(until, self._next_round_at, self._activity_queue[0][0] if self._activity_queue else until)
+                - world.now
+            )
+            if world.now >= self._next_round_at:
                 self._step_services()
-                self._round_at = world.now + _IDLE_NS
-            while self._agenda and self._agenda[0][0] <= world.now:
-                activity = heapq.heappop(self._agenda)[2]
+                self._next_round_at = world.now + _IDLE_NS
+            while self._activity_queue and self._activity_queue[0][0] <= world.now:
+                activity = heapq.heappop(self._activity_queue)[2]
                 if (time := next(activity, None)) is not None:
-                    heapq.heappush(self._agenda, (ceil((time - _EPOCH) * SECOND), next(self._order), activity))
+                    heapq.heappush(self._activity_queue, (ceil((time - _EPOCH) * SECOND), next(self._order), activity))
 
     def request(self, method, path, token, body):
         (api,) = self._active.named("api")
@@ -166,12 +183,12 @@ class VirtualInstallation:
         with self._inside(api):
             return self._loop.run_until_complete(_call(api.app, method, path, token, body))
 
-    def command(self, *words):
+    def command(self, *arguments):
         with redirect_stdout(io.StringIO()) as output, redirect_stderr(io.StringIO()):
             try:
-                code = command_line(words[0])(["--config", self._config, *words], standalone_mode=False)
+                code = command_line(arguments[0])(["--config", self._config, *arguments], standalone_mode=False)
             except FinalityError as error:
-                self._log("warning", "command", f"{words[:2]}: {error}", {})
+                self._log("warning", "command", f"{arguments[:2]}: {error}", {})
                 return error.exit_code, str(error)
         return code or 0, output.getvalue()
 
@@ -183,7 +200,10 @@ class VirtualInstallation:
         return [record.value for partition in self._active.kafka.topics["outcomes"] for record in partition.held()]
 
     def run_script(self, run, attempt, token):
-        """Only the child process is simulated. The product decides what to report, and keeps its spool on disk."""
+        """Run an attempt under `finality exec`.
+
+        Only the child process is simulated; reporting and spooling are real.
+        """
         spool = self.folder / "spools" / run.host / run.series.name
         variables = {**attempt.variables, "FINALITY_URL": _URL, "FINALITY_TOKEN": token, "FINALITY_SPOOL": str(spool)}
         yield attempt.start
@@ -201,7 +221,7 @@ class VirtualInstallation:
             script_command._report(script, ended, attempt.output, "", {}, "")
 
     def reload(self, receivers):
-        """Take the new settings of these receivers as `finality serve` does, which rebuilds the validator."""
+        """Reload the settings of these receivers as `finality serve` does, which rebuilds the validator."""
         self._write_configuration()
         self.context = load_context(self._config)
         for site in self.sites.values():
@@ -225,7 +245,7 @@ class VirtualInstallation:
         assert not site.has_open_index, "A service would go on using the deleted file."
         for file in files:
             file.unlink()
-        self._round_at = self.world.now
+        self._next_round_at = self.world.now
 
     def begin_fault(self, fault):
         site = self._active
@@ -243,12 +263,13 @@ class VirtualInstallation:
             self.sites[self.standby].named("copier")[0].is_held = True
 
     def end_fault(self, fault):
-        site, is_lost = self._active, fault.kind == "failover"
+        site = self._active
+        is_lost = fault.kind == "failover"
         site.kafka.link.cut_until = site.redis_link.cut_until = 2**62 * is_lost
         for service in site.services:
             service.is_held = is_lost
-        self._round_at = self.world.now  # A stopped service would otherwise stay down beyond the fault's end.
-        if fault.kind in TAKEOVERS:
+        self._next_round_at = self.world.now  # A stopped service would otherwise stay down beyond the fault's end.
+        if fault.kind in SITE_SWITCHES:
             self.sites[self.standby].is_quiet = False
         if fault.kind == "second-validator":
             self._stop(site.services.pop())
@@ -287,14 +308,15 @@ class VirtualInstallation:
 
 
 async def _call(app, method, target, token, body):
-    """One request to an ASGI application."""
+    """Send one request to an ASGI application, and return the status and the body."""
     path, _, query = target.partition("?")
     headers = {"host": "127.0.0.1:8080", "authorization": f"Bearer {token}", "content-type": "application/json"}
     scope = {"type": "http", "http_version": "1.1", "method": method, "scheme": "http", "root_path": "", "state": {}}
     scope |= {"path": path, "raw_path": path.encode(), "query_string": query.encode()}
     scope |= {"client": ("127.0.0.1", 1), "server": ("127.0.0.1", 8080)}
     scope["headers"] = [(name.encode(), value.encode()) for name, value in headers.items()]
-    requests, sent = asyncio.Queue(), []
+    requests = asyncio.Queue()
+    sent = []
     requests.put_nowait({"type": "http.request", "body": body})
 
     async def send(message):

@@ -1,6 +1,7 @@
-"""The product's Kafka clients on the simulator's clusters.
+"""Substitutes for the product's Kafka clients, on the simulator's clusters.
 
-One thread runs all services, so no client waits: a call succeeds at once, or fails at once while its cluster is away.
+One thread runs all services, so no client blocks. A call succeeds immediately, or fails immediately while its cluster
+is unreachable.
 """
 
 from __future__ import annotations
@@ -21,8 +22,8 @@ PARTITIONS = 2
 RAW = ("finality.raw.canonical", "finality.raw.openlineage")
 
 
-class Cluster(ModelCluster):
-    """`news` counts the records that give some service work. `wait` is called by a client that would block."""
+class VirtualCluster(ModelCluster):
+    """A simulated cluster. `work_count` counts the records that need processing. A blocking client calls `wait`."""
 
     def __init__(self, world, name, wait, skips_idle_time):
         self._idle_topics = ("finality.processes",) if skips_idle_time else ()
@@ -30,7 +31,9 @@ class Cluster(ModelCluster):
         own |= dict.fromkeys(("control", "notes", "alerts", "processes"), 1)
         super().__init__(world, own | dict.fromkeys((*RAW, TOPIC), 1))
         self.topics |= {f"finality.{topic}": self.topics[topic] for topic in own}
-        self.name, self.wait, self.news = name, wait, 0
+        self.name = name
+        self.wait = wait
+        self.work_count = 0
         self.link = NetworkLink(world, name, 100)
         self.coordinator = Coordinator(self)
         self.groups = {"raw": ModelGroup(self, RAW), "existing": ModelGroup(self, (TOPIC,))}
@@ -38,7 +41,7 @@ class Cluster(ModelCluster):
             group.places = [place._replace(topic_id=self.describe(place.topic)[0]) for place in group.places]
 
     def append(self, topic, partition, key, value, headers, author=""):
-        self.news += (KIND, TICK) not in headers and topic not in self._idle_topics
+        self.work_count += (KIND, TICK) not in headers and topic not in self._idle_topics
         return super().append(topic, partition, key, value, headers, author)
 
     def greet(self, *_):
@@ -78,11 +81,13 @@ class Client:
 
 
 class Reader(Client):
-    """See `RecordReader`."""
+    """A substitute for `RecordReader`."""
 
     def __init__(self, cluster, topic, starts, *_, **__):
         cluster.greet()
-        self._cluster, self._topic, self._ends = cluster, cluster.topics[topic], {}
+        self._cluster = cluster
+        self._topic = cluster.topics[topic]
+        self._ends = {}
         self._positions = {number: 0 if start == "beginning" else start for number, start in starts.items()}
 
     def poll(self, limit, timeout_s):
@@ -115,25 +120,28 @@ class Reader(Client):
 
 
 class Picker(Client):
-    """See `RecordPicker`."""
+    """A substitute for `RecordPicker`."""
 
     def __init__(self, cluster, topic, partition):
         self.read = lambda offset: cluster.records(topic, partition)[offset]
 
 
 class Appender(Client):
-    """See `Appender`."""
+    """A substitute for the product's `Appender`."""
 
     events = SimpleNamespace(fatal="")
 
     def __init__(self, cluster, topic, **_):
-        self._cluster, self._topic, self._ticket, self._reports = cluster, topic, 0, []
+        self._cluster = cluster
+        self._topic = topic
+        self._ticket = 0
+        self._reports = []
 
     def append(self, partition, key, value, headers, timestamp=0):
         self._ticket += 1
-        is_away = self._cluster.link.is_cut
-        offset = -1 if is_away else self._cluster.append(self._topic, partition, key, value, headers)
-        self._reports.append(Delivery(self._ticket, partition, offset, "TIMED_OUT" * is_away))
+        is_unreachable = self._cluster.link.is_cut
+        offset = -1 if is_unreachable else self._cluster.append(self._topic, partition, key, value, headers)
+        self._reports.append(Delivery(self._ticket, partition, offset, "TIMED_OUT" * is_unreachable))
         return self._ticket
 
     def poll(self):
@@ -163,7 +171,7 @@ class Consumer(Client):
 
 
 class NoSubscription(Client):
-    """See `Subscription`. The virtual processes live in one real process, and must not share a consumer."""
+    """A substitute for `Subscription` that never shares a consumer, as all virtual processes are in one real one."""
 
     is_active = False
 
@@ -194,7 +202,7 @@ class _Message:
 
 
 class GroupReader(ModelGroupReader):
-    """See `KafkaGroupReader` and `ExistingTopicReader`."""
+    """A substitute for `KafkaGroupReader` and `ExistingTopicReader`."""
 
     def __init__(self, cluster, group):
         super().__init__(group, cluster.link)

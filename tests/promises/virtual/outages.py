@@ -15,16 +15,19 @@ from promises.receivers import RECEIVERS, system_receiver, usual_receivers
 from promises.virtual import installation
 from promises.virtual.substitution import load_product
 
-BEFORE_S, OUTAGE_S, AFTER_S = 150, 330, 420
+BEFORE_S = 150
+OUTAGE_S = 330
+AFTER_S = 420
 
 
 def play(name):
     """`name` is the fault's kind and target. Times in the result count from the start of the fault."""
     kind, _, target = name.partition(" ")
-    begin, seen = installation._BEGIN, {"beats": [], "alerts": []}
+    begin = installation._BEGIN
+    seen = {"beats": [], "alerts": []}
     fault = Fault("stop" if kind == "restart" else kind, target, begin, begin)
-    takeovers = [Fault("switchover", "", 0, 0)] if name in ("switchover", "pause serve") else []
-    company = SimpleNamespace(seed=1, begin=begin, quiet="", faults=takeovers)
+    site_switches = [Fault("switchover", "", 0, 0)] if name in ("switchover", "pause serve") else []
+    company = SimpleNamespace(seed=1, begin=begin, quiet="", faults=site_switches)
     setup = Setup([system_receiver(), *usual_receivers()])
 
     def serve(url, headers, body):

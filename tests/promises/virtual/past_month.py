@@ -1,4 +1,4 @@
-"""Makes and verifies the report of a past month on the real services, while everything around it changes."""
+"""Creates and verifies the report of a past month on the real services, while runs, contracts and sites change."""
 
 import json
 import tempfile
@@ -16,7 +16,7 @@ MONTH = ("report", "--month", "2023-10", "--contract", "load")
 
 
 def verify(teams, report, is_forged=False):
-    """A forger also computes a new checksum."""
+    """Run `verify --report`. A forged report gets a matching checksum first."""
     checksum = checksum_of(msgspec.convert(report, ComplianceReport)) if is_forged else report["checksum"]
     return teams.site.command("verify", "--report", teams.day.write("report.json", report | {"checksum": checksum}))
 
@@ -40,7 +40,8 @@ def check_forgeries(teams, report):
     assert len(forgeries) > 35
     for forged in forgeries:
         code, text = verify(teams, forged, is_forged=True)
-        assert (code, "REPORT_DIFFERS" in text) == (4, True), (text, forged)
+        assert code == 4, (text, forged)
+        assert "REPORT_DIFFERS" in text, (text, forged)
     assert verify(teams, report | {"site": "other"})[0] == 4
 
 
@@ -73,9 +74,12 @@ def play(teams):
     served = teams.ask("acme", f"report?contract=load&since={first['since']}&until={first['until']}")
     for report in (first, amended, teams.command(*MONTH), served):
         (row,) = report["contracts"]
-        assert (row["first_outcomes"], row["target"], row["verdict"]) == ({"SATISFIED": 1, "VIOLATED": 3}, 90, "missed")
+        assert row["first_outcomes"] == {"SATISFIED": 1, "VIOLATED": 3}
+        assert row["target"] == 90
+        assert row["verdict"] == "missed"
         code, text = verify(teams, report)
-        assert (code, "the audit trail" in text) == (0, True), text
+        assert code == 0, text
+        assert "the audit trail" in text, text
     assert [row["runs"][name] for name in ("met", "repaired", "missed", "excused")] == [1, 1, 1, 1]
     check_today(teams)
 
@@ -83,11 +87,15 @@ def play(teams):
 def check_today(teams):
     today = teams.command("report", "--since", "1h")
     rows = {row["contract"]: row for row in today["contracts"]}
-    told = rows["load"]["notifications"]
-    assert (told["misses"], told["notified"], told["median_s"] < 60) == (1, 1, True), told
-    assert (rows["sync"]["verdict"], rows["sync"]["runs"]["not_judged"] > 1) == ("incomplete", True), json.dumps(today)
+    notifications = rows["load"]["notifications"]
+    assert notifications["misses"] == 1, notifications
+    assert notifications["notified"] == 1, notifications
+    assert notifications["median_s"] < 60, notifications
+    assert rows["sync"]["verdict"] == "incomplete", json.dumps(today)
+    assert rows["sync"]["runs"]["not_judged"] > 1, json.dumps(today)
     assert verify(teams, today)[0] == 0
-    assert (len(today["without_contract"]), teams.ask("acme", "report")["without_contract"]) == (1, [])
+    assert len(today["without_contract"]) == 1
+    assert teams.ask("acme", "report")["without_contract"] == []
     teams.run("acme", "load", "tomorrow")
     for name, code in {"load": 0, "sync": 1, "laod": 1}.items():
         assert teams.site.command("report", "--since", "1h", "--check", "--contract", name)[0] == code, name

@@ -1,4 +1,4 @@
-"""Plants a bug in the product, plays until the judge finds a kind of violation that is not known, and prints it."""
+"""Plants a bug in the product, plays until the judge reports a given symptom, and prints that violation."""
 
 import sys
 
@@ -10,7 +10,7 @@ from finality.features.alerts.silences import Silence
 from finality.features.schedules.timetable import Timetable
 from finality.index import recoveries
 from finality.index.series_members import Member
-from promises.playing import Stage, kinds_in
+from promises.case_runner import CaseRunner, kinds_in
 from promises.run import stories_of
 from promises.stories.draw import draw_story
 
@@ -80,7 +80,7 @@ def main(name, symptom, first):
     cases = (
         [int(first)] if first.isdigit() else [draw_story(first), *(one for seed in SEEDS for one in stories_of(seed))]
     )
-    for result in Stage(1).results(cases):
+    for result in CaseRunner(1).results(cases):
         if found := [kind for kind in kinds_in(result) if symptom in kind]:
             print(f"Seed {result['seed']} breaks promise {found[0]}")
             return 0

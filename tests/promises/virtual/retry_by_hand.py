@@ -7,7 +7,7 @@ from pathlib import Path
 from finality.core.contracts.format_durations import rounded_duration
 from finality.features.scripts.command import flush
 from finality.features.scripts.reported_run import Run
-from promises.virtual.first_token import Team
+from promises.virtual.first_token import TokenlessTeam
 from promises.virtual.substitution import load_product
 
 
@@ -32,7 +32,7 @@ def notification_delay_s(team):
     return row["notifications"]["median_s"]
 
 
-def the_same_line_gives_one_attempt_each_time(team):
+def each_retry_adds_one_attempt(team):
     failed = run_script(team, "FAILED")
     failed_ns = team.site.wall_ns()
     assert "disk full" in team.messages(600)
@@ -46,7 +46,8 @@ def the_same_line_gives_one_attempt_each_time(team):
     assert f"Recovered after {failing}" in recovery, (failing, recovery)
     assert notification_delay_s(team) == delay_s > 0
     assert attempts_of(team, failed) == ("SATISFIED", [(1, "FAILED"), (2, "FAILED"), (3, "SUCCEEDED")])
-    assert (team.series()["status"], team.series()["success_rate"]) == ("ok", 1), team.series()
+    assert team.series()["status"] == "ok", team.series()
+    assert team.series()["success_rate"] == 1, team.series()
 
 
 def spooled_retries_keep_their_order(team):
@@ -65,10 +66,10 @@ def spooled_retries_keep_their_order(team):
 if __name__ == "__main__":
     load_product()
     with tempfile.TemporaryDirectory() as folder:
-        site = Team(Path(folder))
+        site = TokenlessTeam(Path(folder))
         made = site.command("api", "token", "add", "--name=me", "--role=admin", "--tenant=acme")
         site.tokens["acme"] = os.environ["FINALITY_TOKEN"] = made["token"]
         site.site.wait(30)
         site.apply("acme", "backup", deadline="5m")
-        the_same_line_gives_one_attempt_each_time(site)
+        each_retry_adds_one_attempt(site)
         spooled_retries_keep_their_order(site)

@@ -33,24 +33,28 @@ from finality.workers.projector import Projector
 from finality.workers.reconciler import Reconciler, ReconcilerInterfaces, ReconcilerOptions
 from finality.workers.reconciler.leader import Identity
 from promises.reporters import TOPIC
-from promises.virtual.kafka import PARTITIONS, Appender, Cluster, Reader
+from promises.virtual.kafka import PARTITIONS, Appender, Reader, VirtualCluster
 
 _START = dict.fromkeys(range(PARTITIONS), 0)
 _OPTIONS = ReconcilerOptions(lease_ms=12_000, flush_ms=60_000)  # The lease must outlast the idle time that is skipped.
 
 
 class Service:
-    """A component that is built again after a stop. `chores` is the work of its threads, and `app` what it serves."""
+    """A component that is rebuilt after a stop. `periodic_tasks` replace its threads, and `app` is its ASGI app."""
 
     def __init__(self, name, build):
-        self.name, self._build = name, build
-        self.loop, self.chores, self.app, self.is_held = None, [], None, False
+        self.name = name
+        self._build = build
+        self.loop = None
+        self.periodic_tasks = []
+        self.app = None
+        self.is_held = False
 
     def step(self):
         try:
             self.loop = self.loop or self._build()
-            for chore in self.chores:
-                chore()
+            for task in self.periodic_tasks:
+                task()
             self.loop.step()
         except DependencyError as error:
             if error.disposition is not Disposition.RETRY:
@@ -62,18 +66,25 @@ class Service:
     def stop(self):
         if self.loop is not None:
             self.loop.close()
-        self.loop, self.chores, self.app = None, [], None
+        self.loop = None
+        self.periodic_tasks = []
+        self.app = None
 
 
-class Site:
-    """A site `is_quiet` while it has nothing to do but follow the other one."""
+class VirtualSite:
+    """One site's services. `is_quiet` is set while the site only follows the active one."""
 
     def __init__(self, installation, name):
         world = installation.world
-        self.name, self._installation, self._context = name, installation, installation.context
-        self.kafka = Cluster(world, name, installation.wait, installation.setup.skips_idle_time)
-        self.redis, self.redis_link = ModelStore(world), NetworkLink(world, f"{name}/redis", 100)
-        self._shared, self.is_quiet, self._rounds = self._process(name), True, 0
+        self.name = name
+        self._installation = installation
+        self._context = installation.context
+        self.kafka = VirtualCluster(world, name, installation.wait, installation.setup.skips_idle_time)
+        self.redis = ModelStore(world)
+        self.redis_link = NetworkLink(world, f"{name}/redis", 100)
+        self._shared = self._process(name)
+        self.is_quiet = True
+        self._rounds = 0
         self.services = [Service("reconciler", self._reconciler), Service("projector", self._projector)]
         components = ("indexer",) if installation.setup.index_url else ()
         self.services += [self._component(name, self._shared) for name in (*components, "validator", "executor", "api")]
@@ -86,16 +97,21 @@ class Site:
         return [service for service in self.services if name in (service.name, "serve")]
 
     def running(self):
-        """The services to step in this round. At a quiet site, only replication and intake need every round."""
+        """Return the services to step in this round.
+
+        At a quiet site, only the copier and the API run in every round.
+        """
         self._rounds += 1
-        is_resting = self.is_quiet and self._rounds % 8
-        return [one for one in self.services if not one.is_held and (one.name in ("copier", "api") or not is_resting)]
+        is_skipped_round = self.is_quiet and self._rounds % 8
+        return [
+            one for one in self.services if not one.is_held and (one.name in ("copier", "api") or not is_skipped_round)
+        ]
 
     def ingest_from(self, origin):
         self.services[:0] = [Service("ingest", partial(build, origin)) for build in (self._ingest, self._topics)]
 
     def copy_from(self, source):
-        """The copier keeps its position in memory, so it can be held but not stopped."""
+        """Add the copier. It keeps its position in memory, so it can be paused but not stopped."""
         self.services.insert(0, Service("copier", partial(self._copier, source)))
 
     def adopt(self, context, receivers):
@@ -122,10 +138,13 @@ class Site:
         return ExistingTopics(self._opened(), origin.name, Stop())._ingest_of(followed, ExitStack())
 
     def _reconciler(self):
-        site, kafka, clock = self._opened(), self.kafka, SystemClock()
+        site = self._opened()
+        kafka = self.kafka
+        clock = SystemClock()
         boot = f"{kafka.world.now}.f{FOLD_VERSION}"
         begun = {number: begin(kafka, site.genesis_value, site.home, number) for number in _START}
-        sites, followed = self._installation.sites.values(), FollowedCatalog(self._context, [self.name])
+        sites = self._installation.sites.values()
+        followed = FollowedCatalog(self._context, [self.name])
         lags, existing = (
             [ModelLag(other.kafka.groups[group], other.kafka.link, other is self) for other in sites]
             for group in ("raw", "existing")
@@ -155,7 +174,8 @@ class Site:
         return Reconciler(replicas, Identity("r1", boot, "simulated", "", None), ports, _OPTIONS)
 
     def _projector(self):
-        site, kafka = self._opened(), self.kafka
+        site = self._opened()
+        kafka = self.kafka
 
         def tail(records):
             return (index_of(records[-1].headers) or 0) if records else 0

@@ -1,7 +1,7 @@
-"""Replaces what connects the product to the outside: clocks, randomness, threads, Kafka, Redis, HTTP and programs.
+"""Replaces the product's outside interfaces: clocks, randomness, threads, Kafka, Redis, HTTP and subprocesses.
 
-No rule of the product is replaced. The substitution cannot be undone, so each day has a process of its own. There, an
-attempt to open a real connection or to start a thread fails, which reveals a boundary that this table lacks.
+No product logic is replaced. The substitution cannot be undone, so each day has its own process. In that process,
+opening a real connection or starting a thread fails, which reveals a missing substitute.
 """
 
 from __future__ import annotations
@@ -74,19 +74,21 @@ def substitute(installation):
         if id(value) in replaced:
             setattr(module, name, replaced[id(value)])
     sys.modules["finality.api.intake.kafka_producer"]._LOOK_S = 0
-    sys.modules["finality.kafka.intake_heartbeat"].BEAT_S = 0.9  # A skipped beat and an idle round must be no gap.
+    sys.modules[
+        "finality.kafka.intake_heartbeat"
+    ].BEAT_S = 0.9  # A skipped beat and an idle round must not count as a gap.
     os.urandom = random._urandom = installation.world.dice("urandom").randbytes
     litestar.concurrency._run_sync_asyncio = _call_now
     subprocess.Popen = partial(_run_action, installation)
     socket.gethostname = lambda: installation.hostname
-    socket.socket.connect = threading.Thread.start = _refuse
+    socket.socket.connect = threading.Thread.start = _raise_missing_substitute
 
 
 class MissingSubstitute(BaseException):
-    """The product's error handling must not hide this."""
+    """The product reached outside the simulation. It is a `BaseException`, so that the product cannot swallow it."""
 
 
-def _refuse(*arguments, **_):
+def _raise_missing_substitute(*arguments, **_):
     raise MissingSubstitute(f"The product left the simulation through {arguments[:2]}; add a substitute for that.")
 
 
@@ -116,19 +118,19 @@ def _kafka(installation):
         return {number: begin(cluster, genesis, home, number) for number in partitions}
 
     reads = ("describe", "end_offsets", "start_offsets", "offsets_at", "read_to_end")
-    clients = {f"read_to_end:{name}": getattr(kafka.Cluster, name) for name in reads} | {
+    clients = {f"read_to_end:{name}": getattr(kafka.VirtualCluster, name) for name in reads} | {
         "read_to_end:RecordPicker": kafka.Picker,
         "recent_end:recent_end": lambda cluster, topic, _: cluster.end_offsets(topic, (0,))[0],
-        "connection_check:greet": kafka.Cluster.greet,
+        "connection_check:greet": kafka.VirtualCluster.greet,
         "reader:KafkaReader": kafka.Reader,
         "appender:KafkaAppender": kafka.Appender,
         "group_reader:KafkaGroupReader": kafka.GroupReader.of_own_topics,
         "external_topic_reader:ExistingTopicReader": kafka.GroupReader.of_existing_topics,
-        "external_topic_reader:visible_topics": kafka.Cluster.visible_topics,
+        "external_topic_reader:visible_topics": kafka.VirtualCluster.visible_topics,
         "connection:open_consumer": lambda cluster, *_: (kafka.Consumer(cluster), None),
         "shared_fetch:Subscription": kafka.NoSubscription,
-        "connection:open_admin": _refuse,
-        "connection:open_producer": _refuse,
+        "connection:open_admin": _raise_missing_substitute,
+        "connection:open_producer": _raise_missing_substitute,
     }
     return {f"kafka.client.{name}": on_cluster(client) for name, client in clients.items()} | {
         "kafka.load_state:recover": on_cluster(recover),
@@ -141,7 +143,7 @@ def _kafka(installation):
 
 def _threads(installation):
     def repeat(work, every_s, name):
-        installation.running.chores.append(work)
+        installation.running.periodic_tasks.append(work)
         return threading.Event()
 
     def retries(work, stop):
@@ -159,7 +161,7 @@ def _threads(installation):
         "features.scripts.background:keep_trying": lambda *given: installation.spawn(retries(*given)),
         "runtime.task_thread:repeat": repeat,
         "features.scripts.background:Background": background,
-        "features.alerts.rate_limited_sender:SenderThread": _Postman,
+        "features.alerts.rate_limited_sender:SenderThread": _SynchronousSender,
         "features.topics.registry.schema_checks:SchemaWatch": lambda *_: None,  # It only warns about changed schemas.
     }
 
@@ -198,7 +200,7 @@ def _open_url(installation, request, timeout):
 
 
 def _run_action(installation, words, env, **_):
-    """Do what `action_command.py` does."""
+    """Post an action's variables to the company, as `action_command.py` does."""
     installation.serve(words[-1], {}, json.dumps({name: env[name] for name in env if name.startswith("FINALITY_")}))
     return SimpleNamespace(returncode=0, communicate=lambda timeout: (b"", None))
 
@@ -207,12 +209,15 @@ async def _call_now(function, *arguments, **options):
     return function(*arguments, **options)
 
 
-class _Postman(kafka.Client):
+class _SynchronousSender(kafka.Client):
     def __init__(self, name, route=None):
-        self._route, self._answer, self.is_away = route, None, False
+        self._route = route
+        self._answer = None
+        self.is_away = False
 
     def give(self, post):
-        self._answer, self.is_away = http_post(post, 20, self._route), True
+        self._answer = http_post(post, 20, self._route)
+        self.is_away = True
 
     def answer(self, wait_s):
         answer, self._answer, self.is_away = self._answer, None, False

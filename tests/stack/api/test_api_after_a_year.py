@@ -21,7 +21,8 @@ from support.waiting import until
 
 MORE = '[tenants.flood]\nevents_per_second = 0.1\n[fleets.etl]\ncontracts = ["*"]\n'
 OPEN = "acme/canonical/prod/run/open"
-FIRST_NS, HOUR_NS = 1_772_000_000 * 10**9, 3_600 * 10**9
+FIRST_NS = 1_772_000_000 * 10**9
+HOUR_NS = 3_600 * 10**9
 
 
 @pytest.fixture

@@ -48,12 +48,12 @@ parameters = { "query.site" = "primary" }
 checks.positive_data_acceptance.enabled = false
 
 [[operations]]  # These need a known series, a valid schedule, and a destination that the site allows.
-include-path-regex = "^/api/v1/(destinations|monitors)/"
+include-path-regex = "^/api/v1/(destinations|monitors|summaries)/"
 parameters = { "query.site" = "primary" }
 checks.positive_data_acceptance.enabled = false
 
 [[operations]]  # A label must have the form name=value.
-include-path = "/api/v1/series"
+include-path-regex = "^/api/v1/series(/metrics)?$"
 parameters = { "query.label" = "team=data" }
 
 [[operations]]  # The agent's report is internal, so the document gives only an example.
@@ -89,7 +89,7 @@ def test_every_answer_of_the_service_is_as_the_document_says(stack1: Stack, tmp_
         assert site.ask("openapi.json") == document
         site.start_validator()
         site.command("alerts", "silence", "--contract", "night*", "--reason", "disks", "--for", "2h", "--owner", "me")
-        site.fold_models()
+        site.replay_model_runs()
         until(lambda: site.ask("job-alerts") and site.ask("silences"), "an alert and a silence to be shown")
         excluded = f"--exclude-path-regex=^({STREAM}|{OPERATIONS})"
         count = operations_tried(site.address, tmp_path, excluded, f"-HAuthorization: Bearer {site.token}")
@@ -101,7 +101,7 @@ def test_every_operation_responds_as_the_document_says(stack1: Stack, tmp_path: 
     """Most of these requests read from Kafka, so there are fewer for each route."""
     words = (f"--include-path-regex=^{OPERATIONS}", "--phases=fuzzing", "--max-examples=8")
     with closing(ServedSite(stack1, tmp_path, guarded=True)) as site:
-        site.fold_models()
+        site.replay_model_runs()
         count = operations_tried(site.address, tmp_path, *words, f"-HAuthorization: Bearer {site.token}")
     assert count == sum(path.startswith(OPERATIONS) for path in json.loads(DOCUMENT.read_text("utf-8"))["paths"])
 

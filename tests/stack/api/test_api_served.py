@@ -14,11 +14,11 @@ import pytest
 from finality.client import Finality
 from finality.lab.demo import packaged
 from finality.lab.stack import Stack
-from support.api.served_api import beside
-from support.api.served_site import TRUTH, ServedSite
+from support.api.served_api import run_in_background
+from support.api.served_site import EXPECTED_OUTCOMES, ServedSite
 from support.command import finality
 from support.tree import ROOT
-from support.waiting import PATIENCE_S, until
+from support.waiting import TIMEOUT_S, until
 
 KEY = "acme/canonical/nightly/training/ranking-0309"
 PLAIN = (
@@ -35,7 +35,7 @@ def site(stack1: Stack, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Se
         text = packaged("contracts/models.yaml").read_text("utf-8")
         applied = until(lambda: made.ask("contracts", "PUT", {"text": text}), "the contract")
         assert applied["name"] == "nightly-models"
-        made.fold_models()
+        made.replay_model_runs()
         yield made
     finally:
         made.close()
@@ -45,13 +45,14 @@ def test_every_address_answers(site: ServedSite) -> None:
     for path in PLAIN:
         assert until(lambda path=path: site.ask(path) is not None, path)
     state = site.ask(f"jobs/{KEY}/contract-state")
-    assert (state["outcome"], state["delta"]) == ("VIOLATED", {"metrics.accuracy": "UNMET"})
+    assert state["outcome"] == "VIOLATED"
+    assert state["delta"] == {"metrics.accuracy": "UNMET"}
     history = site.ask(f"jobs/{KEY}/history")
     assert history[-1]["index"] == state["proof"]["index"]
     assert site.ask(f"jobs/{KEY}/verify", "POST")["ok"] is True
     partitions = site.ask("partitions")
     assert len(partitions) == 2
-    assert sum(row["published"] for row in partitions) > len(TRUTH)
+    assert sum(row["published"] for row in partitions) > len(EXPECTED_OUTCOMES)
 
 
 @pytest.mark.parametrize("line", EXAMPLES)
@@ -87,7 +88,7 @@ def test_a_stream_goes_on_after_a_restart(site: ServedSite) -> None:
             told += [json.loads(line.removeprefix(b"data: "))["key"]] if line.startswith(b"data: ") else []
     # its time lets the deadline of the only open job pass
     assert set(told) <= {"acme/canonical/nightly/scoring/ranking-0310", "acme/canonical/nightly/training/late"}
-    assert len(site.outcomes()) == len(TRUTH) + 1
+    assert len(site.outcomes()) == len(EXPECTED_OUTCOMES) + 1
 
 
 def test_a_python_program_sends_an_event_and_waits_for_what_comes_of_it(site: ServedSite) -> None:
@@ -95,12 +96,13 @@ def test_a_python_program_sends_an_event_and_waits_for_what_comes_of_it(site: Se
     metrics = {"accuracy": 0.95, "throughput": 1300}
     event = {"job": "acme/canonical/nightly/training/..", "phase": "SUCCEEDED", "at": "2026-03-12T00:00:00Z"}
     with client.changes() as changes:
-        told = beside(lambda: next(job for job in changes if job.key == event["job"]))
+        told = run_in_background(lambda: next(job for job in changes if job.key == event["job"]))
         until(lambda: changes.place, "the stream")
         assert client.send({**event, "start": event["at"], "metrics": metrics, "labels": {"team": "models"}}) == 1
-        state = client.wait(event["job"], timeout=PATIENCE_S, every=0.1)
-        assert (state.outcome, state.contract[0]) == ("SATISFIED", "nightly-models")
-        assert told.result(PATIENCE_S).outcome == "SATISFIED"
+        state = client.wait(event["job"], timeout=TIMEOUT_S, every=0.1)
+        assert state.outcome == "SATISFIED"
+        assert state.contract[0] == "nightly-models"
+        assert told.result(TIMEOUT_S).outcome == "SATISFIED"
     assert [row.name for row in client.sites() if row.here and row.role == "active"] == ["primary"]
 
 
@@ -110,7 +112,7 @@ def test_an_outcome_is_certified_while_the_api_stands_still(site: ServedSite) ->
     (site.folder / "unseen.ndjson").write_text(json.dumps(event))
     site.api.signal(signal.SIGSTOP)
     try:
-        site.api.stands_still()
+        site.api.wait_until_suspended()
         site.command("replay", "--source", "canonical", str(site.folder / "unseen.ndjson"))
         words = ("--config", site.config, "jobs", "show", key, "--json")
         until(lambda: "VIOLATED" in finality(*words, folder=site.folder).out, "its outcome")

@@ -28,7 +28,8 @@ def test_a_token_counts_at_both_sites_until_it_is_removed(stack1: Stack, tmp_pat
         return done.out.strip()
 
     refused = finality("--config", config, "api", "token", "list", folder=tmp_path)
-    assert (refused.code, refused.out) == (2, "")
+    assert refused.code == 2
+    assert refused.out == ""
     assert "is missing: run 'finality setup apply'" in refused.err
     command("setup", "apply", "--partitions", "1")
     context = load_context(str(config))

@@ -38,7 +38,8 @@ http {{
 def test_requests_through_nginx_are_not_local(tmp_path: Path) -> None:
     if not shutil.which("nginx", path=PATH):
         install_packages(["nginx-light"])
-    case, (port,) = GateCase(is_local=True), choose_ports(1)
+    case = GateCase(is_local=True)
+    (port,) = choose_ports(1)
     with ExitStack() as stack:
         app = Litestar([session_routes(case.gate)], exception_handlers=HANDLERS, logging_config=None)
         server = Server(app, Address("127.0.0.1", 0))

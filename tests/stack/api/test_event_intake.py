@@ -54,11 +54,13 @@ def test_what_is_accepted_is_in_kafka_and_what_is_not_may_be_sent_again(
 
     with TestClient(Litestar([intake_routes(context, case.gate)], exception_handlers=HANDLERS)) as client:
         early = deliver(client)
-        assert (early.status_code, "retry-after" in early.headers) == (503, True), "nothing is set up"
+        assert early.status_code == 503, "nothing is set up"
+        assert "retry-after" in early.headers, "nothing is set up"
         assert finality("--config", config, "setup", "apply", "--partitions", "2", folder=tmp_path).code == 0
         until(lambda: deliver(client).status_code == 202, "the leader")
         for record in there("github"):  # one, unless the broker was slow
-            assert (record.value, record.headers[:-1]) == (RUN, [("X-GitHub-Event", b"workflow_run")])
+            assert record.value == RUN
+            assert record.headers[:-1] == [("X-GitHub-Event", b"workflow_run")]
 
         events = [{"job": f"acme/canonical/prod/run/{number % 5}", "phase": "RUNNING"} for number in range(20)]
         token = {"authorization": f"Bearer {text}"}
@@ -71,9 +73,10 @@ def test_what_is_accepted_is_in_kafka_and_what_is_not_may_be_sent_again(
     box = Outbox({"primary": kafka.settings}, names, lambda: "primary", limit_s=2)
     with TestClient(Litestar([intake_routes(context, case.gate, box)], exception_handlers=HANDLERS)) as client:
         until(lambda: deliver(client).status_code == 202, "the first one")
-        with kafka.standing_still(broker_pid):
+        with kafka.suspended(broker_pid):
             late = deliver(client)
-            assert (late.status_code, "retry-after" in late.headers) == (503, True), late.text
+            assert late.status_code == 503, late.text
+            assert "retry-after" in late.headers, late.text
         until(lambda: deliver(client).status_code == 202, "the broker")
     assert {row.value for row in there("github")} == {RUN}
     case.gate.close()

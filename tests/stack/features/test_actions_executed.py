@@ -67,5 +67,7 @@ def test_a_failed_job_is_run_again_and_its_history_says_why_and_how(site: Served
     shown = finality("--config", site.config, "jobs", "show", JOB, "--json", folder=site.folder).document
     assert "command" in [row["kind"] for row in shown["history"]]
     (order,) = shown["orders"]
-    assert (order["action"], order["state"], order["attempt"]) == ("rerun", "done", 1)
+    assert order["action"] == "rerun"
+    assert order["state"] == "done"
+    assert order["attempt"] == 1
     assert order["request"].endswith(f"{JOB} 1")

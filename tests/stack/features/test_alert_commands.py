@@ -54,7 +54,10 @@ def test_a_silence_holds_an_alert_until_it_is_taken_back(stack1: Stack, tmp_path
 
     (row,) = until(listed, "the alert in the notes")
     assert faults_of("alerts-list", {"alerts": [row]}) == []
-    assert (row["contract"], row["jobs"], row["silence"], row["told"]) == ("nightly", 1, ident, [])
+    assert row["contract"] == "nightly"
+    assert row["jobs"] == 1
+    assert row["silence"] == ident
+    assert row["told"] == []
     assert server.requests == 0
 
     assert "silence 'x' does not exist" in command("alerts", "unsilence", "x", code=2).err

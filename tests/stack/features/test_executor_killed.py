@@ -16,7 +16,7 @@ from finality.lab.stack import Stack
 from support.api.served_site import ServedSite
 from support.command import finality
 from support.waiting import until
-from support.web.order_target import OrderTarget, Seen
+from support.web.order_target import ActionTarget, ReceivedRequest
 
 pytestmark = pytest.mark.chaos
 JOBS = 6
@@ -44,22 +44,22 @@ class Slow:
         self.may = Event()
         self.seen = 0
 
-    def __call__(self, seen: Seen) -> tuple[int, Any]:
+    def __call__(self, seen: ReceivedRequest) -> tuple[int, Any]:
         self.seen += 1
         self.may.wait(60)
         return 200, {"ok": True}
 
 
 @pytest.fixture
-def target() -> Iterator[OrderTarget]:
-    made = OrderTarget(Slow())
+def target() -> Iterator[ActionTarget]:
+    made = ActionTarget(Slow())
     yield made
     made.answer.may.set()  # type: ignore[attr-defined]
     made.close()
 
 
 @pytest.fixture
-def site(stack1: Stack, tmp_path: Path, target: OrderTarget) -> Iterator[ServedSite]:
+def site(stack1: Stack, tmp_path: Path, target: ActionTarget) -> Iterator[ServedSite]:
     (tmp_path / "actions").mkdir()
     (tmp_path / "actions" / "rerun.yaml").write_text(ACTION.format(url=target.url))
     made = ServedSite(stack1, tmp_path, f'[actions]\ntargets = ["{target.url}"]\n', "ticks")
@@ -68,11 +68,12 @@ def site(stack1: Stack, tmp_path: Path, target: OrderTarget) -> Iterator[ServedS
     made.close()
 
 
-def test_each_order_counts_once_whoever_dies(site: ServedSite, target: OrderTarget) -> None:
+def test_each_order_counts_once_whoever_dies(site: ServedSite, target: ActionTarget) -> None:
     slow: Slow = target.answer  # type: ignore[assignment]
     (site.folder / "nightly.yaml").write_text(CONTRACT)
     site.command("contracts", "apply", str(site.folder / "nightly.yaml"))
-    first, second = site.run("executor"), site.run("executor")
+    first = site.run("executor")
+    second = site.run("executor")
     jobs = [f"acme/canonical/nightly/load/{number}" for number in range(JOBS)]
     now = datetime.now(UTC).isoformat()  # An older failure would count as imported, and get no action.
     lines = [{"job": job, "phase": "FAILED", "attempt": 1, "at": now} for job in jobs]

@@ -72,7 +72,8 @@ def test_a_slot_without_a_run_gets_an_outcome_and_a_run_gets_its_slot(site: Serv
     assert {outcomes[job] for job in wanted} == {"VIOLATED"}
     assert f"acme/canonical/expected/run/nightly@{moment(slots[1])}" not in outcomes
     missed = site.ask(f"jobs/{min(wanted)}/contract-state")
-    assert (missed["reason"], missed["delta"]) == ("NEVER_BEGAN", {"phase": "UNMET"})
+    assert missed["reason"] == "NEVER_BEGAN"
+    assert missed["delta"] == {"phase": "UNMET"}
 
     told = finality("--config", site.config, "contracts", "expected", "--json", folder=site.folder).document
     (row,) = told["contracts"]

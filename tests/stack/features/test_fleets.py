@@ -46,7 +46,8 @@ def site(stack1: Stack, tmp_path: Path) -> Iterator[ServedSite]:
     yield made
     made.close()
     ended = finality("--config", made.config, "fleets", "stop", "near", folder=made.folder)
-    assert (ended.code, workers_of(made)) == (0, [])
+    assert ended.code == 0
+    assert workers_of(made) == []
     assert ended.out.startswith("stopped ")
 
 
@@ -94,7 +95,8 @@ def test_jobs_that_wait_bring_workers_and_decisions_say_why(site: ServedSite, st
     shown = finality("--config", site.config, "decisions", "show", "primary/far", "--json", folder=site.folder).document
     assert faults_of("decisions-show", shown) == []
     grown = next(row for row in shown["decisions"] if row["after"] == 5)
-    assert (grown["waiting"], grown["busy"]) == (4, 0)
+    assert grown["waiting"] == 4
+    assert grown["busy"] == 0
     assert [rule["name"] for rule in grown["rules"] if rule["says"] == "yes"] == ["load"]
     listed = finality("--config", site.config, "fleets", "list", "--json", folder=site.folder).document
     assert faults_of("fleets-list", listed) == []

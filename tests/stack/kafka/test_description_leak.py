@@ -22,7 +22,8 @@ def ids_in_memory():
 
 def test_describing_a_topic_leaves_no_id_in_memory(kafka):
     topic = kafka.topic(2)
-    first, before = describe(kafka.settings, topic), ids_in_memory()
+    first = describe(kafka.settings, topic)
+    before = ids_in_memory()
     assert {describe(kafka.settings, topic) for _ in range(REQUESTS)} == {first}
     assert ids_in_memory() - before < REQUESTS / 10
 

@@ -10,7 +10,9 @@ from support.waiting import until
 
 
 def test_the_starting_offset_of_a_quiet_partition_is_committed_after_a_refusal(kafka, monkeypatch):
-    topic, refused, commit = kafka.topic(1), [], KafkaGroupReader.commit
+    topic = kafka.topic(1)
+    refused = []
+    commit = KafkaGroupReader.commit
     kafka.fill(topic, [b"old", b"old"])
 
     def refuse_once(reader, offsets):

@@ -15,7 +15,7 @@ from finality.core.errors import Disposition, FinalityError, IntegrityFault, Ret
 from finality.core.interfaces import RawRecord, SourcePartition
 from finality.kafka.client.group_reader import KafkaGroupReader, progress_of
 from finality.lab.stack import Stack
-from support.servers.kafka_case import PATIENCE_S, KafkaCase
+from support.servers.kafka_case import TIMEOUT_S, KafkaCase
 from support.waiting import until
 
 
@@ -102,19 +102,22 @@ def test_the_lag_is_reported_while_another_thread_polls(kafka: KafkaCase) -> Non
     one = _Reader(kafka, topic)
     until(lambda: one.reader.poll(1, 0.1), "the first record")
     assert list(one.reader.unread().values()) == [2]
-    consumer, is_inside, may_return = one.reader._consumer, Event(), Event()
+    consumer = one.reader._consumer
+    is_inside = Event()
+    may_return = Event()
 
     def consume(*_):
         is_inside.set()
-        may_return.wait(PATIENCE_S)
+        may_return.wait(TIMEOUT_S)
         return []
 
     one.reader._consumer = busy = Mock(wraps=consumer, consume=consume)
     with ThreadPoolExecutor(1) as pool:
         polled = pool.submit(one.reader.poll, 1, 0.1)
-        assert is_inside.wait(PATIENCE_S)
+        assert is_inside.wait(TIMEOUT_S)
         busy.reset_mock()
-        lag, calls = one.reader.unread(), list(busy.mock_calls)
+        lag = one.reader.unread()
+        calls = list(busy.mock_calls)
         may_return.set()
     assert (list(lag.values()), calls, polled.result()) == ([2], [], [])
     one.reader.close()
@@ -161,7 +164,7 @@ def test_a_batch_that_nobody_can_unpack_is_handed_out_by_its_places(kafka: Kafka
     )
     for _ in range(2):
         packer.produce(topic, bytes(60_000_000), partition=0)
-    assert packer.flush(PATIENCE_S) == 0
+    assert packer.flush(TIMEOUT_S) == 0
     kafka.fill(topic, [b"after"])
     one = _Reader(kafka, topic)
     assert one.take(4) == [b"before", None, None, b"after"]
@@ -210,12 +213,12 @@ def test_without_an_offset_only_records_that_were_never_read_are_a_fault(kafka: 
 def test_a_quiet_transactional_topic_is_read_to_its_end(kafka):
     topic = kafka.topic(1)
     producer = Producer({**kafka.settings.options, "transactional.id": topic})
-    producer.init_transactions(PATIENCE_S)
+    producer.init_transactions(TIMEOUT_S)
     for value, end in ((b"kept", producer.commit_transaction), (b"aborted", producer.abort_transaction)):
         producer.begin_transaction()
         producer.produce(topic, value, partition=0)
-        producer.flush(PATIENCE_S)
-        end(PATIENCE_S)
+        producer.flush(TIMEOUT_S)
+        end(TIMEOUT_S)
     one = _Reader(kafka, topic)
 
     def committed():

@@ -17,7 +17,8 @@ from support.waiting import until
 @pytest.fixture
 def opened(kafka, monkeypatch):
     """The clients that are opened during a test, which has a pool of its own. Nothing in it times out."""
-    names, config = [], connection._config
+    names = []
+    config = connection._config
     pool = idle_consumers._Pool()
     monkeypatch.setattr(connection, "_config", lambda *given: names.append(given[1]) or config(*given))
     monkeypatch.setattr(idle_consumers, "_POOL", pool)
@@ -70,7 +71,7 @@ def test_an_open_connection_does_not_hide_a_broker_that_stands_still(kafka, open
     topic = kafka.topic()
     kafka.fill(topic, [b"a"])
     assert values(kafka, topic) == [b"a"]
-    with kafka.standing_still(broker_pid), pytest.raises(DependencyError):
+    with kafka.suspended(broker_pid), pytest.raises(DependencyError):
         greet(kafka.settings, 1.0)
 
 

@@ -21,7 +21,7 @@ from finality.kafka.client.connection import KafkaSettings
 from finality.kafka.client.read_to_end import end_offsets, read_to_end
 from finality.kafka.setup.create_topics import Applied, KafkaSite, apply, check, read_genesis
 from finality.kafka.setup.topic_plan import new_genesis
-from support.servers.kafka_case import PATIENCE_S, KafkaCase, fresh_name
+from support.servers.kafka_case import TIMEOUT_S, KafkaCase, fresh_name
 
 
 @pytest.fixture(autouse=True)
@@ -42,7 +42,7 @@ def wish(partitions: int = PARTITIONS, active: str = "primary") -> Callable[[], 
 
 def set_up(sites: dict[str, KafkaSite], build: Callable[[], Genesis], sources: Iterable[str] = ()) -> Applied:
     """`apply` with patience."""
-    return apply(sites, build, sources, timeout_s=PATIENCE_S)
+    return apply(sites, build, sources, timeout_s=TIMEOUT_S)
 
 
 def two_sites(kafka: KafkaCase) -> dict[str, KafkaSite]:
@@ -63,7 +63,10 @@ def assert_one_genesis(kafka: KafkaCase, sites: dict[str, KafkaSite], value: byt
         assert read_genesis(site.settings, site.names).value == value
     for partition in range(PARTITIONS):
         first = next(read_to_end(kafka.settings, sites["primary"].names.topic("input"), partition))
-        assert (first.offset, first.key, first.value, list(first.headers)) == (0, None, value, [(KIND, GENESIS)])
+        assert first.offset == 0
+        assert first.key is None
+        assert first.value == value
+        assert list(first.headers) == [(KIND, GENESIS)]
     assert set(end_offsets(kafka.settings, sites["dr"].names.topic("input")).values()) == {0}
 
 
@@ -91,7 +94,7 @@ def test_many_who_set_up_at_once_agree(kafka: KafkaCase) -> None:
     failed: list[BaseException] = []
 
     def one() -> None:
-        together.wait(PATIENCE_S)
+        together.wait(TIMEOUT_S)
         try:
             done.append(set_up(sites, wish()))
         except BaseException as error:
@@ -101,7 +104,7 @@ def test_many_who_set_up_at_once_agree(kafka: KafkaCase) -> None:
     for person in people:
         person.start()
     for person in people:
-        person.join(5 * PATIENCE_S)
+        person.join(5 * TIMEOUT_S)
     assert failed == []
     assert len(done) == 4
     assert len({applied.record.value for applied in done}) == 1
@@ -133,7 +136,8 @@ def test_options_that_contradict_the_genesis_are_refused(kafka: KafkaCase) -> No
 
 
 def test_two_histories_are_never_joined(kafka: KafkaCase) -> None:
-    one, other = two_sites(kafka), two_sites(kafka)
+    one = two_sites(kafka)
+    other = two_sites(kafka)
     set_up(one, wish())
     set_up(other, wish())
     with pytest.raises(IntegrityFault, match="GENESIS_DIFFERS"):
@@ -202,7 +206,7 @@ def alter(kafka: KafkaCase, topic: str, name: str, value: str) -> None:
     """Set one option of a topic."""
     entry = ConfigEntry(name, value, incremental_operation=AlterConfigOpType.SET)
     resource = ConfigResource(ConfigResource.Type.TOPIC, topic, incremental_configs=[entry])
-    kafka.admin.incremental_alter_configs([resource])[resource].result(PATIENCE_S)
+    kafka.admin.incremental_alter_configs([resource])[resource].result(TIMEOUT_S)
 
 
 def test_an_input_with_the_wrong_number_of_partitions_is_refused(kafka: KafkaCase) -> None:

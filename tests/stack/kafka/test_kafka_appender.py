@@ -14,7 +14,7 @@ from finality.core.interfaces import Delivery
 from finality.kafka.client.appender import KafkaAppender, record_bytes
 from finality.kafka.client.connection import KafkaSettings
 from finality.kafka.client.read_to_end import end_offsets, last_records, read_to_end
-from support.servers.kafka_case import PATIENCE_S, KafkaCase
+from support.servers.kafka_case import TIMEOUT_S, KafkaCase
 from support.waiting import until
 
 
@@ -46,7 +46,8 @@ def test_each_append_is_reported_once_with_its_place(kafka: KafkaCase) -> None:
     assert {report.error for report in found} == {""}
     for report in found:
         number = tickets[report.ticket]
-        assert (report.partition, report.offset) == (number % 3, number // 3)
+        assert report.partition == number % 3
+        assert report.offset == number // 3
     for partition in range(3):
         values = [record.value for record in read_to_end(kafka.settings, topic, partition)]
         assert values == [b"%d" % n for n in range(partition, 300, 3)]
@@ -58,7 +59,7 @@ def test_the_original_s_time_can_be_kept(kafka: KafkaCase) -> None:
     topic = kafka.topic()
     appender = kafka.appender(topic)
     appender.append(0, None, b"x", [], timestamp=1_000_000_000_000)
-    assert appender.flush(PATIENCE_S) == 0
+    assert appender.flush(TIMEOUT_S) == 0
     assert [record.timestamp for record in read_to_end(kafka.settings, topic, 0)] == [1_000_000_000_000]
     appender.close()
 
@@ -125,7 +126,7 @@ def test_a_broker_that_stands_still_gives_delivery_errors_and_a_fresh_producer_g
         return [report.error for report in reports(appender, 1)] == [""]
 
     until(lambda: appended(b"second"), "an append")
-    with kafka.standing_still(broker_pid):
+    with kafka.suspended(broker_pid):
         for number in range(50):
             appender.append(0, None, b"%d" % number, [])
         found = reports(appender, 50)
@@ -143,7 +144,7 @@ def test_reset_drops_what_is_in_flight_without_waiting(kafka: KafkaCase, broker_
     appender = kafka.appender(topic)
     appender.append(0, None, b"second", [])
     assert [report.error for report in reports(appender, 1)] == [""]
-    with kafka.standing_still(broker_pid):
+    with kafka.suspended(broker_pid):
         old = [appender.append(0, None, b"old %d" % n * 100, []) for n in range(2_000)]
         assert appender.flush(0.2) > 0
         began = time.monotonic()
@@ -165,7 +166,7 @@ def test_gapless_waits_for_a_broker_that_comes_back_and_skips_nothing(kafka: Kaf
     topic = kafka.topic()
     kafka.fill(topic, [b"first"])
     appender = kafka.appender(topic, gapless=True, message_timeout_s=1, linger_ms=5)
-    with kafka.standing_still(broker_pid):
+    with kafka.suspended(broker_pid):
         for number in range(1_000):
             appender.append(0, None, b"%d" % number, [])
         assert appender.flush(2) > 0

@@ -15,7 +15,7 @@ from finality.kafka.client.read_to_end import last_records, read_to_end
 from finality.kafka.client.reader import KafkaReader
 from finality.kafka.client.transaction import KafkaTransactionSink
 from finality.lab.stack import Stack
-from support.servers.kafka_case import PATIENCE_S, KafkaCase, configure
+from support.servers.kafka_case import TIMEOUT_S, KafkaCase, configure
 from support.servers.kafka_conformance import KafkaConformance
 from support.waiting import until
 
@@ -61,7 +61,7 @@ class BrokerWorld:
         self.look_every(200)
         appender = self.appender(topic)
         appender.append(0, b"d", b"1", ())
-        assert appender.flush(PATIENCE_S) == 0
+        assert appender.flush(TIMEOUT_S) == 0
         appender.close()
 
     def look_every(self, pause_ms: int) -> None:

@@ -12,7 +12,7 @@ from confluent_kafka import Consumer, Producer, TopicPartition
 from finality.core.errors import IntegrityFault, UsageError
 from finality.kafka.client.read_to_end import end_offsets
 from finality.kafka.client.reader import KafkaReader, Start
-from support.servers.kafka_case import PATIENCE_S, KafkaCase, drain
+from support.servers.kafka_case import TIMEOUT_S, KafkaCase, drain
 from support.waiting import until
 
 
@@ -27,9 +27,7 @@ def open_reader(
     kafka: KafkaCase, topic: str, starts: dict[int, Start] | None = None, dense: bool = True
 ) -> KafkaReader:
     """A reader of partition 0, or of what is asked for."""
-    return KafkaReader(
-        kafka.settings, topic, starts or {0: "beginning"}, kafka.clock, dense=dense, timeout_s=PATIENCE_S
-    )
+    return KafkaReader(kafka.settings, topic, starts or {0: "beginning"}, kafka.clock, dense=dense, timeout_s=TIMEOUT_S)
 
 
 def fault_of(reader: KafkaReader) -> IntegrityFault:
@@ -54,7 +52,7 @@ def test_every_record_of_every_partition_comes_once_and_in_order(kafka: KafkaCas
         key = None if number % 7 == 0 else b"k%d" % number
         value = None if number % 11 == 0 else b"v%d" % number
         appender.append(number % 4, key, value, [("h", b"%d" % number), ("h", None)] if number % 3 else [])
-    assert appender.flush(PATIENCE_S) == 0
+    assert appender.flush(TIMEOUT_S) == 0
     reader = open_reader(kafka, topic, {0: "beginning", 1: 0, 2: 17, 3: "beginning"})
     assert [reader.position(partition) for partition in range(4)] == [0, 0, 17, 0]
     records = drain(reader, 20_000 - 17)
@@ -178,10 +176,10 @@ def test_a_hole_is_a_fault_in_a_dense_topic_only(kafka: KafkaCase) -> None:
     topic = kafka.topic()
     kafka.fill(topic, [b"a"])
     producer = Producer({**kafka.settings.options, "transactional.id": topic})
-    producer.init_transactions(PATIENCE_S)
+    producer.init_transactions(TIMEOUT_S)
     producer.begin_transaction()
     producer.produce(topic, b"b", partition=0)
-    producer.commit_transaction(PATIENCE_S)
+    producer.commit_transaction(TIMEOUT_S)
     until(lambda: end_offsets(kafka.settings, topic) == {0: 3}, "its mark, which is written a little later")
     kafka.fill(topic, [b"c"])
     loose = open_reader(kafka, topic, dense=False)
@@ -268,7 +266,7 @@ def test_a_broker_that_stands_still_is_silence_and_then_goes_on(kafka: KafkaCase
     kafka.fill(topic, [b"%d" % n for n in range(5)])
     reader = open_reader(kafka, topic)
     drain(reader, 5)
-    with kafka.standing_still(broker_pid):
+    with kafka.suspended(broker_pid):
         stopped = time.monotonic()
         while time.monotonic() - stopped < 2:
             assert reader.poll(10, 0.1) == []
@@ -293,13 +291,15 @@ def test_a_commit_marker_at_the_end_is_no_stall(kafka, monkeypatch):
     monkeypatch.setattr("finality.kafka.client.reader._FIRST_PATIENCE_NS", 10**9)
     topic = kafka.topic()
     producer = Producer({**kafka.settings.options, "transactional.id": topic})
-    producer.init_transactions(PATIENCE_S)
+    producer.init_transactions(TIMEOUT_S)
     producer.begin_transaction()
     producer.produce(topic, b"committed", partition=0)
-    producer.commit_transaction(PATIENCE_S)
+    producer.commit_transaction(TIMEOUT_S)
     reader = KafkaReader(kafka.settings, topic, {0: 0}, kafka.clock, "read_committed")
     assert len(drain(reader, 1)) == 1
     client = reader._consumer._own
     later = kafka.clock.monotonic_ns() + 4 * 10**9
     until(lambda: not reader.poll(100, 0.1) and reader.end(0) and reader.end(0).fetched_at > later, "later answers")
-    assert (reader.position(0), reader.end(0).offset, reader._consumer._own) == (1, 2, client)
+    assert reader.position(0) == 1
+    assert reader.end(0).offset == 2
+    assert reader._consumer._own == client

@@ -16,7 +16,7 @@ from finality.kafka.client.read_to_end import (
     read_to_end,
     start_offsets,
 )
-from support.servers.kafka_case import PATIENCE_S, KafkaCase
+from support.servers.kafka_case import TIMEOUT_S, KafkaCase
 from support.waiting import until
 
 
@@ -30,7 +30,7 @@ def _lean(kafka: KafkaCase) -> Iterator[None]:
 def transactional(kafka: KafkaCase, name: str) -> Producer:
     """A transactional producer that is ready to begin."""
     producer = Producer({**kafka.settings.options, "transactional.id": name})
-    producer.init_transactions(PATIENCE_S)
+    producer.init_transactions(TIMEOUT_S)
     return producer
 
 
@@ -52,11 +52,11 @@ def test_ends_that_hold_no_record_are_reached(kafka: KafkaCase) -> None:
     producer = transactional(kafka, topic)
     producer.begin_transaction()
     producer.produce(topic, b"kept", partition=0)
-    producer.commit_transaction(PATIENCE_S)
+    producer.commit_transaction(TIMEOUT_S)
     producer.begin_transaction()
     producer.produce(topic, b"dropped", partition=0)
-    assert producer.flush(PATIENCE_S) == 0
-    producer.abort_transaction(PATIENCE_S)
+    assert producer.flush(TIMEOUT_S) == 0
+    producer.abort_transaction(TIMEOUT_S)
     until(lambda: end_offsets(kafka.settings, topic) == {0: 4}, "both marks, which are written a little later")
     committed = read_to_end(kafka.settings, topic, 0, isolation="read_committed")
     assert [record.value for record in committed] == [b"kept"]
@@ -72,13 +72,13 @@ def test_what_an_open_transaction_holds_back_is_not_there_for_committed_readers(
     producer = transactional(kafka, topic)
     producer.begin_transaction()
     producer.produce(topic, b"open", partition=0)
-    assert producer.flush(PATIENCE_S) == 0
+    assert producer.flush(TIMEOUT_S) == 0
     assert end_offsets(kafka.settings, topic, isolation="read_committed") == {0: 1}
     assert end_offsets(kafka.settings, topic) == {0: 2}
     committed = read_to_end(kafka.settings, topic, 0, isolation="read_committed")
     assert [record.value for record in committed] == [b"before"]
     assert [record.value for record in read_to_end(kafka.settings, topic, 0)] == [b"before", b"open"]
-    producer.abort_transaction(PATIENCE_S)
+    producer.abort_transaction(TIMEOUT_S)
 
 
 @pytest.mark.parametrize(("count", "expected"), [(0, []), (1, [9]), (3, [7, 8, 9]), (50, [4, 5, 6, 7, 8, 9])])
@@ -104,7 +104,8 @@ def test_the_first_record(kafka: KafkaCase) -> None:
 def test_identity_and_absence(kafka: KafkaCase) -> None:
     topic = kafka.topic(partitions=3)
     identity, count = describe(kafka.settings, topic)
-    assert (len(identity), count) == (22, 3)
+    assert len(identity) == 22
+    assert count == 3
     for ask in (describe, end_offsets, start_offsets):
         with pytest.raises(UsageError):
             ask(kafka.settings, "no.such.topic")

@@ -43,7 +43,8 @@ class _Watched:
 
 
 def test_without_source_records_log_time_runs(kafka: KafkaCase) -> None:
-    without_topic, with_topic = _Watched(kafka, PATIENT_S), _Watched(kafka, PATIENT_S)
+    without_topic = _Watched(kafka, PATIENT_S)
+    with_topic = _Watched(kafka, PATIENT_S)
     with_topic.topic()
     for watched in (without_topic, with_topic):
         watched.becomes("")
@@ -64,7 +65,8 @@ def test_an_old_record_holds_log_time_until_its_offset_is_committed(kafka: Kafka
 
 def test_a_reader_that_stands_still_is_noticed_before_the_bound(kafka: KafkaCase) -> None:
     watched = _Watched(kafka, 3600.0)
-    topic, watch = watched.topic(), watched._watch
+    topic = watched.topic()
+    watch = watched._watch
     kafka.fill(topic, [b"a"])
     until(lambda: (watch.held(), watch.stalled()) == ("", {topic}), "a stalled topic")
     watched.stand_at(topic, 1)
@@ -100,7 +102,7 @@ def test_records_that_retention_took_unread_hold_log_time(kafka: KafkaCase) -> N
 def test_brokers_that_do_not_answer_hold_log_time(kafka: KafkaCase, broker_pid: int) -> None:
     watched = _Watched(kafka)
     watched.becomes("")
-    with kafka.standing_still(broker_pid):
+    with kafka.suspended(broker_pid):
         watched.becomes("the position of ingest is unknown")
     watched.becomes("")
 

@@ -23,7 +23,7 @@ from finality.core.quorum.votes import (
 from finality.redis.acl_users import acl_lines, redis_user
 from finality.redis.server_connection import RedisOptions
 from finality.redis.vote_store import RedisVoteStore
-from support.servers.ledger_conformance import VOTERS, LedgerConformance, hash_of, owner, see, vote
+from support.servers.ledger_conformance import VOTERS, LedgerConformance, exchange, hash_of, owner, vote
 from support.servers.redis_servers import RedisServer, flavours
 from support.waiting import until
 
@@ -126,24 +126,24 @@ def test_foreign_content_counts_as_nothing_and_is_written_over(world: RealWorld)
         ProposeWrite(0, Proposal(1, 1, hash_of("a"), 10, hash_of("i"))),
         VoteWrite(0, (vote("r1", 1),), 1),
     )
-    expected = see(ledger, *writes)
+    expected = exchange(ledger, *writes)
     for rubbish in ("", "x", "{}", "[]", "[1,2]", '{"boot":1}', '{"boot":"b","clock":"1","conflict":[],"votes":[7]}'):
         for what in ("lease", "prop", "vote:r1"):
             admin.set(world.key(what), rubbish)
-        assert see(ledger) == PartitionView(None, None, {}), rubbish
-        assert see(ledger, *writes).rows == expected.rows, rubbish
+        assert exchange(ledger) == PartitionView(None, None, {}), rubbish
+        assert exchange(ledger, *writes).rows == expected.rows, rubbish
     for what in ("lease", "prop", "vote:r1"):
         admin.delete(world.key(what))
         admin.rpush(world.key(what), "a list")
-    assert see(ledger) == PartitionView(None, None, {})
-    restored = see(ledger, *writes)
+    assert exchange(ledger) == PartitionView(None, None, {})
+    restored = exchange(ledger, *writes)
     assert (owner(restored), restored.proposal, restored.rows) == (owner(expected), expected.proposal, expected.rows)
 
 
 def test_every_key_expires(world: RealWorld) -> None:
     ledger = world.ledger("r1")
     proposal = Proposal(1, 1, hash_of("a"), 10, hash_of("i"))
-    see(ledger, LeaseWrite(0, "acquire", 60_000), ProposeWrite(0, proposal), VoteWrite(0, (vote("r1", 1),), 1))
+    exchange(ledger, LeaseWrite(0, "acquire", 60_000), ProposeWrite(0, proposal), VoteWrite(0, (vote("r1", 1),), 1))
     admin = world.servers[0].admin()
     keys = admin.keys(f"*{world.names.namespace}:*")
     assert {world.key(what).encode() for what in ("lease", "prop", "vote:r1")} == set(keys)
@@ -160,8 +160,10 @@ def test_flushed_scripts_cost_nothing(world: RealWorld) -> None:
     for clock in range(1, 4):
         proposal = Proposal(clock, clock, hash_of("a"), 10, hash_of("i"))
         writes = (LeaseWrite(0, "acquire", 60_000), ProposeWrite(0, proposal), VoteWrite(0, (), clock))
-        view = see(ledger, *writes)
-        assert (owner(view), view.proposal, view.rows["r1"].clock_ns) == (("r1", "b1"), proposal, clock)
+        view = exchange(ledger, *writes)
+        assert owner(view) == ("r1", "b1")
+        assert view.proposal == proposal
+        assert view.rows["r1"].clock_ns == clock
         admin.script_flush()
 
 
@@ -169,7 +171,7 @@ def test_a_server_that_was_killed_is_missed_and_taken_up_again(make_server: Make
     server = make_server()
     world = RealWorld(server)
     ledger = world.ledger("r1")
-    see(ledger, VoteWrite(0, (vote("r1", 1),), 1))
+    exchange(ledger, VoteWrite(0, (vote("r1", 1),), 1))
     server.kill()
     assert ledger.exchange((), {0: VOTERS}) is None
     assert len(ledger.troubles) == 1
@@ -179,7 +181,7 @@ def test_a_server_that_was_killed_is_missed_and_taken_up_again(make_server: Make
     server.start()
     views = until(lambda: ledger.exchange((), {0: VOTERS}), "exchange after the restart")
     assert views == {0: PartitionView(None, None, {})}
-    assert see(ledger, VoteWrite(0, (vote("r1", 1),), 2)).rows["r1"] == VoterState("r1", "b1", 2, (vote("r1", 1),))
+    assert exchange(ledger, VoteWrite(0, (vote("r1", 1),), 2)).rows["r1"] == VoterState("r1", "b1", 2, (vote("r1", 1),))
     assert ledger.troubles == ()
     world.close()
 
@@ -225,20 +227,22 @@ def test_a_server_is_left_alone_for_four_times_as_long_as_its_failure_took(make_
 
 
 def test_rows_are_the_union_of_two_servers(make_server: MakeServer) -> None:
-    one, two = make_server(), make_server()
+    one = make_server()
+    two = make_server()
     world = RealWorld(one, two)
-    r1, r2 = world.ledger("r1"), world.ledger("r2")
-    see(r1, VoteWrite(0, (vote("r1", 1), vote("r1", 2)), 1))
-    see(r2, VoteWrite(0, (vote("r2", 1),), 1))
+    r1 = world.ledger("r1")
+    r2 = world.ledger("r2")
+    exchange(r1, VoteWrite(0, (vote("r1", 1), vote("r1", 2)), 1))
+    exchange(r2, VoteWrite(0, (vote("r2", 1),), 1))
     one.admin().flushall()
-    see(r1, VoteWrite(0, (vote("r1", 3),), 2))
-    rows = see(r2).rows
+    exchange(r1, VoteWrite(0, (vote("r1", 3),), 2))
+    rows = exchange(r2).rows
     assert {1, 2, 3} == {item.index for item in rows["r1"].votes}
     assert rows["r1"].clock_ns == 2
     assert rows["r2"] == VoterState("r2", "b1", 1, (vote("r2", 1),))
     # What the flushed server forgot, the other one still knows: the voter contradicts itself.
-    see(r1, VoteWrite(0, (vote("r1", 2, "x"),), 3))
-    conflict = see(r2).rows["r1"].conflict
+    exchange(r1, VoteWrite(0, (vote("r1", 2, "x"),), 3))
+    conflict = exchange(r2).rows["r1"].conflict
     assert conflict == Conflict(2, vote("r1", 2), vote("r1", 2, "x"))
     world.close()
 
@@ -247,31 +251,34 @@ def test_rows_are_the_union_of_two_servers(make_server: MakeServer) -> None:
 def test_one_of_two_servers_is_enough(make_server: MakeServer, lost: int) -> None:
     servers = [make_server(), make_server()]
     world = RealWorld(*servers)
-    r1, r2 = world.ledger("r1"), world.ledger("r2")
+    r1 = world.ledger("r1")
+    r2 = world.ledger("r2")
     proposal = Proposal(1, 1, hash_of("a"), 10, hash_of("i"))
-    see(r1, LeaseWrite(0, "acquire", 600_000), ProposeWrite(0, proposal), VoteWrite(0, (vote("r1", 1),), 1))
+    exchange(r1, LeaseWrite(0, "acquire", 600_000), ProposeWrite(0, proposal), VoteWrite(0, (vote("r1", 1),), 1))
     servers[lost].kill()
-    view = see(r2, LeaseWrite(0, "acquire", 600_000), VoteWrite(0, (vote("r2", 1),), 1))
+    view = exchange(r2, LeaseWrite(0, "acquire", 600_000), VoteWrite(0, (vote("r2", 1),), 1))
     assert owner(view) == ("r1", "b1")
     assert view.proposal == proposal
     assert {"r1", "r2"} == set(view.rows)
     assert len(r2.troubles) == 1
     servers[lost].start()
-    until(lambda: see(r2) is not None and not r2.troubles, "the lost server is taken up again")
-    assert {"r1", "r2"} == set(see(r2).rows)
+    until(lambda: exchange(r2) is not None and not r2.troubles, "the lost server is taken up again")
+    assert {"r1", "r2"} == set(exchange(r2).rows)
     world.close()
 
 
 def test_the_lease_is_what_the_first_server_in_order_says(make_server: MakeServer) -> None:
-    one, two = make_server(), make_server()
+    one = make_server()
+    two = make_server()
     world = RealWorld(one, two)
-    r1, r2 = world.ledger("r1"), world.ledger("r2")
-    see(r1, LeaseWrite(0, "acquire", 600_000))
+    r1 = world.ledger("r1")
+    r2 = world.ledger("r2")
+    exchange(r1, LeaseWrite(0, "acquire", 600_000))
     two.admin().flushall()
-    assert owner(see(r2, LeaseWrite(0, "acquire", 600_000))) == ("r1", "b1"), "r2 holds the second one only"
+    assert owner(exchange(r2, LeaseWrite(0, "acquire", 600_000))) == ("r1", "b1"), "r2 holds the second one only"
     one.admin().flushall()
-    assert see(r1).lease is None
-    assert owner(see(r2, LeaseWrite(0, "acquire", 600_000))) == ("r2", "b1")
+    assert exchange(r1).lease is None
+    assert owner(exchange(r2, LeaseWrite(0, "acquire", 600_000))) == ("r2", "b1")
     world.close()
 
 
@@ -295,29 +302,31 @@ def _as(world: RealWorld, replica: str, user: str) -> RedisVoteStore:
 
 
 def test_a_voter_has_all_rights_that_voting_needs(guarded: RealWorld) -> None:
-    r1, r2 = _as(guarded, "r1", "r1"), _as(guarded, "r2", "r2")
+    r1 = _as(guarded, "r1", "r1")
+    r2 = _as(guarded, "r2", "r2")
     r1.check()
     proposal = Proposal(1, 1, hash_of("a"), 10, hash_of("i"))
     for verb in ("acquire", "renew", "acquire", "release", "acquire"):
-        see(r1, LeaseWrite(0, verb, 60_000), ProposeWrite(0, proposal), VoteWrite(0, (vote("r1", 1),), 1))
+        exchange(r1, LeaseWrite(0, verb, 60_000), ProposeWrite(0, proposal), VoteWrite(0, (vote("r1", 1),), 1))
     guarded.servers[0].admin().script_flush()
-    see(r1, VoteWrite(0, (vote("r1", 1),), 1))
-    view = see(r2, LeaseWrite(0, "acquire", 60_000), VoteWrite(0, (vote("r2", 1),), 1))
+    exchange(r1, VoteWrite(0, (vote("r1", 1),), 1))
+    view = exchange(r2, LeaseWrite(0, "acquire", 60_000), VoteWrite(0, (vote("r2", 1),), 1))
     assert owner(view) == ("r1", "b1")
     assert view.proposal == proposal
     assert {"r1", "r2"} == set(view.rows)
 
 
 def test_a_voter_cannot_vote_in_anothers_name(guarded: RealWorld) -> None:
-    honest, thief = _as(guarded, "r2", "r2"), _as(guarded, "r2", "r1")
-    see(honest, VoteWrite(0, (vote("r2", 1),), 1))
+    honest = _as(guarded, "r2", "r2")
+    thief = _as(guarded, "r2", "r1")
+    exchange(honest, VoteWrite(0, (vote("r2", 1),), 1))
     assert thief.exchange((VoteWrite(0, (vote("r2", 1, "x"),), 9),), {0: VOTERS}) is None
     assert "rejected this user" in thief.troubles[0]
-    assert see(honest).rows["r2"] == VoterState("r2", "b1", 1, (vote("r2", 1),))
+    assert exchange(honest).rows["r2"] == VoterState("r2", "b1", 1, (vote("r2", 1),))
 
 
 def test_a_voter_cannot_reach_what_is_not_its_own(guarded: RealWorld) -> None:
-    see(_as(guarded, "r2", "r2"), VoteWrite(0, (vote("r2", 1),), 1))
+    exchange(_as(guarded, "r2", "r2"), VoteWrite(0, (vote("r2", 1),), 1))
     user = redis_user(guarded.names, "primary", "r1")
     client = guarded.servers[0].admin(username=user, password="secret-r1")
     target = guarded.key("vote:r2")

@@ -58,7 +58,8 @@ class ModelRow:
         self.conflict: tuple[int, tuple[str, tuple[object, ...]], tuple[str, tuple[object, ...]]] | None = None
 
     def attest(self, boot: str, clock: int, votes: list[tuple[int, bytes, int, bytes]]) -> None:
-        self.boot, self.clock = boot, clock
+        self.boot = boot
+        self.clock = clock
         for index, *fact in votes:
             new = (boot, tuple(fact))
             old = self.facts.get(index)
@@ -146,7 +147,8 @@ class LedgerMachine(RuleBasedStateMachine):
         assert set(self.rows) == set(view.rows)
         for replica, model in self.rows.items():
             row = view.rows[replica]
-            assert (model.boot, model.clock) == (row.boot, row.clock_ns)
+            assert model.boot == row.boot
+            assert model.clock == row.clock_ns
             assert [(n, *model.facts[n]) for n in model.order] == [_flat(vote) for vote in row.votes]
             assert model.conflict == _flat_conflict(row)
 
@@ -163,7 +165,8 @@ def _flat(vote: Vote) -> tuple[int, str, tuple[object, ...]]:
 def _flat_conflict(row: VoterState) -> object:
     if row.conflict is None:
         return None
-    first, second = _flat(row.conflict.first), _flat(row.conflict.second)
+    first = _flat(row.conflict.first)
+    second = _flat(row.conflict.second)
     return row.conflict.index, first[1:], second[1:]
 
 

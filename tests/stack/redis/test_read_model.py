@@ -30,15 +30,15 @@ from finality.redis.server_connection import RedisOptions
 from finality.redis.vote_store import RedisVoteStore
 from finality.workers.job_table_writer import ReadModelOptions, ReadModelWriter
 from support.cases.workload import Workload, borg_rows
-from support.histories.borg_history import HOME, written
-from support.histories.log_history import MemoryLog, attested_log
+from support.histories.borg_history import HOME, encoded_event
+from support.histories.log_history import MemoryLog, certified_log
 from support.servers.redis_servers import RedisServer, flavours
 from support.waiting import until
 
 PATIENT = RedisOptions(timeout_s=30.0)
 NAMES = Names("readmodel")
 Said = tuple[int, str, str]
-GENESIS, LOG = attested_log([written(event) for event in Workload(borg_rows(1_000)).events])
+GENESIS, LOG = certified_log([encoded_event(event) for event in Workload(borg_rows(1_000)).events])
 
 
 @pytest.fixture(scope="module", params=sorted(flavours()))
@@ -140,7 +140,8 @@ def test_writers_that_take_turns_and_one_that_wakes_up_late_change_nothing(
     late = writer(model(), MemoryLog(LOG[:60]), "late")
     for _ in range(4):
         late.step()  # it has read, and offered a part
-    one, two = writer(model(), MemoryLog(LOG), "one"), writer(model(), MemoryLog(LOG), "two")
+    one = writer(model(), MemoryLog(LOG), "one")
+    two = writer(model(), MemoryLog(LOG), "two")
     reached = place(model())
     while one.behind() or two.behind():
         one.step()
@@ -261,7 +262,8 @@ def test_a_beginning_is_left_to_who_writes_it_until_he_stands_still(model: Calla
     catch_up(third)
     catch_up(second)
     catch_up(first)
-    assert (third.counts["begun"], second.counts["begun"]) == (1, 0)
+    assert third.counts["begun"] == 1
+    assert second.counts["begun"] == 0
     assert said(model()) == {job: row[0] for job, row in wanted(LOG).items()}
 
 
@@ -280,7 +282,8 @@ def test_beyond_its_bound_the_oldest_finished_jobs_leave_and_open_ones_stay(
 ) -> None:
     small = model(jobs=300)
     catch_up(writer(small, MemoryLog(LOG)))
-    there, all_of_them = held(small), wanted(LOG)
+    there = held(small)
+    all_of_them = wanted(LOG)
     opened = {job for job, (said, _) in all_of_them.items() if not said[2]}
     assert 0 < len(opened) < 300 < len(all_of_them)
     assert len(there) == 300

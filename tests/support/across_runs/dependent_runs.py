@@ -1,4 +1,4 @@
-"""Generated histories of a pipeline whose contracts have terms across runs, and what a dry run makes of them."""
+"""Generated histories of a pipeline whose contracts have terms across runs, and their dry-run results."""
 
 from __future__ import annotations
 
@@ -51,12 +51,14 @@ def run(name: str, number: object, start: int, end: int | None, phase: str = "SU
 
 def history(seed: int, first_hour: int, hours: int) -> list[dict]:
     """Events in the order of their times. Runs fail, overrun, overlap, are retried, or are left out."""
-    rng, events = random.Random(seed), []
+    rng = random.Random(seed)
+    events = []
 
     def maybe(name, number, start, minutes, **fields):
         if rng.random() < 0.1:
             return
-        end, phase = start + minutes * MINUTE, "FAILED" if rng.random() < 0.15 else "SUCCEEDED"
+        end = start + minutes * MINUTE
+        phase = "FAILED" if rng.random() < 0.15 else "SUCCEEDED"
         events.extend(run(name, number, start, end, phase, attempt=1, **fields))
         if phase == "FAILED" and rng.random() < 0.5:
             again = end + rng.choice((1, 30)) * MINUTE
@@ -68,7 +70,8 @@ def history(seed: int, first_hour: int, hours: int) -> list[dict]:
         maybe("report", hour, base + 20 * MINUTE, 5, metrics={"rows": str(rng.choice((100, 100, 95, 60)))})
         maybe("mail", hour, base + rng.choice((24, 30, 30, 50)) * MINUTE, 1)
         for request in (f"{hour}a", f"{hour}b"):
-            start, labels = base + rng.randrange(40) * MINUTE, {"request": request}
+            start = base + rng.randrange(40) * MINUTE
+            labels = {"request": request}
             maybe("edge", request, start, 1, labels=labels, metrics={"confidence": rng.choice(("0.5", "0.8", "0.95"))})
             if rng.random() < 0.7:
                 maybe("cloud", request, start + rng.choice((2, 6, 7)) * MINUTE, 1, labels=labels)

@@ -20,7 +20,10 @@ from support.histories.small_partition import Partition
 
 
 class IndexedSite:
-    """It is also the sender's `Link` and clock. log: every input record. error: Kafka's answer to evidence."""
+    """The site also acts as the sender's `Link` and clock.
+
+    log: every input record. error: the error that Kafka returns for evidence.
+    """
 
     has_ticks = True
 
@@ -30,33 +33,37 @@ class IndexedSite:
         for part in self.parts:
             for contract in contracts:
                 assert "error" not in part.command(op="contract", document=json.loads(contract.document))[0]
-        self.took_over = 0  # A failover sets log time back, but not the clock that dates the log's records.
+        self.failover_time = 0  # A failover sets log time back, but not the clock that dates the log's records.
         self._base = open_tables(file, "test")
         self._writer = IndexWriter(self._base, Versions(contracts, fold))
         self.jobs = IndexReader(file)
         self.log: list[tuple[int, bytes, bytes]] = []
         self.in_flight: list[tuple[int, bytes, bytes]] = []
-        self.said: dict[str, dict] = {}
+        self.latest_entries: dict[str, dict] = {}
         self.entries: list[dict] = []
-        self.time, self.error, self._failed = 0, "", {}
+        self.time = 0
+        self.error = ""
+        self._failed = {}
         self.sender: EvidenceSender | None = None
 
     def start_validator(self) -> None:
         self.sender = EvidenceSender(self.jobs, self, self)
 
     def kill_validator(self) -> None:
-        self.sender, self.in_flight = None, []
+        self.sender = None
+        self.in_flight = []
 
     def fold(self, partition: int, kind: bytes, value: bytes) -> None:
         self.log.append((partition, kind, value))
         part = self.parts[partition]
-        first, entries = part.fold.state.index + 1, part.record(kind, value)
+        first = part.fold.state.index + 1
+        entries = part.record(kind, value)
         self.time = max(self.time, part.fold.state.log_time)
         for number, entry in enumerate(entries, first):
             certified = CertifiedEntry(number, part.position, 0, encode(entry), b"", b"", 0, 1, 1, ())
-            if (change := change_of(certified, partition, max(self.time, self.took_over) // 10**6)) is not None:
+            if (change := change_of(certified, partition, max(self.time, self.failover_time) // 10**6)) is not None:
                 self._writer.write([change], {})
-                self.said[entry["job"]] = entry
+                self.latest_entries[entry["job"]] = entry
                 self.entries.append(entry)
                 if self.sender is not None:
                     self.sender.notice([change.said])

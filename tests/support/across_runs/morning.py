@@ -18,7 +18,7 @@ from finality.features.contracts.apply import Applied
 from finality.runtime.telemetry.http_endpoints import Address
 from support.across_runs.dependent_runs import MINUTE, SECOND, contract, key, run
 from support.across_runs.indexed_site import IndexedSite
-from support.api.api_case import given_of
+from support.api.api_case import api_dependencies
 from support.api.gate_case import GateCase
 
 DAY = 1440 * MINUTE
@@ -33,7 +33,7 @@ SPECS = {
 MINUTES = (10, 11, 9, 10, 80, 85, 10)  # of the earlier imports; a report takes 20
 
 
-class Morning(IndexedSite):
+class MorningPipelineSite(IndexedSite):
     """`today` is the time at which today's runs are due."""
 
     def __init__(self, folder: Path, today: int, **specs: dict) -> None:
@@ -59,15 +59,16 @@ class Morning(IndexedSite):
         return Visitor("other", "viewer", frozenset({"other"})) if "x-other" in headers else EVERYBODY
 
     def app(self):
-        changes, applied = Changes(), [Applied(one, 1) for one in self.applied]
+        changes = Changes()
+        applied = [Applied(one, 1) for one in self.applied]
         changes.begin("ab", {0: 0})
-        given = given_of(self.jobs, changes, contracts=lambda: applied, ticks=lambda: True)
+        given = api_dependencies(self.jobs, changes, contracts=lambda: applied, ticks=lambda: True)
         return build_app(given, self, [alert_routes(self, Listing()), session_routes(GateCase(is_local=True).gate)])
 
 
-def slow_morning(folder: Path) -> Morning:
+def slow_morning(folder: Path) -> MorningPipelineSite:
     """Today's import has been running for half an hour, and the report waits for it."""
-    site = Morning(folder, time.time_ns() - 30 * MINUTE)
+    site = MorningPipelineSite(folder, time.time_ns() - 30 * MINUTE)
     site.send_all(run("import", "today", site.today, None))
     site.queue("report")
     return site

@@ -4,7 +4,7 @@ from support.across_runs.dependent_runs import MINUTE, SECOND, contract
 from support.across_runs.watched_site import HOUR, MIDNIGHT, WatchedSite
 
 TEAMS = ("webhook", "a", "b")
-FATES = {f"{team}-{number}": ("FAILED", "SKIPPED", "")[number % 3] for team in TEAMS for number in range(10)}
+FINAL_PHASES = {f"{team}-{number}": ("FAILED", "SKIPPED", "")[number % 3] for team in TEAMS for number in range(10)}
 
 
 def _contract(name, minute, team, upstream=""):
@@ -24,19 +24,19 @@ def _level(name):
 class PipelineDay(WatchedSite):
     def __init__(self, folder, monkeypatch):
         contracts = [_contract("import", 0, "webhook")]
-        for name in FATES:
+        for name in FINAL_PHASES:
             upstream = "import" if _level(name) == 1 else f"a-{int(name[-1]) // 4}"
             contracts.append(_contract(name, 2 * _level(name), name[:-2], upstream))
         super().__init__(folder, monkeypatch, contracts)
 
     def bad_morning(self):
         """The import fails at 02:00. Its dependants fail, are skipped or never start. This returns at 02:59."""
-        for name in ("import", *sorted(FATES, key=_level)):  # Every series has run before.
+        for name in ("import", *sorted(FINAL_PHASES, key=_level)):  # Every series has run before.
             self.run(name)
-        self._morning(2, {"import": "FAILED", **FATES}, 55)
+        self._morning(2, {"import": "FAILED", **FINAL_PHASES}, 55)
 
     def good_morning(self):
-        self._morning(3, dict.fromkeys(("import", *FATES), "SUCCEEDED"), 2)
+        self._morning(3, dict.fromkeys(("import", *FINAL_PHASES), "SUCCEEDED"), 2)
 
     def _morning(self, hour, fates, minutes):
         self.until(MIDNIGHT + hour * HOUR)

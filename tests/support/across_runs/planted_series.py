@@ -10,12 +10,12 @@ from zoneinfo import ZoneInfo
 from finality.core.event import Event
 
 DAY = 86_400
-BEGIN = datetime(2026, 3, 2, tzinfo=UTC).timestamp()  # The clocks change on 8 and 29 March, and on 5 April.
+START = datetime(2026, 3, 2, tzinfo=UTC).timestamp()  # The clocks change on 8 and 29 March, and on 5 April.
 ZONES = ("UTC", "Europe/Zurich", "America/Chicago", "Asia/Tokyo")
 KINDS = ("daily", "weekdays", "twice", "daily", "weekdays", "office", "interval", "irregular", "weekly", "six-hourly")
 
 
-class Planted(NamedTuple):
+class GeneratedSeries(NamedTuple):
     name: str
     kind: str
     zone: str
@@ -29,7 +29,7 @@ class Planted(NamedTuple):
         hours = {"twice": (hour, (hour + 9) % 24), "office": range(9, 14), "six-hourly": range(3, 24, 6)}
         days = {"weekdays": range(5), "office": range(5), "weekly": (self.minute % 7,)}.get(self.kind, range(7))
         midnight = datetime(2026, 2, 27, tzinfo=ZoneInfo(self.zone))
-        dates = [midnight + timedelta(days) for days in range(int((last - BEGIN) // DAY) + 6)]
+        dates = [midnight + timedelta(days) for days in range(int((last - START) // DAY) + 6)]
         times = [
             date.replace(hour=one, minute=minute).timestamp()
             for date in dates
@@ -58,18 +58,20 @@ class Planted(NamedTuple):
             if rng.random() < faults:
                 continue
             took = self.usual * rng.lognormvariate(0, 0.15) * (10 if rng.random() < faults else 1)
-            begun, end = str(int(start) * 10**9), str(int(start + took) * 10**9)
-            job, rows = f"default/canonical/default/run/{self.name}-{begun}", str(int(rng.gauss(5000, 300)))
+            begun = str(int(start) * 10**9)
+            end = str(int(start + took) * 10**9)
+            job = f"default/canonical/default/run/{self.name}-{begun}"
+            rows = str(int(rng.gauss(5000, 300)))
             times = {"created": begun, "start": begun, "at": end, "end": end}
             events.append(Event(job=job, series=self.name, phase="SUCCEEDED", metrics={"rows": rows}, **times))
         return events
 
 
-def planted(count: int) -> list[Planted]:
+def generate_series(count: int) -> list[GeneratedSeries]:
     """No time is near 02:00, where schedulers disagree about clock changes."""
     rng = random.Random(1)
     return [
-        Planted(
+        GeneratedSeries(
             f"job-{number}",
             KINDS[number % len(KINDS)],
             rng.choice(ZONES),

@@ -32,20 +32,21 @@ from finality.site.audit.actor import actor
 from finality.site.audit.control_tail import GivenCommand
 from support.across_runs.dependent_runs import MINUTE, SECOND, contract, run
 from support.across_runs.indexed_site import IndexedSite
-from support.api.api_case import given_of
+from support.api.api_case import api_dependencies
 from support.api.gate_case import GateCase
 
-HOUR, DAY = 60 * MINUTE, 24 * 60 * MINUTE
+HOUR = 60 * MINUTE
+DAY = 24 * 60 * MINUTE
 
 
-class AtOnce(Executor):
+class InlineExecutor(Executor):
     def submit(self, work):
         future = Future()
         future.set_result(work())
         return future
 
 
-class RollingSite(IndexedSite):
+class RolloutTestSite(IndexedSite):
     """It has one contract, `load`. It can stand in for the module `time`."""
 
     def __init__(self, folder, spec, start):
@@ -66,7 +67,7 @@ class RollingSite(IndexedSite):
         for given in self.given:
             self.ledger.take(given)
         parts = RolloutSite(self.jobs, self.ledger.standing, self.give, lambda contract, now: now)
-        self.controller = RolloutController(parts, self.notes, self, AtOnce())
+        self.controller = RolloutController(parts, self.notes, self, InlineExecutor())
 
     def give(self, build):
         if self.is_denied:
@@ -114,19 +115,21 @@ class RollingSite(IndexedSite):
 @contextmanager
 def served_rollout(folder):
     """The real API in the first step of a stricter version, with one outdated consumer of the bundle."""
-    with closing(RollingSite(folder, {"settle": "none"}, time.time_ns())) as site:
+    with closing(RolloutTestSite(folder, {"settle": "none"}, time.time_ns())) as site:
         site.start({"settle": "none", "limits": {"runTime": "5m"}}, tolerance=2)
         site.tick(time.time_ns())
         site.load(120, slow=3, failed=6)
         site.wait(MINUTE)
-        labels, noted, changes = {"app": "<b>billing"}, NoteStore(), Changes()
+        labels = {"app": "<b>billing"}
+        noted = NoteStore()
+        changes = Changes()
         consumer = BundleConsumer(
             tenant="default", id="5f1c9a7e", by="w", labels=labels, revision="0a", error="", seen_ms=site.time // 10**6
         )
         site.notes.say(note_key(CONSUMERS.kind, "default/a"), msgspec.to_builtins(consumer), site.time)
         noted.take(site.notes, site.time)
         changes.begin("ab", {0: 0})
-        given = given_of(
+        given = api_dependencies(
             site.jobs,
             changes,
             noted=noted,

@@ -1,4 +1,4 @@
-"""What the alerts, the status and the report of a `WatchedSite` say about the series `db`."""
+"""The alerts, the status and the report that a `WatchedSite` produces for the series `db`."""
 
 from types import SimpleNamespace
 from unittest.mock import patch
@@ -10,7 +10,7 @@ from finality.site.contract_changes import ContractHistory
 from support.across_runs.watched_site import DAY, MIDNIGHT
 
 
-def counted(site):
+def report_categories(site):
     """The categories of a report that is made once the reports in transit have arrived."""
     inputs = SimpleNamespace(facts=SimpleNamespace(excuse=lambda run: None), contracts=ContractHistory({}))
     versions = {one.version: one for one in site._contracts}
@@ -21,5 +21,5 @@ def counted(site):
         return sorted(run.category for run in (*runs.others(), *runs.plain()))
 
 
-def seen(site):
-    return site.sent(), site.series("db").status, counted(site)
+def alerts_status_and_report(site):
+    return site.sent(), site.series("db").status, report_categories(site)

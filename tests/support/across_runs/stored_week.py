@@ -15,12 +15,12 @@ from finality.api.http.serve import Server
 from finality.features.contracts.apply import Applied
 from finality.runtime.telemetry.http_endpoints import Address
 from support.across_runs.dependent_runs import MINUTE
-from support.across_runs.morning import Morning
-from support.api.api_case import given_of
+from support.across_runs.morning import MorningPipelineSite
+from support.api.api_case import api_dependencies
 from support.api.gate_case import GateCase
 
 
-class StoredWeek(Morning):
+class StoredWeek(MorningPipelineSite):
     def __init__(self, folder: Path, **specs: dict) -> None:
         limited = {"import": {"limits": {"runTime": "1h"}, "deadline": "6h"}}
         super().__init__(folder, time.time_ns() - 30 * MINUTE, **limited, **specs)
@@ -36,7 +36,7 @@ class StoredWeek(Morning):
         changes = Changes()
         changes.begin("ab", {0: 0})
         answers = {"contracts": lambda: [Applied(one, 1) for one in self.applied], "apply": self.apply}
-        given = given_of(self.jobs, changes, ticks=lambda: True, **answers)
+        given = api_dependencies(self.jobs, changes, ticks=lambda: True, **answers)
         return build_app(given, self, [session_routes(GateCase(is_local=True).gate)])
 
 

@@ -24,7 +24,8 @@ from support.across_runs.dependent_runs import MINUTE, SECOND, run
 from support.across_runs.indexed_site import IndexedSite
 from support.api.alert_case import AlertCase
 
-HOUR, DAY = 60 * MINUTE, 24 * 60 * MINUTE
+HOUR = 60 * MINUTE
+DAY = 24 * 60 * MINUTE
 MIDNIGHT = 20_000 * DAY
 
 
@@ -34,8 +35,9 @@ class WatchedSite(IndexedSite):
     def __init__(self, folder, monkeypatch, contracts, fold=FOLD_VERSION):
         super().__init__(folder / "index", contracts, 1, fold=fold)
         self.kafka, self.names, self.genesis = None, Names(), SimpleNamespace(partitions=1)
-        self.case, self._count = AlertCase("webhook"), 0
-        self.removed_at = 0  # when alerting takes all contracts to have been removed
+        self.case = AlertCase("webhook")
+        self._count = 0
+        self.removed_at = 0  # the time at which alerting considers all contracts removed
         self._stored = []  # the time of each input record
         self.tick(MIDNIGHT)
         sender = SimpleNamespace(send=self.send_events, close=list)
@@ -50,7 +52,8 @@ class WatchedSite(IndexedSite):
         """Kill alerting, and start it again with these further receivers."""
         self.case.receivers |= receivers
         self.case.restart()
-        named, alerting = {one.name: one for one in self._contracts}, self.case.alerting
+        named = {one.name: one for one in self._contracts}
+        alerting = self.case.alerting
         self.problems = Problems(
             self.jobs,
             alerting,
@@ -113,7 +116,7 @@ class WatchedSite(IndexedSite):
             self.problems.step()
 
     def sent(self):
-        """The cause of each opening and the reason of each ending since the last call."""
+        """The cause of each opened alert and the reason for each closed one since the last call."""
         self.budgets.watch(self._contracts)
         self.budgets.step()
         self.case.run(5_000, 1_000)
@@ -132,7 +135,9 @@ class WatchedSite(IndexedSite):
 
     def missed(self):
         """The series, host and day of each missed slot."""
-        rows = [self.jobs.job(job).said for job, row in self.said.items() if row.get("reason") == "NEVER_BEGAN"]
+        rows = [
+            self.jobs.job(job).said for job, row in self.latest_entries.items() if row.get("reason") == "NEVER_BEGAN"
+        ]
         return [(row.group, *row.labels.values(), (int(row.slot) - MIDNIGHT) // DAY) for row in rows]
 
     def tick(self, time):

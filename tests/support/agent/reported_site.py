@@ -31,7 +31,7 @@ from finality.index.tables import open_tables
 from finality.index.write_index import IndexWriter, change_of
 from finality.runtime.telemetry.http_endpoints import Address
 from finality.sources.registry import source_by_name
-from support.api.api_case import given_of
+from support.api.api_case import api_dependencies
 from support.api.gate_case import GateCase
 from support.histories.small_partition import BASE, Partition
 
@@ -42,16 +42,22 @@ class ReportedSite:
     """token: a producer's, for all tenants. is_down: Kafka accepts no events. entries: all that the fold produced."""
 
     def __init__(self, folder: Path, by_root=(), is_local=False, **parameters) -> None:
-        self.access, self.partition, self.is_down = GateCase(is_local=is_local), Partition(None, 4, **parameters), False
+        self.access = GateCase(is_local=is_local)
+        self.partition = Partition(None, 4, **parameters)
+        self.is_down = False
         self.token = "" if is_local else self.access.add("producer", None).text
         self.entries: list[CertifiedEntry] = []
         self._contracts: list[Applied] = []
-        self._lock, file = threading.Lock(), folder / "index.sqlite"
-        self._writer, self.jobs = IndexWriter(open_tables(file, "test")), IndexReader(file)
-        gate, changes = self.access.gate, Changes()
+        self._lock = threading.Lock()
+        file = folder / "index.sqlite"
+        self._writer = IndexWriter(open_tables(file, "test"))
+        self.jobs = IndexReader(file)
+        gate = self.access.gate
+        changes = Changes()
         changes.begin("ab", {0: 0})
         known = {"contracts": lambda: self._contracts, "noted": gate.noted, "say": gate.say, "history": self._history}
-        given, admission = given_of(self.jobs, changes, **known), Admission(gate, self, RateBuckets({}))
+        given = api_dependencies(self.jobs, changes, **known)
+        admission = Admission(gate, self, RateBuckets({}))
         more = [agent_routes(given, admission, by_root), script_routes(admission, None), session_routes(gate)]
         self.app = build_app(given, gate, [*more, alert_routes(gate, Listing())])
         self._server = None
@@ -90,7 +96,7 @@ class ReportedSite:
         return [one for record in records if part in record.job for one in record.decisions]
 
     def actions(self, part: str) -> list[str]:
-        """The same, as words."""
+        """The same decisions as short texts."""
         return [f"{'would ' * one.advised}{one.action}" for one in self.decisions(part)]
 
     async def send(self, source, records) -> None:

@@ -24,14 +24,14 @@ __all__ = ["MB", "PYTHON", "UNIT", "RunningAgent", "Sandbox"]
 
 MB = 1 << 20
 PYTHON = (sys.executable, "-S", "-c")
-MOUNTED = Path("/sys/fs/cgroup")
-ROLES = ("unified", "memory", "cpu", "cpuacct", "cpuset", "freezer", "blkio")
+CGROUP_ROOT = Path("/sys/fs/cgroup")
+CONTROLLERS = ("unified", "memory", "cpu", "cpuacct", "cpuset", "freezer", "blkio")
 _FINALITY = (sys.executable, "-m", "finality")
 UNIT = ROOT / "deploy" / "systemd" / "finality-agent.service"
 _CAPABILITIES = ",+".join(re.findall(r"CAP_(\w+)", UNIT.read_text())).lower()
 _AS_THE_UNIT = ("setpriv", "--no-new-privs", "--inh-caps=-all", f"--bounding-set=-all,+{_CAPABILITIES}")
 _ENTER = 'for file in $ENTER; do echo $$ > "$file" || exit 99; done; exec "$@"'
-_LONGEST_S = "240"
+_TIMEOUT_S = "240"
 
 
 class RunningAgent:
@@ -43,16 +43,16 @@ class RunningAgent:
             self.process = subprocess.Popen(words, env=variables, stderr=file, stdin=subprocess.DEVNULL)
 
     @property
-    def said(self) -> str:
+    def output(self) -> str:
         return self._log.read_text()
 
     def wait_until_started(self) -> None:
-        until(lambda: "watches the node" in self.said or self.process.poll() is not None, "the agent")
-        assert self.process.poll() is None, self.said
+        until(lambda: "watches the node" in self.output or self.process.poll() is not None, "the agent")
+        assert self.process.poll() is None, self.output
 
     def metric(self, name: str) -> float:
         """The sum over all labels."""
-        with urlopen(re.search(r"http://\S+/metrics", self.said)[0], timeout=30) as page:
+        with urlopen(re.search(r"http://\S+/metrics", self.output)[0], timeout=30) as page:
             families = text_string_to_metric_families(page.read().decode())
         return sum(row.value for family in families for row in family.samples if row.name == name)
 
@@ -66,8 +66,11 @@ class Sandbox:
 
     def __init__(self, folder: Path, url: str, token: str, memory: int = 1024 * MB, cores: int = 1) -> None:
         assert os.geteuid() == 0, "the tests of the agent create cgroups, which needs root"
-        assert all((MOUNTED / role).is_dir() for role in ROLES), "these tests need cgroup v1 with a v2 hierarchy"
-        self.folder, self.name = folder, f"finality-test-{secrets.token_hex(6)}"
+        assert all((CGROUP_ROOT / role).is_dir() for role in CONTROLLERS), (
+            "these tests need cgroup v1 with a v2 hierarchy"
+        )
+        self.folder = folder
+        self.name = f"finality-test-{secrets.token_hex(6)}"
         self.cores = sorted(os.sched_getaffinity(0))[-cores:]
         self.variables = {"PATH": os.environ["PATH"], "FINALITY_URL": url, "FINALITY_TOKEN": token}
         self.variables |= {"FINALITY_AGENT": f"{folder}/sock", "FINALITY_SPOOL": f"{folder}/spool"}
@@ -87,21 +90,21 @@ class Sandbox:
         return self
 
     def file(self, role: str, path: str = "") -> Path:
-        return MOUNTED / role / self.name / path
+        return CGROUP_ROOT / role / self.name / path
 
     def create(self, path: str) -> None:
-        for role in ROLES:
+        for role in CONTROLLERS:
             self.file(role, path).mkdir(exist_ok=True)
         self.file("cpuset", path).joinpath("cpuset.cpus").write_text(",".join(map(str, self.cores)))
-        self.file("cpuset", path).joinpath("cpuset.mems").write_text((MOUNTED / "cpuset/cpuset.mems").read_text())
+        self.file("cpuset", path).joinpath("cpuset.mems").write_text((CGROUP_ROOT / "cpuset/cpuset.mems").read_text())
 
     def remove(self, path: str) -> bool:
         """Remove a cgroup with its descendants, and return whether it is gone."""
-        for role in ROLES:
+        for role in CONTROLLERS:
             for folder, _, _ in os.walk(self.file(role, path), topdown=False):
                 with suppress(OSError):
                     os.rmdir(folder)
-        return not any(self.file(role, path).exists() for role in ROLES)
+        return not any(self.file(role, path).exists() for role in CONTROLLERS)
 
     def limit_jobs(self, memory: int) -> None:
         """Limit the memory of all jobs of `finality exec` together."""
@@ -132,7 +135,7 @@ class Sandbox:
 
     def start(self, *command: str, cgroup: str = "callers", variables=(), **options) -> subprocess.Popen:
         """A process in one of the sandbox's cgroups."""
-        files = " ".join(str(self.file(role, cgroup) / "cgroup.procs") for role in ROLES)
+        files = " ".join(str(self.file(role, cgroup) / "cgroup.procs") for role in CONTROLLERS)
         options = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "stderr": subprocess.PIPE} | options
         given = {**self.variables, "ENTER": files, **dict(variables)}
         words = ["sh", "-c", _ENTER, "sh", *command]
@@ -141,7 +144,7 @@ class Sandbox:
 
     def exec(self, name: str, *command: str) -> subprocess.Popen:
         """A command under `finality exec`, with a timeout."""
-        return self.start(*_FINALITY, "exec", "--name", name, "--timeout", _LONGEST_S, "--", *command)
+        return self.start(*_FINALITY, "exec", "--name", name, "--timeout", _TIMEOUT_S, "--", *command)
 
     def mount(self, name: str, kind: str, options: str = "rw") -> Path:
         """Mount a file system in the sandbox's folder, until it is closed."""

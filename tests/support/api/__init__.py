@@ -1,1 +1,1 @@
-"""Cases of whatever answers people and programs: the API, alerts, orders, fleets."""
+"""Test harnesses for the API, alerts, action requests and fleets."""

@@ -1,4 +1,4 @@
-"""Alerts on jobs with real receivers, and a clock that the test moves: so a minute costs nothing."""
+"""Job alerts with real receivers and a fake clock, so that tests do not wait for real time to pass."""
 
 from __future__ import annotations
 
@@ -23,7 +23,8 @@ from support.web.alert_receivers import (
 
 __all__ = ["HOUR", "KINDS", "MINUTE", "AlertCase", "open_many", "problem"]
 
-MINUTE, HOUR = 60_000, 3_600_000
+MINUTE = 60_000
+HOUR = 3_600_000
 ROUTING_KEY = "0123456789abcdef" * 2
 KINDS: Mapping[str, Callable[[Callable[[], int]], Receiver]] = {
     "pagerduty": PagerDutyServer,
@@ -36,7 +37,10 @@ PATHS = {"pagerduty": "/v2/enqueue", "slack": "/services/T0/B0/long-secret", "we
 
 
 class AlertCase:
-    """now: ms UTC. servers: by kind; each is a receiver of that name, told of everything unless `options` says less."""
+    """Alerting with one receiver of each given kind.
+
+    now: ms UTC. servers: the receivers by kind. Each one gets every notification unless `options` filters them.
+    """
 
     def __init__(self, *kinds: str, **options: object) -> None:
         self.now = 1_750_000_000_000
@@ -58,7 +62,7 @@ class AlertCase:
         return self.now * 10**6
 
     def begin(self) -> Alerting:
-        """A process that knows the notes only."""
+        """Create an alerting process whose only state is the stored notes."""
         options = AlertOptions("https://finality.example.com", (), "1h", self.receivers)
         return Alerting(options, self.kept, self)
 
@@ -68,20 +72,22 @@ class AlertCase:
         outbox.end(list(outbox.misses.find("failing", (tenant, series, ""))), "recovered", self.now)
 
     def restart(self, **options: object) -> None:
-        """The process is killed, and another one begins. options: other ones of all receivers."""
+        """Kill the process and start a new one. options: new settings for all receivers."""
         self.receivers = {name: structs.replace(row, **options) for name, row in self.receivers.items()}
         self._killed.append(self.alerting)
         self.kept = self.kept.read_again(self.wall_ns())
         self.alerting = self.begin()
 
     def lose_responses(self) -> None:
-        """Let outstanding requests arrive, and drop their responses. Otherwise the threads of a "killed" process could
-        deliver them hours later by this clock."""
+        """Let outstanding requests arrive, and drop their responses.
+
+        Otherwise the threads of a "killed" process could deliver them hours later by the fake clock.
+        """
         for line in self.alerting._lines:
             line.take({}, self.now, 30 if line.is_sending else 0)
 
     def settle(self) -> None:
-        """All that is due at this moment is sent and answered."""
+        """Send every notification that is due now, and wait for the responses."""
 
         def is_done() -> bool:
             self.alerting.step()
@@ -90,7 +96,7 @@ class AlertCase:
         until(is_done, "answers of the receivers")
 
     def run(self, span: int, step: int = 1_000) -> None:
-        """Let so much time pass, in ms."""
+        """Advance the clock by `span` ms."""
         end = self.now + span
         self.settle()
         while self.now < end:
@@ -98,7 +104,7 @@ class AlertCase:
             self.settle()
 
     def close(self) -> None:
-        """End everything."""
+        """Stop all alerting processes and receivers."""
         for server in self.servers.values():
             server.release()
         for alerting in (self.alerting, *self._killed):
@@ -108,7 +114,7 @@ class AlertCase:
 
 
 def problem(number: int, at: int, cause: str = "VIOLATED", **more: object) -> Problem:
-    """A job of acme's contract nightly lacks accuracy. at: ms UTC."""
+    """A job of acme's contract `nightly` that missed its required accuracy. at: ms UTC."""
     given = {
         "job": f"acme/canonical/nightly/training/model-{number}",
         "owed": {"metrics.accuracy": ">= 0.92"},

@@ -1,4 +1,4 @@
-"""The API in this process, on an index that was fed from a log which the real fold made. No server is needed."""
+"""The API in this process, on an index built from a log that the real fold produced. No server is needed."""
 
 from __future__ import annotations
 
@@ -25,13 +25,13 @@ from finality.old_names.given import Given
 from finality.site.jobs import speaks_of
 from finality.sources.base import SourceSettings
 from finality.sources.canonical import Canonical
-from support.histories.borg_history import HOME, Written, written
-from support.histories.log_history import MemoryLog, attested_log
+from support.histories.borg_history import HOME, EncodedEvent, encoded_event
+from support.histories.log_history import MemoryLog, certified_log
 
-__all__ = ["FIRST_MS", "ApiCase", "given_of", "model_events"]
+__all__ = ["FIRST_MS", "ApiCase", "api_dependencies", "model_events"]
 
 DATA = files("finality") / "data"
-FIRST_MS = 1_772_000_000_000  # when the first log record was written; each later one a second after
+FIRST_MS = 1_772_000_000_000  # the timestamp of the first log record; records are one second apart
 CONTRACT = {
     "apiVersion": "finality.dev/v1alpha1",
     "kind": "StatefulJob",
@@ -44,15 +44,15 @@ CONTRACT = {
 }
 
 
-def model_events() -> list[Written]:
-    """The nightly model runs that are shipped."""
+def model_events() -> list[EncodedEvent]:
+    """The events of the nightly model runs that ship with the package."""
     source = Canonical(SourceSettings())
     rows = (DATA / "models.ndjson").read_bytes().splitlines()
-    return [written(event) for row in rows for event in source.map(row, ()).events]
+    return [encoded_event(event) for row in rows for event in source.map(row, ()).events]
 
 
-def given_of(jobs: IndexReader, changes: Changes, **what: Any) -> Given:
-    """An index of jobs, and a site without anything else. what: answers that differ, by their names in `Given`."""
+def api_dependencies(jobs: IndexReader, changes: Changes, **what: Any) -> Given:
+    """The API's dependencies: a job index and an otherwise empty site. what: overrides for fields of `Given`."""
     nothing = {
         "site": "primary",
         "history": lambda key, partition: (partition, []),
@@ -71,29 +71,31 @@ def given_of(jobs: IndexReader, changes: Changes, **what: Any) -> Given:
 
 
 class ApiCase:
-    """An API whose visitor is named by the header `x-who`. what: answers that a test hands in, by their names in
-    `Given`. more: further routes. contract: rules from the beginning."""
+    """An API that identifies its caller by the header `x-who`.
+
+    what: overrides for fields of `Given`. more: additional routes. contract: applies from the start of the log.
+    """
 
     def __init__(
         self,
         folder: Path,
-        events: Iterable[Written],
+        events: Iterable[EncodedEvent],
         each: int = 5,
         more: Sequence[Any] = (),
         contract: object = CONTRACT,
         **what: Any,
     ) -> None:
-        self.genesis, records = attested_log(events, each, contract)
+        self.genesis, records = certified_log(events, each, contract)
         self.records = [msgspec.structs.replace(row, timestamp=FIRST_MS + row.offset * 1000) for row in records]
         self.path = folder / "index.sqlite"
         self.changes = Changes()
         self.visitors: dict[str, Visitor] = {"": EVERYBODY}
         self.log = MemoryLog([])
         views = {0: LogView(self.genesis, 0, HOME)}
-        self.follower = LogFollower(IndexWriter(open_tables(self.path, "h")), views, self.log, self._tell)
+        self.follower = LogFollower(IndexWriter(open_tables(self.path, "h")), views, self.log, self._on_changes)
         self.jobs = IndexReader(self.path)
         self.changes.begin("ab", {0: 0})
-        given = given_of(self.jobs, self.changes, **{"history": self.history, **what})
+        given = api_dependencies(self.jobs, self.changes, **{"history": self.history, **what})
         self.app = build_app(given, self, more)
 
     def visitor(self, headers: Mapping[str, str], cookies: Mapping[str, str]) -> Visitor | None:
@@ -101,7 +103,7 @@ class ApiCase:
         return self.visitors.get(headers.get("x-who", ""))
 
     def read(self, upto: int | None = None) -> None:
-        """Have the index follow the log, up to so many records."""
+        """Index the first `upto` log records, or all of them."""
         self.log.records = self.records[:upto]
         while self.follower.step(0):
             pass
@@ -112,20 +114,20 @@ class ApiCase:
         return [entry for record in self.records for entry in view.read(record)]
 
     def history(self, key: str, partition: int) -> tuple[int, list[CertifiedEntry]]:
-        """As a site has it."""
+        """The certified entries of a job, in the form that a real site returns."""
         name = f'"job":"{key}"'.encode()
         return 0, [entry for entry in self.entries() if speaks_of(entry, name)]
 
     @contextmanager
     def client(self) -> Iterator[TestClient[Any]]:
-        """Asks the app without a network."""
+        """Yield a client that calls the app without a network."""
         with TestClient(self.app, raise_server_exceptions=False) as client:
             yield client
 
     def close(self) -> None:
-        """Free the file."""
+        """Close the index."""
         self.follower.close()
         self.jobs.close()
 
-    def _tell(self, changes: Any, numbers: Mapping[int, int]) -> None:
+    def _on_changes(self, changes: Any, numbers: Mapping[int, int]) -> None:
         self.changes.tell([job_of_change(change) for change in changes], numbers)

@@ -1,4 +1,4 @@
-"""Answers about causes for the stand-in dashboard server, computed by the real analysis from made-up jobs."""
+"""Root-cause responses for the stub dashboard server, computed by the real analysis from made-up jobs."""
 
 from __future__ import annotations
 
@@ -19,9 +19,7 @@ def causes_answer(jobs: Sequence[Job]) -> CauseReport:
     if not jobs:
         return report_of([], by="")
     name = jobs[0].group or jobs[0].key
-    runs = [
-        replace(said, labels={name: said.labels["node"].replace("n3", name)}) for said in planted_runs("node", 0, 200)
-    ]
+    runs = [replace(run, labels={name: run.labels["node"].replace("n3", name)}) for run in planted_runs("node", 0, 200)]
     return report_of(runs, by="")
 
 

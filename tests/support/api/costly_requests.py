@@ -1,4 +1,4 @@
-"""Small requests that cost the API much, and functions that a worker process can import."""
+"""Small requests that are expensive for the API, and functions that a worker process can import."""
 
 import json
 import os
@@ -29,7 +29,7 @@ def costly_dry_run(tenant, count=300):
     return {"contract": _documents(tenant, specs), "events": "\n".join(map(json.dumps, events))}
 
 
-def hold(path, megabytes=0):
+def hold_memory(path, megabytes=0):
     """Create a file, and keep memory until the file is deleted."""
     _kept = b"x" * megabytes * 10**6
     path.touch()

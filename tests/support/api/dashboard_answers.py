@@ -1,4 +1,4 @@
-"""Answers of the HTTP API, made up for the tests of the dashboard: by path below /api/v1."""
+"""Made-up API responses for the dashboard's tests, keyed by their path below /api/v1."""
 
 from __future__ import annotations
 
@@ -33,8 +33,8 @@ from finality.api.documents import (
 from finality.core.job_key import job_key
 from finality.features.alerts.explain_notifications import JobNotifications, Notification
 from support.api.cause_answers import causes_answer, explanation_answer
-from support.api.fleet_answers import ACHIEVED, DECISIONS, FLEETS, NOTHING, decision
-from support.api.series_answers import NIGHT, OWED, job, series_answers
+from support.api.fleet_answers import ACHIEVED, DECISIONS, FLEETS, NO_ACHIEVEMENT, decision
+from support.api.series_answers import NIGHT, REQUIRED, job, series_answers
 from support.api.team_answers import team_answers
 
 __all__ = ["EMPTY", "HOSTILE", "RANKING", "USUAL", "job"]
@@ -52,7 +52,7 @@ BROKEN = [
     job(job_key(*ROOT, "scoring", "churn-0310"), "VIOLATED", ["metrics.accuracy", "metrics.throughput", "phase"]),
     job(job_key(*ROOT, "training", "churn-0310"), "EXPIRED", ["deadline"]),
 ]
-OWING = [job(job_key(*ROOT, "training", "fraud-0311"), "", ["deadline", "phase"], due=True)]
+OVERDUE = [job(job_key(*ROOT, "training", "fraud-0311"), "", ["deadline", "phase"], due=True)]
 MET = [job(job_key("acme", "github", "shop/api", "run", f"81{n:06}"), "SATISFIED", group="build") for n in range(1, 40)]
 OTHERS = [
     job(job_key(*ROOT, "scoring", "fraud-0310"), "UNPROVEN", delta={"metrics.accuracy": "UNKNOWN"}),
@@ -61,7 +61,7 @@ OTHERS = [
 ]
 _HOSTILE = dict.fromkeys(("group", "message", "error"), HOSTILE)
 _HOSTILE |= {"url": "javascript:alert(3)", "labels": {HOSTILE: HOSTILE}}
-STRANGE = [
+HOSTILE_JOBS = [
     job(job_key("acme", "canonical", HOSTILE, "<b>", "<script>alert(2)</script>"), "VIOLATED", [HOSTILE], **_HOSTILE),
     job(job_key("acme", "canonical", "..", "run", "l" * 450), "", [], group=LONG, url="https://" + LONG),
 ]
@@ -99,7 +99,7 @@ ALERTS = [
         since=NIGHT.format(2),
     )
 ]
-TOLD = [
+JOB_ALERTS = [
     JobAlert(
         id="a1",
         cause="VIOLATED",
@@ -115,7 +115,7 @@ SUMMARY = Summary(
     outcomes={"SATISFIED": 28_770, "VIOLATED": 1_619, "CANCELLED": 19_570, "EXPIRED": 12, "UNPROVEN": 75},
     open=4_008,
     broken=[BrokenContract(contract="nightly-models", tenant="acme", more=1_619, jobs=BROKEN)],
-    owing=OWING,
+    owing=OVERDUE,
     all_owing=312,
     unproven=75,
     alerts=ALERTS,
@@ -128,7 +128,7 @@ STATE = ContractState(
     outcome="VIOLATED",
     final=True,
     contract=("nightly-models", "76f56ebe1473"),
-    expected=OWED,
+    expected=REQUIRED,
     actual={"metrics.accuracy": "0.907", "metrics.throughput": "1310 req/s", "phase": "SUCCEEDED"},
     delta={"metrics.accuracy": "UNMET"},
     due=True,
@@ -153,7 +153,7 @@ STATE = ContractState(
         voters=["r1", "r2"],
     ),
 )
-SHARED = {"job": RANKING, "contract": ["nightly-models", "76f56ebe1473"], "expected": OWED}
+SHARED = {"job": RANKING, "contract": ["nightly-models", "76f56ebe1473"], "expected": REQUIRED}
 HISTORY = [
     HistoryEntry(
         index=3,
@@ -164,7 +164,7 @@ HISTORY = [
             "kind": "delta",
             "class": "pending",
             "phase": "RUNNING",
-            "delta": dict.fromkeys(OWED, "UNKNOWN"),
+            "delta": dict.fromkeys(REQUIRED, "UNKNOWN"),
         },
     ),
     HistoryEntry(
@@ -253,7 +253,7 @@ ORDERS = [
         answer="HTTP 200: 1 task",
     )
 ]
-LETTERS = [
+DEAD_LETTERS = [
     DeadLetterRow(
         place="input 1/41", source="github", code="BAD_EVENT", detail="the phase 'DONE' is none", at=NIGHT.format(4)
     )
@@ -261,7 +261,7 @@ LETTERS = [
 
 
 def _by_path(jobs: list[Job], **other: Any) -> Mapping[str, Any]:
-    def at(key: str) -> str:  # a part .. is written otherwise in addresses
+    def at(key: str) -> str:  # URLs escape the path segments "." and "..".
         return "/jobs/" + "/".join(part.replace(".", "%2E") if part in (".", "..") else part for part in key.split("/"))
 
     return {
@@ -298,10 +298,10 @@ def _receipts_of(row):
 
 
 def _state_of(row: Job) -> ContractState:
-    """That of the ranking job for it; what others lack, they lack in their own words."""
+    """The contract state of a job. The ranking job has a fixed one, and the others show their own texts."""
     if row.key == RANKING:
         return msgspec.structs.replace(STATE, display_name="ranking", group="ranking", state="failed")
-    owed = dict.fromkeys(row.delta, row.group or "yes") or OWED
+    owed = dict.fromkeys(row.delta, row.group or "yes") or REQUIRED
     same = ("key", "phase", "outcome", "marks", "display_name", "group", "state", "message", "error", "url", "labels")
     changed = {name: getattr(row, name) for name in same} | {"final": bool(row.outcome)}
     shown = {
@@ -314,16 +314,16 @@ def _state_of(row: Job) -> ContractState:
 
 
 USUAL = _by_path(
-    [*BROKEN, *OWING, *OTHERS, *MET],
+    [*BROKEN, *OVERDUE, *OTHERS, *MET],
     summary=SUMMARY,
     sites=SITES,
     alerts=ALERTS,
-    job_alerts=TOLD,
+    job_alerts=JOB_ALERTS,
     expected=EXPECTED,
     achievement=ACHIEVED,
     fleets=FLEETS,
     decisions=DECISIONS,
-    dead_letters=LETTERS,
+    dead_letters=DEAD_LETTERS,
     contracts=CONTRACTS,
     drills=DRILLS,
     takeovers=TAKEOVERS,
@@ -335,7 +335,7 @@ EMPTY = _by_path(
     alerts=[],
     job_alerts=[],
     expected=[],
-    achievement=NOTHING,
+    achievement=NO_ACHIEVEMENT,
     fleets=[],
     decisions=[],
     dead_letters=[],
@@ -343,13 +343,13 @@ EMPTY = _by_path(
     drills=[],
     takeovers=[],
 )
-STRANGE_ANSWERS = _by_path(
-    STRANGE,
+HOSTILE_RESPONSES = _by_path(
+    HOSTILE_JOBS,
     summary=Summary(
         outcomes={"VIOLATED": 1},
         open=1,
-        broken=[BrokenContract(contract=LONG, tenant=HOSTILE, more=1, jobs=STRANGE[:1])],
-        owing=STRANGE[1:],
+        broken=[BrokenContract(contract=LONG, tenant=HOSTILE, more=1, jobs=HOSTILE_JOBS[:1])],
+        owing=HOSTILE_JOBS[1:],
         alerts=[Alert(name="DIFFERS", site=HOSTILE, partition=0, replica=HOSTILE, text=LONG, since="")],
         sites=[],
         behind=None,
@@ -373,7 +373,7 @@ STRANGE_ANSWERS = _by_path(
     fleets=[msgspec.structs.replace(FLEETS[0], name=f"{HOSTILE}/{LONG}")],
     decisions=[decision(3, 1, 2, fleet=HOSTILE, why=HOSTILE + LONG)],
     expected=[msgspec.structs.replace(EXPECTED[1], tenant=HOSTILE, contract=LONG, next=[])],
-    job_alerts=[msgspec.structs.replace(TOLD[0], tenant=HOSTILE, contract=LONG, silence=HOSTILE)],
+    job_alerts=[msgspec.structs.replace(JOB_ALERTS[0], tenant=HOSTILE, contract=LONG, silence=HOSTILE)],
     dead_letters=[DeadLetterRow(place="input 0/0", source=HOSTILE, code="BAD_EVENT", detail=HOSTILE + LONG, at="")],
     contracts=[
         ContractRow(

@@ -1,4 +1,4 @@
-"""Answers of the HTTP API on fleets and met contracts, made up for the tests of the dashboard."""
+"""Made-up API responses about fleets and met contracts, for the dashboard's tests."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ from typing import Any
 
 from finality.api.documents import AchievedRow, Achievement, DecisionRow, FleetRow, RuleRow
 
-__all__ = ["ACHIEVED", "DECISIONS", "FLEETS", "NOTHING", "decision"]
+__all__ = ["ACHIEVED", "DECISIONS", "FLEETS", "NO_ACHIEVEMENT", "decision"]
 
 _NIGHT = "2026-05-04T03:{:02}:07Z"
 ACHIEVED = Achievement(
@@ -23,7 +23,7 @@ FLEETS = [FleetRow(name="primary/etl", workers=9, mode="RECOVERING", since=_NIGH
 
 
 def decision(minute: int, before: int, after: int, why: str = "99.70 % met", **other: Any) -> DecisionRow:
-    """More jobs than workers; or nothing seen at all."""
+    """A scaling decision for a fleet that has more jobs than workers. other: overrides for its fields."""
     rules = [
         RuleRow(name="load", says="yes", why="the fleet is DISTURB_DETECTED"),
         RuleRow(name="contracts", says="-", why=why),
@@ -33,6 +33,6 @@ def decision(minute: int, before: int, after: int, why: str = "99.70 % met", **o
     return DecisionRow(before=before, after=after, advised=False, **known | other)
 
 
-BLIND = dict.fromkeys(("busy", "waiting", "there", "needed", "percent", "late_ms"))
-DECISIONS = [decision(9, 4, 9), decision(7, 4, 4, mode="SAFETY_LOCK", rules=[], **BLIND), decision(5, 1, 4)]
-NOTHING = Achievement(until="", window="1h", met=0, missed=0, percent=None, contracts=[])
+NO_MEASUREMENTS = dict.fromkeys(("busy", "waiting", "there", "needed", "percent", "late_ms"))
+DECISIONS = [decision(9, 4, 9), decision(7, 4, 4, mode="SAFETY_LOCK", rules=[], **NO_MEASUREMENTS), decision(5, 1, 4)]
+NO_ACHIEVEMENT = Achievement(until="", window="1h", met=0, missed=0, percent=None, contracts=[])

@@ -1,4 +1,4 @@
-"""A gate whose notes lie in memory, and tokens of every role for it."""
+"""An authentication gate with in-memory notes, and tokens of every role for it."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ DAY_NS = 86_400 * 10**9
 
 
 class GateCase:
-    """now: the time, which stands still. kept: may be given a trouble."""
+    """now: the time, which only the test changes. kept: the notes; set its `trouble` to make writes fail."""
 
     def __init__(self, issuer: Believed | None = None, is_local: bool = False) -> None:
         self.now = 1_000 * DAY_NS
@@ -38,7 +38,7 @@ class GateCase:
         return self.now
 
     def add(self, role: Grade, tenants: Sequence[str] | None = ("acme",), ends: int = 0) -> Made:
-        """A new token that counts."""
+        """Create a valid token."""
         made = make()
         seen = None if tenants is None else tuple(tenants)
         token = Token(made.hash, f"{role} of {seen}", role, seen, str(self.now), str(ends))
@@ -47,17 +47,17 @@ class GateCase:
         return made
 
     def remove(self, made: Made) -> None:
-        """As an administrator does."""
+        """Revoke a token, as an administrator would."""
         self.kept.notes.say(note_key(TOKEN, made.id), None, self.now)
         self.keeper.step()
 
 
 def signed_in(gate: Gate, text: str) -> SignedIn:
-    """A session, however long the broker takes for it."""
+    """Sign in, and retry while the broker is unavailable."""
 
     def begun() -> SignedIn | None:
         with suppress(DependencyError):
             return gate.sign_in(text)
         return None
 
-    return until(begun, "a session")  # type: ignore[return-value]  # a true value
+    return until(begun, "a session")  # type: ignore[return-value]  # `until` never returns None.

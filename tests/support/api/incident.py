@@ -17,7 +17,7 @@ from finality.runtime.telemetry.http_endpoints import Address
 from support.api.api_case import ApiCase
 from support.api.gate_case import GateCase
 from support.api.recurring_jobs import current_fold
-from support.histories.borg_history import written
+from support.histories.borg_history import encoded_event
 from support.histories.planted_causes import SECOND, START, planted_runs
 
 __all__ = ["CONTRACT", "SLOW", "incident_case", "incident_events", "key_of", "run_events", "served_incident"]
@@ -44,7 +44,10 @@ def key_of(ident: str, tenant: str = "acme") -> str:
 def run_events(
     key: str, times: tuple[float, ...], phase: str = "SUCCEEDED", zero: int = START + 1_000, **fields: Any
 ) -> list[Event]:
-    """A run that is created, starts and ends so many seconds after `zero`. With fewer times it stays open."""
+    """The events of a run.
+
+    times: its creation, start and end, in seconds after `zero`. With fewer times, the run stays open.
+    """
     ending = {name: fields.pop(name) for name in ("reason", "message") if name in fields}
     at = [str(zero + round(seconds * SECOND)) for seconds in times]
     steps = [("PENDING", "created", {}), ("RUNNING", "start", {}), (phase, "end", ending)]
@@ -56,10 +59,14 @@ def run_events(
 
 def _report(number: int, zero: int) -> Iterator[Event]:
     """A run with three children. The last one waits for 9 minutes with six other runs, and transforms slowly."""
-    key, begin, wait, work = key_of(f"report-{number}"), 3_000 * number, 0.2, 60
+    key = key_of(f"report-{number}")
+    begin = 3_000 * number
+    wait = 0.2
+    work = 60
     queue = {"queue": "reports"}
     if key == SLOW:
-        wait, work = 540, 300
+        wait = 540
+        work = 300
         for other in range(6):
             times = (begin + other, begin + 400 + other, begin + 430)
             yield from run_events(key_of(f"export-{other}"), times, zero=zero, series="export", labels=queue)
@@ -75,17 +82,17 @@ def _report(number: int, zero: int) -> Iterator[Event]:
 def incident_events(zero: int = START + 1_000, kind: str = "midway") -> list[Event]:
     """Ten hours of runs in order of time. kind: see `planted_runs`."""
     events = [event for number in range(10) for event in _report(number, zero)]
-    for said in planted_runs(kind, 1):
-        start = (int(said.start or 0) - START) / SECOND
-        fields = {"series": said.series, "labels": said.labels, "reason": said.reason, "message": said.message}
-        events += run_events(said.job, (start - 0.2, start, start + 30), said.phase, zero, **fields)
+    for run in planted_runs(kind, 1):
+        start = (int(run.start or 0) - START) / SECOND
+        fields = {"series": run.series, "labels": run.labels, "reason": run.reason, "message": run.message}
+        events += run_events(run.job, (start - 0.2, start, start + 30), run.phase, zero, **fields)
     return sorted(events, key=lambda event: int(event.at))
 
 
 def incident_case(folder: Path, events: list[Event], **what: Any) -> ApiCase:
     """The API on an index that the real fold filled."""
     with current_fold():
-        case = ApiCase(folder, map(written, events), len(events), contract=CONTRACT, **what)
+        case = ApiCase(folder, map(encoded_event, events), len(events), contract=CONTRACT, **what)
     known = case.entries()
     case.entries = lambda: known  # type: ignore[method-assign]
     case.read()
@@ -94,7 +101,7 @@ def incident_case(folder: Path, events: list[Event], **what: Any) -> ApiCase:
 
 @contextmanager
 def served_incident(folder: Path, kind: str = "midway") -> Iterator[str]:
-    """The address of an API whose incident ended an hour ago."""
+    """The URL of an API whose incident ended an hour ago."""
     with closing(incident_case(folder, incident_events(time.time_ns() - 11 * 3_600 * SECOND, kind))) as case:
         case.app.register(alert_routes(case, Listing()))
         case.app.register(session_routes(GateCase(is_local=True).gate))

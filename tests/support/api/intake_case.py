@@ -31,7 +31,7 @@ __all__ = ["IntakeCase"]
 
 
 class IntakeCase:
-    """events: what ingest would make of the stored records. is_down: Kafka accepts no events."""
+    """events: the events that ingest would produce from the stored records. is_down: Kafka accepts no events."""
 
     def __init__(self, is_local: bool = False, rules: RuleSettings | None = None) -> None:
         self._rules = rules
@@ -46,7 +46,7 @@ class IntakeCase:
     def app(self) -> Litestar:
         """One API process. It shares only the topics with the others."""
         box: Any = self
-        runs = OpenRuns(lambda start: self.notes[0 if start == "beginning" else start :], self._say)
+        runs = OpenRuns(lambda start: self.notes[0 if start == "beginning" else start :], self._put_note)
         routes = [
             intake_routes(Context(sites={}), self.access.gate, box),
             script_routes(Admission(self.access.gate, box, RateBuckets({})), runs, self._rules, **self.script_options),
@@ -73,6 +73,6 @@ class IntakeCase:
             server.close()
         self.access.gate.close()
 
-    def _say(self, kind: str, ident: str, says: dict[str, Any] | None, ends: int) -> None:
+    def _put_note(self, kind: str, ident: str, content: dict[str, Any] | None, ends: int) -> None:
         offset = len(self.notes)
-        self.notes.append(Record(0, offset, note_key(kind, ident), encode(Note(str(offset), says, str(ends))), ()))
+        self.notes.append(Record(0, offset, note_key(kind, ident), encode(Note(str(offset), content, str(ends))), ()))

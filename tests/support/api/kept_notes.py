@@ -1,4 +1,4 @@
-"""Notes that lie in memory, for whoever needs no broker to say or read them."""
+"""In-memory notes, for tests that write or read notes without a broker."""
 
 from __future__ import annotations
 
@@ -9,25 +9,25 @@ __all__ = ["KeptNotes"]
 
 
 class KeptNotes:
-    """Notes that nobody else says anything to. trouble: why nothing can be kept, "" while it can."""
+    """Notes with a single writer. trouble: the error that writes fail with, or "" if they succeed."""
 
     def __init__(self) -> None:
         self.notes = Notes()
         self.trouble = ""
 
     def follow(self) -> None:
-        """Nothing comes."""
+        """Do nothing, because there are no other writers."""
 
     def settle(self, timeout_s: float) -> None:
-        """As `FollowedNotes` does."""
+        """Raise `DependencyError` if `trouble` is set, as `FollowedNotes` does when a write fails."""
         if self.trouble:
             raise DependencyError(self.trouble)
 
     def close(self) -> None:
-        """Nothing is open."""
+        """Do nothing, because there is no connection."""
 
     def read_again(self, now: int) -> KeptNotes:
-        """What another process reads: the records of all that was said here."""
+        """The notes that a new process would read from the records written here."""
         other = KeptNotes()
         for key, value in self.notes.lacking("elsewhere", now).items():
             other.notes.read("here", key, value)

@@ -1,8 +1,8 @@
-"""A fleet of workers in a model, with jobs as they really came: a day of the Borg cell, scaled by one rule or another.
+"""A model of a worker fleet that runs one day of real Borg jobs under a given scaling rule.
 
-Each worker does one job at a time and needs a minute to begin. A job waits in line until one is free, and takes as long
-as it did in the trace. It meets its contract when it ends at most `slack` seconds later than without waiting. A worker
-that is one too many ends after its job. What a fleet costs are the hours of all workers, those that begin included.
+Each worker runs one job at a time and needs a minute to start. A job is queued until a worker is free, and takes as
+long as it did in the trace. It meets its contract if it finishes at most `slack` seconds later than it would without
+queueing. A surplus worker exits after its job. A fleet's cost is its worker hours, including startup time.
 
 Google cluster-usage traces clusterdata-2011-2, John Wilkes and Charles Reiss, Google Inc., CC-BY 4.0.
 """
@@ -21,17 +21,19 @@ from finality.core.results.success_rate import Achieved
 from finality.features.scaling.decide_fleet_size import Governor, Limits, Seen
 from finality.lab.demo import packaged
 
-__all__ = ["DAY_S", "Day", "Result", "by_contracts", "by_cpu", "by_lag", "day_of_jobs", "played"]
+__all__ = ["DAY_S", "Day", "Result", "by_contracts", "by_cpu", "by_lag", "day_of_jobs", "simulate_day"]
 
 DAY_S = 86_400
-BEGIN_S = 60  # of a worker
-MOST = 400
-LONGEST_S = 7_200  # longer ones are services, not jobs
-_SUBMIT, _SCHEDULE, _ENDS = 0, 1, (3, 4)
+STARTUP_S = 60  # the time that a worker needs to start
+MAX_WORKERS = 400
+MAX_DURATION_S = 7_200  # Anything longer is a service rather than a job.
+_SUBMIT = 0
+_SCHEDULE = 1
+_ENDS = (3, 4)
 
 
-class Now(NamedTuple):
-    """What a rule sees, each second. there: workers; coming: those that begin."""
+class FleetSnapshot(NamedTuple):
+    """A scaling rule's input for one second. there: running workers. coming: workers that are starting."""
 
     second: int
     busy: int
@@ -42,12 +44,12 @@ class Now(NamedTuple):
     missed: int
 
 
-Rule = Callable[[Now], int | None]
-Day = list[tuple[int, int]]  # when a job came, and how long it takes; seconds
+Rule = Callable[[FleetSnapshot], int | None]
+Day = list[tuple[int, int]]  # each job's arrival time and duration, in seconds
 
 
 class Result(NamedTuple):
-    """missed: percent of the contracts. hours: of workers. sizes: how many there were, each minute."""
+    """missed: the percentage of missed contracts. hours: worker hours. sizes: the number of workers in each minute."""
 
     missed: float
     hours: float
@@ -56,26 +58,31 @@ class Result(NamedTuple):
 
 def day_of_jobs(number: int) -> Day:
     """All jobs of a day of the trace that ended within two hours."""
-    came: dict[str, int] = {}
-    began: dict[str, int] = {}
+    arrived: dict[str, int] = {}
+    started: dict[str, int] = {}
     found = []
     first = 600 + number * DAY_S
     with gzip.open(packaged("borg-jobs.csv.gz"), "rt") as lines:
         for at, _, job, event, *_ in csv.reader(lines):
-            second, kind = int(at) // 10**6, int(event)
+            second = int(at) // 10**6
+            kind = int(event)
             if kind == _SUBMIT:
-                came[job] = second
+                arrived[job] = second
             elif kind == _SCHEDULE:
-                began[job] = second
-            elif kind in _ENDS and job in began and first <= came.get(job, 0) < first + DAY_S:
-                found.append((came[job] - first, max(1, second - began[job])))
-    return sorted(row for row in found if row[1] <= LONGEST_S)
+                started[job] = second
+            elif kind in _ENDS and job in started and first <= arrived.get(job, 0) < first + DAY_S:
+                found.append((arrived[job] - first, max(1, second - started[job])))
+    return sorted(row for row in found if row[1] <= MAX_DURATION_S)
 
 
-def played(day: Day, rule: Rule, slack: int) -> Result:
-    """A day with one rule."""
-    there, coming, running = 1, deque[int](), list[tuple[int, int, int]]()
-    line, ended, sizes = deque[tuple[int, int]](), deque[tuple[int, bool]](), []
+def simulate_day(day: Day, rule: Rule, slack: int) -> Result:
+    """Simulate one day under one scaling rule."""
+    there = 1
+    coming = deque[int]()
+    running = list[tuple[int, int, int]]()
+    line = deque[tuple[int, int]]()
+    ended = deque[tuple[int, bool]]()
+    sizes = []
     met = missed = spent = 0
     jobs = deque(day)
     for second in range(DAY_S):
@@ -83,23 +90,24 @@ def played(day: Day, rule: Rule, slack: int) -> Result:
             coming.popleft()
             there += 1
         while running and running[0][0] <= second:
-            _, came, takes = heapq.heappop(running)
-            is_met = second <= came + takes + slack
-            met, missed = met + is_met, missed + (not is_met)
+            _, arrived, takes = heapq.heappop(running)
+            is_met = second <= arrived + takes + slack
+            met = met + is_met
+            missed = missed + (not is_met)
             ended.append((second, is_met))
         while jobs and jobs[0][0] <= second:
             line.append(jobs.popleft())
         while line and len(running) < there:
-            came, takes = line.popleft()
-            heapq.heappush(running, (second + takes, came, takes))
+            arrived, takes = line.popleft()
+            heapq.heappush(running, (second + takes, arrived, takes))
         while ended and ended[0][0] <= second - 120:
             ended.popleft()
         spent += max(there, len(running)) + len(coming)
         good = sum(is_met for _, is_met in ended)
-        wanted = rule(Now(second, len(running), len(line), there, len(coming), good, len(ended) - good))
+        wanted = rule(FleetSnapshot(second, len(running), len(line), there, len(coming), good, len(ended) - good))
         if wanted is not None:
-            more = min(max(wanted, 1), MOST) - there - len(coming)
-            coming.extend([second + BEGIN_S] * more)
+            more = min(max(wanted, 1), MAX_WORKERS) - there - len(coming)
+            coming.extend([second + STARTUP_S] * more)
             while more < 0 and coming:
                 coming.pop()
                 more += 1
@@ -110,10 +118,10 @@ def played(day: Day, rule: Rule, slack: int) -> Result:
 
 
 def by_contracts() -> Rule:
-    """Ours, with the settings that it has by default."""
-    governor = Governor(Limits(most=MOST, comes_s=BEGIN_S), 1)
+    """Finality's scaling rule with its default settings."""
+    governor = Governor(Limits(most=MAX_WORKERS, comes_s=STARTUP_S), 1)
 
-    def rule(now: Now) -> int | None:
+    def rule(now: FleetSnapshot) -> int | None:
         seen = Seen(now.busy, now.waiting, Achieved(now.met, now.missed), now.there, 0.3)
         decision = governor.step(float(now.second), seen)
         return decision.after if decision is not None else None
@@ -121,11 +129,11 @@ def by_contracts() -> Rule:
     return rule
 
 
-def _autoscaler(wanted: Callable[[Now], float]) -> Rule:
-    """As Kubernetes' does it by default: every 15 s, not for a tenth, and smaller only after five minutes."""
+def _autoscaler(wanted: Callable[[FleetSnapshot], float]) -> Rule:
+    """Kubernetes' default autoscaler: it runs every 15 s, tolerates 10%, and scales down after five minutes."""
     lately: deque[tuple[int, int]] = deque()
 
-    def rule(now: Now) -> int | None:
+    def rule(now: FleetSnapshot) -> int | None:
         if now.second % 15:
             return None
         have = now.there + now.coming
@@ -141,10 +149,10 @@ def _autoscaler(wanted: Callable[[Now], float]) -> Rule:
 
 
 def by_cpu(share: float) -> Rule:
-    """So busy should workers be; those that begin are busy as the others."""
+    """Scale to a target utilization of `share`. Starting workers count as being as busy as the others."""
     return _autoscaler(lambda now: (now.there + now.coming) * min(1.0, now.busy / max(now.there, 1)) / share)
 
 
 def by_lag(each: float) -> Rule:
-    """So many jobs that are not done should there be for each worker."""
+    """Scale to a target of `each` unfinished jobs per worker."""
     return _autoscaler(lambda now: (now.busy + now.waiting) / each)

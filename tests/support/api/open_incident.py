@@ -15,7 +15,7 @@ from support.api.alert_case import MINUTE, AlertCase
 from support.api.api_case import ApiCase
 from support.api.gate_case import GateCase
 from support.api.recurring_jobs import CONTRACT, SITE, current_fold
-from support.histories.borg_history import written
+from support.histories.borg_history import encoded_event
 from support.web.alert_receivers import Fault
 
 ERROR = 'Traceback (most recent call last):\n  File "orders.py", line 8\nOperationalError: <b>orders-db</b> timed out'
@@ -27,7 +27,7 @@ def _events(now):
     for number, (name, phase, message) in enumerate([*runs, ("backup", "FAILED", "no space left on device")]):
         start, end = (str(now - (900 - 20 * number - offset) * 10**9) for offset in (0, 10))
         key = f"default/canonical/prod/run/{name}"
-        yield written(Event(job=key, series=name, phase=phase, message=message, start=start, end=end, at=end))
+        yield encoded_event(Event(job=key, series=name, phase=phase, message=message, start=start, end=end, at=end))
 
 
 def _notify(jobs, gate):
@@ -49,7 +49,7 @@ def _notify(jobs, gate):
 
 @contextmanager
 def served_open_incident(folder):
-    """The address of the API, whose caller is an administrator."""
+    """The URL of the API, whose caller is an administrator."""
     gate = GateCase(is_local=True)
     gate.now = time.time_ns()
     routes = [session_routes(gate.gate), alert_routes(gate.gate, gate.gate.noted.listing, gate.gate)]

@@ -1,4 +1,4 @@
-"""Executors in this process: the real loop and real targets, over a topic, a group and notes that lie in memory."""
+"""Executors in this process: the real loop and real targets, with an in-memory topic, consumer group and notes."""
 
 from __future__ import annotations
 
@@ -18,14 +18,14 @@ from finality.settings import ActionOptions
 from support.api.kept_notes import KeptNotes
 from support.waiting import until
 
-__all__ = ["Killed", "OrderCase", "Topic", "action_of", "order_of"]
+__all__ = ["ExecutorCase", "Killed", "Topic", "action_of", "enqueue_request"]
 
-PLACE = SourcePartition("commands", "id", 0)
+PARTITION = SourcePartition("commands", "id", 0)
 HOUR = 3_600 * 10**9
 
 
 class Killed(BaseException):
-    """The process dies here."""
+    """Simulates the death of the process."""
 
 
 class Topic:
@@ -43,12 +43,12 @@ class _Member:
     def __init__(self, topic: Topic) -> None:
         self._topic = topic
         self._next = topic.committed
-        self._opened = [(PLACE, topic.committed)]
+        self._opened = [(PARTITION, topic.committed)]
 
     def poll(self, limit: int, timeout_s: float) -> list[RawRecord]:
         found = self._topic.values[self._next : self._next + limit]
         rows = [
-            RawRecord(PLACE, Record(0, self._next + at, None, value, (), self._topic.timestamp))
+            RawRecord(PARTITION, Record(0, self._next + at, None, value, (), self._topic.timestamp))
             for at, value in enumerate(found)
         ]
         self._next += len(found)
@@ -71,8 +71,12 @@ class _Member:
     def close(self) -> None: ...
 
 
-class OrderCase:
-    """now: ns UTC, moved by the test. told: how orders ended, as the log was told, each time. lines: what was said."""
+class ExecutorCase:
+    """A harness for executors with a fake clock.
+
+    now: ns UTC, which the test advances. told: each result of an action request that was reported to the log, including
+    duplicates. lines: the service's log output.
+    """
 
     def __init__(self, *actions: Action, **options: Any) -> None:
         self.now = 1_750_000_000 * 10**9
@@ -84,7 +88,7 @@ class OrderCase:
         self.lines: list[str] = []
         self.log = ServiceLog(plain_lines(self.lines.append), lambda: self.now / 1e9)
         self.leads = True
-        self.dies_at = ""
+        self.crash_at_step = ""
         self._all: list[Executor] = []
 
     def wall_ns(self) -> int:
@@ -95,8 +99,8 @@ class OrderCase:
 
     def at(self, step: str, partition: int) -> None:
         """See `StepHook`."""
-        if step == self.dies_at:
-            self.dies_at = ""
+        if step == self.crash_at_step:
+            self.crash_at_step = ""
             raise Killed
 
     def tell(self, orders: Mapping[str, bool], jobs: Mapping[str, str]) -> None:
@@ -104,7 +108,7 @@ class OrderCase:
         self.told += orders.items()
 
     def begin(self, **more: Any) -> Executor:
-        """A process that knows what the topic, the group and the notes hold."""
+        """Create an executor whose only state is the topic, the group's offset and the notes."""
         self.notes = self.notes.read_again(self.now)
 
         def work(action: Action, order: Order, is_again: bool) -> Result:
@@ -127,7 +131,7 @@ class OrderCase:
         return made
 
     def run(self, executor: Executor, count: int) -> None:
-        """Until the log was told of so many orders. Raises `Killed`."""
+        """Step the executor until it has reported `count` results. Raises `Killed`."""
         until(lambda: len(self.told) >= count, lambda: f"{count} orders; told was {self.told}", executor.step)
 
     def close(self) -> None:
@@ -135,8 +139,8 @@ class OrderCase:
             executor.close()
 
 
-def order_of(case: OrderCase, number: int, action: str = "rerun", job: str = "", **fields: Any) -> str:
-    """Put an order into the topic; its id."""
+def enqueue_request(case: ExecutorCase, number: int, action: str = "rerun", job: str = "", **fields: Any) -> str:
+    """Append an action request to the topic, and return its ID."""
     import json
 
     ident = f"{number:032x}"
@@ -158,7 +162,7 @@ def order_of(case: OrderCase, number: int, action: str = "rerun", job: str = "",
 
 
 def action_of(spec: str, name: str = "rerun") -> Action:
-    """An action of acme; spec: YAML in braces."""
+    """An action of the tenant acme. spec: YAML in flow style."""
     text = (
         f"apiVersion: finality.dev/v1alpha1\nkind: Action\nmetadata: {{name: {name}, tenant: acme}}\nspec:\n  {spec}\n"
     )

@@ -24,7 +24,7 @@ from finality.sources.event_rules import RuleSettings
 from support.api.api_case import CONTRACT, ApiCase
 from support.api.intake_case import IntakeCase
 from support.api.recurring_jobs import current_fold
-from support.histories.borg_history import written
+from support.histories.borg_history import encoded_event
 from support.waiting import until
 
 _SPEC = {"selector": {"source": "script"}}
@@ -77,7 +77,7 @@ class OutputSite:
         folder.mkdir()
         context = Context(sites={}, run_output=self.options)
         with current_fold():
-            events = map(written, self.intake.events)
+            events = map(encoded_event, self.intake.events)
             self.case = ApiCase(folder, events, 1, (), self._contract, context=lambda: context, noted=self._notes)
         self.case.app.register(alert_routes(self.case, Listing()))
         self.case.app.register(session_routes(self.intake.access.gate))

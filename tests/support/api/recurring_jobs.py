@@ -32,7 +32,7 @@ from finality.settings import Context
 from support.api.api_case import ApiCase
 from support.api.gate_case import GateCase
 from support.histories import log_history
-from support.histories.borg_history import genesis, written
+from support.histories.borg_history import encoded_event, genesis
 
 __all__ = ["CONTRACT", "current_fold", "served_series"]
 
@@ -54,7 +54,7 @@ SITE |= {name: [] for name in ("voters", "partitions", "alerts", "debts", "unrea
 
 
 def current_fold() -> AbstractContextManager[object]:
-    """Within this, `attested_log` uses the newest fold version, whose entries describe their jobs."""
+    """In this context, `certified_log` uses the newest fold version, whose entries describe their jobs."""
     current = encode_genesis(msgspec.structs.replace(decode_genesis(genesis()), fold_version=FOLD_VERSION))
     return patch.object(log_history, "genesis", lambda: current)
 
@@ -70,14 +70,14 @@ def _open_alerts(gate: GateCase) -> None:
 
 @contextmanager
 def served_series(folder: Path, port: int = 0) -> Iterator[str]:
-    """The address of an API with twenty series, whose caller is an administrator."""
+    """The URL of an API with twenty series, whose caller is an administrator."""
     gate = GateCase(is_local=True)
     gate.now = time.time_ns()
     _open_alerts(gate)
     contract, faults = load_contract(json.dumps(CONTRACT), "contract")
     assert contract is not None, faults
     routes = [session_routes(gate.gate), alert_routes(gate.gate, gate.gate.noted.listing, gate.gate)]
-    events = map(written, recurring_events(gate.now))
+    events = map(encoded_event, recurring_events(gate.now))
     given = {"contracts": lambda: [Applied(contract, 1)], "noted": gate.gate.noted}
     receivers = {"on-call": ReceiverOptions(kind="slack", url="http://127.0.0.1:9/slack")}
     given["context"] = lambda: Context(sites={}, alerts=AlertOptions(receivers=receivers))

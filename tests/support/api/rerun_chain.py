@@ -15,7 +15,7 @@ from finality.features.actions.request_history import ORDER, Approval, Done
 from support.api.api_case import CONTRACT, ApiCase
 from support.api.gate_case import GateCase
 from support.api.recurring_jobs import current_fold
-from support.histories.borg_history import written
+from support.histories.borg_history import encoded_event
 from support.histories.long_partition import MINUTE
 from support.histories.small_partition import Partition
 
@@ -50,7 +50,7 @@ class RerunChain:
         self.gate.gate.say(ACTIONS.kind, LOADED, msgspec.to_builtins(known))
         given = {"noted": self.gate.gate.noted, "say": self.gate.gate.say, "rerun": self.asked.append}
         with current_fold():
-            self.case = ApiCase(folder, map(written, self._events), 1, (), _DOCUMENT, **given)
+            self.case = ApiCase(folder, map(encoded_event, self._events), 1, (), _DOCUMENT, **given)
         self.case.read()
 
     def _run(self, job: str, ending: str, **fields: Any) -> None:
@@ -70,18 +70,18 @@ class RerunChain:
     def _note(self, done: Done) -> str:
         """Let the backoff pass, and record the request that follows."""
         self._send(Event(job="other/s/i/run/clock", at=str(self._at), phase="RUNNING"))
-        ident: str = [entry["id"] for entry in self._part.said if entry["kind"] == "command"][-1]
+        ident: str = [entry["id"] for entry in self._part.entries if entry["kind"] == "command"][-1]
         self.gate.gate.say(ORDER, ident, msgspec.to_builtins(msgspec.structs.replace(done, begun=self._at // 10**6)))
         return ident
 
     def answers(self) -> dict[str, Any]:
-        """The API's answers for both job pages, for the stand-in dashboard server."""
+        """The API's responses for both job pages, for the stub dashboard server."""
         parts = ("contract-state", "dependencies", "history", "orders", "reruns", "explanation", "notifications")
         paths = ["/actions", "/approvals", *[f"/jobs/{job}/{part}" for job in (CHAIN, WAITING) for part in parts]]
         with self.case.client() as client:
             return {path: client.get(f"/api/v1{path}").json() for path in paths}
 
     def close(self) -> None:
-        """Free the index."""
+        """Close the index."""
         self.case.close()
         self.gate.gate.close()

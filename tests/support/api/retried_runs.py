@@ -9,7 +9,7 @@ import msgspec
 from finality.core.event import Event
 from support.api.api_case import CONTRACT, ApiCase
 from support.api.recurring_jobs import current_fold
-from support.histories.borg_history import written
+from support.histories.borg_history import encoded_event
 from support.histories.long_partition import MINUTE, START
 
 __all__ = ["ERROR", "MANY", "RETRIED", "SINGLE", "retried_runs"]
@@ -39,4 +39,4 @@ def retried_runs(folder: Path) -> ApiCase:
     ]
     events.sort(key=lambda event: int(event.at))
     with current_fold():
-        return ApiCase(folder, map(written, events), 1, (), CONTRACT)
+        return ApiCase(folder, map(encoded_event, events), 1, (), CONTRACT)

@@ -1,4 +1,4 @@
-"""Made-up jobs for the dashboard's tests, and the API's answers about their series."""
+"""Made-up jobs for the dashboard's tests, and the API's responses about their series."""
 
 from __future__ import annotations
 
@@ -10,16 +10,17 @@ from finality.core.job_key import parse_job_key
 from finality.index.runs import Run
 from finality.index.series_table import STATUS_OF, STATUSES
 
-__all__ = ["NIGHT", "OWED", "job", "series_answers"]
+__all__ = ["NIGHT", "REQUIRED", "job", "series_answers"]
 
 NIGHT = "2026-05-04T03:{:02}:07Z"
-OWED = {"metrics.accuracy": ">= 0.92", "metrics.throughput": ">= 1200 req/s", "phase": "SUCCEEDED"}
-_SHOWN = {"metrics.accuracy": "0.907", "metrics.throughput": "MISSING", "phase": "FAILED"}
+REQUIRED = {"metrics.accuracy": ">= 0.92", "metrics.throughput": ">= 1200 req/s", "phase": "SUCCEEDED"}
+_ACTUAL = {"metrics.accuracy": "0.907", "metrics.throughput": "MISSING", "phase": "FAILED"}
 
 
 def job(key: str, outcome: str = "", unmet: Iterable[str] = (), **other: Any) -> Job:
     """A job with these unmet requirements. other: further fields."""
-    parts, group = parse_job_key(key), other.get("group", "")
+    parts = parse_job_key(key)
+    group = other.get("group", "")
     made: dict[str, Any] = {
         "key": key,
         "tenant": parts.tenant,
@@ -32,8 +33,8 @@ def job(key: str, outcome: str = "", unmet: Iterable[str] = (), **other: Any) ->
         "state": "overdue" if other.get("due") else Run("", outcome=outcome).state,
         "contract": "nightly-models",
         "delta": dict.fromkeys(unmet, "UNMET"),
-        "expected": {name: OWED.get(name, "<= 6h") for name in unmet},
-        "actual": {name: _SHOWN.get(name, "7h10m") for name in unmet},
+        "expected": {name: REQUIRED.get(name, "<= 6h") for name in unmet},
+        "actual": {name: _ACTUAL.get(name, "7h10m") for name in unmet},
         "metrics": {group: "0.9"} if group else {},
         "due": bool(outcome),
         "marks": [],
@@ -63,7 +64,7 @@ def _series(runs: Sequence[Job]) -> Series:
 
 
 def series_answers(jobs: Sequence[Job]) -> dict[str, Any]:
-    """By path below /api/v1. The detail is always that of the first series."""
+    """The responses by path below /api/v1. The detail is always that of the first series."""
     names = dict.fromkeys(row.group for row in jobs if row.group)
     rows = [_series([row for row in jobs if row.group == name]) for name in names]
     counts: dict[str, int] = {status: sum(row.status == status for row in rows) for status in STATUSES}

@@ -1,6 +1,6 @@
-"""The API of `api_case` behind its real server, for whoever asks over a network: it can be away, and a site can lead.
+"""The API of `api_case` behind its real HTTP server. A test can stop it, and can make its site active or standby.
 
-`beside` runs a call of a client while the test goes on.
+`run_in_background` runs a client's call while the test continues.
 """
 
 from __future__ import annotations
@@ -17,30 +17,30 @@ from finality.api.http.serve import Server
 from finality.lab.stack.tcp_ports import choose_ports
 from finality.runtime.telemetry.http_endpoints import Address
 from support.api.api_case import CONTRACT, ApiCase
-from support.histories.borg_history import Written
+from support.histories.borg_history import EncodedEvent
 
-__all__ = ["TOKEN", "Elsewhere", "ServedApi", "beside"]
+__all__ = ["TOKEN", "FixedResponseServer", "ServedApi", "run_in_background"]
 
 T = TypeVar("T")
 TOKEN = "finality_0123456789ab_" + "c" * 64
 
 
 class ServedApi(ApiCase):
-    """Only `TOKEN` is let in. epoch: of its site while that leads, 0 = it does not. port: 0 = any that is free."""
+    """An API that accepts only `TOKEN`. epoch: the site's epoch, or 0 for a standby. port: 0 picks a free one."""
 
     def __init__(
         self,
         folder: Path,
-        events: Iterable[Written],
+        events: Iterable[EncodedEvent],
         site: str = "primary",
         epoch: int = 1,
         port: int = 0,
         contract: object = CONTRACT,
     ) -> None:
         self.epoch = epoch
-        self.asked: list[str] = []  # whatever was shown as a token
+        self.asked: list[str] = []  # the Authorization header of each request
         super().__init__(folder, events, 1, contract=contract, site=site, sites=lambda patience_s: [self._status(site)])
-        self.port = port or choose_ports(1)[0]  # none that an outgoing connection may take while it is away
+        self.port = port or choose_ports(1)[0]  # No outgoing connection can take this port while the server is stopped.
         self._server: Server | None = None
         self.start()
 
@@ -51,23 +51,23 @@ class ServedApi(ApiCase):
 
     @property
     def url(self) -> str:
-        """The same after each start."""
+        """The base URL, which stays the same after a restart."""
         return f"http://127.0.0.1:{self.port}"
 
     def start(self) -> None:
-        """Answer from now on."""
+        """Start the server."""
         self.changes.ended = False
         self._server = Server(self.app, Address("127.0.0.1", self.port))
 
     def stop(self) -> None:
-        """Be away."""
+        """Stop the server, so that connections fail."""
         if self._server is not None:
             self.changes.end()
             self._server.close()
             self._server = None
 
     def close(self) -> None:
-        """Stop, and free the files."""
+        """Stop the server and close the index."""
         self.stop()
         super().close()
 
@@ -85,8 +85,8 @@ class ServedApi(ApiCase):
         }
 
 
-class Elsewhere(ThreadingHTTPServer):
-    """A server that is not Finality's: it gives each request the same answer, and keeps what was sent."""
+class FixedResponseServer(ThreadingHTTPServer):
+    """A server other than Finality's. It sends the same response to every request, and records the requests."""
 
     daemon_threads = True
 
@@ -98,7 +98,7 @@ class Elsewhere(ThreadingHTTPServer):
 
     @property
     def url(self) -> str:
-        """Where it answers."""
+        """The base URL."""
         return f"http://127.0.0.1:{self.server_port}"
 
     def __exit__(self, *_: object) -> None:
@@ -107,7 +107,7 @@ class Elsewhere(ThreadingHTTPServer):
 
 
 class _Handler(BaseHTTPRequestHandler):
-    server: Elsewhere
+    server: FixedResponseServer
 
     def do_GET(self) -> None:
         self._take()
@@ -116,21 +116,21 @@ class _Handler(BaseHTTPRequestHandler):
         self._take()
 
     def log_message(self, *_: object) -> None:
-        """Says nothing."""
+        """Suppress the request log."""
 
     def _take(self) -> None:
         body = self.rfile.read(int(self.headers.get("content-length", 0)))
-        self.server.requests.append((self.path, {name.lower(): said for name, said in self.headers.items()}, body))
+        self.server.requests.append((self.path, {name.lower(): value for name, value in self.headers.items()}, body))
         status, content, headers = self.server.answer
         self.send_response(status)
-        for name, said in {"content-length": str(len(content)), **headers}.items():
-            self.send_header(name, said)
+        for name, value in {"content-length": str(len(content)), **headers}.items():
+            self.send_header(name, value)
         self.end_headers()
         self.wfile.write(content)
 
 
-def beside(call: Callable[[], T]) -> Future[T]:
-    """Run it on a thread of its own, which holds up nobody's end."""
+def run_in_background(call: Callable[[], T]) -> Future[T]:
+    """Run the call on a daemon thread, which does not keep the process from exiting."""
     answer: Future[T] = Future()
 
     def run() -> None:

@@ -1,4 +1,4 @@
-"""A namespace of its own on a stack, with running services, and its API."""
+"""A site with its own namespace on a stack, with running services and an API."""
 
 from __future__ import annotations
 
@@ -18,13 +18,15 @@ from support.command import finality
 from support.servers.kafka_case import fresh_name
 from support.waiting import until
 
-__all__ = ["TRUTH", "ServedSite"]
+__all__ = ["EXPECTED_OUTCOMES", "ServedSite"]
 
-TRUTH = {job: row.outcome for job, row in truth_of_table(packaged("models.expected.tsv").read_text("utf-8")).items()}
+EXPECTED_OUTCOMES = {
+    job: row.outcome for job, row in truth_of_table(packaged("models.expected.tsv").read_text("utf-8")).items()
+}
 
 
 class ServedSite:
-    """See the module's head. more: further lines of the configuration. guarded: the API wants `token`, an admin's."""
+    """more: additional lines of configuration. guarded: the API requires `token`, which is an administrator's."""
 
     def __init__(
         self, stack: Stack, folder: Path, more: str = "", log_time: str = "events", guarded: bool = False
@@ -53,20 +55,20 @@ class ServedSite:
         return start(self.folder / f"{service}-{self.starts}.log", self.config, "run", service, *words)
 
     def start_validator(self) -> None:
-        """Returns when outcomes are news to it."""
+        """Start the validator, and wait until it alerts on new outcomes."""
         validator = self.run("validator", "--listen", "127.0.0.1:0", "--log-format", "json")
         self.services.append(validator)
         until(lambda: "alerts_begin" in validator.said, lambda: f"the beginning of {validator}")
 
     def serve(self) -> tuple[Running, str]:
-        """Start the API on a free port, and where it is."""
+        """Start the API on a free port. Return its process and its URL."""
         files = ("--index", str(self.folder / "index"), "--drills", str(self.folder / "reports"))
         api = self.run("api", "--listen", "127.0.0.1:0", *files, "--log-format", "json")
         found = until(lambda: re.search(r'"address": "(http://[^"]+)"', api.said), lambda: f"the address of {api}")
         return api, found[1]
 
     def ask(self, path: str, method: str = "GET", body: Any = None) -> Any:
-        """The answer's document, None where there is none yet."""
+        """Send a request and return the JSON response, or None while the API responds with 503."""
         data = None if body is None else json.dumps(body).encode()
         headers = {"Content-Type": "application/json"} | (
             {"Authorization": f"Bearer {self.token}"} if self.token else {}
@@ -79,11 +81,11 @@ class ServedSite:
                 return None
             raise
 
-    def fold_models(self) -> None:
-        """The shipped model runs with their contract, until the API says of each what is known."""
+    def replay_model_runs(self) -> None:
+        """Replay the sample model runs under their contract, and wait until the API shows the expected outcomes."""
         self.command("contracts", "apply", str(packaged("contracts/models.yaml")))  # waits until it is folded
         self.command("replay", "--source", "canonical", str(packaged("models.ndjson")))
-        until(lambda: self.outcomes() == TRUTH, lambda: f"the truth; there is {self.outcomes()}")
+        until(lambda: self.outcomes() == EXPECTED_OUTCOMES, lambda: f"the truth; there is {self.outcomes()}")
 
     def outcomes(self) -> dict[str, str]:
         jobs = self.ask("jobs")

@@ -10,7 +10,8 @@ _AT = "2026-05-04T03:00:00Z"
 
 
 def team_answers(contracts, expected):
-    tenants, runs = sorted({row.tenant for row in contracts}), {row.contract: row for row in expected}
+    tenants = sorted({row.tenant for row in contracts})
+    runs = {row.contract: row for row in expected}
     entries = [
         ContractEntry(
             tenant=row.tenant, name=row.name, version=row.version, document=row.document, expected=runs.get(row.name)

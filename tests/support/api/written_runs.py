@@ -15,14 +15,14 @@ from finality.index.runs import decode_run
 from finality.index.tables import connect, open_tables
 from finality.index.write_index import Change, IndexWriter
 
-__all__ = ["HOUR", "T0", "back_to_form_4", "change_of_entry", "index_runs", "run_entry"]
+__all__ = ["HOUR", "T0", "change_of_entry", "downgrade_to_schema_4", "index_runs", "run_entry"]
 
 HOUR = 3_600 * 10**9
 T0 = 1_772_409_600 * 10**9  # 2026-03-02T00:00:00Z
 
 
 def run_entry(ident: str, hour: float, outcome: str = "SATISFIED", tenant: str = "acme", **more: Any) -> dict[str, Any]:
-    """The latest entry of a run that starts so many hours after `T0` and takes a minute. Outcome "" is open."""
+    """The latest entry of a one-minute run that starts `hour` hours after `T0`. The outcome "" means open."""
     start = T0 + round(hour * HOUR)
     entry = {"job": f"{tenant}/airflow/prod/run/{ident}", "contract": ["nightly", "v1"], "start": str(start)}
     if not outcome:
@@ -64,8 +64,8 @@ def index_runs(
     writer.close()
 
 
-def back_to_form_4(path: Path, more: str = "") -> None:
-    """Give a file the tables of form 4, and then run a script on it."""
+def downgrade_to_schema_4(path: Path, more: str = "") -> None:
+    """Downgrade an index file to schema version 4, and then run the SQL in `more`."""
     with closing(connect(path)) as base:
         base.create_function("unpack", 1, lambda entry: unpack(base, entry))
         base.executescript(

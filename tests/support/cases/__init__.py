@@ -1,1 +1,1 @@
-"""A case on running servers: its services, its load, its faults, and the judgement at the end."""
+"""Test cases on running servers: their services, load, injected faults and final verification."""

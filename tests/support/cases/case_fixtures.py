@@ -1,4 +1,4 @@
-"""Cases for fixtures: made on demand, each with a folder of its own, ended and removed when the test is over."""
+"""Case factories for fixtures. Each case gets its own folder and is closed after the test."""
 
 from __future__ import annotations
 
@@ -10,13 +10,13 @@ from typing import Any, TypeVar
 from finality.lab.stack import Stack
 from support.cases.fault_case import Case
 
-__all__ = ["case_on_brokers_that_return", "cases", "cases_on"]
+__all__ = ["case_factory", "case_factory_on", "case_with_broker_restart"]
 
 C = TypeVar("C", bound=Case)
 
 
-def cases(folder: Path, begin: Callable[..., C]) -> Iterator[Callable[..., C]]:
-    """Gives a maker of cases; what it is called with goes to `begin`, behind the case's folder."""
+def case_factory(folder: Path, begin: Callable[..., C]) -> Iterator[Callable[..., C]]:
+    """Yield a factory that calls `begin` with a new folder and the factory's own keyword arguments."""
     made: list[C] = []
 
     def make(**options: Any) -> C:
@@ -30,14 +30,14 @@ def cases(folder: Path, begin: Callable[..., C]) -> Iterator[Callable[..., C]]:
         one.close()
 
 
-def cases_on(stack: Stack, folder: Path) -> Iterator[Callable[..., Case]]:
-    """A maker of cases on the first site of a stack."""
-    return cases(folder, lambda own, **options: Case(own, stack.primary.bootstrap, stack.redis_url, **options))
+def case_factory_on(stack: Stack, folder: Path) -> Iterator[Callable[..., Case]]:
+    """Yield a factory for cases on the primary site of a stack."""
+    return case_factory(folder, lambda own, **options: Case(own, stack.primary.bootstrap, stack.redis_url, **options))
 
 
 @contextmanager
-def case_on_brokers_that_return(stack: Stack, folder: Path, **options: Any) -> Iterator[Case]:
-    """A case whose brokers may be killed: all of them run again when it is over."""
+def case_with_broker_restart(stack: Stack, folder: Path, **options: Any) -> Iterator[Case]:
+    """Yield a case whose brokers may be killed. All brokers are restarted afterwards."""
     here = Case(folder, stack.primary.bootstrap, stack.redis_url, **options)
     try:
         yield here

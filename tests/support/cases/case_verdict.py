@@ -10,11 +10,11 @@ from finality.site.open_site import OpenSite
 from finality.verify import Finding, LogReport
 from finality.verify.refold import Refold
 
-__all__ = ["Verdict", "entries_of"]
+__all__ = ["Verdict", "count_entries"]
 
 
-def entries_of(site: OpenSite, partition: int, records: Iterable[Record]) -> int:
-    """How many entries these input records make, according to the refold."""
+def count_entries(site: OpenSite, partition: int, records: Iterable[Record]) -> int:
+    """The number of entries that these input records produce, according to the refold."""
     refold = Refold(site.genesis_value, partition, site.home.site, site.home.generation)
     for record in records:
         refold.feed_input(record.key, record.value, record.headers)
@@ -22,7 +22,7 @@ def entries_of(site: OpenSite, partition: int, records: Iterable[Record]) -> int
 
 
 class Verdict:
-    """What the checkers said about a case."""
+    """The checkers' results for a case."""
 
     def __init__(self, findings: list[Finding], logs: list[LogReport], dropped: Counter[str]) -> None:
         self.findings = findings
@@ -31,10 +31,10 @@ class Verdict:
 
     @property
     def ignored(self) -> Counter[str]:
-        """Log records that do not count, by reason."""
+        """The number of ignored log records, by reason."""
         return sum((report.ignored for report in self.logs), Counter())
 
     @property
     def writers(self) -> Counter[str]:
-        """Accepted terms by boot."""
+        """The number of accepted terms, by boot ID."""
         return sum((report.writers for report in self.logs), Counter())

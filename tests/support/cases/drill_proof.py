@@ -1,4 +1,4 @@
-"""What a stranger does with the folder of a drill's report: he computes it again, and finds whatever was changed."""
+"""Checks that a third party can verify a drill's report from its folder, and that tampering is detected."""
 
 from __future__ import annotations
 
@@ -8,11 +8,11 @@ from pathlib import Path
 
 from support.command import faults_of, finality
 
-__all__ = ["a_changed_byte_is_found", "is_proved"]
+__all__ = ["assert_report_verifies", "assert_tampering_is_detected"]
 
 
-def is_proved(folder: Path, key: str, around: Path) -> None:
-    """`drills verify` accepts a copy, where nothing else of the drill is."""
+def assert_report_verifies(folder: Path, key: str, around: Path) -> None:
+    """Assert that `drills verify` accepts a copy of the folder without any other file of the drill."""
     away = around / "away"
     shutil.copytree(folder, away / "copy")
     done = finality("drills", "verify", away / "copy", "--key", key, "--json", folder=away, seconds=900)
@@ -20,12 +20,13 @@ def is_proved(folder: Path, key: str, around: Path) -> None:
     assert faults_of("drills-verify", done.document) == []
 
 
-def a_changed_byte_is_found(folder: Path, key: str, around: Path) -> None:
-    """One byte of a raw record is changed: its file is named, exit 4."""
+def assert_tampering_is_detected(folder: Path, key: str, around: Path) -> None:
+    """Change one byte of a raw record, and assert that `drills verify` lists the file and exits with 4."""
     raw = folder / "raw" / "dr" / "log.ndjson.gz"
     packed = raw.read_bytes()
     rows = gzip.decompress(packed)
     raw.write_bytes(gzip.compress(rows[:-20] + bytes([rows[-20] ^ 1]) + rows[-19:]))
     found = finality("drills", "verify", folder, "--key", key, folder=around)
-    assert (found.code, "raw/dr/log.ndjson.gz" in found.err) == (4, True), found
+    assert found.code == 4, found
+    assert "raw/dr/log.ndjson.gz" in found.err, found
     raw.write_bytes(packed)

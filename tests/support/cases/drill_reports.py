@@ -1,4 +1,4 @@
-"""Reports of drills as `schemas/drill-report.json` has them, made up for the tests of their page."""
+"""Made-up drill reports that follow `schemas/drill-report.json`, for the tests of the report page."""
 
 from __future__ import annotations
 
@@ -6,15 +6,15 @@ import math
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-__all__ = ["BEGAN", "HOSTILE", "REPORTS", "report", "takeover"]
+__all__ = ["HOSTILE", "REPORTS", "START_MS", "report", "takeover"]
 
-BEGAN = 1_790_000_000_000
+START_MS = 1_790_000_000_000
 HOSTILE = "<script>alert(1)</script>\" onload='x' \u202egnp.exe &amp; ]]> --> \x00\x1b"
 _FORCED = {"kind": "forced", "from": "east", "to": "west"}
 
 
 def takeover(number: int = 1, after_ms: int = 20_000, partitions: int = 8, **other: Any) -> dict[str, Any]:
-    """A takeover in which each partition is a little later than the one before. other: values in place of these."""
+    """A failover in which each partition recovers a little later than the previous one. other: field overrides."""
     rows = [
         {"partition": row, "led_ms": 300 + 37 * row % 400, "certified_ms": 700 + 61 * row % 900}
         for row in range(partitions)
@@ -23,7 +23,7 @@ def takeover(number: int = 1, after_ms: int = 20_000, partitions: int = 8, **oth
         **_FORCED,
         "epoch": number + 1,
         "generation": number + 1,
-        "command_at": BEGAN + after_ms,
+        "command_at": START_MS + after_ms,
         "fault_ms": 8_250,
         "led_ms": max((row["led_ms"] for row in rows), default=None),
         "certified_ms": max((row["certified_ms"] for row in rows), default=None),
@@ -36,14 +36,14 @@ def takeover(number: int = 1, after_ms: int = 20_000, partitions: int = 8, **oth
 
 
 def report(length_s: int = 60, takeovers: Sequence[Mapping[str, Any]] | None = None, **other: Any) -> dict[str, Any]:
-    """A drill that met its goals. other: values in place of these."""
+    """The report of a drill that met its goals. other: field overrides."""
     commands = [takeover()] if takeovers is None else list(takeovers)
     sites = ("east", "west")
     rates: dict[str, dict[str, list[int]]] = {site: {"events": [], "certified": []} for site in sites}
     for second in range(length_s):
-        passed = [row for row in commands if row["command_at"] <= BEGAN + second * 1000]
+        passed = [row for row in commands if row["command_at"] <= START_MS + second * 1000]
         leads = passed[-1]["to"] if passed else "east"
-        down = any(0 < row["command_at"] - BEGAN - second * 1000 <= (row["fault_ms"] or 0) for row in commands)
+        down = any(0 < row["command_at"] - START_MS - second * 1000 <= (row["fault_ms"] or 0) for row in commands)
         for site in sites:
             rate = 0 if down or site != leads else round(2000 + 150 * math.sin(second / 3))
             rates[site]["events"].append(rate)
@@ -63,8 +63,8 @@ def report(length_s: int = 60, takeovers: Sequence[Mapping[str, Any]] | None = N
         },
         "version": "0.1.0",
         "key": "ab12" * 16,
-        "began": BEGAN,
-        "ended": BEGAN + length_s * 1000,
+        "began": START_MS,
+        "ended": START_MS + length_s * 1000,
         "ground": {"servers": "clusters", "namespace": "drill-7f3a", "real": False, "killed": "brokers"},
         "verdict": "met",
         "trouble": "",
@@ -92,7 +92,7 @@ def report(length_s: int = 60, takeovers: Sequence[Mapping[str, Any]] | None = N
 
 
 def goal(figure: str, wanted: int, found: int | None) -> dict[str, Any]:
-    """A goal, met as `docs/internals/DRILL-REPORT.md` says."""
+    """A goal, evaluated as `docs/internals/DRILL-REPORT.md` specifies."""
     return {"figure": figure, "wanted": wanted, "found": found, "met": found is not None and found <= wanted}
 
 
@@ -130,7 +130,7 @@ def _hostile() -> dict[str, Any]:
         verdict="broken",
         trouble=HOSTILE,
         takeovers=[takeover(**sites)],
-        events=[{"at": BEGAN + 10, "what": HOSTILE, "fault": True}],
+        events=[{"at": START_MS + 10, "what": HOSTILE, "fault": True}],
         leads={"site": HOSTILE, "generation": 2},
         settings=[{"name": HOSTILE, "values": {HOSTILE: HOSTILE, "west": "1"}}],
         files={HOSTILE: "0f" * 32},
@@ -144,7 +144,7 @@ def _hostile() -> dict[str, Any]:
 
 
 def _real(**ground: Any) -> dict[str, Any]:
-    """The real namespace: nobody knows how its jobs must end."""
+    """A drill in the production namespace, where the expected outcomes are unknown."""
     goals = [goal(name, 0, 0) for name in ("lost", "doubled", "equal", "untouched", "clean")]
     made = report(events=[], goals=goals, wrong=None, load={"records": 118_240, "jobs": 0})
     made["ground"] |= {"real": True, "killed": "services", "namespace": "finality", **ground}

@@ -1,7 +1,7 @@
-"""One case on a running stack: a namespace of its own, services as processes, and the judgement at the end.
+"""One test case on a running stack, with its own namespace, services as processes, and a final verification.
 
-`judge` holds everything against the checkers: the log against an independent refold of the input, the input against the
-source records, outcomes against the truth of the data.
+`judge` runs all checkers. They compare the log with an independent refold of the input, the input with the source
+records, and the outcomes with the expected ones.
 """
 
 from __future__ import annotations
@@ -33,20 +33,20 @@ from finality.settings import load_context
 from finality.site.open_site import OpenSite, open_site
 from finality.site.voter_keys import make_key, public_key
 from finality.verify import Finding, LogReport, check_log, check_outcomes, check_sent, said_of_jobs
-from support.cases.case_verdict import Verdict, entries_of
-from support.cases.log_watch import Watch
+from support.cases.case_verdict import Verdict, count_entries
+from support.cases.log_watch import LogWatcher
 from support.cases.partition_reader import PartitionReader
 from support.cases.running import Running, finality, launch
 from support.cases.workload import SOURCE as BORG
 from support.cases.workload import Load, Workload
-from support.servers.appending import append_patiently
+from support.servers.appending import append_with_retry
 from support.waiting import until
 
 __all__ = ["Case", "Verdict", "delete_records"]
 
 PARTITIONS = 2
 _numbers = itertools.count(1)
-_FILE = "file-replay"  # topic id of events that a test puts into the input by itself
+_FILE = "file-replay"  # the topic ID for events that a test writes directly to the input
 
 
 def delete_records(site: OpenSite, kind: str, partition: int, before: int) -> None:
@@ -55,10 +55,11 @@ def delete_records(site: OpenSite, kind: str, partition: int, before: int) -> No
 
 
 class Case:
-    """See the module's head. voters: ids of the replicas; redis: address of the vote store.
+    """A namespace with its topics and services.
 
-    standbys: addresses of Kafka and of the vote store, and who fills them, by site, of sites that are not
-    active. settings: lines of the configuration. sources: whose raw topics there are.
+    voters: the IDs of the replicas. redis: the URL of the vote store. standbys: for each standby site, its Kafka
+    servers, the URL of its vote store and its replication method. settings: lines of configuration. sources: the
+    sources that get raw topics.
     """
 
     def __init__(
@@ -82,8 +83,8 @@ class Case:
         self._servers = servers
         self._redis = redis
         self._standbys = dict(standbys or {})
-        self.voters = voters  # of whom a quorum publishes what is left in the end
-        self.plants: Sequence[str] = ()  # see `support.cases.planted`, for these
+        self.voters = voters  # A quorum of these publishes the remaining entries in `judge`.
+        self.plants: Sequence[str] = ()  # the faults to inject into that quorum; see `support.cases.planted`
         self.namespace = f"f{os.getpid():x}.{next(_numbers)}"
         self.kafka = KafkaSettings.of({"bootstrap.servers": servers})
         names = Names.of(self.namespace)
@@ -109,7 +110,7 @@ class Case:
         )
         self.config = self.context("context", redis)
         self.site = open_site(load_context(str(self.config)), "primary")
-        self.watch = Watch(self.site)
+        self.watch = LogWatcher(self.site)
         self._reader = PartitionReader(self.kafka)
         self._input = KafkaAppender(self.kafka, names.topic("input"), message_timeout_s=90)
         self._raw = KafkaAppender(self.kafka, names.raw(BORG), message_timeout_s=90)
@@ -121,7 +122,10 @@ class Case:
     # -- set-up and end -----------------------------------------------------------------------
 
     def context(self, name: str, redis: str, user: str = "", password: str = "", voter: str = "") -> Path:
-        """Write a context file with this ledger; its path. voter: whose key signs, where votes are signed."""
+        """Write a configuration file with this vote store, and return its path.
+
+        voter: selects the signing key, if votes are signed.
+        """
         lines = [f'namespace = "{self.namespace}"', *self._settings]
         sites = {"primary": (self._servers, redis, "copier"), **self._standbys}
         for site, (servers, ledger, fed_by) in sites.items():
@@ -137,13 +141,13 @@ class Case:
         path.write_text("\n".join(lines) + "\n")
         return path
 
-    def watch_again(self) -> None:
-        """Follow the log from its beginning, after it was put there anew."""
+    def restart_log_watcher(self) -> None:
+        """Follow the log from its start, after the topic was recreated."""
         self.watch.close()
-        self.watch = Watch(self.site)
+        self.watch = LogWatcher(self.site)
 
     def close(self) -> None:
-        """End every service with SIGKILL and delete the topics."""
+        """Kill every service with SIGKILL and delete the topics."""
         for service in self._services:
             service.kill()
         self.watch.close()
@@ -152,28 +156,28 @@ class Case:
         self._raw.close()
         for servers in (self._servers, *[row[0] for row in self._standbys.values()]):
             client = open_admin(KafkaSettings.of({"bootstrap.servers": servers}), "test")
-            there = client.list_topics(timeout=30).topics
-            own = [topic for topic in there if topic.startswith(self.namespace + ".")]
+            existing = client.list_topics(timeout=30).topics
+            own = [topic for topic in existing if topic.startswith(self.namespace + ".")]
             for future in client.delete_topics(own, operation_timeout=10).values() if own else ():
                 future.exception(30)
 
     # -- services -----------------------------------------------------------------------------
 
     def launch(self, service: str, *words: str, config: Path | None = None) -> Running:
-        """A service with traps, see `support.cases.launch`."""
+        """Start a service under the launcher, which can inject faults. See `support.cases.launch`."""
         log = self.folder / f"{service}-{len(self._services)}.log"
         running = launch(log, service, config or self.config, *words)
         self._services.append(running)
         return running
 
     def finality(self, *words: str, config: Path | None = None) -> Running:
-        """The product's command."""
+        """Start a `finality` command."""
         running = finality(self.folder / f"command-{len(self._services)}.log", config or self.config, *words)
         self._services.append(running)
         return running
 
     def stop(self) -> None:
-        """SIGTERM to every service that runs."""
+        """Send SIGTERM to every running service."""
         for service in self._services:
             if service.code is None:
                 service.stop()
@@ -190,22 +194,26 @@ class Case:
         return Load(work.rows, send, each)
 
     def raw_load(self, work: Workload, each: int = 40, rows: Sequence[bytes] | None = None) -> Load:
-        """A load that sends rows to the raw topic. rows: the workload's with others between."""
+        """A load that sends rows to the raw topic. rows: the workload's rows with additional ones between them."""
         keys = dict(zip(work.rows, (event.job.encode() for event in work.events), strict=True))
 
         def send(rows: Sequence[bytes]) -> None:
             for row in rows:
                 key = keys.get(row, row[:64])
-                append_patiently(self._raw, partition_of(key, self.site.genesis.partitions), key, row, ())
+                append_with_retry(self._raw, partition_of(key, self.site.genesis.partitions), key, row, ())
             assert all(not report.error for report in self._raw.poll()), "a raw record was refused"
 
         return Load(work.rows if rows is None else rows, send, each)
 
     def feed(self, work: Workload, rows: range, lost: Collection[int] = (), session: int | None = None) -> None:
-        """Put the events of these rows into the input, as ingest would. lost: rows that the broker never got.
-        session: where a new session of ingest begins, which knows nothing of what was sent before."""
+        """Write the events of these rows to the input topic, as ingest would.
+
+        lost: rows that never reach the broker. session: the offset at which a new ingest session starts, which has no
+        record of what was sent before.
+        """
         if session is not None:
-            self._before, self._base = {}, session
+            self._before = {}
+            self._base = session
         for offset in rows:
             for ordinal, event in enumerate(work.events_of(work.rows[offset])):
                 key = json.loads(event)["job"].encode()
@@ -214,7 +222,7 @@ class Case:
                 mark = SourceMark(_FILE, 0, 0, at, self._before.get(target), self._base)
                 self._before[target] = at
                 if offset not in lost:
-                    append_patiently(self._input, target, key, event, ((KIND, EVENT), (SOURCE, encode_source(mark))))
+                    append_with_retry(self._input, target, key, event, ((KIND, EVENT), (SOURCE, encode_source(mark))))
         self._fed = max(self._fed, rows.stop)
         assert all(not report.error for report in self._input.poll()), "an input record was refused"
 
@@ -232,7 +240,7 @@ class Case:
         next(iter(client.incremental_alter_configs([topic]).values())).result(60)
 
     def is_in_sync(self) -> bool:
-        """Every partition of the case has three replicas in sync."""
+        """Whether every partition of the case has three in-sync replicas."""
         topics = open_admin(self.kafka, "test").list_topics(timeout=30).topics
         own = [topic for name, topic in topics.items() if name.startswith(self.namespace + ".")]
         return bool(own) and all(len(row.isrs) == 3 for topic in own for row in topic.partitions.values())
@@ -240,13 +248,13 @@ class Case:
     # -- waiting and judging ------------------------------------------------------------------
 
     def await_outcomes(self, work: Workload, load: Load | None = None, patience_s: float = 90.0) -> None:
-        """Wait until the attested log says of every job what it must come to, sending the load meanwhile."""
+        """Send the load, and wait until the certified log has the expected outcome for every job."""
 
         def missing() -> list[Finding]:
             self.watch.read()
-            return check_outcomes(work.outcomes, self.watch.said)
+            return check_outcomes(work.outcomes, self.watch.latest_outcomes)
 
-        def told() -> str:
+        def describe() -> str:
             found = missing()
             words = "; ".join(str(service) for service in self._services[-3:])
             return f"{len(found)} of {len(work.outcomes)} outcomes, such as {found[:2]}; {words}"
@@ -256,10 +264,10 @@ class Case:
                 load.step()
                 load.step()  # The cost of a load depends on its batches, and hardly on their size.
 
-        until(lambda: (load is None or load.is_done) and not missing(), told, meanwhile, patience_s)
+        until(lambda: (load is None or load.is_done) and not missing(), describe, meanwhile, patience_s)
 
     def await_index(self, partition: int, index: int) -> None:
-        """Read the attested log up to an index, before it goes."""
+        """Read the certified log up to an index, for example before those records are deleted."""
 
         def read() -> bool:
             self.watch.read()
@@ -268,22 +276,22 @@ class Case:
         until(read, f"index {index} of partition {partition}")
 
     def events(self) -> int:
-        """How many the input log holds; genesis and commands count as one each."""
+        """The number of events in the input log. The genesis record and each command count as one."""
         return sum(events_in(one) for at in range(self.site.genesis.partitions) for one in self.records("input", at))
 
     def records(self, kind: str, partition: int, upto: int | None = None) -> list[Record]:
-        """All records of a partition of `input`, `log` or `raw.SOURCE`, with those that `expire` took out of Kafka."""
-        there = self._reader.records(self.site.names.topic(kind), partition, upto)
-        return [*self._expired.get((kind, partition), ()), *there]
+        """All records of a partition of `input`, `log` or `raw.SOURCE`, including those that `expire` deleted."""
+        existing = self._reader.records(self.site.names.topic(kind), partition, upto)
+        return [*self._expired.get((kind, partition), ()), *existing]
 
     def expire(self, kind: str, partition: int, before: int) -> None:
-        """Delete the records below an offset, as retention does; `judge` still knows them."""
+        """Delete the records below an offset, as retention does. `judge` still checks them."""
         gone = [record for record in self.records(kind, partition) if record.offset < before]
         self._expired[kind, partition] = gone
         delete_records(self.site, kind, partition, before)
 
     def state_records(self, partition: int, site: OpenSite | None = None) -> tuple[dict[bytes, bytes], bytes | None]:
-        """The item records that count in a partition of `state`, and the value of its last marker."""
+        """The current item records of a partition of `state`, and the value of its last marker."""
         site = site if site is not None else self.site
         committed = read_to_end(site.kafka, site.names.topic("state"), partition, isolation="read_committed")
         last = {record.key or b"": record.value for record in committed}
@@ -295,11 +303,11 @@ class Case:
         value = self.state_records(partition, site)[1]
         return None if value is None else decode_commit(value)
 
-    def spoil_state(self, partition: int, how: str, site: OpenSite | None = None) -> None:
-        """Somebody else writes into the topic; the last marker comes again, so that it counts."""
+    def corrupt_state(self, partition: int, how: str, site: OpenSite | None = None) -> None:
+        """Write a bad record to the state topic, and repeat the last marker so that the record takes effect."""
         site = site if site is not None else self.site
-        sink = state_sink_of(site, partition, lambda held: None)  # it ends what a stopped flusher left open, which
-        until(sink.poll, "the flusher's place")  # would hide from readers whatever comes behind it
+        sink = state_sink_of(site, partition, lambda held: None)  # This aborts a stopped flusher's open transaction,
+        until(sink.poll, "the flusher's place")  # which would hide all later records from readers.
         sink.close()
         items, marker = self.state_records(partition, site)
         key = max(items)
@@ -326,9 +334,9 @@ class Case:
         raise AssertionError(f"term {term} is not in the log")
 
     def judge(self, work: Workload) -> Verdict:
-        """Stop everything, let one undisturbed reconciler publish what is left, and hold it all against the checkers.
+        """Stop all services, let fault-free reconcilers publish the remaining entries, and run the checkers.
 
-        Fails when anything was found.
+        Fails if a checker reports a finding.
         """
         self.flush()
         until(lambda: not self._unread(work), lambda: f"ingest to have read every row: {self._unread(work)[:3]}")
@@ -339,8 +347,8 @@ class Case:
             inputs, logs = self._check_logs()
         findings = [finding for report in logs for finding in report.findings]
         lost, dropped = check_sent(self._sent(work), inputs)
-        said = said_of_jobs(row.entry for report in logs for row in report.attested)
-        findings += lost + check_outcomes(work.outcomes, said)
+        outcomes = said_of_jobs(row.entry for report in logs for row in report.attested)
+        findings += lost + check_outcomes(work.outcomes, outcomes)
         assert not findings, "\n".join(map(str, findings[:20]))
         for partition, report in enumerate(logs):  # Callers go on to look at `watch`.
             self.await_index(partition, len(report.attested))
@@ -348,7 +356,8 @@ class Case:
 
     def _check_logs(self) -> tuple[dict[int, list[Record]], list[LogReport]]:
         inputs = {partition: self.records("input", partition) for partition in range(self.site.genesis.partitions)}
-        genesis, home = self.site.genesis_value, self.site.home
+        genesis = self.site.genesis_value
+        home = self.site.home
         return inputs, [check_log(genesis, one, home, inputs[one], self.records("log", one)) for one in inputs]
 
     def _unread(self, work: Workload) -> list[Finding]:
@@ -357,9 +366,9 @@ class Case:
         return [row for row in check_sent(self._sent(work), inputs)[0] if row.name in ("BEHIND", "LOST")]
 
     def _publish_the_rest(self) -> None:
-        """Ticks may stand in the input behind the last block: publish what they cause, by a quorum, and stop again."""
+        """Start a quorum to publish the entries of any ticks that follow the last block, and stop it again."""
         ends = end_offsets(self.kafka, self.site.names.topic("input"))
-        wanted = {p: entries_of(self.site, p, self.records("input", p, end)) for p, end in ends.items()}
+        wanted = {p: count_entries(self.site, p, self.records("input", p, end)) for p, end in ends.items()}
 
         def published() -> bool:
             self.watch.read()
@@ -374,10 +383,10 @@ class Case:
         ]
         until(published, lambda: f"the rest of the log; {helpers[0]}")
         self.stop()
-        self._publish_the_rest()  # the helpers wrote ticks of their own, which seldom cause an entry
+        self._publish_the_rest()  # The helpers wrote ticks of their own, which occasionally produce an entry.
 
     def _sent(self, work: Workload) -> dict[tuple[str, int], list[tuple[Coordinate, bytes]]]:
-        """What was sent, by source partition, from the raw topic itself and from what was fed directly."""
+        """The sent events by source partition: those in the raw topics and those written directly to the input."""
         sent: dict[tuple[str, int], list[tuple[Coordinate, bytes]]] = {}
         for source in self._sources:
             topic_id, partitions = describe(self.kafka, self.site.names.raw(source))

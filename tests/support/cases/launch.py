@@ -1,16 +1,16 @@
 """Runs a service of the product as a process that kills or pauses itself at a named step.
 
-The service is built by the product's own wiring; only its `StepHook` is ours. So the process dies exactly between two
-steps, which a signal from outside could never hit. Usage:
+The service is built by the product's own wiring; only its `StepHook` is ours. The process therefore dies exactly
+between two steps, which a signal from outside cannot guarantee. Usage:
 
     launch.py reconciler|ingest|projector|copier|learner|executor --config FILE [--site primary] [--replica r1]
               [--slot 0/1] [--boot ID] [--lease-ms N] [--flush-ms N] [--stall-ms N] [--session-ms N] [--http PORT]
               [--at STEP:N:kill|stop|rest]... [--plant FAULT]...
 
-`--at block.append:3:kill` sends SIGKILL to this very process when it stands at that step for the third time; `stop`
-sends SIGSTOP, and whoever sends SIGCONT lets it go on from there; `rest` waits for three seconds, in which the client's
-threads send what they were given. It prints `STEP N` before it does so. A process whose parent is gone ends, so that a
-killed test run leaves nothing behind. `--plant`: see `planted.py`.
+`--at block.append:3:kill` sends SIGKILL to this process when it reaches that step for the third time. `stop` sends
+SIGSTOP, and the process resumes there on SIGCONT. `rest` sleeps for three seconds, during which the client's threads
+send their buffered records. The process prints `STEP N` first. It exits if its parent dies, so that a killed test run
+leaves nothing behind. `--plant`: see `planted.py`.
 
 Exit codes are those of the command `finality`.
 """
@@ -43,14 +43,14 @@ from finality.site.open_site import open_site
 from finality.workers.reconciler import ReconcilerOptions
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
-from support.cases.planted import adapt, spoil  # this file runs as a script
+from support.cases.planted import inject_driver_faults, inject_fold_faults  # this file runs as a script
 
 SIGNALS = {"kill": signal.SIGKILL, "stop": signal.SIGSTOP, "rest": None}
-REST_S = 3.0
+PAUSE_S = 3.0
 
 
 class Trap(NamedTuple):
-    """What happens at the `count`-th time of a step."""
+    """The signal to send when a step is reached for the `count`-th time. None means a pause."""
 
     step: str
     count: int
@@ -58,18 +58,18 @@ class Trap(NamedTuple):
 
     @classmethod
     def of(cls, text: str) -> Trap:
-        """From `STEP:N:kill`, `STEP:N:stop` or `STEP:N:rest`."""
+        """Parse `STEP:N:kill`, `STEP:N:stop` or `STEP:N:rest`."""
         step, count, what = text.split(":")
         return cls(step, int(count), SIGNALS[what])
 
 
 class TrappedProbe:
-    """A probe with traps. say: a line before the process is hit."""
+    """A `StepHook` that fires traps. log: prints a line before a trap fires."""
 
-    def __init__(self, traps: list[Trap], say: Callable[[str], None]) -> None:
+    def __init__(self, traps: list[Trap], log: Callable[[str], None]) -> None:
         self._traps = {(trap.step, trap.count): trap.number for trap in traps}
         self._seen: Counter[str] = Counter()
-        self._say = say
+        self._log = log
 
     def at(self, step: str, partition: int) -> None:
         """See `StepHook.at`."""
@@ -77,22 +77,22 @@ class TrappedProbe:
         place = (step, self._seen[step])
         if place not in self._traps:
             return
-        self._say(f"{step} {self._seen[step]}")
+        self._log(f"{step} {self._seen[step]}")
         number = self._traps[place]
         if number is None:
-            time.sleep(REST_S)
+            time.sleep(PAUSE_S)
         else:
             os.kill(os.getpid(), number)
 
 
-def say(line: str) -> None:
-    """One line to standard output, at once."""
+def print_line(line: str) -> None:
+    """Write one line to standard output and flush it."""
     sys.stdout.write(line + "\n")
     sys.stdout.flush()
 
 
-def guarded(step: Callable[[], int]) -> Callable[[], int]:
-    """The step, ending the process when its parent has gone."""
+def exit_with_parent(step: Callable[[], int]) -> Callable[[], int]:
+    """Wrap the step so that the process kills itself when its parent has exited."""
     parent = os.getppid()
 
     def run() -> int:
@@ -104,7 +104,7 @@ def guarded(step: Callable[[], int]) -> Callable[[], int]:
 
 
 def build(chosen: argparse.Namespace, probe: StepHook) -> Loop:
-    """The service by the product's own wiring."""
+    """Build the service with the product's own wiring."""
     context = load_context(chosen.config)
     site = open_site(context, chosen.site)
     if chosen.service == "copier":
@@ -116,10 +116,10 @@ def build(chosen: argparse.Namespace, probe: StepHook) -> Loop:
     if chosen.service == "executor":
         return import_module("finality.features.actions.service").executor_of(
             site, probe
-        )  # the others start without it
+        )  # The other services start without importing this module.
     if chosen.service == "learner":
         learner = learner_of(site, chosen.replica, chosen.slot)
-        spoil([place.fold for place in learner.places.values()], chosen.plant)
+        inject_fold_faults([place.fold for place in learner.places.values()], chosen.plant)
         return learner
     options = ReconcilerOptions(
         lease_ms=chosen.lease_ms,
@@ -127,9 +127,9 @@ def build(chosen: argparse.Namespace, probe: StepHook) -> Loop:
         flush_ms=chosen.flush_ms,
         stall_ms=chosen.stall_ms,
     )
-    between = adapt(chosen.plant, site.genesis_value)
+    between = inject_driver_faults(chosen.plant, site.genesis_value)
     loop = reconciler_of(site, chosen.replica, chosen.slot, probe, chosen.boot, options, between)
-    spoil([seat.replica.fold for seat in loop.seats.values()], chosen.plant)
+    inject_fold_faults([seat.replica.fold for seat in loop.seats.values()], chosen.plant)
     return loop
 
 
@@ -151,8 +151,8 @@ def main(words: list[str]) -> int:
     parser.add_argument("--http", default="")
     parser.add_argument("--at", type=Trap.of, action="append", default=[])
     chosen = parser.parse_args(words)
-    probe = TrappedProbe(chosen.at, say)
-    SERVICE_LOG.write = plain_lines(say)
+    probe = TrappedProbe(chosen.at, print_line)
+    SERVICE_LOG.write = plain_lines(print_line)
     try:
         pulse = Pulse()
         who = {"service": chosen.service, "site": chosen.site, "replica": chosen.replica}
@@ -161,10 +161,10 @@ def main(words: list[str]) -> int:
             serve_pages(address_of(chosen.http), pulse, registry_of(metrics))
         loop = patiently(lambda: build(chosen, probe), SERVICE_LOG, pulse=pulse)
         metrics.watch(loop)
-        say("ready")
-        run_loop(guarded(loop.step), loop.close, SERVICE_LOG, pulse)
+        print_line("ready")
+        run_loop(exit_with_parent(loop.step), loop.close, SERVICE_LOG, pulse)
     except FinalityError as error:
-        say(str(error))
+        print_line(str(error))
         return error.exit_code
     return 0
 

@@ -1,6 +1,6 @@
-"""A foreign consumer of the plain topics: `read_committed`, and no code of ours.
+"""A third-party consumer of the output topics, which uses `read_committed` and none of Finality's code.
 
-It knows only what a person who subscribes would know: topic names, and that a header gives the index.
+It knows only what any subscriber would know: the topic names, and the header that holds the index.
 """
 
 from __future__ import annotations
@@ -9,11 +9,11 @@ from typing import NamedTuple
 
 from confluent_kafka import Consumer, TopicPartition
 
-__all__ = ["PlainRecord", "read_plain"]
+__all__ = ["OutputRecord", "read_output_topic"]
 
 
-class PlainRecord(NamedTuple):
-    """One record as a foreign consumer sees it."""
+class OutputRecord(NamedTuple):
+    """One record as a third-party consumer sees it."""
 
     index: int
     type: str
@@ -22,7 +22,7 @@ class PlainRecord(NamedTuple):
     entry: bytes
 
 
-def read_plain(servers: str, topic: str, partition: int) -> list[PlainRecord]:
+def read_output_topic(servers: str, topic: str, partition: int) -> list[OutputRecord]:
     """Every committed record of a partition, up to its last stable offset."""
     consumer = Consumer(
         {
@@ -46,7 +46,7 @@ def read_plain(servers: str, topic: str, partition: int) -> list[PlainRecord]:
                 return found
             headers = dict(message.headers() or [])
             found.append(
-                PlainRecord(
+                OutputRecord(
                     int(headers["fn-index"]),
                     headers["ce_type"].decode(),
                     message.key(),

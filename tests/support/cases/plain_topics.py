@@ -1,4 +1,4 @@
-"""What the plain topics must hold, from the certified log, and where they hold something else."""
+"""Compares the output topics with the content that the certified log implies for them."""
 
 from __future__ import annotations
 
@@ -6,10 +6,10 @@ import json
 
 from finality.core.log.read_entries import LogView
 from support.cases.fault_case import Case
-from support.cases.plain_reader import PlainRecord, read_plain
+from support.cases.plain_reader import OutputRecord, read_output_topic
 from support.waiting import until
 
-__all__ = ["await_plain", "differences", "expected", "plain"]
+__all__ = ["await_output_topics", "differences", "expected_records", "read_output_topics"]
 
 _TOPICS = {
     "deltas": ("delta",),
@@ -19,37 +19,38 @@ _TOPICS = {
 }
 
 
-def plain(case: Case, partition: int) -> dict[str, list[PlainRecord]]:
-    """Each plain topic's partition, as a foreign consumer reads it."""
-    return {topic: read_plain(case.kafka.servers, case.site.names.topic(topic), partition) for topic in _TOPICS}
+def read_output_topics(case: Case, partition: int) -> dict[str, list[OutputRecord]]:
+    """One partition of each output topic, as a third-party consumer reads it."""
+    return {topic: read_output_topic(case.kafka.servers, case.site.names.topic(topic), partition) for topic in _TOPICS}
 
 
 def differences(case: Case) -> list[str]:
-    """Where the plain topics are not the projection of the log, as lines."""
+    """One line for each output partition that differs from the projection of the log."""
     found = []
     for partition in range(case.site.genesis.partitions):
-        wanted, there = expected(case, partition), plain(case, partition)
+        wanted = expected_records(case, partition)
+        actual = read_output_topics(case, partition)
         for topic in _TOPICS:
-            seen = [(row.index, row.type, row.entry or row.value) for row in there[topic]]
+            seen = [(row.index, row.type, row.entry or row.value) for row in actual[topic]]
             if seen != wanted[topic]:
                 found.append(f"{topic} {partition}: {len(seen)} records, {len(wanted[topic])} wanted")
     return found
 
 
-def await_plain(case: Case) -> None:
-    """Wait until the plain topics are exactly the projection: nothing lost, nothing twice, in order."""
+def await_output_topics(case: Case) -> None:
+    """Wait until the output topics equal the projection: in order, without losses or duplicates."""
     until(lambda: not differences(case), lambda: "; ".join(differences(case)))
 
 
-def expected(case: Case, partition: int) -> dict[str, list[tuple[int, str, bytes]]]:
-    """(index, type, entry) of each plain topic, from the certified log."""
+def expected_records(case: Case, partition: int) -> dict[str, list[tuple[int, str, bytes]]]:
+    """The expected (index, type, entry) rows of each output topic, derived from the certified log."""
     view = LogView(case.site.genesis_value, partition, case.site.home)
     rows: dict[str, list[tuple[int, str, bytes]]] = {topic: [] for topic in _TOPICS}
     for record in case.records("log", partition):
-        for attested in view.read(record):
-            kind = json.loads(attested.entry)["kind"]
+        for certified in view.read(record):
+            kind = json.loads(certified.entry)["kind"]
             for topic, kinds in _TOPICS.items():
                 if kind in kinds or kind == "digest":
-                    said = "mark" if kind == "digest" else kind
-                    rows[topic].append((attested.number, f"dev.finality.{said}.v1", attested.entry))
+                    type_name = "mark" if kind == "digest" else kind
+                    rows[topic].append((certified.number, f"dev.finality.{type_name}.v1", certified.entry))
     return rows

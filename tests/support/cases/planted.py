@@ -1,15 +1,15 @@
-"""Faults planted into one replica: between the loop and its drivers, or into its fold. The product knows none of them.
+"""Faults that are injected into one replica's drivers or its fold. The product has no code for any of them.
 
 | name | the replica |
 | --- | --- |
-| `fold:P` | says something else of the first record from position P on that makes an entry |
-| `input:P` | reads other bytes in the first event from position P on |
-| `contracts` | takes the older of two contract versions for the newest |
+| `fold:P` | alters the first entry that it produces at or after position P |
+| `input:P` | reads altered bytes for the first event at or after position P |
+| `contracts` | treats the older of two contract versions as the newest |
 | `clock:S` | has a clock that is S seconds ahead |
 | `stuck:P` | reads no input from position P on |
 | `slow:P` | reads two input records a second from position P on |
-| `forger` | as leader, appends blocks that are wrong, without quorum or with repeated voters, never a sound one |
-| `liar` | as leader, appends blocks that say something else, recompute, and name every voter |
+| `forger` | as leader, appends blocks that are wrong, without quorum or with repeated voters, never a valid one |
+| `liar` | as leader, appends blocks with altered entries and a consistent hash chain that list every voter |
 """
 
 from __future__ import annotations
@@ -33,13 +33,13 @@ from finality.core.records import EVENT, KIND, Headers, Record
 from finality.workers.reconciler import ReconcilerInterfaces
 from support.histories.logs import BLOCK_FAULTS
 
-__all__ = ["adapt", "spoil"]
+__all__ = ["inject_driver_faults", "inject_fold_faults"]
 
 FORGERIES = ("CHAIN forged", "CHAIN torn", "QUORUM one", "QUORUM twice", "QUORUM repeated", "QUORUM stranger")
 
 
-class Around:
-    """Everything of a driver but what a subclass does otherwise."""
+class Wrapper:
+    """Delegates to a driver everything that a subclass does not override."""
 
     def __init__(self, inner: Any) -> None:
         self._inner = inner
@@ -48,8 +48,8 @@ class Around:
         return getattr(self._inner, name)
 
 
-class Tampered(Around):
-    """A reader that hands out one event with other bytes in each partition."""
+class TamperingReader(Wrapper):
+    """A reader that alters one event in each partition."""
 
     def __init__(self, inner: RecordReader, position: int) -> None:
         super().__init__(inner)
@@ -68,8 +68,8 @@ class Tampered(Around):
         return replace(record, value=b"{}")
 
 
-class Slow(Around):
-    """A reader that hands out little, or nothing, from a position on. Its position says how far it has handed out."""
+class SlowReader(Wrapper):
+    """A reader that delivers slowly, or not at all, from a given position. `position` counts only delivered records."""
 
     def __init__(self, inner: RecordReader, position: int, pause_s: float) -> None:
         super().__init__(inner)
@@ -94,7 +94,7 @@ class Slow(Around):
         return min(held, default=self._inner.position(partition))
 
 
-class Fast(Around):
+class SkewedClock(Wrapper):
     """A clock that is ahead."""
 
     def __init__(self, inner: Clock, seconds: float) -> None:
@@ -106,8 +106,8 @@ class Fast(Around):
         return int(self._inner.wall_ns()) + self._ahead
 
 
-class Forger(Around):
-    """An appender that never appends a sound block."""
+class ForgingAppender(Wrapper):
+    """An appender that corrupts every block."""
 
     def __init__(self, inner: Appender) -> None:
         super().__init__(inner)
@@ -122,8 +122,8 @@ class Forger(Around):
         return int(self._inner.append(partition, key, value, headers))
 
 
-class Liar(Around):
-    """An appender whose blocks are sound in every way, but that nobody computed or signed them."""
+class LyingAppender(Wrapper):
+    """An appender whose blocks are well-formed, but were not computed or signed by the voters."""
 
     def __init__(self, inner: Appender, genesis: bytes, voters: Sequence[str]) -> None:
         super().__init__(inner)
@@ -134,7 +134,8 @@ class Liar(Around):
         """See `Appender.append`."""
         block = decode_log_record(value)
         if isinstance(block, Block):
-            stream, chain = stream_id(self._genesis, partition), bytes.fromhex(block.previous)
+            stream = stream_id(self._genesis, partition)
+            chain = bytes.fromhex(block.previous)
             rows = [BlockRow(row.position, row.ordinal, Raw(_changed(bytes(row.entry)))) for row in block.entries]
             for index, row in enumerate(rows, block.first):
                 chain = chain_next(stream, index, chain, row.position, row.ordinal, block.fold, bytes(row.entry))
@@ -146,30 +147,32 @@ class Liar(Around):
         return int(self._inner.append(partition, key, value, headers))
 
 
-def adapt(plants: Sequence[str], genesis: bytes) -> Callable[[ReconcilerInterfaces], ReconcilerInterfaces]:
-    """What stands between the loop and its drivers."""
+def inject_driver_faults(
+    plants: Sequence[str], genesis: bytes
+) -> Callable[[ReconcilerInterfaces], ReconcilerInterfaces]:
+    """A function that wraps a reconciler's drivers in the given faults."""
 
     def between(ports: ReconcilerInterfaces) -> ReconcilerInterfaces:
         for plant in plants:
             name, _, value = plant.partition(":")
             if name == "input":
-                ports = ports._replace(input=Tampered(ports.input, int(value)))
+                ports = ports._replace(input=TamperingReader(ports.input, int(value)))
             elif name in ("stuck", "slow"):
-                ports = ports._replace(input=Slow(ports.input, int(value), 0.5 if name == "slow" else 1e9))
+                ports = ports._replace(input=SlowReader(ports.input, int(value), 0.5 if name == "slow" else 1e9))
             elif name == "clock":
-                ports = ports._replace(clock=Fast(ports.clock, float(value)))
+                ports = ports._replace(clock=SkewedClock(ports.clock, float(value)))
             elif name == "forger":
-                ports = ports._replace(log_appender=Forger(ports.log_appender))
+                ports = ports._replace(log_appender=ForgingAppender(ports.log_appender))
             elif name == "liar":
                 voters = decode_genesis(genesis).sites[0].voters
-                ports = ports._replace(log_appender=Liar(ports.log_appender, genesis, voters))
+                ports = ports._replace(log_appender=LyingAppender(ports.log_appender, genesis, voters))
         return ports
 
     return between
 
 
-def spoil(folds: Sequence[Fold], plants: Sequence[str]) -> None:
-    """What goes wrong within the folds of a process."""
+def inject_fold_faults(folds: Sequence[Fold], plants: Sequence[str]) -> None:
+    """Inject the given faults into the folds of a process."""
     for plant in plants:
         name, _, value = plant.partition(":")
         for fold in folds:
@@ -180,12 +183,12 @@ def spoil(folds: Sequence[Fold], plants: Sequence[str]) -> None:
 
 
 def _lying(step: Callable[..., list[EmittedEntry]], position: int) -> Callable[..., list[EmittedEntry]]:
-    told: list[int] = []
+    altered: list[int] = []
 
     def lie(at: int, *record: Any) -> list[EmittedEntry]:
-        made = step(at, *record)
-        if at >= position and made and not told:
-            told.append(at)
+        made = list(step(at, *record))
+        if at >= position and made and not altered:
+            altered.append(at)
             made[0].entry = _changed(made[0].entry)
         return made
 

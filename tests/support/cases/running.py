@@ -1,7 +1,6 @@
-"""Processes of a test: the product's command and the launcher, with what they print, and waiting on conditions.
+"""Runs the `finality` command and the service launcher as background processes, and captures their output.
 
-Nothing here sleeps for a fixed time to hope that something has happened: `until` asks again and again, and says what
-it waited for when its generous time is over.
+Nothing here sleeps for a fixed time. `until` polls a condition, and reports what it waited for if it times out.
 """
 
 from __future__ import annotations
@@ -18,9 +17,10 @@ __all__ = ["Running", "finality", "launch"]
 
 
 class Running:
-    """A process whose output goes to a file. name: for messages; folder, variables: this process's by default.
+    """A process whose output goes to a file.
 
-    The product's command and the launcher are forked, unless `fresh` asks for a new Python.
+    name: used in failure messages. folder, variables: default to those of the current process. The `finality` command
+    and the launcher are forked, unless `fresh` requests a new interpreter.
     """
 
     def __init__(
@@ -44,50 +44,50 @@ class Running:
 
     @property
     def code(self) -> int | None:
-        """Exit code (-9 after SIGKILL), None while it runs."""
+        """The exit code (-9 after SIGKILL), or None while the process runs."""
         return self._process.poll()
 
     @property
     def said(self) -> str:
-        """All that it has printed so far."""
+        """The output of the process so far."""
         return self.log.read_text(errors="replace")
 
-    def says(self, line: str, meanwhile: Callable[[], object] = lambda: None) -> None:
-        """Wait until it has printed a line that begins so."""
+    def wait_for_line(self, line: str, meanwhile: Callable[[], object] = lambda: None) -> None:
+        """Wait until the process has printed a line that starts with `line`."""
 
         def found() -> bool:
             code = self.code  # Read this first: the process may print the line and exit between the two reads.
-            there = any(row.startswith(line) for row in self.said.splitlines())
-            assert there or code is None, f"{self} ended with {code}"
-            return there
+            has_line = any(row.startswith(line) for row in self.said.splitlines())
+            assert has_line or code is None, f"{self} ended with {code}"
+            return has_line
 
         until(found, lambda: f"{line!r} of {self}", meanwhile)
 
     def ends(self, code: int, meanwhile: Callable[[], object] = lambda: None) -> None:
-        """Wait for its end, which must be this one."""
+        """Wait until the process exits, and assert its exit code."""
         until(lambda: self.code is not None, lambda: f"the end of {self}", meanwhile)
         assert self.code == code, f"{self} ended with {self.code}"
 
-    def stands_still(self, meanwhile: Callable[[], object] = lambda: None) -> None:
-        """Wait until SIGSTOP has stopped it."""
-        ask = ["ps", "-o", "state=", "-p", str(self.pid)]
+    def wait_until_suspended(self, meanwhile: Callable[[], object] = lambda: None) -> None:
+        """Wait until SIGSTOP has suspended the process."""
+        command = ["ps", "-o", "state=", "-p", str(self.pid)]
         until(
-            lambda: subprocess.run(ask, check=False, capture_output=True).stdout.startswith(b"T"),
+            lambda: subprocess.run(command, check=False, capture_output=True).stdout.startswith(b"T"),
             lambda: f"the stop of {self}",
             meanwhile,
         )
 
     def signal(self, number: signal.Signals) -> None:
-        """Send a signal, if it still runs."""
+        """Send a signal if the process is still running."""
         self._process.send_signal(number)
 
     def kill(self) -> None:
-        """SIGKILL, and wait for the end."""
+        """Send SIGKILL and wait for the process to exit."""
         self.signal(signal.SIGKILL)
         self._process.wait()
 
     def stop(self) -> None:
-        """SIGTERM, and wait for the end; SIGKILL when it takes too long."""
+        """Send SIGTERM and wait for the process to exit. After 30 seconds, kill it and fail."""
         self.signal(signal.SIGTERM)
         self.signal(signal.SIGCONT)
         try:
@@ -101,11 +101,11 @@ class Running:
 
 
 def launch(log: Path, service: str, config: Path, *words: str) -> Running:
-    """A service under the launcher, see `launch.py`."""
+    """Start a service under the launcher. See `launch.py`."""
     command = [*LAUNCHER, service, "--config", str(config), *words]
     return Running(service, command, log)
 
 
 def finality(log: Path, config: Path, *words: str, fresh: bool = False) -> Running:
-    """The product's own command."""
+    """Start a `finality` command."""
     return Running(" ".join(words[:2]), [*COMMAND, "--config", str(config), *words], log, fresh=fresh)

@@ -1,7 +1,7 @@
-"""A case with a second site, and the judgement of its copy.
+"""A case with a standby site, and the verification of its copy.
 
-The second site must hold what counts at the first one: every accepted record of input and log, byte for byte but for
-the copy header; and an independent refold of the copied input must give the copied log.
+The standby must hold every accepted input and log record of the primary, byte for byte except for the copy header. An
+independent refold of the copied input must produce the copied log.
 """
 
 from __future__ import annotations
@@ -29,19 +29,19 @@ from support.cases.workload import Workload
 from support.command import finality
 from support.waiting import until
 
-__all__ = ["SiteCase", "counting_input"]
+__all__ = ["SiteCase", "accepted_input"]
 
 KINDS = ("input", "log")
 
 
-def counting_input(records: Iterable[Record], home: Home) -> list[Record]:
-    """The input records that count at a site, as if each had been written there."""
+def accepted_input(records: Iterable[Record], home: Home) -> list[Record]:
+    """The input records that a site accepts, with the headers that they would have if written there."""
     tail = InputTail(home)
     return [replace(record, headers=carried(record.headers)) for record in records if not tail.take(record)]
 
 
 class SiteCase(Case):
-    """See the module's head. servers: of the second site, where they are not the stack's own (a proxy's)."""
+    """A case with the standby site `dr`. servers: overrides its Kafka servers, for example with a proxy."""
 
     def __init__(self, folder: Path, stack: Stack, servers: str = "", fed_by: str = "copier", **options: Any) -> None:
         standbys = {"dr": (servers or stack.dr.bootstrap, stack.redis_urls["dr"], fed_by)}
@@ -56,16 +56,16 @@ class SiteCase(Case):
         super().close()
 
     def copier(self, *words: str) -> Running:
-        """A copier with traps."""
+        """Start a copier under the launcher."""
         return self.launch("copier", "--site", "dr", *words)
 
     def write_input(self, partition: int, value: bytes | None, headers: Headers, key: bytes | None = None) -> None:
-        """Put a record into the first site's input, and wait until it is there."""
+        """Append a record to the primary's input, and wait for the acknowledgement."""
         self._input.append(partition, key, value, headers)
         self.flush()
 
     def forge(self, kind: str, partition: int) -> None:
-        """Somebody with write access puts the next record into the copy before the copier does."""
+        """Write a forged record to the copy's next position before the copier does."""
         place = self.compare(kind, partition).places[1] + 1
         appender = KafkaAppender(self.dr.kafka, self.dr.names.topic(kind))
         appender.append(partition, None, b"forged", ((KIND, COMMAND), (COPY, encode_copy(CopyMark(place, 0)))))
@@ -73,7 +73,7 @@ class SiteCase(Case):
         appender.close()
 
     def tips(self, site: OpenSite, partition: int) -> tuple[object, object]:
-        """What acceptance holds at the end of a site's input and log, read on from its flushed state."""
+        """The accepted tips of a site's input and log, read forward from its flushed state."""
         row = recover(site.kafka, site.names, site.genesis_value, site.home, [partition])[partition]
         inputs = InputTail(site.home, row.replica.input)
         log = LogTail(site.home, row.replica.tip, row.replica.log_records)
@@ -92,44 +92,47 @@ class SiteCase(Case):
         return records if is_whole else list(site.records(kind, partition))
 
     def compare(self, kind: str, partition: int) -> CopyReport:
-        """The copy of a partition against its source."""
+        """Compare the copy of a partition with its source."""
         source, target = (self.site_records(site, kind, partition) for site in (self.site, self.dr))
         tails = (site.tail(kind, partition) for site in (self.site, self.dr))
         return check_copy(f"{kind} {partition}", *tails, source, target)
 
     def take_over(self, *words: str) -> dict[str, Any]:
-        """`finality site takeover`; its document."""
+        """Run `finality site takeover`, and return its JSON output."""
         done = finality("--config", self.config, "site", "takeover", "--json", *words, folder=self.folder)
         assert done.code == 0, done
         return done.document
 
-    def judge_site(self, site: OpenSite, work: Workload) -> None:
-        """A site leads, and has everything: each event that was sent to the first one's sources counts once, and each
-        job has its outcome. What it has certified is what an independent refold makes of its input."""
+    def verify_site(self, site: OpenSite, work: Workload) -> None:
+        """Wait until the active site has processed everything, and verify it.
+
+        Each event sent to the primary's sources must be accepted exactly once, and each job must have its expected
+        outcome. The certified log must equal an independent refold of the site's input.
+        """
 
         def found() -> list[Finding]:
             partitions = range(site.genesis.partitions)
-            # the log first: what it says must follow from input that is there already
+            # Read the log first, so that the input it depends on is already there.
             logs = {one: self.site_records(site, "log", one) for one in partitions}
             inputs = {one: self.site_records(site, "input", one) for one in partitions}
             reports = [check_log(site.genesis_value, one, site.home, inputs[one], logs[one]) for one in partitions]
-            counting = {one: counting_input(records, site.home) for one, records in inputs.items()}
-            said = said_of_jobs(row.entry for report in reports for row in report.attested)
+            counting = {one: accepted_input(records, site.home) for one, records in inputs.items()}
+            outcomes = said_of_jobs(row.entry for report in reports for row in report.attested)
             wrong = [row for report in reports for row in report.findings if row.name != "BEHIND"]  # not certified yet
             assert not wrong, "\n".join(map(str, wrong[:20]))
-            return check_sent(self._sent(work), counting)[0] + check_outcomes(work.outcomes, said)
+            return check_sent(self._sent(work), counting)[0] + check_outcomes(work.outcomes, outcomes)
 
         until(lambda: not found(), lambda: f"everything at {site.name}: {found()[:3]}; {self._services[-1]}")
 
     def differences(self) -> list[Finding]:
-        """Where the second site is not the first one's copy."""
+        """The differences between the standby and the primary."""
         partitions = range(self.site.genesis.partitions)
         return [found for p in partitions for kind in KINDS for found in self.compare(kind, p).findings]
 
     def await_copy(self) -> dict[str, int]:
-        """Wait until the second site holds all that counts at the first, and judge it; repeats by topic.
+        """Wait until the standby has every accepted record, verify it, and return the number of duplicates by topic.
 
-        Nothing may write at the first site meanwhile.
+        Nothing may write to the primary in the meantime.
         """
         until(lambda: not self.differences(), lambda: f"the copy: {self.differences()[:3]}; {self._services[-1]}")
         repeats = dict.fromkeys(KINDS, 0)

@@ -1,7 +1,7 @@
-"""Voters of a case as separate processes, each with its own Redis user, on a Redis that belongs to them alone.
+"""Runs a case's voters as separate processes on a dedicated Redis server.
 
-The server has one user for each voter, which may speak for that voter only. It can be frozen, killed, emptied, or put
-back to what it held before.
+Each voter has its own Redis user, which may write only that voter's keys. A test can freeze, kill, empty or roll back
+the server.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ __all__ = ["Voters"]
 
 
 class Voters:
-    """See the module's head. names: every voter id that may ever be started. running: the latest process of each."""
+    """names: every voter ID that the test may start. running: the latest process of each voter."""
 
     def __init__(self, here: Case, names: Iterable[str], lease_ms: int = 1_500) -> None:
         self.here = here
@@ -49,27 +49,27 @@ class Voters:
         self.redis.__exit__()
 
     def config(self, name: str) -> Path:
-        """A context with a voter's own Redis user."""
+        """Write a configuration file with a voter's own Redis user."""
         user = redis_user(self._names, self.here.site.name, name)
         return self.here.context(f"voter-{name}", self.redis.url, user, self._secrets[name], name)
 
     def start(self, name: str, *words: str) -> Running:
-        """A voter's process. words: for the launcher."""
+        """Start a voter. words: arguments for the launcher."""
         lease = ("--lease-ms", str(self._lease_ms), "--stall-ms", "4000")
         self.running[name] = self.here.launch("reconciler", "--replica", name, *lease, *words, config=self.config(name))
         return self.running[name]
 
     def start_all(self, names: Iterable[str], plants: dict[str, list[str]] | None = None) -> None:
-        """Several at once, and wait until all run. plants: faults by voter, see `support.cases.planted`."""
+        """Start several voters, and wait until all are ready. plants: faults by voter; see `support.cases.planted`."""
         started = []
         for name in names:
             words = [word for plant in (plants or {}).get(name, []) for word in ("--plant", plant)]
             started.append(self.start(name, *words))
         for process in started:
-            process.says("ready")
+            process.wait_for_line("ready")
 
-    def drip(self, load: Load) -> Callable[[], None]:
-        """A step of the load ten times a second at most, so that a slow machine does not use it up."""
+    def throttled_step(self, load: Load) -> Callable[[], None]:
+        """A function that steps the load at most ten times a second, so that a slow machine does not exhaust it."""
         last = 0.0
 
         def step() -> None:
@@ -81,18 +81,18 @@ class Voters:
         return step
 
     def leader(self, partition: int = 0) -> str:
-        """The voter of the newest accepted term, "" before the first."""
+        """The leader of the newest accepted term, or "" before the first term."""
         self.here.watch.read()
         return self.here.watch.views[partition].tip.leader
 
     def alerts(self) -> dict[tuple[str, str], Told]:
-        """What is open, by name and voter."""
-        told = read_alerts(self.here.kafka, self.here.site.names).values()
-        return {(row.alert.name, row.alert.replica): row for row in told if row.open}
+        """The open alerts, by name and voter."""
+        rows = read_alerts(self.here.kafka, self.here.site.names).values()
+        return {(row.alert.name, row.alert.replica): row for row in rows if row.open}
 
     def await_alert(self, name: str, replica: str, load: Load | None = None) -> Told:
-        """Wait until it is open."""
-        meanwhile: Callable[[], object] = self.drip(load) if load is not None else lambda: None
+        """Wait until the alert is open."""
+        meanwhile: Callable[[], object] = self.throttled_step(load) if load is not None else lambda: None
         return until(
             lambda: self.alerts().get((name, replica)),
             lambda: f"{name} of {replica}; open is {sorted(self.alerts())}; {self.running.get(replica)}",
@@ -101,19 +101,24 @@ class Voters:
         )
 
     def await_blocks(self, count: int, load: Load, what: str = "") -> float:
-        """Wait for so many more blocks; the seconds that the first one took."""
-        watch, began = self.here.watch, time.monotonic()
+        """Wait for `count` more blocks, and return the seconds until the first one arrived."""
+        watch = self.here.watch
+        started = time.monotonic()
         watch.read()
-        before, first = watch.blocks, 0.0
+        before = watch.blocks
+        first = 0.0
 
-        def came() -> bool:
+        def has_enough() -> bool:
             nonlocal first
             watch.read()
             if watch.blocks > before and not first:
-                first = time.monotonic() - began
+                first = time.monotonic() - started
             return watch.blocks >= before + count
 
         until(
-            came, lambda: f"{count} blocks {what}; {'; '.join(map(str, self.running.values()))}", self.drip(load), 180
+            has_enough,
+            lambda: f"{count} blocks {what}; {'; '.join(map(str, self.running.values()))}",
+            self.throttled_step(load),
+            180,
         )
         return first

@@ -1,8 +1,8 @@
-"""A small piece of the Borg trace, what it must come to, and a load that sends it little by little.
+"""A small part of the Borg trace, its expected outcomes, and a load that sends it in batches.
 
-Outcomes are known twice: from the rows alone (`finality.lab.expected_outcomes`, turned into outcomes of the built-in
-contract here), and from folding the very events in one go without any fault. A test of faults compares with the first;
-a unit test holds the second against it.
+The outcomes are derived in two ways: from the rows alone (`finality.lab.expected_outcomes`, mapped here to outcomes of
+the built-in contract), and by folding the same events without any fault. Fault tests compare with the first, and a unit
+test checks that both agree.
 """
 
 from __future__ import annotations
@@ -33,13 +33,13 @@ def _all_rows() -> tuple[tuple[int, bytes], ...]:
 
 
 def borg_rows(jobs: int, part: int = 0) -> list[bytes]:
-    """All rows of about that many jobs, in the trace's order. part: another number gives other jobs."""
+    """All rows of about `jobs` jobs, in the trace's order. part: selects a different set of jobs."""
     every = 54_042 // jobs
     return [row for job, row in _all_rows() if job // 5 % every == part % every]
 
 
 class Workload:
-    """Rows, the events that they become, and the outcomes that they must come to, by job key."""
+    """Rows, their events, and the expected outcomes by job key."""
 
     def __init__(self, rows: Sequence[bytes]) -> None:
         self.rows = list(rows)
@@ -64,7 +64,7 @@ class Workload:
 
 
 class Load:
-    """Sends items little by little: `step` sends the next `each`; made to be called while one waits for something."""
+    """Sends items in batches of `each`. Call `step` repeatedly while waiting for a condition."""
 
     def __init__(self, items: Sequence[bytes], send: Callable[[Sequence[bytes]], object], each: int) -> None:
         self.items = items
@@ -74,17 +74,17 @@ class Load:
 
     @property
     def is_done(self) -> bool:
-        """Everything was sent."""
+        """Whether all items have been sent."""
         return self.sent >= len(self.items)
 
     def step(self, limit: int = -1) -> None:
-        """Send the next few, at most up to `limit` altogether."""
+        """Send the next batch, without exceeding a total of `limit` items."""
         until = min(self.sent + self.each, len(self.items) if limit < 0 else limit)
         if until > self.sent:
             self._send(self.items[self.sent : until])
             self.sent = until
 
     def finish(self) -> None:
-        """Send all that is left."""
+        """Send all remaining items."""
         while not self.is_done:
             self.step()

@@ -6,53 +6,53 @@ import base64
 import json
 from typing import Any
 
-from support.conformance.lifecycle import Moment
+from support.conformance.lifecycle import RunSnapshot
 
 __all__ = ["CAUSES", "WITHOUT_CAUSES"]
 
-Box = dict[str, Any]
+JsonObject = dict[str, Any]
 # These systems do not record what started a run.
 WITHOUT_CAUSES = {"dbt", "google-borg", "preset:celery", "preset:debezium-spring-batch", "preset:eventbridge"}
 
 
-def _own(now: Moment, cause: str) -> Box:
+def _own(now: RunSnapshot, cause: str) -> JsonObject:
     named = {"job": f"default/own/a/run/{now.number}", "series": now.job, "labels": {"trigger": cause}}
     return named | {"at": now.time, "phase": "running"}
 
 
-def _cloudevent(now: Moment, cause: str) -> Box:
+def _cloudevent(now: RunSnapshot, cause: str) -> JsonObject:
     envelope = {"specversion": "1.0", "id": str(now.at), "source": "/test", "type": "dev.finality.event.v1"}
     return envelope | {"data": _own(now, cause)}
 
 
-def _github(now: Moment, cause: str) -> Box:
+def _github(now: RunSnapshot, cause: str) -> JsonObject:
     run = {"id": now.number, "name": now.job, "status": "in_progress", "event": cause}
     return {"workflow_run": run | {"run_started_at": now.time, "updated_at": now.time}}
 
 
-def _gitlab(now: Moment, cause: str) -> Box:
+def _gitlab(now: RunSnapshot, cause: str) -> JsonObject:
     pipeline = {"id": now.number, "ref": now.job, "status": "running", "source": cause, "started_at": now.time}
     return {"object_kind": "pipeline", "object_attributes": pipeline}
 
 
-def _jenkins(now: Moment, cause: str) -> Box:
+def _jenkins(now: RunSnapshot, cause: str) -> JsonObject:
     build = {"number": now.number, "url": f"job/{now.job}/{now.number}/", "building": True, "timestamp": now.at * 1000}
     return build | {"actions": [{"causes": [{"_class": name} for name in cause.split()]}]}
 
 
-def _kubernetes(now: Moment, cause: Box) -> Box:
+def _kubernetes(now: RunSnapshot, cause: JsonObject) -> JsonObject:
     metadata = {"name": f"{now.job}-{now.number}", "generateName": f"{now.job}-", "namespace": "ci", "uid": now.uuid}
     workflow = {"apiVersion": "argoproj.io/v1alpha1", "kind": "Workflow", "metadata": metadata | cause}
     return workflow | {"status": {"phase": "Running", "startedAt": now.time}}
 
 
-def _cdevents(now: Moment, cause: str) -> Box:
+def _cdevents(now: RunSnapshot, cause: str) -> JsonObject:
     context = {"source": "/ci", "type": "dev.cdevents.testsuiterun.started.0.2.0", "timestamp": now.time}
     content = {"testSuite": {"name": now.job}, "trigger": {"type": cause}}
     return {"context": context, "subject": {"id": now.uuid, "content": content}}
 
 
-def _temporal(now: Moment, cause: Box | None) -> Box:
+def _temporal(now: RunSnapshot, cause: JsonObject | None) -> JsonObject:
     due = {"TemporalScheduledStartTime": {"data": base64.b64encode(json.dumps(now.time).encode()).decode()}}
     started = {"originalExecutionRunId": now.uuid, "workflowType": {"name": now.job}}
     started |= cause or {"searchAttributes": {"indexedFields": due}}
@@ -60,22 +60,22 @@ def _temporal(now: Moment, cause: Box | None) -> Box:
     return {"events": [first | {"workflowExecutionStartedEventAttributes": started}]}
 
 
-def _openlineage(now: Moment, cause: str) -> Box:
+def _openlineage(now: RunSnapshot, cause: str) -> JsonObject:
     run = {"runId": now.uuid, "facets": {"airflowDagRun": {"dagRun": {"run_type": cause, "run_after": now.time}}}}
     return {"eventType": "START", "eventTime": now.time, "run": run, "job": {"namespace": "data", "name": now.job}}
 
 
-def _slurm(now: Moment, comment: str) -> Box:
+def _slurm(now: RunSnapshot, comment: str) -> JsonObject:
     times = dict.fromkeys(("@submit", "@start", "@end"), now.time.removesuffix("Z"))
     return {"jobid": now.number, "job_name": now.job, "state": "COMPLETED", "script": f"#!/bin/sh\n{comment}\n"} | times
 
 
-def _dagster(now: Moment, cause: str) -> Box:
+def _dagster(now: RunSnapshot, cause: str) -> JsonObject:
     tags = dict.fromkeys(("schedule", "sensor", "backfill")) | {cause: "name"}
     return {"dagster_event": "RUN_START", "run_id": now.uuid, "job": now.job, "timestamp": now.time} | tags
 
 
-def _prefect(now: Moment, cause: str) -> Box:
+def _prefect(now: RunSnapshot, cause: str) -> JsonObject:
     role, ident = cause.split()
     related = [
         {"prefect.resource.role": "flow", "prefect.resource.name": now.job},
@@ -87,7 +87,7 @@ def _prefect(now: Moment, cause: str) -> Box:
     return {"event": "prefect.flow-run.Running", "occurred": now.time, "resource": resource, "related": related}
 
 
-def _dag_run(now: Moment, cause: str) -> Box:
+def _dag_run(now: RunSnapshot, cause: str) -> JsonObject:
     row = {"dag_id": now.job, "run_id": now.uuid, "run_type": cause, "state": "running", "start_date": now.time}
     return {"op": "u", "after": row, "source": {"table": "dag_run", "lsn": now.at, "ts_ms": now.at * 1000}}
 

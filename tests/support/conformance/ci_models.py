@@ -5,17 +5,18 @@ from __future__ import annotations
 from typing import Any
 
 from finality.features.collectors.systems.base import iso_time
-from support.conformance.lifecycle import JOBS, Model, Moment
+from support.conformance.lifecycle import JOBS, Model, RunSnapshot
 from support.systems.ci_stand_ins import GitHubApi, GitLabApi, JenkinsApi
 
 __all__ = ["GITHUB", "GITLAB", "JENKINS", "show_github", "show_gitlab", "show_jenkins"]
 
-Box = dict[str, Any]
+JsonObject = dict[str, Any]
 
 
-def _github_run(now: Moment) -> Box:
+def _github_run(now: RunSnapshot) -> JsonObject:
     """The workflow sets `run-name`, so every run has its own title."""
-    is_open, title = now.word in ("queued", "waiting", "in_progress"), f"Deploy {now.uuid}"
+    is_open = now.word in ("queued", "waiting", "in_progress")
+    title = f"Deploy {now.uuid}"
     return {
         **{"id": now.number, "workflow_id": JOBS.index(now.job) + 1, "path": f".github/workflows/{now.job}.yml"},
         **{"name": title, "display_title": title, "event": "schedule", "run_attempt": len(now.times("queued"))},
@@ -24,21 +25,22 @@ def _github_run(now: Moment) -> Box:
     }
 
 
-def _github(now: Moment) -> Box:
+def _github(now: RunSnapshot) -> JsonObject:
     home = {"repository": {"full_name": "acme/shop"}, "workflow": {"name": now.job}}
     return {"action": "requested", "workflow_run": _github_run(now), **home}
 
 
-def show_github(api: GitHubApi, now: Moment) -> None:
+def show_github(api: GitHubApi, now: RunSnapshot) -> None:
     """Make the API return this state."""
     api.runs[now.number] = _github_run(now)
     api.workflows[JOBS.index(now.job) + 1] = {"name": now.job}
 
 
-def _gitlab_objects(now: Moment, ref: str) -> tuple[Box, list[Box]]:
+def _gitlab_objects(now: RunSnapshot, ref: str) -> tuple[JsonObject, list[JsonObject]]:
     """A merge request's pipeline and every try of its one job."""
     state = {"status": now.word, "ref": ref, "finished_at": None if now.word in ("pending", "running") else now.time}
-    starts, ends = now.times("running"), now.times("success", "failed", "canceled")
+    starts = now.times("running")
+    ends = now.times("success", "failed", "canceled")
     jobs = [
         {"id": now.number * 100 + place, "name": "test", "stage": "test", "status": "failed", "ref": ref}
         | {"created_at": iso_time(created), "runner": {"description": "runner-1"}, "user": {"username": "kim"}}
@@ -51,13 +53,13 @@ def _gitlab_objects(now: Moment, ref: str) -> tuple[Box, list[Box]]:
     return {"id": now.number, "source": "merge_request_event", "sha": "c0ffee", **times, **state}, jobs
 
 
-def _gitlab(now: Moment) -> Box:
+def _gitlab(now: RunSnapshot) -> JsonObject:
     pipeline, jobs = _gitlab_objects(now, now.job)
     home = {"project": {"path_with_namespace": "acme/data/etl"}}
     return {"object_kind": "pipeline", "object_attributes": pipeline, "builds": jobs[-1:], **home}
 
 
-def show_gitlab(api: GitLabApi, now: Moment) -> None:
+def show_gitlab(api: GitLabApi, now: RunSnapshot) -> None:
     """Make the API return this state."""
     request = JOBS.index(now.job) + 1
     pipeline, api.jobs[now.number] = _gitlab_objects(now, f"refs/merge-requests/{request}/head")
@@ -65,12 +67,12 @@ def show_gitlab(api: GitLabApi, now: Moment) -> None:
     api.merge_requests[request] = {"source_branch": now.job}
 
 
-def _jenkins_build(now: Moment) -> Box:
+def _jenkins_build(now: RunSnapshot) -> JsonObject:
     took = (now.at - now.created) * 1000
     return {"number": now.number, "url": f"https://ci.example.com/job/{now.job}/{now.number}/", "duration": took}
 
 
-def _jenkins(now: Moment) -> Box:
+def _jenkins(now: RunSnapshot) -> JsonObject:
     """One job is set to notify of COMPLETED, and the other of FINALIZED."""
     ending = {"phase": "COMPLETED" if now.job == JOBS[0] else "FINALIZED", "status": now.word}
     state = {"phase": "STARTED"} if now.word == "STARTED" else ending
@@ -81,7 +83,7 @@ def _jenkins(now: Moment) -> Box:
     }
 
 
-def show_jenkins(api: JenkinsApi, now: Moment) -> None:
+def show_jenkins(api: JenkinsApi, now: RunSnapshot) -> None:
     """Make the API return this state."""
     state = {"building": now.word == "STARTED", "result": None if now.word == "STARTED" else now.word}
     others = [build for build in api.builds.get(now.job, []) if build["number"] != now.number]

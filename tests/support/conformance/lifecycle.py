@@ -8,7 +8,7 @@ from typing import Any
 
 from finality.features.collectors.systems.base import iso_time
 
-__all__ = ["JOBS", "Model", "Moment", "runs_of"]
+__all__ = ["JOBS", "Model", "RunSnapshot", "runs_of"]
 
 JOBS = ("billing", "export")
 _FIRST = 1_800_000_000
@@ -16,7 +16,7 @@ _STEP_S = 60
 
 
 @dataclass(frozen=True)
-class Moment:
+class RunSnapshot:
     """A run just after a transition. words: its states so far. Times are seconds UTC, a minute apart."""
 
     job: str
@@ -64,12 +64,12 @@ class Model:
     source: str
     kind: str
     states: Mapping[str, str]
-    record: Callable[[Moment], Any]
+    record: Callable[[RunSnapshot], Any]
 
     def phase(self, word: str) -> str:
         return self.states[word].split()[0]
 
-    def phases(self, now: Moment) -> list[str]:
+    def phases(self, now: RunSnapshot) -> list[str]:
         """The phase of each job that the run has had so far."""
         return [*(phase for phase in map(self.phase, now.words[:-1]) if phase == "CONTINUED"), self.phase(now.word)]
 
@@ -77,11 +77,11 @@ class Model:
         return self.states[word].split()[1:]
 
 
-def runs_of(model: Model) -> Iterator[list[Moment]]:
+def runs_of(model: Model) -> Iterator[list[RunSnapshot]]:
     """For both jobs, one run along every path that enters no state more than twice and cannot be continued."""
     paths = _paths(model, (next(iter(model.states)),))
     for number, (path, job) in enumerate(((path, job) for path in paths for job in JOBS), 1):
-        yield [Moment(job, number, path[:length]) for length in range(1, len(path) + 1)]
+        yield [RunSnapshot(job, number, path[:length]) for length in range(1, len(path) + 1)]
 
 
 def _paths(model: Model, path: tuple[str, ...]) -> Iterator[tuple[str, ...]]:

@@ -5,19 +5,19 @@ from __future__ import annotations
 from typing import Any
 
 from finality.features.collectors.systems.base import iso_time
-from support.conformance.lifecycle import Model, Moment
+from support.conformance.lifecycle import Model, RunSnapshot
 
 __all__ = ["PRESET_MODELS"]
 
-Box = dict[str, Any]
+JsonObject = dict[str, Any]
 
 
-def _celery(now: Moment) -> Box:
+def _celery(now: RunSnapshot) -> JsonObject:
     named = {"name": now.job} if now.word in ("sent", "received") else {}
     return {"type": f"task-{now.word}", "uuid": now.uuid, "timestamp": now.at, **named}
 
 
-def _prefect(now: Moment) -> Box:
+def _prefect(now: RunSnapshot) -> JsonObject:
     kind, _, name = now.word.partition("/")
     count = len(now.times("RUNNING/Running", "RUNNING/Retrying"))
     state = {"resource.id": f"prefect.flow-run.{now.uuid}", "state-type": kind, "state-name": name}
@@ -27,9 +27,10 @@ def _prefect(now: Moment) -> Box:
     return {"event": f"prefect.flow-run.{name}", "occurred": now.time, "resource": resource, "related": related}
 
 
-def _prefect_task(now: Moment) -> Box:
+def _prefect_task(now: RunSnapshot) -> JsonObject:
     """Both flows have a task of the same name. The run's name, its tags and the hash of the code vary."""
-    event, tags = _prefect(now), ["nightly"] * (now.number % 3 == 0)
+    event = _prefect(now)
+    tags = ["nightly"] * (now.number % 3 == 0)
     own = {"prefect.resource.id": f"prefect.task-run.{now.uuid}", "prefect.resource.name": f"load-{now.number:03x}"}
     roles = [*(("tag", tag) for tag in tags), ("flow-run", f"parent-{now.number}"), ("flow", now.job)]
     related = [
@@ -41,31 +42,31 @@ def _prefect_task(now: Moment) -> Box:
     return event | named | {"related": related, "payload": payload}
 
 
-def _dagster(now: Moment) -> Box:
+def _dagster(now: RunSnapshot) -> JsonObject:
     record = {"dagster_event": now.word, "run_id": now.uuid, "job": now.job, "timestamp": now.time}
     step = {"step": f"load[{now.number}]", "attempt": len(now.times("STEP_START", "STEP_RESTARTED"))}
     return record | step if now.word.startswith("STEP_") else record
 
 
-def _change(now: Moment, table: str, row: Box) -> Box:
+def _change(now: RunSnapshot, table: str, row: JsonObject) -> JsonObject:
     return {"op": "u", "after": row, "source": {"table": table, "lsn": now.at, "ts_ms": now.at * 1000}}
 
 
-def _dag_run(now: Moment) -> Box:
+def _dag_run(now: RunSnapshot) -> JsonObject:
     started = now.last("running")
     row = {"dag_id": now.job, "run_id": f"scheduled__{now.number}", "run_type": "scheduled", "state": now.word}
     row |= {"clear_number": len(now.times("queued")) - 1, "start_date": started and iso_time(started)}
     return _change(now, "dag_run", row)
 
 
-def _airflow_task(now: Moment) -> Box:
+def _airflow_task(now: RunSnapshot) -> JsonObject:
     started = now.last("running")
     row = {"dag_id": now.job, "run_id": f"scheduled__{now.number}", "task_id": "load", "map_index": -1}
     row |= {"state": now.word, "try_number": len(now.times("scheduled")), "start_date": started and iso_time(started)}
     return _change(now, "task_instance", row)
 
 
-def _spring_step(now: Moment) -> Box:
+def _spring_step(now: RunSnapshot) -> JsonObject:
     """An operator's UPDATE, marked `sql`, leaves VERSION unchanged."""
     status, _, code = now.word.partition("/")
     row = {"STEP_EXECUTION_ID": now.number, "JOB_EXECUTION_ID": now.number, "STEP_NAME": now.job, "STATUS": status}
@@ -74,11 +75,11 @@ def _spring_step(now: Moment) -> Box:
     return _change(now, "BATCH_STEP_EXECUTION" if now.number % 2 else "batch_step_execution", row)
 
 
-def _aws(now: Moment, kind: str, detail: Box) -> Box:
+def _aws(now: RunSnapshot, kind: str, detail: JsonObject) -> JsonObject:
     return {"detail-type": kind, "time": now.time, "detail": detail}
 
 
-def _batch(now: Moment) -> Box:
+def _batch(now: RunSnapshot) -> JsonObject:
     """Only an attempt that started is added to `attempts`, when it stops."""
     ended = now.words[:-1].count("RUNNING")
     detail = {"jobId": now.uuid, "jobName": f"run-{now.number}", "status": now.word, "attempts": [{}] * ended}
@@ -88,12 +89,13 @@ def _batch(now: Moment) -> Box:
     return _aws(now, "Batch Job State Change", detail)
 
 
-def _glue(now: Moment) -> Box:
+def _glue(now: RunSnapshot) -> JsonObject:
     return _aws(now, "Glue Job State Change", {"jobRunId": now.uuid, "jobName": now.job, "state": now.word})
 
 
-def _step_functions(now: Moment) -> Box:
-    machine, redrives = f"arn:aws:states:eu-west-1:1:stateMachine:{now.job}", len(now.times("RUNNING")) - 1
+def _step_functions(now: RunSnapshot) -> JsonObject:
+    machine = f"arn:aws:states:eu-west-1:1:stateMachine:{now.job}"
+    redrives = len(now.times("RUNNING")) - 1
     detail = {"executionArn": now.uuid, "stateMachineArn": machine, "status": now.word, "redriveCount": redrives}
     detail |= {"startDate": now.created * 1000, "redriveDate": now.last("RUNNING") * 1000 if redrives else None}
     return _aws(now, "Step Functions Execution Status Change", detail)

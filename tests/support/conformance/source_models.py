@@ -7,14 +7,14 @@ from typing import Any
 from finality.features.collectors.systems.base import iso_time
 from finality.sources.base import Reading
 from finality.sources.slurm.rows import COLUMNS_HEADER
-from support.conformance.lifecycle import Model, Moment
+from support.conformance.lifecycle import Model, RunSnapshot
 
 __all__ = ["SLURM", "SOURCE_MODELS", "slurm_message"]
 
-Box = dict[str, Any]
+JsonObject = dict[str, Any]
 
 
-def _canonical(now: Moment) -> Box:
+def _canonical(now: RunSnapshot) -> JsonObject:
     attempt = len(now.times("pending"))
     return {"job": f"default/own/a/run/{now.number}", "at": now.time, "phase": now.word} | {
         "attempt": attempt,
@@ -22,16 +22,16 @@ def _canonical(now: Moment) -> Box:
     }
 
 
-def _envelope(now: Moment, kind: str, data: Box) -> Box:
+def _envelope(now: RunSnapshot, kind: str, data: JsonObject) -> JsonObject:
     return {"specversion": "1.0", "id": str(now.at), "source": "/test", "type": kind, "data": data}
 
 
-def _metadata(now: Moment) -> Box:
+def _metadata(now: RunSnapshot) -> JsonObject:
     named = {"name": f"{now.job}-{now.created // 60}", "namespace": "ci", "uid": now.uuid}
     return named | {"resourceVersion": str(now.at), "creationTimestamp": iso_time(now.created)}
 
 
-def _tekton(now: Moment) -> Box:
+def _tekton(now: RunSnapshot) -> JsonObject:
     status = {"Running": "Unknown", "Succeeded": "True"}.get(now.word, "False")
     condition = {"type": "Succeeded", "status": status, "reason": now.word, "lastTransitionTime": now.time}
     run = {
@@ -42,8 +42,8 @@ def _tekton(now: Moment) -> Box:
     return _envelope(now, f"dev.tekton.event.pipelinerun.{event}.v1", {"pipelineRun": run})
 
 
-def _kubernetes(now: Moment) -> Box:
-    status: Box = {"active": 1, "ready": 1} if now.word == "active" else {}
+def _kubernetes(now: RunSnapshot) -> JsonObject:
+    status: JsonObject = {"active": 1, "ready": 1} if now.word == "active" else {}
     if started := now.last("active"):
         status["startTime"] = iso_time(started)
     if now.word not in ("new", "active"):
@@ -54,7 +54,7 @@ def _kubernetes(now: Moment) -> Box:
     return {"type": "MODIFIED", "object": job}
 
 
-def _cdevents(now: Moment) -> Box:
+def _cdevents(now: RunSnapshot) -> JsonObject:
     is_open = now.word in ("queued", "started")
     kind = f"dev.cdevents.pipelinerun.{now.word if is_open else 'finished'}.0.2.0"
     content = {"pipelineName": now.job} | ({} if is_open else {"outcome": now.word})
@@ -62,22 +62,22 @@ def _cdevents(now: Moment) -> Box:
     return {"context": context, "subject": {"id": now.uuid, "content": content}}
 
 
-def _borg(now: Moment) -> Reading:
+def _borg(now: RunSnapshot) -> Reading:
     code = ("SUBMIT", "SCHEDULE", "EVICT", "FAIL", "FINISH", "KILL", "LOST").index(now.word)
     return Reading(f"{now.at * 10**6},,{now.number},{code},user,1,{now.uuid},{now.job}".encode())
 
 
-def _dbt(now: Moment) -> Box:
-    name, code = ("NodeStart", "Q024") if now.word == "started" else ("NodeFinished", "Q025")
+def _dbt(now: RunSnapshot) -> JsonObject:
+    name, code = ("LogStartLine", "Q011") if now.word == "started" else ("NodeFinished", "Q025")
     node = {"unique_id": f"model.shop.{now.job}", "node_name": now.job, "node_status": now.word}
     info = {"name": name, "code": code, "invocation_id": now.uuid, "ts": now.time, "level": "debug", "msg": ""}
     result = {} if now.word == "started" else {"run_result": {"status": now.word}}
     return {"info": info, "data": {"node_info": node | {"resource_type": "model"}, **result}}
 
 
-def _temporal(now: Moment) -> Box:
+def _temporal(now: RunSnapshot) -> JsonObject:
     started = {"originalExecutionRunId": now.uuid, "workflowType": {"name": now.job}, "workflowId": now.uuid}
-    events: list[Box] = [
+    events: list[JsonObject] = [
         {"eventId": str(place), "eventType": f"WorkflowExecution{word}", "eventTime": iso_time(now.times(word)[0])}
         for place, word in enumerate(now.words, 1)
     ]
@@ -85,25 +85,27 @@ def _temporal(now: Moment) -> Box:
     return {"events": events}
 
 
-def _openlineage(now: Moment) -> Box:
+def _openlineage(now: RunSnapshot) -> JsonObject:
     about = {"producer": "https://example.com/test", "schemaURL": "https://openlineage.io/spec/2-0-2/OpenLineage.json"}
     named = {"run": {"runId": now.uuid}, "job": {"namespace": "data", "name": now.job}}
     return {"eventType": now.word, "eventTime": now.time, **named, **about}
 
 
-def _slurm(now: Moment) -> Reading:
-    submit, start = now.last("PENDING"), now.last("RUNNING") or 0
+def _slurm(now: RunSnapshot) -> Reading:
+    submit = now.last("PENDING")
+    start = now.last("RUNNING") or 0
     end = "Unknown" if now.word in ("PENDING", "RUNNING") else now.at
     row = f"{now.number}|birch|{now.word}|{submit}|{start if start > submit else 'Unknown'}|{end}|{now.job}"
     titles = b"JobID|Cluster|State|Submit|Start|End|JobName|Partition|User"
     return Reading(f"{row}|batch|kim".encode(), ((COLUMNS_HEADER, titles),))
 
 
-def slurm_message(now: Moment) -> Box | None:
+def slurm_message(now: RunSnapshot) -> JsonObject | None:
     """What `jobcomp/kafka` sends: a message without a state at the start, and one at the end."""
     if now.word == "PENDING":
         return None
-    submit, start = now.last("PENDING"), now.last("RUNNING") or 0
+    submit = now.last("PENDING")
+    start = now.last("RUNNING") or 0
     times = {"@submit": submit, "@start": start if start > submit else now.at}
     message = {"jobid": now.number, "cluster": "birch", "job_name": now.job, "partition": "batch", "username": "kim"}
     if now.word != "RUNNING":

@@ -5,16 +5,16 @@ from __future__ import annotations
 from typing import Any
 
 from finality.features.collectors.systems.base import iso_time
-from support.conformance.lifecycle import Model, Moment
+from support.conformance.lifecycle import Model, RunSnapshot
 
 __all__ = ["WORKFLOW_MODELS"]
 
-Box = dict[str, Any]
+JsonObject = dict[str, Any]
 _ARGO_PHASES = {"Suspended": "Running", "Resumed": "Running", "Stopping": "Running", "Stopped": "Failed"}
 _ENDINGS = ("Succeeded", "Failed", "Error")
 
 
-def _workflow(now: Moment, spec: Box, status: Box) -> Box:
+def _workflow(now: RunSnapshot, spec: JsonObject, status: JsonObject) -> JsonObject:
     """A run of a CronWorkflow."""
     metadata = {"name": f"{now.job}-{now.created}", "namespace": "ci", "uid": now.uuid, "resourceVersion": str(now.at)}
     owned = {"ownerReferences": [{"kind": "CronWorkflow", "name": now.job, "controller": True}]}
@@ -23,7 +23,7 @@ def _workflow(now: Moment, spec: Box, status: Box) -> Box:
     return {"type": "MODIFIED", "object": box | {"status": status}}
 
 
-def _progress(phase: str, start: int | None, end: int) -> Box:
+def _progress(phase: str, start: int | None, end: int) -> JsonObject:
     return {
         "phase": phase,
         "startedAt": start and iso_time(start),
@@ -31,15 +31,16 @@ def _progress(phase: str, start: int | None, end: int) -> Box:
     }
 
 
-def _argo(now: Moment) -> Box:
+def _argo(now: RunSnapshot) -> JsonObject:
     """`argo retry` reopens a workflow under the same UID, with a new start."""
     spec = {"suspend": now.word == "Suspended"} | ({"shutdown": "Stop"} if now.word.startswith("Stop") else {})
     return _workflow(now, spec, _progress(_ARGO_PHASES.get(now.word, now.word), now.last("Running"), now.at))
 
 
-def _argo_node(now: Moment) -> Box:
+def _argo_node(now: RunSnapshot) -> JsonObject:
     """A step with a `retryStrategy`. Each try is a child of its node."""
-    starts, ends = now.times("try"), now.times("backoff", *_ENDINGS)
+    starts = now.times("try")
+    ends = now.times("backoff", *_ENDINGS)
     tries = {}
     for place, start in enumerate(starts):
         is_last = place == len(starts) - 1
@@ -51,7 +52,7 @@ def _argo_node(now: Moment) -> Box:
     return _workflow(now, {}, _progress("Running", now.created, 0) | {"nodes": {"step": step, **tries}})
 
 
-def _temporal_retry(now: Moment) -> Box:
+def _temporal_retry(now: RunSnapshot) -> JsonObject:
     """The history of the chain's latest run. The server starts each retry as a run with its own ID."""
     attempt = len(now.times("Started"))
     runs = [f"{now.uuid}-{number}" for number in range(attempt + 2)]

@@ -15,7 +15,7 @@ REPORT = pytest.StashKey[IO[bytes]]()
 
 
 def pytest_configure(config: pytest.Config) -> None:
-    """Start to watch."""
+    """Install the crash watcher."""
     config.addinivalue_line("markers", "provokes_crash(pattern): crashes that match this expression are intended")
     report = config.stash[REPORT] = tempfile.NamedTemporaryFile(prefix="finality-crashes-")  # noqa: SIM115
     config.add_cleanup(report.close)
@@ -24,7 +24,7 @@ def pytest_configure(config: pytest.Config) -> None:
 
 @pytest.hookimpl(wrapper=True)
 def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, pytest.TestReport, pytest.TestReport]:
-    """Look after the teardown, because a service can also crash while it stops."""
+    """Check for crashes after the teardown, because a service can also crash while it stops."""
     report = yield
     if report.when == "teardown":
         WATCH.check()

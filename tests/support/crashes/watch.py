@@ -31,7 +31,7 @@ CRASH_LINE = re.compile(
 )
 
 
-def words_of(command) -> list[str]:
+def arguments_of(command) -> list[str]:
     return [os.fsdecode(word) for word in command] if isinstance(command, list | tuple) else []
 
 
@@ -41,14 +41,19 @@ def is_service(words: list[str]) -> bool:
     return "launch.py" in names or ("finality" in names and "exec" not in words and not SERVICES.isdisjoint(words))
 
 
-class Watched:
+class WatchedProcess:
     """A process, the signals that it was sent, and the part of its log that has not been read."""
 
     def __init__(self, process, words: list[str], errors) -> None:
-        self.process, self.words, self.sent = process, words, set(FROM_TERMINALS)
-        if any(word.endswith(":kill") for word in words):  # The launcher was told to kill itself at a step.
+        self.process = process
+        self.words = words
+        self.sent = set(FROM_TERMINALS)
+        if any(word.endswith(":kill") for word in words):  # The launcher kills itself at that step.
             self.sent.add(signal.SIGKILL)
-        self.unread, self._log, self._has_traceback, self._last = "", None, False, ""
+        self.unread = ""
+        self._log = None
+        self._has_traceback = False
+        self._last = ""
         with suppress(OSError, AttributeError, ValueError):
             descriptor = errors if isinstance(errors, int) else errors.fileno()
             if stat.S_ISREG(os.fstat(descriptor).st_mode):  # Our own descriptor outlives the file's deletion.
@@ -73,19 +78,19 @@ class Watched:
         return [f"{name[:200]}: {line[:1000]}" for line in found]
 
 
-class Watch:
+class CrashWatcher:
     """All watched processes. It does nothing until `install` has been called."""
 
     def __init__(self) -> None:
         self.report = ""
-        self._watched: list[Watched] = []
+        self._watched: list[WatchedProcess] = []
         self._lock = threading.Lock()
 
-    def prepare(self, words: list[str], errors) -> Watched | None:
+    def prepare(self, words: list[str], errors) -> WatchedProcess | None:
         """Call this before a process starts, so that its first lines are read, and pass the result to `add`."""
-        return Watched(None, words, errors) if self.report and (is_service(words) or words == ["bash"]) else None
+        return WatchedProcess(None, words, errors) if self.report and (is_service(words) or words == ["bash"]) else None
 
-    def add(self, watched: Watched | None, process) -> None:
+    def add(self, watched: WatchedProcess | None, process) -> None:
         if watched is not None:
             watched.process = process
             self._watched.append(watched)
@@ -128,7 +133,7 @@ class Watch:
     def _starting(self, start):
         @functools.wraps(start)
         def starting(process, args, *more, **options):
-            words = words_of(args)
+            words = arguments_of(args)
             if not SUPERVISORS.isdisjoint(words) and (is_service(words) or words[0].endswith("make")):
                 given = os.environ if options.get("env") is None else options["env"]
                 paths = filter(None, [str(Path(__file__).with_name("startup")), given.get("PYTHONPATH")])
@@ -152,4 +157,4 @@ class Watch:
         return reading
 
 
-WATCH = Watch()
+WATCH = CrashWatcher()

@@ -1,8 +1,8 @@
-"""A container engine of the tests' own: started here, gone at the end with all that it ever made.
+"""A private container engine for the tests, which is removed afterwards with everything that it created.
 
-It runs in namespaces of its own, so that neither another engine of this machine nor a used port is in its way, and its
-containers reach each other and nothing else. The kernel ends all of it together with its first process, and that one
-with the tests, however they end. From here its published ports are reached by `Engine.inside` only.
+It runs in its own namespaces, so it conflicts with no other engine or port on this machine, and its containers can
+reach only each other. The kernel kills all of it when its first process exits, and that process dies with the test
+process. Its published ports are reachable only through `Engine.inside`.
 """
 
 from __future__ import annotations
@@ -24,10 +24,10 @@ __all__ = ["Engine", "running_engine"]
 
 PREFIX = "finality-engine-"
 CGROUPS = Path("/sys/fs/cgroup")
-SECONDS = 900  # for one shell line on a busy machine
-PATIENCE_S = 240.0
+COMMAND_TIMEOUT_S = 900  # for one shell command on a busy machine
+START_STOP_TIMEOUT_S = 240.0
 # The exit codes are those of SIGILL, SIGABRT, SIGBUS, SIGFPE and SIGSEGV.
-REPORT_ENDS = """
+REPORT_EXITS = """
 docker events --filter event=die --format '{{.Actor.ID}} {{.Actor.Attributes.image}} {{.Actor.Attributes.exitCode}}' |
 while read -r id image code; do
   case $code in 132|134|135|136|139) echo "container $image crashed with exit code $code";; esac
@@ -42,7 +42,7 @@ COMPILE_BASE = (
 
 
 class Engine:
-    """folder: all that it keeps. first: its first process, as this machine counts."""
+    """folder: holds all of the engine's data. first: the host's PID of the engine's first process."""
 
     def __init__(self, folder: Path, config: Path, first: int) -> None:
         self.folder = folder
@@ -53,12 +53,12 @@ class Engine:
             "PATH": PATH,
             "DOCKER_HOST": f"unix://{folder}/docker.sock",
             "DOCKER_CONFIG": str(config),
-            "DOCKER_BUILDKIT": "0",  # the plugin for the other builder is not needed
+            "DOCKER_BUILDKIT": "0",  # This avoids the need for the buildx plugin.
             "PARTITIONS": "4",
         }
 
     def run(self, line: str, **variables: str) -> subprocess.CompletedProcess[str]:
-        """A shell line in the project's folder, with the names of the images that are made here."""
+        """Run a shell command in the project's folder, with the names of the local images in its environment."""
         return subprocess.run(
             ["bash", "-c", f". deploy/local-images/env; {line}"],
             cwd=ROOT,
@@ -66,7 +66,7 @@ class Engine:
             stdin=subprocess.DEVNULL,
             capture_output=True,
             text=True,
-            timeout=SECONDS,
+            timeout=COMMAND_TIMEOUT_S,
             check=False,
         )
 
@@ -79,14 +79,14 @@ class Engine:
             )
         with shell:
             try:
-                shell.stdin.write(REPORT_ENDS.encode())
+                shell.stdin.write(REPORT_EXITS.encode())
                 shell.stdin.flush()
                 yield
             finally:
                 os.killpg(shell.pid, signal.SIGKILL)
 
     def sh(self, line: str, **variables: str) -> str:
-        """What such a line says; it must end well."""
+        """Run a shell command that must succeed, and return its output."""
         done = self.run(line, **variables)
         assert done.returncode == 0, f"{line}\n{done.stdout[-2000:]}{done.stderr[-2000:]}"
         return done.stdout
@@ -94,12 +94,12 @@ class Engine:
 
 @contextmanager
 def running_engine() -> Iterator[Engine]:
-    """An engine without images. Installs what is missing."""
+    """Yield an engine without images. Missing programs are installed first."""
     install_programs()
     config = compose_home()
-    _sweep()
+    _remove_stale_engines()
     folder = Path(tempfile.mkdtemp(prefix=f"{PREFIX}{os.getpid()}-"))
-    _give_time(folder.name)
+    _raise_cpu_weight(folder.name)
     log = folder / "log"
     apart = ("unshare", "--mount", "--net", "--pid", "--fork", "--mount-proc", "--kill-child")
     with log.open("wb") as output:
@@ -120,25 +120,26 @@ def running_engine() -> Iterator[Engine]:
         return Engine(folder, config, int(children.read_text()))
 
     try:
-        until(answers, lambda: f"the engine: {log.read_text()[-2000:]}", patience_s=PATIENCE_S)
+        until(answers, lambda: f"the engine: {log.read_text()[-2000:]}", patience_s=START_STOP_TIMEOUT_S)
         yield engine()
     finally:
         process.kill()
         process.wait()
-        until(lambda: _removed(folder), f"the end of {folder}", patience_s=PATIENCE_S)
+        until(lambda: _try_remove(folder), f"the end of {folder}", patience_s=START_STOP_TIMEOUT_S)
 
 
-def _give_time(name: str) -> None:
-    """Without this, all containers together would get as much processor time as one process beside them."""
-    old, new = CGROUPS / "cpu" / name / "cpu.shares", CGROUPS / name / "cpu.weight"
+def _raise_cpu_weight(name: str) -> None:
+    """Raise the engine's CPU weight. By default, all containers together get the share of one outside process."""
+    old = CGROUPS / "cpu" / name / "cpu.shares"
+    new = CGROUPS / name / "cpu.weight"
     place, share = (old, 8 * 1024) if old.parent.parent.exists() else (new, 8 * 100)
-    with suppress(OSError):  # a kernel without it
+    with suppress(OSError):  # The kernel may not have the CPU controller.
         place.parent.mkdir()
         place.write_text(str(share))
 
 
-def _removed(folder: Path) -> bool:
-    """Nothing is left of an engine whose first process was killed; its last ones may take a moment."""
+def _try_remove(folder: Path) -> bool:
+    """Try to remove a killed engine, and return whether it is gone. Its last processes may still be exiting."""
     for root in CGROUPS.glob(f"**/{folder.name}"):
         for place in sorted(root.rglob("*/"), reverse=True):
             _remove_group(place)
@@ -150,12 +151,12 @@ def _removed(folder: Path) -> bool:
 def _remove_group(place: Path) -> None:
     try:
         place.rmdir()
-    except OSError:  # a process in it still ends, or it is a file
+    except OSError:  # A process in it is still exiting, or the path is a file.
         return
 
 
-def _sweep() -> None:
-    """Remove what engines left whose tests were killed."""
+def _remove_stale_engines() -> None:
+    """Remove the leftovers of engines whose test process was killed."""
     for folder in Path(tempfile.gettempdir()).glob(f"{PREFIX}*"):
         if not Path("/proc", folder.name.removeprefix(PREFIX).partition("-")[0]).exists():
-            _removed(folder)
+            _try_remove(folder)

@@ -1,4 +1,4 @@
-"""The programs that an engine needs, installed where they are missing: Debian's packages, and Compose."""
+"""Installs the programs that a container engine needs, if they are missing: Debian packages and Compose."""
 
 from __future__ import annotations
 
@@ -18,7 +18,8 @@ from support.tree import ROOT
 __all__ = ["PATH", "compose_home", "install_packages", "install_programs"]
 
 PATH = os.pathsep.join([os.environ.get("PATH", os.defpath), "/usr/sbin", "/sbin"])
-_DOCKER = "^docker([.]io|-cli)$"  # a pattern of apt-get: the client has a package of its own in newer releases only
+# This is an apt-get pattern, because only newer releases package the client separately.
+_DOCKER = "^docker([.]io|-cli)$"
 PACKAGES = {
     "dockerd": _DOCKER,
     "docker": _DOCKER,
@@ -26,11 +27,11 @@ PACKAGES = {
     "ip": "iproute2",
     "nsenter": "util-linux",
 }
-SECONDS = 900  # for one installation on a busy machine
+TIMEOUT_S = 900  # for one installation on a busy machine
 
 
 def install_programs() -> None:
-    """Everything but the plugin. Fails with one line where no engine can run."""
+    """Install everything except the Compose plugin. Fails with a short message if no engine can run here."""
     may = sys.platform == "linux" and os.geteuid() == 0
     assert may, "tests of containers start an engine, which needs root on Linux: run them as root"
     missing = sorted({package for program, package in PACKAGES.items() if not shutil.which(program, path=PATH)})
@@ -40,7 +41,7 @@ def install_programs() -> None:
 
 
 def install_packages(names: Sequence[str]) -> None:
-    """Install Debian's packages; that needs root."""
+    """Install Debian packages. This needs root."""
     options = ["-q", "-y", "-o", "Acquire::Retries=5", "-o", "DPkg::Lock::Timeout=240"]
     with machine_lock("apt"):
         _run(["apt-get", *options, "update"])
@@ -48,7 +49,7 @@ def install_packages(names: Sequence[str]) -> None:
 
 
 def compose_home() -> Path:
-    """A folder for DOCKER_CONFIG that holds the plugin alone; it lies beside the packages of this interpreter."""
+    """A folder for DOCKER_CONFIG that holds only the Compose plugin. It is stored in this interpreter's prefix."""
     lock = ROOT / "deploy" / "locks" / "compose.txt"
     home = Path(sys.prefix) / f"compose-{sha256(lock.read_bytes()).hexdigest()[:12]}"
     if not home.exists():
@@ -76,7 +77,7 @@ def _run(command: list[str]) -> None:
         stdin=subprocess.DEVNULL,
         capture_output=True,
         text=True,
-        timeout=SECONDS,
+        timeout=TIMEOUT_S,
         check=False,
     )
     assert done.returncode == 0, f"{' '.join(command)}: {(done.stderr or done.stdout)[-1500:]}"

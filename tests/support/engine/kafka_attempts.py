@@ -1,6 +1,6 @@
-"""Each service's Kafka user tries all that the others may do and it may not; what a broker let it do is the answer.
+"""Checks Kafka ACLs: each service's user attempts every operation that only other services are permitted.
 
-The list is made from the file of rights: every operation that it names, on every topic, group and transactional id.
+The attempts come from the permissions file: each operation in it, on each topic, group and transactional ID.
 """
 
 from __future__ import annotations
@@ -30,29 +30,29 @@ from confluent_kafka.admin import (
 from finality.core.names import Names
 from finality.kafka.setup.permissions import Right, rights_of, services
 
-__all__ = ["granted", "must_be_refused"]
+__all__ = ["forbidden_operations", "granted"]
 
-REFUSED = {
+AUTHORIZATION_ERRORS = {
     KafkaError.TOPIC_AUTHORIZATION_FAILED,
     KafkaError.GROUP_AUTHORIZATION_FAILED,
     KafkaError.TRANSACTIONAL_ID_AUTHORIZATION_FAILED,
     KafkaError.CLUSTER_AUTHORIZATION_FAILED,
 }
-BRINGS = {  # an operation that is allowed brings others
+IMPLIED_OPERATIONS = {  # Permitting an operation also permits these.
     "READ": {"DESCRIBE"},
     "WRITE": {"DESCRIBE"},
     "DELETE": {"DESCRIBE"},
     "ALTER_CONFIGS": {"DESCRIBE_CONFIGS"},
 }
-SECONDS = 120.0
+TIMEOUT_S = 120.0
 
 Options = dict[str, Any]
 Wanted = dict[tuple[str, str], set[str]]  # (resource, operation) → names
-Attempt = Callable[[Options, list[str]], Iterable[str]]  # gives the names that were not refused
+Attempt = Callable[[Options, list[str]], Iterable[str]]  # returns the names that were not denied
 
 
-def must_be_refused(service: str, names: Names, topics: Collection[str]) -> Wanted:
-    """All that the file of rights gives to anybody, less what it gives to this service."""
+def forbidden_operations(service: str, names: Names, topics: Collection[str]) -> Wanted:
+    """The operations that the permissions file grants to any service, minus those that it grants to this one."""
     listed = [right for other in services() for right in rights_of(other, names)]
     own = rights_of(service, names)
     found: Wanted = {}
@@ -60,39 +60,39 @@ def must_be_refused(service: str, names: Names, topics: Collection[str]) -> Want
         of_it = [right for right in listed if right.resource == resource]
         places = set(topics) if resource == "topic" else {right.name + "x" * right.is_prefix for right in of_it}
         for operation in {right.operation for right in of_it}:
-            found[resource, operation] = {place for place in places if not _may(own, resource, operation, place)}
+            found[resource, operation] = {place for place in places if not _is_allowed(own, resource, operation, place)}
     return {key: places for key, places in found.items() if places}
 
 
-def _may(own: Iterable[Right], resource: str, operation: str, place: str) -> bool:
+def _is_allowed(own: Iterable[Right], resource: str, operation: str, place: str) -> bool:
     return any(
         right.resource == resource
         and (place.startswith(right.name) if right.is_prefix else place == right.name)
-        and operation in {right.operation, *BRINGS.get(right.operation, ())}
+        and operation in {right.operation, *IMPLIED_OPERATIONS.get(right.operation, ())}
         for right in own
     )
 
 
 def granted(options: Options, wanted: Wanted) -> Iterator[str]:
-    """What was not refused. Raises when the login itself fails, which would refuse everything."""
-    AdminClient(options).list_topics(timeout=SECONDS)
+    """The attempts that were not denied. Raises if authentication fails, because everything would then be denied."""
+    AdminClient(options).list_topics(timeout=TIMEOUT_S)
     for (resource, operation), places in sorted(wanted.items()):
         for place in ATTEMPTS[resource, operation](options, sorted(places)):
             yield f"{operation} on {resource} {place}"
 
 
-def _refused(error: BaseException | KafkaError | None) -> bool:
-    said = error.args[0] if isinstance(error, KafkaException) else error
-    return isinstance(said, KafkaError) and said.code() in REFUSED
+def _is_denied(error: BaseException | KafkaError | None) -> bool:
+    cause = error.args[0] if isinstance(error, KafkaException) else error
+    return isinstance(cause, KafkaError) and cause.code() in AUTHORIZATION_ERRORS
 
 
-def _asking(ask: Callable[[AdminClient, list[str]], dict[Any, Any]]) -> Attempt:
-    """An attempt whose answers come one by one from the admin client, which must live as long."""
+def _admin_attempt(request: Callable[[AdminClient, list[str]], dict[Any, Any]]) -> Attempt:
+    """An attempt through the admin client, which must stay alive until all of its futures have completed."""
 
     def attempt(options: Options, places: list[str]) -> Iterator[str]:
         admin = AdminClient(options)
-        for place, future in ask(admin, places).items():
-            if not _refused(future.exception(SECONDS)):
+        for place, future in request(admin, places).items():
+            if not _is_denied(future.exception(TIMEOUT_S)):
                 yield str(getattr(place, "name", getattr(place, "topic", place)))
 
     return attempt
@@ -100,69 +100,72 @@ def _asking(ask: Callable[[AdminClient, list[str]], dict[Any, Any]]) -> Attempt:
 
 def _write(options: Options, places: list[str]) -> Iterable[str]:
     open_ones = set(places)
-    producer = Producer({**options, "message.timeout.ms": int(SECONDS * 1000)})
+    producer = Producer({**options, "message.timeout.ms": int(TIMEOUT_S * 1000)})
     for place in places:
-        told: Callable[..., None] = lambda error, _, place=place: _refused(error) and open_ones.discard(place)  # noqa: E731
+        on_delivery: Callable[..., None] = lambda error, _, place=place: _is_denied(error) and open_ones.discard(place)  # noqa: E731
         try:
-            producer.produce(place, b"", partition=0, on_delivery=told)
+            producer.produce(place, b"", partition=0, on_delivery=on_delivery)
         except KafkaException as error:
-            told(error, None)
-    producer.flush(SECONDS)
+            on_delivery(error, None)
+    producer.flush(TIMEOUT_S)
     return open_ones
 
 
 def _read(options: Options, places: list[str]) -> Iterable[str]:
-    """A reader asks first where a topic is, and is refused there or when it fetches."""
+    """A consumer is denied either when it requests the topic's metadata or when it fetches."""
     consumer = Consumer({**options, "group.id": "finality.attempt"})
-    found = {place: consumer.list_topics(place, SECONDS).topics[place].error for place in places}
-    open_ones, until = {place for place, error in found.items() if not _refused(error)}, time.monotonic() + SECONDS
+    found = {place: consumer.list_topics(place, TIMEOUT_S).topics[place].error for place in places}
+    open_ones = {place for place, error in found.items() if not _is_denied(error)}
+    until = time.monotonic() + TIMEOUT_S
     consumer.assign([TopicPartition(place, 0, 0) for place in open_ones])
     while open_ones and time.monotonic() < until:
         message = consumer.poll(1)
-        if message is not None and _refused(message.error()):
+        if message is not None and _is_denied(message.error()):
             open_ones.discard(message.topic())
     consumer.close()
     return open_ones
 
 
 def _commit(options: Options, places: list[str]) -> Iterator[str]:
-    """The refusal stands beside the partition, or in place of the whole answer."""
+    """The broker reports the denial either for the partition or for the whole request."""
     admin = AdminClient(options)
     for group in places:
-        wish = ConsumerGroupTopicPartitions(group, [TopicPartition("finality.control", 0, 0)])
-        (future,) = admin.alter_consumer_group_offsets([wish]).values()
-        if not _refused(future.exception(SECONDS) or future.result().topic_partitions[0].error):
+        request = ConsumerGroupTopicPartitions(group, [TopicPartition("finality.control", 0, 0)])
+        (future,) = admin.alter_consumer_group_offsets([request]).values()
+        if not _is_denied(future.exception(TIMEOUT_S) or future.result().topic_partitions[0].error):
             yield group
 
 
-def _begin(options: Options, places: list[str]) -> Iterator[str]:
+def _init_transactions(options: Options, places: list[str]) -> Iterator[str]:
     for place in places:
         try:
-            Producer({**options, "transactional.id": place}).init_transactions(SECONDS)
+            Producer({**options, "transactional.id": place}).init_transactions(TIMEOUT_S)
             yield place
         except KafkaException as error:
-            if not _refused(error):
+            if not _is_denied(error):
                 yield f"{place} ({error})"
 
 
-def _resources(places: list[str], *wishes: ConfigEntry) -> list[ConfigResource]:
-    return [ConfigResource(ResourceType.TOPIC, place, incremental_configs=list(wishes)) for place in places]
+def _resources(places: list[str], *changes: ConfigEntry) -> list[ConfigResource]:
+    return [ConfigResource(ResourceType.TOPIC, place, incremental_configs=list(changes)) for place in places]
 
 
-_WISH = ConfigEntry("retention.ms", "-1", incremental_operation=AlterConfigOpType.SET)
+_CONFIG_CHANGE = ConfigEntry("retention.ms", "-1", incremental_operation=AlterConfigOpType.SET)
 ATTEMPTS: dict[tuple[str, str], Attempt] = {
     ("topic", "READ"): _read,
     ("topic", "WRITE"): _write,
-    ("topic", "DELETE"): _asking(lambda admin, rows: admin.delete_records([TopicPartition(row, 0, 0) for row in rows])),
-    ("topic", "DESCRIBE"): _asking(lambda admin, rows: admin.describe_topics(TopicCollection(rows))),
-    ("topic", "DESCRIBE_CONFIGS"): _asking(lambda admin, rows: admin.describe_configs(_resources(rows))),
-    ("topic", "ALTER_CONFIGS"): _asking(
-        lambda admin, rows: admin.incremental_alter_configs(_resources(rows, _WISH), validate_only=True)
+    ("topic", "DELETE"): _admin_attempt(
+        lambda admin, rows: admin.delete_records([TopicPartition(row, 0, 0) for row in rows])
     ),
-    ("topic", "CREATE"): _asking(
+    ("topic", "DESCRIBE"): _admin_attempt(lambda admin, rows: admin.describe_topics(TopicCollection(rows))),
+    ("topic", "DESCRIBE_CONFIGS"): _admin_attempt(lambda admin, rows: admin.describe_configs(_resources(rows))),
+    ("topic", "ALTER_CONFIGS"): _admin_attempt(
+        lambda admin, rows: admin.incremental_alter_configs(_resources(rows, _CONFIG_CHANGE), validate_only=True)
+    ),
+    ("topic", "CREATE"): _admin_attempt(
         lambda admin, rows: admin.create_topics([NewTopic(f"{row}.new", 1, 1) for row in rows], validate_only=True)
     ),
     ("group", "READ"): _commit,
-    ("group", "DESCRIBE"): _asking(lambda admin, rows: admin.describe_consumer_groups(rows)),
-    ("transactional_id", "WRITE"): _begin,
+    ("group", "DESCRIBE"): _admin_attempt(lambda admin, rows: admin.describe_consumer_groups(rows)),
+    ("transactional_id", "WRITE"): _init_transactions,
 }

@@ -1,4 +1,4 @@
-"""Recorded jobs that flow into the sites piece by piece while something is done to the services."""
+"""Replays recorded jobs into the sites in batches while a test disturbs the services."""
 
 from __future__ import annotations
 
@@ -16,12 +16,12 @@ from support.engine.project import Outcomes, Project
 __all__ = ["Load"]
 
 JOBS = 6_000
-RATE = 150  # records a second: a piece flows for as long as a service takes to end and to start
-SECONDS = 900
+RATE = 150  # records per second, so that a batch lasts as long as the restart of a service
+TIMEOUT_S = 900
 
 
 class Load:
-    """pieces: how many there are; each flows once."""
+    """pieces: the number of batches. Each is replayed once."""
 
     def __init__(self, project: Project, folder: Path, pieces: int) -> None:
         self._project = project
@@ -37,8 +37,8 @@ class Load:
         project.do("contracts", "apply", packaged("contracts/borg.yaml"), "--wait", "150")
 
     @contextmanager
-    def flowing(self) -> Iterator[None]:
-        """The next piece flows meanwhile; at the end it is in Kafka."""
+    def replaying_next_batch(self) -> Iterator[None]:
+        """Replay the next batch during the block. When the block exits, the batch is in Kafka."""
         words = ["replay", "--source", "google-borg", "--rate", str(RATE), str(self._files.pop(0))]
         process = subprocess.Popen(
             [*self._project.engine.inside, sys.executable, "-m", "finality", "--config", self._project.config, *words],
@@ -48,17 +48,17 @@ class Load:
         )
         try:
             yield
-            _, said = process.communicate(timeout=SECONDS)
-            assert process.returncode == 0, said.decode()
+            _, errors = process.communicate(timeout=TIMEOUT_S)
+            assert process.returncode == 0, errors.decode()
         finally:
             process.kill()
             process.wait()
 
     def judge(self) -> None:
-        """All pieces are through: every outcome is the known one at both sites, told once, and proved by a refold."""
+        """After the last batch, verify that both sites have the expected outcomes, each published exactly once."""
         assert not self._files
         self._project.await_published()
         self._project.await_outcomes(self.truth)
         self._project.do("verify")
-        told = self._project.told_outcomes()
-        assert told == {job: 1 for job, (_, outcome) in self.truth.items() if outcome}
+        counts = self._project.outcome_record_counts()
+        assert counts == {job: 1 for job, (_, outcome) in self.truth.items() if outcome}

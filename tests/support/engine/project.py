@@ -1,4 +1,4 @@
-"""The two sites of `compose.yaml` on an engine, as a person runs them, and questions to them from the host."""
+"""Runs the two sites of `compose.yaml` on an engine as a user would, and queries them from the host."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from typing import Any
 
 from finality.lab.demo import packaged
 from finality.lab.expected_outcomes import truth_of_rows, truth_of_table, unpack_rows
-from support.command import Ended, finality
+from support.command import CommandResult, finality
 from support.engine.engine import Engine
 from support.tree import ROOT
 from support.waiting import until
@@ -23,18 +23,19 @@ from support.waiting import until
 __all__ = ["SERVICES", "Project", "known_outcomes", "running"]
 
 HOST = ROOT / "deploy" / "compose" / "host.toml"
-PATIENT = "tests/support/engine/patient.yaml"
+LONG_TIMEOUTS_FILE = "tests/support/engine/patient.yaml"
 SERVICES = ("ingest", "r1", "r2", "r3", "projector", "copier", "standby")
-LEFT = "docker ps -aq; docker volume ls -q; docker network ls -q --filter type=custom"
-PATIENCE_S = 900.0
+LIST_LEFTOVERS = "docker ps -aq; docker volume ls -q; docker network ls -q --filter type=custom"
+TIMEOUT_S = 900.0
 
 Outcomes = dict[str, tuple[str, str]]
 
 
 class Project:
-    """files: read after `compose.yaml`. config: where the host's commands find the sites. image: of the services.
+    """A Compose project.
 
-    variables: more of Compose's environment.
+    files: override files for `compose.yaml`. config: the configuration for commands on the host. image: the services'
+    image. variables: additional environment variables for Compose.
     """
 
     def __init__(
@@ -42,28 +43,28 @@ class Project:
     ) -> None:
         self.engine = engine
         self.config = config
-        names = " ".join(f"-f {name}" for name in ("compose.yaml", PATIENT, *files))
+        names = " ".join(f"-f {name}" for name in ("compose.yaml", LONG_TIMEOUTS_FILE, *files))
         given = " ".join(f"{name}={shlex.quote(value)}" for name, value in variables.items())
         self._compose = f"{given} FINALITY_IMAGE={image} docker compose {names}"
 
     def compose(self, words: str) -> str:
-        """A command of Compose, which must end well; if not, it says what the containers said last."""
+        """Run a Compose command that must succeed. A failure includes the containers' last log lines."""
         done = self.engine.run(f"{self._compose} {words}")
         if done.returncode:
-            said = self.engine.run(f"{self._compose} ps -a; {self._compose} logs --tail 8")
-            raise AssertionError(f"{words}: {done.stderr[-1500:]}\n{said.stdout[-6000:]}")
+            logs = self.engine.run(f"{self._compose} ps -a; {self._compose} logs --tail 8")
+            raise AssertionError(f"{words}: {done.stderr[-1500:]}\n{logs.stdout[-6000:]}")
         return done.stdout
 
     def start(self, service: str) -> None:
-        """Start a service, anew where its image or settings are others, and wait until it is well."""
+        """Start a service, or recreate it if its image or settings have changed, and wait until it is healthy."""
         self.compose(f"up --detach --wait --no-deps {service}")
 
-    def ask(self, *words: object) -> Ended:
-        """A command from the host."""
+    def ask(self, *words: object) -> CommandResult:
+        """Run a `finality` command on the host."""
         return finality("--config", self.config, *words, folder=ROOT, through=self.engine.inside)
 
     def do(self, *words: object) -> None:
-        """A command from the host that must end well."""
+        """Run a `finality` command on the host, and assert that it succeeds."""
         done = self.ask(*words)
         assert done.code == 0, (words, done)
 
@@ -74,39 +75,41 @@ class Project:
         return {row["key"]: (row["phase"], row["outcome"]) for row in done.document["jobs"]}
 
     def await_outcomes(self, wanted: Outcomes) -> None:
-        """Wait until both sites say just this and hold the same log, and every service is well."""
+        """Wait until both sites have exactly these outcomes and the same log, and every service is healthy."""
         for site in ("primary", "dr"):
-            self._await(lambda site=site: self.jobs(site) == wanted, lambda site=site: self._lacks(site, wanted))
+            self._await(
+                lambda site=site: self.jobs(site) == wanted, lambda site=site: self._describe_mismatch(site, wanted)
+            )
         self._await(self._is_copied, "the copy")
-        self._await(lambda: not self._ill(), lambda: f"{self._ill()}")
+        self._await(lambda: not self._unhealthy(), lambda: f"{self._unhealthy()}")
 
-    def told_outcomes(self) -> dict[str, int]:
-        """How many records of the output topic tell the outcome of each job."""
+    def outcome_record_counts(self) -> dict[str, int]:
+        """The number of outcome records for each job in the output topic."""
         program = ROOT / "tests" / "support" / "engine" / "told_outcomes.py"
         command = [*self.engine.inside, sys.executable, program, "127.0.0.1:19092"]
         environment = {**os.environ, "PYTHONPATH": str(ROOT / "tests")}
         return json.loads(subprocess.run(command, env=environment, check=True, capture_output=True, timeout=900).stdout)
 
     def await_published(self) -> None:
-        """Wait until the log of a site whose time stands still has caught up; cheaper than asking for all jobs."""
+        """Wait until the log has caught up, at a site without ticks. This is cheaper than listing all jobs."""
         self._await(self._is_published, "all that was sent")
 
     def _await(self, condition: Callable[[], bool], what: str | Callable[[], str]) -> None:
-        """A question costs processor time that the services need, so there is a pause behind each."""
-        until(condition, what, lambda: time.sleep(2), PATIENCE_S)
+        """Poll with a pause, because each query takes CPU time from the services."""
+        until(condition, what, lambda: time.sleep(2), TIMEOUT_S)
 
     def _is_published(self) -> bool:
         (site,) = self.ask("site", "status", "--site", "primary", "--json").document["sites"]
         rows = site["partitions"]
         return bool(rows) and all(row["position"] == row["input"] for row in rows)
 
-    def _ill(self) -> list[tuple[str, ...]]:
-        """Containers that are not as they should be."""
+    def _unhealthy(self) -> list[tuple[str, ...]]:
+        """The containers that are neither healthy nor finished successfully."""
         rows = [(row["Service"], row["State"], row["Health"], str(row["ExitCode"])) for row in self.states()]
         return [row for row in rows if row[1:] not in {("running", "healthy", "0"), ("exited", "", "0")}]
 
     def states(self) -> list[dict[str, Any]]:
-        """All containers, as Compose tells them."""
+        """The state of every container, as Compose reports it."""
         return [json.loads(line) for line in self.compose("ps -a --format json").splitlines()]
 
     def _is_copied(self) -> bool:
@@ -114,7 +117,7 @@ class Project:
         assert done.code == 0, done
         return not any(row["behind"] for row in done.document["partitions"])
 
-    def _lacks(self, site: str, wanted: Outcomes) -> str:
+    def _describe_mismatch(self, site: str, wanted: Outcomes) -> str:
         found = self.jobs(site)
         wrong = {key: (found.get(key), wanted.get(key)) for key in found.keys() | wanted.keys()}
         wrong = {key: pair for key, pair in wrong.items() if pair[0] != pair[1]}
@@ -123,17 +126,17 @@ class Project:
 
 @contextmanager
 def running(project: Project) -> Iterator[Project]:
-    """Both sites, healthy; at the end nothing may be left of them."""
+    """Start both sites and wait until they are healthy. Afterwards, remove them and assert that nothing is left."""
     try:
         project.compose("up --wait")
         yield project
     finally:
         project.compose("--profile '*' down -v --timeout 3")  # The data is deleted, so nothing needs to drain.
-    assert project.engine.sh(LEFT) == ""
+    assert project.engine.sh(LIST_LEFTOVERS) == ""
 
 
 def known_outcomes(borg_rows: Sequence[bytes] = ()) -> Outcomes:
-    """What the recorded jobs of the package come to, known without our code. borg_rows: only these of the sample."""
+    """The expected outcomes of the sample jobs, derived without the fold. borg_rows: a subset of the Borg sample."""
     rows = truth_of_rows(borg_rows or unpack_rows(packaged("borg-jobs.csv.gz").read_bytes()))
     table = truth_of_table(packaged("models.expected.tsv").read_text("utf-8"))
     borg = {f"default/google-borg/default/job/{ident}": row for ident, row in rows.items()}

@@ -1,6 +1,6 @@
-"""Each Redis user tries all that the others may do and it may not; what the server let it do is the answer.
+"""Checks Redis ACLs: each user attempts every command that only other users are permitted.
 
-The list is made from the server's own file of users: every command that it names, on every key that it names.
+The attempts come from the server's ACL file: each command in it, on each key in it.
 """
 
 from __future__ import annotations
@@ -31,7 +31,7 @@ _WITHOUT_KEY = {"ping", "select", "time"}
 
 
 class User(NamedTuple):
-    """A line of the file. reads, writes: patterns of keys."""
+    """One line of the ACL file. reads, writes: key patterns."""
 
     name: str
     commands: frozenset[str]
@@ -39,13 +39,13 @@ class User(NamedTuple):
     writes: tuple[str, ...]
 
     def may(self, command: str, key: str) -> bool:
-        """Whether the line allows it."""
+        """Whether the user may run the command on the key."""
         patterns = self.writes + (self.reads if command in _READING else ())
         return command in self.commands and any(fnmatchcase(key, pattern) for pattern in patterns)
 
 
 def users_of(lines: str) -> list[User]:
-    """The users of a file, without the one that is switched off."""
+    """The users in an ACL file, except for the disabled one."""
     found = []
     for words in map(str.split, lines.splitlines()):
         if "off" not in words:
@@ -61,7 +61,7 @@ def users_of(lines: str) -> list[User]:
 
 
 def granted(client: redis.Redis, user: User, users: list[User]) -> Iterator[str]:
-    """What was not refused. The login is tried first."""
+    """The attempts that were not denied. The credentials are checked first."""
     client.ping()
     keys = {pattern.replace("*", "0") for other in users for pattern in other.writes}
     for command in sorted({command for other in users for command in other.commands}):

@@ -1,6 +1,6 @@
-"""A program that runs where the published ports of the sites are reached: how often the output topic tells each job.
+"""Prints the number of outcome records for each job in the output topic, over all partitions, as JSON.
 
-Argument: the address of a broker. Prints as JSON how many records tell the outcome of each job, over all partitions.
+Run it in the network namespace that has the sites' published ports. Its argument is the address of a broker.
 """
 
 from __future__ import annotations
@@ -9,18 +9,18 @@ import json
 import sys
 from collections import Counter
 
-from support.cases.plain_reader import read_plain
+from support.cases.plain_reader import read_output_topic
 
 
 def main(servers: str, partitions: int) -> None:
-    """Fails where an index does not rise, which would be a record told twice."""
-    told: Counter[str] = Counter()
+    """Fails if the indexes do not strictly increase, which would mean a duplicate record."""
+    counts: Counter[str] = Counter()
     for partition in range(partitions):
-        rows = [row for row in read_plain(servers, "finality.outcomes", partition) if row.key]
+        rows = [row for row in read_output_topic(servers, "finality.outcomes", partition) if row.key]
         indexes = [row.index for row in rows]
         assert indexes == sorted(set(indexes)), f"partition {partition}"
-        told.update(row.key.decode() for row in rows if row.key and row.type == "dev.finality.outcome.v1")
-    print(json.dumps(told))
+        counts.update(row.key.decode() for row in rows if row.key and row.type == "dev.finality.outcome.v1")
+    print(json.dumps(counts))
 
 
 if __name__ == "__main__":

@@ -1,7 +1,7 @@
-"""A program that runs where the published ports of the secured sites are reached: all users try what is not their own.
+"""Checks that no Kafka or Redis user of the secured sites has another user's permissions.
 
-Arguments: the folder of secrets, and one with the users of each Redis server as SITE.acl. Prints as JSON how much was
-tried and what was not refused.
+Run it in the network namespace that has the sites' published ports. Its arguments are the folder of secrets, and a
+folder with each Redis server's users as SITE.acl. It prints, as JSON, the number of attempts and those not denied.
 """
 
 from __future__ import annotations
@@ -20,19 +20,19 @@ from finality.settings import Context, load_context
 from finality.site.setup import planned_topics
 from support.engine import kafka_attempts, redis_attempts
 
-Told = tuple[int, list[str]]
+AttemptResult = tuple[int, list[str]]
 
 
 def passwords_of(path: Path) -> dict[str, str]:
-    """Lines `USER PASSWORD`."""
+    """Parse lines of the form `USER PASSWORD`."""
     return dict(line.split() for line in path.read_text().splitlines())
 
 
-def try_kafka(context: Context, site: str, passwords: dict[str, str]) -> Iterator[Told]:
-    """A service without a user of its own is a KeyError."""
+def try_kafka(context: Context, site: str, passwords: dict[str, str]) -> Iterator[AttemptResult]:
+    """Run the attempts of each service. Raises `KeyError` if a service has no user of its own."""
     topics = [row.name for row in planned_topics(context, 4)]
     for service in services():
-        wanted = kafka_attempts.must_be_refused(service, Names.of(context.namespace), topics)
+        wanted = kafka_attempts.forbidden_operations(service, Names.of(context.namespace), topics)
         user = f"finality-{service}"
         options: dict[str, Any] = {
             **context.site(site).kafka,
@@ -44,8 +44,8 @@ def try_kafka(context: Context, site: str, passwords: dict[str, str]) -> Iterato
         yield sum(map(len, wanted.values())), found
 
 
-def try_redis(context: Context, site: str, passwords: dict[str, str], lines: str) -> Iterator[Told]:
-    """Names in the file are SITE.USER."""
+def try_redis(context: Context, site: str, passwords: dict[str, str], lines: str) -> Iterator[AttemptResult]:
+    """Run the attempts of each user. The names in the ACL file have the form SITE.USER."""
     server = context.site(site).redis
     users = redis_attempts.users_of(lines)
     assert {user.name for user in users} == {f"{site}.{name}" for name in passwords}
@@ -56,14 +56,18 @@ def try_redis(context: Context, site: str, passwords: dict[str, str], lines: str
 
 
 def main(secrets: Path, users: Path) -> None:
-    """Both sites."""
+    """Check both sites."""
     context = load_context(str(secrets / "host.toml"))
-    told: list[Told] = []
+    results: list[AttemptResult] = []
     for site in context.sites:
-        told += try_kafka(context, site, passwords_of(secrets / "kafka.users"))
+        results += try_kafka(context, site, passwords_of(secrets / "kafka.users"))
         lines = (users / f"{site}.acl").read_text()
-        told += try_redis(context, site, passwords_of(secrets / f"valkey-{site}.users"), lines)
-    print(json.dumps({"tried": sum(count for count, _ in told), "granted": [row for _, rows in told for row in rows]}))
+        results += try_redis(context, site, passwords_of(secrets / f"valkey-{site}.users"), lines)
+    print(
+        json.dumps(
+            {"tried": sum(count for count, _ in results), "granted": [row for _, rows in results for row in rows]}
+        )
+    )
 
 
 if __name__ == "__main__":

@@ -13,7 +13,7 @@ import sys
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 
-from support.crashes.watch import SUPERVISORS, VARIABLE, WATCH, words_of
+from support.crashes.watch import SUPERVISORS, VARIABLE, WATCH, arguments_of
 from support.forking.client import Forked, ForkServer, can_fork
 
 __all__ = ["COMMAND", "LAUNCHER", "Process", "start"]
@@ -51,7 +51,7 @@ def start(
     if not SUPERVISORS.isdisjoint(command):
         environment = {**environment, VARIABLE: WATCH.report}
     common = {"folder": folder or Path.cwd(), "environment": environment, "out": out, "err": err}
-    watched = WATCH.prepare(words_of(command), err)
+    watched = WATCH.prepare(arguments_of(command), err)
     if is_command:
         process = _COMMAND_SERVER.start("finality", command[3:], preload=_modules_for(command[3:]), **common)
     else:

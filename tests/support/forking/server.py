@@ -101,7 +101,7 @@ def _send(reply: socket.socket, number: int) -> None:
         reply.sendall(b"%d\n" % number)
 
 
-def become(request: Request) -> None:
+def run_requested_module(request: Request) -> None:
     """Run the requested module as `python -m` would."""
     os.chdir(request["folder"])
     os.environ.clear()
@@ -120,4 +120,4 @@ if __name__ == "__main__":
     del sys.path[0]
     sys.path.append(str(Path(__file__).resolve().parents[2]))
     if accepted := Server(socket.socket(fileno=int(sys.argv[1]))).serve():
-        become(accepted)
+        run_requested_module(accepted)

@@ -43,8 +43,8 @@ class Container:
         try:
             with closing(Shell(folder)) as shell:
                 pid = until(init, "systemd to start")
-                shell.tell(f"exec nsenter --all --target {pid} env -i HOME=/srv PATH=/usr/sbin:/usr/bin bash")
-                shell.tell("systemctl is-system-running --wait")
+                shell.run(f"exec nsenter --all --target {pid} env -i HOME=/srv PATH=/usr/sbin:/usr/bin bash")
+                shell.run("systemctl is-system-running --wait")
                 yield shell
         finally:
             nspawn.send_signal(signal.SIGTERM)

@@ -17,7 +17,8 @@ from support.tree import ROOT
 
 __all__ = ["build_disk", "debian_root"]
 
-_RELEASE, _PYTHON = "bookworm", "3.11"
+_RELEASE = "bookworm"
+_PYTHON = "3.11"
 _PACKAGES = (
     "systemd-sysv,libpam-systemd,dbus,udev,kmod,linux-image-cloud-amd64,"
     "python3,python3-venv,libbpf1,dmsetup,procps,curl"

@@ -1,1 +1,1 @@
-"""Histories of one partition without any server: drawn, recorded, or spoiled."""
+"""Histories of one partition that need no server: generated, recorded or corrupted."""

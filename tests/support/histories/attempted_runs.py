@@ -9,7 +9,7 @@ from support.histories.long_partition import HOUR, SECOND, START, LongPartition
 ENDINGS = ("FAILED", "FAILED", "FAILED", "SUCCEEDED", "SUCCEEDED", "CANCELLED", "CANCELLED", "SKIPPED")
 
 
-def drawn_contract(rng: Random) -> dict:
+def random_contract(rng: Random) -> dict:
     """A contract with some of the requirements that an attempt can miss."""
     limits = {name: limit for name, limit in (("runTime", "100s"), ("latency", "500s")) if rng.random() < 0.3}
     optional = {"deadline": "300s", "targetState": {"metrics": {"rows": ">= 1"}}}
@@ -17,7 +17,7 @@ def drawn_contract(rng: Random) -> dict:
     return spec | {"settle": rng.choice(("none", "30s")), "limits": limits}
 
 
-def drawn_reports(rng: Random) -> list[dict]:
+def random_reports(rng: Random) -> list[dict]:
     """The reports of one run, in order. Each names its attempt by a number or by its start."""
     is_numbered = rng.random() < 0.6
     has_revisions = rng.random() < 0.25
@@ -43,7 +43,7 @@ def drawn_reports(rng: Random) -> list[dict]:
     return [report | ({"revision": at + 1} if has_revisions else {}) for at, report in enumerate(reports)]
 
 
-def drawn_further_reports(rng: Random) -> list[dict]:
+def random_retry_reports(rng: Random) -> list[dict]:
     """The reports of a run that ends and is tried again, in order.
 
     Either each attempt has its number and the first one succeeds, or there are two that share a number or have none.

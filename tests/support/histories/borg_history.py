@@ -1,6 +1,7 @@
-"""The Borg sample as accepted input of one partition: genesis, at most one contract, then one record an event.
+"""The Borg sample as the input of one partition: the genesis, at most one contract, and one record per event.
 
-Built as ingest builds it (kind and source coordinates in headers, the job's key as record key), without any broker.
+The records are built as ingest builds them, but without a broker: the headers hold the kind and the source coordinates,
+and the record key is the job's key.
 """
 
 from __future__ import annotations
@@ -40,15 +41,15 @@ CONTRACT = {
 }
 
 
-class Written(NamedTuple):
-    """One event as it goes into a record: key and value."""
+class EncodedEvent(NamedTuple):
+    """One event as the key and value of a record."""
 
     key: bytes
     value: bytes
 
 
-class Told(NamedTuple):
-    """What a replica said of a history: its chain, its counts, and what it says of each job in the end."""
+class ReplicaSummary(NamedTuple):
+    """A replica's result for a history: its hash chain, its counts, and the final outcome of each job."""
 
     chain: str
     entries: int
@@ -58,26 +59,27 @@ class Told(NamedTuple):
     jobs: dict[str, tuple[str, str]]  # job -> (phase, effective outcome), open jobs left out
 
 
-def sample_events(revisions: bool = True, limit: int | None = None) -> list[Written]:
+def sample_events(revisions: bool = True, limit: int | None = None) -> list[EncodedEvent]:
     """The events of the sample in file order: all of them, or the first `limit`, which is much faster.
 
-    revisions: without them, these are the very bytes that stores of format version 1 hold.
+    revisions: without them, these are exactly the bytes that stores of format version 1 hold.
     """
     source = GoogleBorg(SourceSettings())
     rows = gzip.decompress(SAMPLE.read_bytes()).splitlines()
     events = (event for row in rows for event in source.map(row, ()).events)
     return [
-        written(event if revisions else msgspec.structs.replace(event, revision="")) for event in islice(events, limit)
+        encoded_event(event if revisions else msgspec.structs.replace(event, revision=""))
+        for event in islice(events, limit)
     ]
 
 
-def written(event: Event) -> Written:
-    """An event as ingest writes it."""
-    return Written(event.job.encode(), encode_event(event))
+def encoded_event(event: Event) -> EncodedEvent:
+    """Encode an event as ingest does."""
+    return EncodedEvent(event.job.encode(), encode_event(event))
 
 
 def genesis(log_time: str = "events", fold_version: int = 1, **more: object) -> bytes:
-    """A genesis of one partition and one voter, with a memory that forgets nothing."""
+    """A genesis with one partition and one voter, under which finished jobs are never forgotten."""
     parameters = msgspec.convert({"log_time": log_time, "memory": str(3650 * 86_400 * 10**9), **more}, Parameters)
     sites = (Voters(1, "primary", ("r1",)), Voters(1, "dr", ("r1",)))
     return encode_genesis(
@@ -95,18 +97,18 @@ def genesis(log_time: str = "events", fold_version: int = 1, **more: object) -> 
 
 
 def command(number: int, document: object) -> Record:
-    """A contract command, to be numbered by the control topic."""
+    """A command that applies a contract. number: its number in the control topic."""
     value = encode({"document": document, "epoch": 1, "number": number, "op": "contract"})
     return Record(0, 0, None, value, [(KIND, COMMAND)])
 
 
-def head(first: bytes, contract: object | None = None) -> list[Record]:
-    """Genesis, and the contract where there is one."""
+def initial_records(first: bytes, contract: object | None = None) -> list[Record]:
+    """The genesis record, followed by the contract if there is one."""
     begin = [Record(0, 0, None, first, [(KIND, GENESIS)])]
     return begin if contract is None else [*begin, command(1, contract)]
 
 
-def event_records(events: Iterable[Written], offset: int = 0) -> list[Record]:
+def event_records(events: Iterable[EncodedEvent], offset: int = 0) -> list[Record]:
     """Events with source coordinates of one source partition, from `offset` on."""
     records = []
     before: Coordinate | None = None
@@ -118,7 +120,7 @@ def event_records(events: Iterable[Written], offset: int = 0) -> list[Record]:
     return records
 
 
-def pack_records(events: Sequence[Written], size: int = 500, offset: int = 0) -> list[Record]:
+def pack_records(events: Sequence[EncodedEvent], size: int = 500, offset: int = 0) -> list[Record]:
     """The same events in packs, as ingest writes them when it has many."""
     records = []
     before: Coordinate | None = None
@@ -132,8 +134,11 @@ def pack_records(events: Sequence[Written], size: int = 500, offset: int = 0) ->
     return records
 
 
-def tell(replica: Replica, first: bytes, records: Sequence[Record]) -> Told:
-    """Feed records and say what came of it. first: the genesis that the replica was made with."""
+def feed_and_summarize(replica: Replica, first: bytes, records: Sequence[Record]) -> ReplicaSummary:
+    """Feed the records to the replica and summarize the result.
+
+    first: the genesis that the replica was created with.
+    """
     assert replica.genesis == msgspec.json.decode(first, type=Genesis)
     for record in records:
         replica.feed(record)
@@ -146,4 +151,4 @@ def tell(replica: Replica, first: bytes, records: Sequence[Record]) -> Told:
             jobs[entry["job"]] = (entry["phase"], entry["outcome"])
     digest, _ = replica.fold.state.digest()
     outcomes = Counter(outcome for _, outcome in jobs.values())
-    return Told(replica.chain.hex(), replica.number, digest, kinds, outcomes, jobs)
+    return ReplicaSummary(replica.chain.hex(), replica.number, digest, kinds, outcomes, jobs)

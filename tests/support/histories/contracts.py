@@ -1,4 +1,4 @@
-"""What a generated history is about, and contracts of every shape for it."""
+"""Options and themes for generated histories, and random contracts for them."""
 
 from __future__ import annotations
 
@@ -15,9 +15,12 @@ PREDICATES = (
 
 
 @dataclass
-class Shape:
-    """What may be in a history. timeless: neither clocks nor order may matter (see `any_order`). plain: events say
-    phases and times only, as most do. described: scales how often there are fields that only version 3 accepts."""
+class HistoryOptions:
+    """Options for a generated history.
+
+    timeless: the result must depend on neither time nor order (see `any_order`). plain: events have only phases and
+    times, as most real ones do. described: scales the frequency of the fields that only version 3 accepts.
+    """
 
     timeless: bool = False
     plain: bool = False
@@ -28,8 +31,11 @@ class Shape:
 
 @dataclass(frozen=True)
 class Theme:
-    """What a history is mostly about. spec: parts of most contracts; fields: event fields that are often there;
-    ticks: share of ticks; focus: share of events of one job."""
+    """The features that a history concentrates on.
+
+    spec: parts of most contracts. fields: frequent event fields. ticks: the share of ticks. focus: the share of events
+    that belong to one job.
+    """
 
     spec: dict[str, Any]
     fields: frozenset[str] = frozenset()
@@ -73,11 +79,11 @@ THEMES = (
         frozenset({"phase", "start", "end", "created"}),
     ),
 )
-_TIMELESS = ("reconcilePolicy", "cascade", "selector", "targetState", "limits")  # what has no rule of time
+_TIMELESS = ("reconcilePolicy", "cascade", "selector", "targetState", "limits")  # the keys without time-based rules
 
 
-def contract_of(rng: Random, name: str, shape: Shape, theme: Theme = THEMES[0]) -> dict[str, Any]:
-    """A sound contract document of any shape; without rules of time for timeless histories."""
+def contract_of(rng: Random, name: str, shape: HistoryOptions, theme: Theme = THEMES[0]) -> dict[str, Any]:
+    """A random valid contract document. For timeless histories, it has no time-based rules."""
     spec: dict[str, Any] = {}
 
     def sometimes(chance: float, key: str, value: Any) -> None:

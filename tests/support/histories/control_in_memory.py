@@ -18,7 +18,7 @@ KAFKA = KafkaSettings({"bootstrap.servers": "in-memory"})
 class ControlInMemory:
     """`fetched` counts the records that were read, and `flushes` the round trips of writers.
 
-    `before_append` runs once before the next record is appended, in the place of another writer.
+    `before_append` runs once before the next record is appended, to simulate a concurrent writer.
     """
 
     def __init__(self, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -1,10 +1,10 @@
-"""Histories of one partition, drawn by hypothesis: genesis, contracts of every shape, events, ticks, commands, faults.
+"""Hypothesis strategies for the history of one partition: genesis, contracts, events, ticks, commands and bad records.
 
-A history is a list of numbers. Each is the seed of one record, so hypothesis drops and simplifies records, and a
-failing history shrinks to the few records that matter. All bounds are small (a digest every few records, two finished
-jobs remembered, one event held), so that a few dozen records meet every rule of the fold.
+A history is generated from a list of numbers. Each is the seed of one record, so Hypothesis can drop and simplify
+records, and a failing history shrinks to the few records that matter. All limits are small (a digest every few records,
+two finished jobs remembered, one event held), so that a few dozen records exercise every rule of the fold.
 
-Times are single nanoseconds and durations a few of them.
+Times are single nanoseconds, and durations are a few nanoseconds.
 """
 
 from __future__ import annotations
@@ -23,12 +23,13 @@ from finality.core.log.accept_input import Home
 from finality.core.log.genesis import FOLD_VERSIONS, Genesis, Parameters, Voters, encode_genesis
 from finality.core.log.packs import STEPS, TRACES
 from finality.core.records import CAUSE, CHECKPOINT, COMMAND, EVENT, GENESIS, KIND, PACK, REJECTED, SOURCE, TICK, Record
-from support.histories.contracts import THEMES, Shape, Theme, contract_of
+from support.histories.contracts import THEMES, HistoryOptions, Theme, contract_of
 from support.records.drawn_events import JOBS, event_of
 
 HOME = Home("primary", 1)
 CONTRACTS = ("one", "two", "three")
-_LEAP, _DAY = 300 * 10**9, 86_400 * 10**9
+_LEAP = 300 * 10**9
+_DAY = 86_400 * 10**9
 
 seeds = st.integers(0, 2**32 - 1)
 
@@ -42,20 +43,20 @@ class History:
 
     @property
     def all(self) -> list[Record]:
-        """With the genesis record."""
+        """All records, including the genesis record."""
         return [Record(0, 0, None, self.genesis, ((KIND, GENESIS),)), *self.records]
 
 
 @st.composite
-def histories(draw: st.DrawFn, shape: Shape | None = None) -> History:
+def histories(draw: st.DrawFn, shape: HistoryOptions | None = None) -> History:
     """A whole history."""
-    shape = shape or Shape()
+    shape = shape or HistoryOptions()
     setup = Random(draw(seeds))
     rows = draw(st.lists(seeds, min_size=shape.records // 2, max_size=shape.records))
     return build(setup, rows, shape)
 
 
-def build(setup: Random, rows: Sequence[int], shape: Shape) -> History:
+def build(setup: Random, rows: Sequence[int], shape: HistoryOptions) -> History:
     """The history that a setup and the seeds of its records give."""
     history = History(genesis_of(setup, shape))
     if json.loads(history.genesis).get("fold_version", 1) < 3:  # Most events should not be rejected.
@@ -68,8 +69,8 @@ def build(setup: Random, rows: Sequence[int], shape: Shape) -> History:
     return history
 
 
-def genesis_of(rng: Random, shape: Shape) -> bytes:
-    """Genesis with small bounds; one that forgets nothing for timeless histories."""
+def genesis_of(rng: Random, shape: HistoryOptions) -> bytes:
+    """A genesis with small limits. For timeless histories, finished jobs are never forgotten."""
     huge = str(10**18)
     parameters = Parameters(
         digest_every=rng.choice((2, 5, 7, 1000)),
@@ -98,7 +99,7 @@ def genesis_of(rng: Random, shape: Shape) -> bytes:
 class _Writer:
     """Numbers commands and gives records their source coordinates."""
 
-    def __init__(self, shape: Shape, theme: Theme, favourite: str, coordinates: bool) -> None:
+    def __init__(self, shape: HistoryOptions, theme: Theme, favourite: str, coordinates: bool) -> None:
         self.shape = shape
         self.theme = theme
         self.favourite = favourite
@@ -135,7 +136,8 @@ class _Writer:
         if dice < 0.3:
             return self._numbered({"fold": 3, "op": "fold"})
         if dice < 0.45:
-            name, seconds = rng.choice((*["act0\nann"] * 4, "act0", "a b\nann")), rng.choice((9, 9, 9, 0))
+            name = rng.choice((*["act0\nann"] * 4, "act0", "a b\nann"))
+            seconds = rng.choice((9, 9, 9, 0))
             return self._numbered({"job": self.favourite, "name": name, "op": "rerun", "upto": seconds})
         if dice < 0.7:
             jobs = [self.favourite, *rng.choices((*JOBS, "", "é"), k=3)]
@@ -167,13 +169,13 @@ class _Writer:
         return Record(0, 0, b"k" if rng.random() < 0.5 else None, value, tuple(headers))
 
     def _shift(self, rng: Random) -> int:
-        """What is added to an event's time: mostly nothing, sometimes a jump around a border of version 3."""
+        """The offset for an event's time: usually zero, and sometimes a jump close to a threshold of version 3."""
         if rng.random() < 0.03:
             self.era += rng.choice((40, _LEAP - 15, 2 * _LEAP, 30 * _DAY))
         return self.era + (rng.choice((_LEAP - 15, _DAY - 15, 4 * 10**18, -(10**18))) if rng.random() < 0.1 else 0)
 
     def _pack(self, rng: Random) -> Record:
-        """Some events in one record; now and then one that no fold can take, a repeat, or headers that do not fit."""
+        """Several events in one record, occasionally with an invalid event, a duplicate or inconsistent headers."""
         count = rng.choice((1, 2, 3, 6))
         events = [self._event(rng).value or b"" for _ in range(count)]
         steps = [rng.choice((b"1", b"1", b"1", b"2", b"0", b"0.1", b"0.2", b"1.0")) for _ in range(count - 1)]
@@ -190,7 +192,7 @@ class _Writer:
         return Record(0, 0, None, b"\n".join(events), tuple(headers))
 
     def _command_id(self, rng: Random, job: str) -> str:
-        """A command that one of the contracts may have given."""
+        """The ID of an action request that one of the contracts may have issued."""
         parts = ["finality/command/1", job, *rng.choice(self.orders), rng.choice((*"11122", "+1"))]
         return sha256("\0".join(parts).encode()).hexdigest()[:32]
 
@@ -227,7 +229,7 @@ class _Writer:
     # -- commands -----------------------------------------------------------------------------
 
     def contract(self, rng: Random, name: str) -> Record:
-        """A command that applies a contract of any shape."""
+        """A command that applies a random contract."""
         document = contract_of(rng, name, self.shape, self.theme)
         version = compile_contract(json.dumps(document).encode()).version
         self.orders += [(name, version, row["action"]) for row in document["spec"].get("compensations", [])]

@@ -1,7 +1,7 @@
-"""A drill in memory with the figures that its report must have, worked out by hand.
+"""An in-memory drill, with expected measurements that are written out as constants.
 
-`primary` takes events 0 to 13 in; `dr` has a copy up to event 11 when it is told to lead. It takes the rest from the
-sources, and passes the lead on to the second generation at `primary`, which takes event 15.
+`primary` ingests events 0 to 13. `dr` has a copy up to event 11 at the forced failover. It ingests the rest from the
+sources, and then switches over to the second generation at `primary`, which ingests event 15.
 """
 
 from __future__ import annotations
@@ -18,15 +18,16 @@ from support.histories.drill_folder import DrillFolder
 from support.histories.fork_reports import GENESIS_VALUE
 from support.histories.parted import SOURCE_TOPIC, MemorySite, TwoSites
 
-__all__ = ["BEGAN", "EVENTS", "drilled"]
+__all__ = ["EVENTS", "START_MS", "build_drill"]
 
-BEGAN = 1_700_000_000_000
+START_MS = 1_700_000_000_000
 EVENTS = 16
-_FORCED_AT, _BACK_AT = BEGAN + 150, BEGAN + 400
+_FORCED_AT = START_MS + 150
+_BACK_AT = START_MS + 400
 
 
-def drilled(path: Path) -> tuple[DrillFolder, dict[str, Any]]:
-    """The folder with its raw files, and the right figures."""
+def build_drill(path: Path) -> tuple[DrillFolder, dict[str, Any]]:
+    """Return the folder with the raw files, and the expected measurements."""
     there, back = _play()
     folder = DrillFolder(path)
     epochs = [row.value for row in back.commands]
@@ -35,25 +36,25 @@ def drilled(path: Path) -> tuple[DrillFolder, dict[str, Any]]:
     for name, site in (("", there.old), ("", there.new), (".g2", back.new)):
         folder.topic(site.home.site, f"input{name}", site.inputs)
         folder.topic(site.home.site, f"log{name}", _a_second_later(site.log))
-    sources = [Record(0, offset, None, b"{}", (), BEGAN + 10 * offset + 5) for offset in range(EVENTS)]
+    sources = [Record(0, offset, None, b"{}", (), START_MS + 10 * offset + 5) for offset in range(EVENTS)]
     folder.topic("primary", "raw.a", sources)
     folder.rows("jobs.ndjson.gz", [[f"t/s/i/run/{number}", "SUCCEEDED", "SATISFIED"] for number in range(EVENTS)])
     folder.journal(
         [
-            {"at": BEGAN, "do": "begin"},
-            {"at": BEGAN, "do": "around", "when": "before", "site": "dr", "seen": {"topics": ["orders"]}},
-            {"at": BEGAN, "do": "settings", "site": "dr", "values": {"min.insync.replicas": "1", "a": "1"}},
-            {"at": BEGAN, "do": "settings", "site": "primary", "values": {"min.insync.replicas": "2", "a": "1"}},
-            {"at": BEGAN + 1, "do": "topics", "site": "primary", "ids": {"raw.a": SOURCE_TOPIC}},
-            {"at": BEGAN + 140, "do": "kill", "what": "primary", "fault": True},
+            {"at": START_MS, "do": "begin"},
+            {"at": START_MS, "do": "around", "when": "before", "site": "dr", "seen": {"topics": ["orders"]}},
+            {"at": START_MS, "do": "settings", "site": "dr", "values": {"min.insync.replicas": "1", "a": "1"}},
+            {"at": START_MS, "do": "settings", "site": "primary", "values": {"min.insync.replicas": "2", "a": "1"}},
+            {"at": START_MS + 1, "do": "topics", "site": "primary", "ids": {"raw.a": SOURCE_TOPIC}},
+            {"at": START_MS + 140, "do": "kill", "what": "primary", "fault": True},
             {"at": _FORCED_AT - 1, "do": "takeover", "to": "dr", "kind": "forced"},
-            {"at": BEGAN + 300, "do": "start", "what": "primary"},
-            {"at": BEGAN + 2_000, "do": "around", "when": "after", "site": "dr", "seen": {"topics": ["orders"]}},
-            {"at": BEGAN + 2_000, "do": "left", "site": "dr", "names": []},
-            {"at": BEGAN + 2_100, "do": "end", "trouble": ""},
+            {"at": START_MS + 300, "do": "start", "what": "primary"},
+            {"at": START_MS + 2_000, "do": "around", "when": "after", "site": "dr", "seen": {"topics": ["orders"]}},
+            {"at": START_MS + 2_000, "do": "left", "site": "dr", "names": []},
+            {"at": START_MS + 2_100, "do": "end", "trouble": ""},
         ]
     )
-    return folder, _figures(back.new.replica.tip.chain.hex())
+    return folder, _expected_metrics(back.new.replica.tip.chain.hex())
 
 
 def _play() -> tuple[TwoSites, TwoSites]:
@@ -79,28 +80,28 @@ def _play() -> tuple[TwoSites, TwoSites]:
 
 
 def _control(*epochs: tuple[int, bytes, bool]) -> Iterable[Record]:
-    yield Record(0, 0, None, GENESIS_VALUE, ((KIND, GENESIS),), BEGAN)
+    yield Record(0, 0, None, GENESIS_VALUE, ((KIND, GENESIS),), START_MS)
     for offset, (at, value, is_forced) in enumerate(epochs, 1):
         forced = ((FORCED, b"power off"),) if is_forced else ()
         yield Record(0, offset, None, value, ((KIND, COMMAND), *forced), at)
 
 
 def _a_second_later(records: Iterable[Record]) -> list[Record]:
-    """What a site wrote itself; a copy keeps its time."""
+    """Delay the records that a site wrote itself by one second. Copied records keep their timestamps."""
     return [
         record if COPY in dict(record.headers) else replace(record, timestamp=record.timestamp + 1_000)
         for record in records
     ]
 
 
-def _figures(chain: str) -> dict[str, Any]:
-    """By hand: each service writes every ten milliseconds, and logs are a second late."""
+def _expected_metrics(chain: str) -> dict[str, Any]:
+    """The expected values, given that each service writes every ten milliseconds and the logs are a second late."""
     first = {"led_ms": 900, "certified_ms": 910}  # records 5 and 6 of the log at `dr`
     second = {"led_ms": 710, "certified_ms": 720}  # records 11 and 12 at `primary`
     zero = {"wanted": 0, "found": 0, "met": True}
     return {
-        "began": BEGAN,
-        "ended": BEGAN + 2_100,
+        "began": START_MS,
+        "ended": START_MS + 2_100,
         "verdict": "met",
         "trouble": "",
         "goals": [
@@ -109,8 +110,8 @@ def _figures(chain: str) -> dict[str, Any]:
             *[{"figure": name, **zero} for name in ("lost", "doubled", "wrong", "equal", "untouched", "clean")],
         ],
         "events": [
-            {"at": BEGAN + 140, "what": "kill primary", "fault": True},
-            {"at": BEGAN + 300, "what": "start primary", "fault": False},
+            {"at": START_MS + 140, "what": "kill primary", "fault": True},
+            {"at": START_MS + 300, "what": "start primary", "fault": False},
         ],
         "takeovers": [
             {

@@ -1,4 +1,7 @@
-"""How long generated tests search: a fixed, quick set by default, more and random with FINALITY_EFFORT=N (N times)."""
+"""The number of examples for property tests: few and fixed by default, or N times as many and random.
+
+Set FINALITY_EFFORT=N for the longer search.
+"""
 
 from __future__ import annotations
 
@@ -7,7 +10,7 @@ import os
 from hypothesis import HealthCheck, settings
 
 
-def effort(examples: int) -> settings:
+def search_settings(examples: int) -> settings:
     """Settings for a test that takes about `examples` examples in the quick run."""
     times = int(os.environ.get("FINALITY_EFFORT", "0"))
     return settings(

@@ -11,13 +11,13 @@ from finality.kafka.unread_sources import UnreadSource
 from finality.site.fork.report import Histories, Keep, Progress, report_of, takeover_of
 from support.command import faults_of
 from support.histories.logs import two_sites
-from support.histories.parted import Stretch, TwoSites
+from support.histories.parted import MemoryPartition, TwoSites
 
 GENESIS_VALUE = two_sites(2)
 
 
 def forked(copied: int = 2) -> TwoSites:
-    """Ten events that both sites have with their outcomes, four more at the old one, of which some were copied."""
+    """Both sites have ten events with their outcomes. The old site has four more, of which `copied` were copied."""
     sites = TwoSites.begin(GENESIS_VALUE)
     for offset in range(10):
         sites.old.ingest(offset)
@@ -44,13 +44,17 @@ def report(
     starts: Mapping[Home, int] | None = None,
     progress: Progress = lambda done, total: None,
 ) -> dict[str, Any]:
-    """The report, which fits its schema. starts: of inputs that lost their beginning."""
+    """The fork report, validated against its schema. starts: the first offsets of inputs that retention has cut."""
     stretches = {
-        site.home: {"input": Stretch(site.inputs, (starts or {}).get(site.home, 0)), "log": Stretch(site.log)}
+        site.home: {
+            "input": MemoryPartition(site.inputs, (starts or {}).get(site.home, 0)),
+            "log": MemoryPartition(site.log),
+        }
         for site in (sites.old, sites.new)
     }
     takeover = takeover_of(GENESIS_VALUE, [*sites.commands, *given], epoch)
-    old, new = stretches[takeover.sides.old], stretches[takeover.sides.new]
+    old = stretches[takeover.sides.old]
+    new = stretches[takeover.sides.new]
     histories = Histories(
         GENESIS_VALUE,
         lambda kind, partition: new[kind],

@@ -1,11 +1,11 @@
-"""How generated tests run: the same inputs every time, and no clock, so that a slow machine cannot fail them."""
+"""Settings for fuzz tests: the same inputs in every run, and no deadline that a slow machine could miss."""
 
 from __future__ import annotations
 
 from hypothesis import HealthCheck, settings
 from hypothesis.internal.conjecture import providers
 
-__all__ = ["FUZZ", "draw_alike_everywhere"]
+__all__ = ["FUZZ", "disable_source_constants"]
 
 FUZZ = settings(
     deadline=None,
@@ -16,8 +16,11 @@ FUZZ = settings(
 )
 
 
-def draw_alike_everywhere() -> None:
-    """Draw no constants out of the product's source, as hypothesis does now and then: each edit there, and a checkout
-    below a folder named `test`, where it draws none, would give all generated tests other examples."""
+def disable_source_constants() -> None:
+    """Stop Hypothesis from using constants in the product's source as examples.
+
+    Otherwise every source edit would change the examples of all property tests. So would a checkout below a folder
+    named `test`, where Hypothesis collects no constants.
+    """
     assert callable(providers._get_local_constants)
     providers._get_local_constants = lambda: providers._local_constants

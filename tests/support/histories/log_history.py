@@ -1,4 +1,4 @@
-"""An attested log without any broker: the blocks that one replica publishes of some events, and a reader of them."""
+"""A certified log without a broker: the blocks that one replica publishes for some events, and a reader for them."""
 
 from __future__ import annotations
 
@@ -9,16 +9,18 @@ from finality.core.interfaces import End
 from finality.core.log.accept_blocks import Leader, VoterRow, encode_log_record
 from finality.core.quorum.replica import Replica
 from finality.core.records import Record
-from support.histories.borg_history import HOME, Written, event_records, genesis, head
+from support.histories.borg_history import HOME, EncodedEvent, event_records, genesis, initial_records
 
-__all__ = ["MemoryLog", "attested_log"]
+__all__ = ["MemoryLog", "certified_log"]
 
 
-def attested_log(
-    events: Iterable[Written], each: int = 50, contract: object | None = None, **parameters: object
+def certified_log(
+    events: Iterable[EncodedEvent], each: int = 50, contract: object | None = None, **parameters: object
 ) -> tuple[bytes, list[Record]]:
-    """Genesis and log records of one partition: a LEADER, then a block for every `each` events. parameters: of the
-    fold. contract: one that rules from the beginning."""
+    """The genesis and the log records of one partition: a LEADER record, then one block per `each` events.
+
+    parameters: the fold's parameters. contract: applies from the start of the log.
+    """
     first = genesis(**parameters)
     replica = Replica(first, 0, HOME)
     records: list[Record] = []
@@ -28,7 +30,7 @@ def attested_log(
         assert replica.read_log(records[-1])
 
     append(encode_log_record(Leader("boot", "b", 1, 1, None, "r1", "s", "primary", 1)))
-    for record in head(first, contract):
+    for record in initial_records(first, contract):
         replica.feed(record)
     for number, record in enumerate(event_records(events), 1):
         replica.feed(record)
@@ -39,7 +41,7 @@ def attested_log(
 
 
 class MemoryLog:
-    """A `RecordReader` of partition 0 over records that may become more. polled: how many were handed out."""
+    """A `RecordReader` for partition 0 over a list that may grow. polled: the number of records returned."""
 
     def __init__(self, records: Sequence[Record]) -> None:
         self.records = records
@@ -68,4 +70,4 @@ class MemoryLog:
         self._position = offset
 
     def close(self) -> None:
-        """Nothing to free."""
+        """Do nothing, because there is no connection."""

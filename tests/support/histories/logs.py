@@ -1,4 +1,4 @@
-"""Input and attested logs with planted faults, for acceptance: sound records, and each way to be unsound."""
+"""Input logs and certified logs for testing record acceptance: valid records, and every kind of invalid one."""
 
 from __future__ import annotations
 
@@ -14,7 +14,8 @@ from finality.core.log.genesis import Genesis, Parameters, Voters, encode_genesi
 from finality.core.quorum.replica import Replica
 from finality.core.records import COMMAND, COPY, EVENT, GENESIS, KIND, TICK, Headers, Record
 
-PRIMARY, DR = Home("primary", 1), Home("dr", 1)
+PRIMARY = Home("primary", 1)
+DR = Home("dr", 1)
 VOTERS = {"primary": ("p1", "p2", "p3"), "dr": ("d1", "d2", "d3")}
 
 
@@ -43,19 +44,21 @@ def epoch_command(epoch: int, home: Home, number: int = 0, **more: object) -> by
 
 
 def input_record(rng: Random, genesis: bytes, position: int, number: int) -> Record:
-    """A record for an input log whose next position is `position`; often one that does not fit."""
+    """A random record for an input log whose next position is `position`. It is often invalid."""
     dice = rng.random()
     value: bytes | None = json.dumps({"job": f"t/s/i/k/{rng.randrange(9)}", "phase": "SUCCEEDED", "at": "1"}).encode()
     kind: bytes | None = EVENT
     if dice < 0.1:
-        kind, value = GENESIS, rng.choice((genesis, b"{}", None, b'{"site":"dr","generation":1}'))
+        kind = GENESIS
+        value = rng.choice((genesis, b"{}", None, b'{"site":"dr","generation":1}'))
     elif dice < 0.25:
         kind = COMMAND
         target = rng.choice((PRIMARY, DR, Home("dr", 2)))
         value = epoch_command(rng.choice((1, 2, 3, 4, 2**53)), target, rng.choice((0, 0, 0, 1)))
         value = rng.choice((value, value, value.replace(b" ", b""), value[:-1] + b',"x":1}', b"{", b"\xff"))
     elif dice < 0.3:
-        kind, value = TICK, b'{"at":"5"}'
+        kind = TICK
+        value = b'{"at":"5"}'
     elif dice < 0.35:
         kind = rng.choice((None, b""))
     headers: list[tuple[str, bytes | None]] = [("traceparent", b"t"), (KIND, kind)]
@@ -70,7 +73,7 @@ def input_record(rng: Random, genesis: bytes, position: int, number: int) -> Rec
 
 
 def proof_of(tip: LogTip, home: Home, epoch: int, voters: list[VoterRow], entry: bytes = b"") -> EpochProof:
-    """What voters attest at the entry of an epoch command that lies one input record behind the tip."""
+    """The voters' proof for an epoch command that is the next input record after the tip."""
     names = {"epoch": epoch, "generation": home.generation, "site": home.site}
     entry = entry or encode({**names, "kind": "control", "number": 0, "op": "epoch"})
     place = (tip.index + 1, tip.chain, tip.position + 1, 0, tip.fold)
@@ -87,9 +90,9 @@ def proof_of(tip: LogTip, home: Home, epoch: int, voters: list[VoterRow], entry:
 
 
 class LogWriter:
-    """Writes an attested log for what a replica computed; `fault` plants one fault into a sound record.
+    """Builds valid certified log records from the entries that a replica has computed.
 
-    Every fault is a change of the record, so that it is wrong in exactly that way.
+    `faulty` injects one fault into such a record, so that the record is invalid in exactly that way.
     """
 
     def __init__(self, replica: Replica) -> None:
@@ -101,7 +104,7 @@ class LogWriter:
         return self.replica.tip
 
     def leader(self, home: Home, **changes: Any) -> Leader:
-        """The LEADER that fits, with changes."""
+        """The next valid LEADER record. changes: field overrides."""
         tip = self.tip
         opens = home != tip.active
         voters = [VoterRow(name, "boot") for name in VOTERS.get(home.site, ("p1",))[:2]]

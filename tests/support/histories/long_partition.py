@@ -12,7 +12,9 @@ from finality.verify.refold.state_machine import Folding
 from support.histories.small_partition import Partition
 
 SECOND = 10**9
-MINUTE, HOUR, DAY = 60 * SECOND, 3600 * SECOND, 86_400 * SECOND
+MINUTE = 60 * SECOND
+HOUR = 3600 * SECOND
+DAY = 86_400 * SECOND
 YEAR = 365 * DAY
 START = 1_800_000_000 * SECOND
 
@@ -25,7 +27,7 @@ def key(name: object, source: str = "s", tenant: str = "default") -> str:
 class LongPartition(Partition):
     """Every record also goes through the second implementation, which must produce the same entries.
 
-    In events mode, two jobs of the source `clock` tell the time, and every record is followed by a digest.
+    In events mode, two jobs of the source `clock` advance log time, and every record is followed by a digest.
     """
 
     def __init__(self, contract: dict[str, Any] | None = None, fold: int = 3, **parameters: Any) -> None:
@@ -42,7 +44,7 @@ class LongPartition(Partition):
         return self.fold.state
 
     def record(self, kind: bytes, value: bytes, headers: Any = ()) -> list[dict[str, Any]]:
-        """Fold a record both ways."""
+        """Fold a record with both implementations."""
         entries = super().record(kind, value, headers)
         assert [json.loads(row) for row in self.second.fold(self.position, kind, value, list(headers))] == entries
         return entries
@@ -72,4 +74,4 @@ class LongPartition(Partition):
 
     def last(self, job: str) -> dict[str, Any]:
         """The latest entry about a job."""
-        return next(row for row in reversed(self.said) if row.get("job") == job)
+        return next(row for row in reversed(self.entries) if row.get("job") == job)

@@ -1,6 +1,6 @@
-"""A history without any server: events of the Borg sample, and the log that a replica makes of them.
+"""A history without a server: events of the Borg sample, and the log that a replica produces from them.
 
-It publishes blocks of a few entries each, so that there is something to lose, swap and flip.
+Each block has only a few entries, so that tests have many blocks to drop, reorder and corrupt.
 """
 
 from __future__ import annotations
@@ -33,7 +33,7 @@ VOTERS = (VoterRow("r1", "boot"),)
 
 
 class History:
-    """An input log and the attested log that a replica made of it."""
+    """An input log and the certified log that a replica produced from it."""
 
     def __init__(self) -> None:
         self.work = Workload(borg_rows(100))

@@ -1,5 +1,7 @@
-"""Two sites in memory, of one partition: one leads, the other has a copy and takes over. Written by the product's own
-replicas and copier, so that a report on them has what it would find on brokers."""
+"""Two in-memory sites with one partition: an active site, and a standby that has a copy and can take over.
+
+The product's own replicas and copier write the records, so a report finds the same data as it would on real brokers.
+"""
 
 from __future__ import annotations
 
@@ -31,21 +33,22 @@ from finality.core.records import (
 from support.histories.logs import DR, PRIMARY, VOTERS, LogWriter, epoch_command
 
 SOURCE_TOPIC = "A" * 22
-_BEGAN_MS = 1_700_000_000_000
+_START_MS = 1_700_000_000_000
 
 
-class Stretch:
-    """A `Partition` in memory. read_records: how many were handed out. start: what retention left."""
+class MemoryPartition:
+    """An in-memory `Partition`. read_count: the number of records returned. start: the first retained offset."""
 
     def __init__(self, records: Sequence[Record], start: int = 0) -> None:
         self.records = list(records)
-        self.start, self.end = start, len(records)
-        self.read_records = 0
+        self.start = start
+        self.end = len(records)
+        self.read_count = 0
 
     def at(self, offset: int) -> Record:
         """See `Partition`."""
         assert self.start <= offset < self.end
-        self.read_records += 1
+        self.read_count += 1
         return self.records[offset]
 
     def read(self, first: int, upto: int) -> Iterator[Record]:
@@ -53,12 +56,12 @@ class Stretch:
         if first < self.start:
             raise IntegrityFault("RETENTION_OVERTOOK", f"it begins at {self.start}")
         for record in self.records[first:upto]:
-            self.read_records += 1
+            self.read_count += 1
             yield record
 
 
 class MemorySite:
-    """Input and certified log of a site, and a replica that reads both. position: after the last record."""
+    """The input log and the certified log of a site, and a replica that reads both."""
 
     def __init__(self, genesis: bytes, home: Home) -> None:
         self.home = home
@@ -71,7 +74,7 @@ class MemorySite:
 
     @property
     def position(self) -> int:
-        """Of the last input record that counts."""
+        """The position of the last accepted input record."""
         return self.replica.input.position
 
     def of(self, kind: str) -> list[Record]:
@@ -79,11 +82,11 @@ class MemorySite:
         return self.inputs if kind == "input" else self.log
 
     def write(self, kind: bytes, value: bytes, headers: Headers = ()) -> None:
-        """A record of a service of this site, ten milliseconds after the one before."""
-        self.take("input", Out(0, None, value, ((KIND, kind), *headers), _BEGAN_MS + 10 * len(self.inputs)))
+        """Append an input record from a service of this site, ten milliseconds after the previous one."""
+        self.take("input", Out(0, None, value, ((KIND, kind), *headers), _START_MS + 10 * len(self.inputs)))
 
     def take(self, kind: str, out: Out) -> None:
-        """A record lands in `input` or `log`."""
+        """Append a record to `input` or `log`, and pass it to the replica."""
         records = self.of(kind)
         records.append(Record(0, len(records), out.key, out.value, tuple(out.headers), out.timestamp))
         if kind == "input":
@@ -92,7 +95,7 @@ class MemorySite:
             self.replica.read_log(records[-1])
 
     def ingest(self, offset: int, job: str = "", phase: str = "SUCCEEDED", *, opens: bool = False) -> None:
-        """The event that a source record gives. opens: the first one after ingest was started."""
+        """Append the event for a source record. opens: it is the first event of an ingest session."""
         before = None if opens else self._before
         at = Coordinate(offset, 0)
         mark = SourceMark(SOURCE_TOPIC, 0, 0, at, before, offset if before is None else -1)
@@ -101,11 +104,11 @@ class MemorySite:
         self._before = at
 
     def tick(self) -> None:
-        """Its leader tells the time."""
+        """Append a tick, as the partition's leader does."""
         self.write(TICK, encode({"at": str(len(self.inputs))}))
 
     def lead(self) -> None:
-        """A replica of this site opens a term."""
+        """Start a new term with a replica of this site as the leader."""
         self._append(encode_log_record(self._writer.leader(self.home)))
 
     def publish(self, each: int = 3) -> None:
@@ -117,14 +120,15 @@ class MemorySite:
             assert self.replica.tip.index > before
 
     def _append(self, value: bytes) -> None:
-        self.take("log", Out(0, None, value, (), _BEGAN_MS + 10 * len(self.log)))
+        self.take("log", Out(0, None, value, (), _START_MS + 10 * len(self.log)))
 
 
 class TwoSites:
-    """The old site leads; the new one has what `copy` gave it. commands: epoch commands so far."""
+    """The old site is active, and the new one has what `copy` has replicated. commands: the epoch commands so far."""
 
     def __init__(self, old: MemorySite, new: MemorySite, commands: Sequence[Numbered] = ()) -> None:
-        self.old, self.new = old, new
+        self.old = old
+        self.new = new
         self.commands = list(commands)
         first = first_tip(old.genesis, decode_genesis(old.genesis), 0)
         tails: dict[str, tuple[Tail, Tail]] = {
@@ -133,7 +137,7 @@ class TwoSites:
         }
         self._copies = {kind: Copy(kind, *pair) for kind, pair in tails.items()}
         self._copied = {"input": 0, "log": 0}
-        for kind, (source, target) in tails.items():  # go on behind what both have
+        for kind, (source, target) in tails.items():  # Resume after the records that both sites have.
             for record in new.of(kind):
                 target.take(record)
             while source.place < target.place:
@@ -142,18 +146,18 @@ class TwoSites:
 
     @classmethod
     def begin(cls, genesis: bytes) -> TwoSites:
-        """The first site of the genesis leads from now on."""
+        """Create both sites, with the first site of the genesis active."""
         sites = cls(MemorySite(genesis, PRIMARY), MemorySite(genesis, DR))
         sites.old.write(GENESIS, genesis)
         sites.old.lead()
         return sites
 
-    def turned(self) -> TwoSites:
-        """The same sites after a takeover, each in the other's place."""
+    def with_roles_swapped(self) -> TwoSites:
+        """The same sites after a failover, with the old and new roles swapped."""
         return TwoSites(self.new, self.old, self.commands)
 
     def copy(self, inputs: int | None = None, blocks: int | None = None) -> None:
-        """Carry over so many more records of `input` and `log`; all by default."""
+        """Replicate this many more records of `input` and `log`, or all of them by default."""
         for kind, records, count in (("input", self.old.inputs, inputs), ("log", self.old.log, blocks)):
             first = self._copied[kind]
             upto = len(records) if count is None else min(len(records), first + count)
@@ -171,17 +175,17 @@ class TwoSites:
 
     @property
     def order(self) -> Record:
-        """The last command, as the control topic has it."""
-        return Record(0, 1, None, self.commands[-1].value, ((KIND, COMMAND), (FORCED, b"power off")), _BEGAN_MS)
+        """The last command as a record of the control topic."""
+        return Record(0, 1, None, self.commands[-1].value, ((KIND, COMMAND), (FORCED, b"power off")), _START_MS)
 
     def force(self) -> None:
-        """The new site takes over without the old one."""
+        """Fail over to the new site without the old one."""
         self.new.write(COMMAND, self.command())
         self.new.lead()
         self.new.publish()
 
     def plan(self) -> None:
-        """The old site passes on what it has."""
+        """Switch over to the new site after replicating everything."""
         self.old.write(COMMAND, self.command())
         self.old.publish()
         self.copy()

@@ -43,7 +43,8 @@ def planted_runs(kind: str, seed: int, runs: int = 600) -> Iterator[Run]:
         rate = 0.5 if is_bad else 0.02 + series / 100
         if is_hit and (kind != "midway" or number >= runs // 2):
             rate = 0.7 if kind == "midway" else 0.6 + 0.3 * is_bad
-        has_failed, start = dice.random() < rate, START + 60 * SECOND * number
+        has_failed = dice.random() < rate
+        start = START + 60 * SECOND * number
         yield Run(
             kind="outcome",
             job=f"acme/canonical/prod/run/{number}",

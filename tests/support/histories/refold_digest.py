@@ -1,6 +1,6 @@
-"""Folds a fixed set of generated histories and prints one hash over everything that came out.
+"""Folds a fixed set of generated histories and prints one hash of all the output.
 
-Run as a process of its own, so that a test can give it another hash seed, time zone and locale.
+It runs as a separate process, so that a test can vary the hash seed, time zone and locale.
 """
 
 from __future__ import annotations
@@ -10,15 +10,15 @@ from hashlib import sha256
 
 from finality.core.quorum.replica import Replica
 from finality.verify.refold import Refold
-from support.histories.drawn import HOME, Shape, build
+from support.histories.drawn import HOME, HistoryOptions, build
 
 
-def everything(histories: int, records: int) -> str:
+def digest_of_histories(histories: int, records: int) -> str:
     """Hash over the entries, chains and state items of both folds."""
     seen = sha256()
     for seed in range(histories):
         rng = random.Random(seed)
-        history = build(rng, [rng.randrange(2**32) for _ in range(records)], Shape(malformed=True))
+        history = build(rng, [rng.randrange(2**32) for _ in range(records)], HistoryOptions(malformed=True))
         fast = Replica(history.genesis, 0, HOME)
         slow = Refold(history.genesis, 0, *HOME)
         for record in history.all:
@@ -33,4 +33,4 @@ def everything(histories: int, records: int) -> str:
 
 
 if __name__ == "__main__":
-    print(everything(6, 120))
+    print(digest_of_histories(6, 120))

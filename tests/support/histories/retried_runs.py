@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from support.histories import timed_runs
-from support.histories.timed_runs import PHASES, STEP, some, timed_history
+from support.histories.timed_runs import PHASES, STEP, random_subset, timed_history
 
 LONG_RUN = "default/s/prod/run/long"
 
@@ -19,7 +19,7 @@ def contract(rng, name, rare):
         "reconcilePolicy": "strict",
         "ordering": {"revisions": "contiguous"},
     }
-    spec = document["spec"] | some(rng, rare, further)
+    spec = document["spec"] | random_subset(rng, rare, further)
     if rng.random() < rare:
         spec["jobLease"] = {"ttl": "30s", "keepAlive": "10s", "longestStep": "10s"}
         spec["predicates"] = [{"name": "p", "cel": rng.choice(("fenced", "!fenced", "attempts < 2"))}]
@@ -37,7 +37,7 @@ def event(rng, job, now, rare):
         "revision": str(now // STEP % 7),
         "phase": rng.choice(("PAUSED", "CANCELLING", "UNKNOWN")),
     }
-    drawn |= some(rng, 0.3, {"message": rng.choice("xy")}) | some(rng, rare, further)
+    drawn |= random_subset(rng, 0.3, {"message": rng.choice("xy")}) | random_subset(rng, rare, further)
     if rng.random() < rare / 10:
         prefix = rng.choice(("m", "finality.m")) + rng.choice("ab")
         drawn["metrics"] = {f"{prefix}{number}": "1" for number in range(40)}

@@ -14,8 +14,9 @@ __all__ = ["check_beside_a_worker"]
 
 
 def check_beside_a_worker(folder: Path, home: int, in_worker: str, at_home: str, partition: int) -> dict[str, Any]:
-    """`home` is the caller's process ID. `in_worker` and `at_home` say what goes wrong in each process."""
-    mark, trouble = folder / "worker", at_home if os.getpid() == home else in_worker
+    """`home` is the caller's process ID. `in_worker` and `at_home` select the failure in each process."""
+    mark = folder / "worker"
+    trouble = at_home if os.getpid() == home else in_worker
     if os.getpid() != home:
         mark.touch()
     until(mark.exists, "a worker")

@@ -1,4 +1,4 @@
-"""A partition in a few words: fold an event, a tick or a command, and look at what was said."""
+"""A compact way to test one partition: fold an event, a tick or a command, and inspect the entries."""
 
 from __future__ import annotations
 
@@ -14,9 +14,9 @@ JOB = "default/s/i/run/1"
 
 
 class Partition:
-    """One partition with at most one contract; times are single nanoseconds.
+    """One partition with at most one initial contract. Times are single nanoseconds.
 
-    fold: its version. said: all entries, as documents.
+    fold: the fold version. entries: all entries so far, as dictionaries.
     """
 
     def __init__(self, contract: dict[str, Any] | None = None, fold: int = 1, **parameters: Any) -> None:
@@ -36,20 +36,20 @@ class Partition:
         self.position = 1
         self.time = 0
         self.number = 0
-        self.said: list[dict[str, Any]] = []
+        self.entries: list[dict[str, Any]] = []
         if contract is not None:
             self.contract(contract)
 
     def record(self, kind: bytes, value: bytes, headers: Headers = ()) -> list[dict[str, Any]]:
-        """Fold a record; what it made the fold say."""
+        """Fold a record, and return the entries that it produced."""
         self.position += 1
         made = self.fold.step(self.position, kind, None, value, headers)
         entries = [json.loads(row.entry) for row in made]
-        self.said += entries
+        self.entries += entries
         return entries
 
     def event(self, phase: str = "", job: str = JOB, **fields: Any) -> list[dict[str, Any]]:
-        """An event; times may be numbers."""
+        """Fold an event. Its times may be given as numbers."""
         event = {"job": job, "phase": phase, **fields}
         for name in ("at", "start", "end", "created", "revision", "slot"):
             if name in event:
@@ -57,12 +57,12 @@ class Partition:
         return self.record(EVENT, json.dumps(event).encode())
 
     def tick(self, steps: int = 1) -> list[dict[str, Any]]:
-        """Log time moves on by so many ns."""
+        """Advance log time by `steps` ns."""
         self.time += steps
         return self.record(TICK, json.dumps({"at": str(self.time)}).encode())
 
     def command(self, **body: Any) -> list[dict[str, Any]]:
-        """The next command."""
+        """Fold the next command."""
         self.number += 1
         epoch = self.fold.state.control_epoch
         return self.record(COMMAND, json.dumps({"epoch": epoch, "number": self.number, **body}).encode())
@@ -72,8 +72,8 @@ class Partition:
         return self.command(op="contract", document={**BASE, "metadata": {"name": name}, "spec": spec})
 
     def outcomes(self, job: str = JOB) -> list[str]:
-        """Kind and outcome of all that was said of a job's end."""
-        return [f"{row['kind']} {row['outcome']}" for row in self.said if "outcome" in row and row["job"] == job]
+        """The kind and outcome of each entry that has an outcome for the job."""
+        return [f"{row['kind']} {row['outcome']}" for row in self.entries if "outcome" in row and row["job"] == job]
 
 
 def kinds(entries: list[dict[str, Any]]) -> list[str]:

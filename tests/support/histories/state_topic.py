@@ -1,7 +1,7 @@
-"""A partition of the topic `state` in memory, with the two things that its flushers rest on: a transaction counts as a
-whole or not at all, and whoever opens a sink later fences the one before.
+"""An in-memory partition of the topic `state`, with the two guarantees that the flushers rely on.
 
-Stands for Kafka in tests of pure code only; the same is shown on real brokers by `tests/faults`.
+Transactions are atomic, and opening a sink fences the previous one. This replaces Kafka only in tests of pure code.
+`tests/faults` checks the same behaviour on real brokers.
 """
 
 from __future__ import annotations
@@ -22,18 +22,18 @@ class StateTopic:
         self.records: list[Record] = []
         self.sink: StateSink | None = None
 
-    def open(self, partition: int, tell: Callable[[Held], None]) -> StateSink:
+    def open(self, partition: int, on_open: Callable[[Held], None]) -> StateSink:
         """See `OpenState`."""
-        self.sink = StateSink(self, tell)
+        self.sink = StateSink(self, on_open)
         return self.sink
 
     def compact(self, upto: int) -> None:
-        """Drop every record below `upto` whose key comes again later, as the log cleaner does."""
+        """Drop every record below `upto` that has a later record with the same key, as the log cleaner does."""
         last = {record.key: record.offset for record in self.records}
         self.records = [record for record in self.records if record.offset >= upto or last[record.key] == record.offset]
 
     def contents(self) -> Contents:
-        """What a reader of it all makes of it."""
+        """The state that a reader gets from the whole topic."""
         contents = Contents()
         for record in self.records:
             contents.read(record.key, record.value)
@@ -41,13 +41,13 @@ class StateTopic:
 
 
 class StateSink:
-    """A `Sink` whose transaction ends when the test says so."""
+    """A `Sink` whose transaction stays open until the test calls `end`."""
 
-    def __init__(self, topic: StateTopic, tell: Callable[[Held], None]) -> None:
+    def __init__(self, topic: StateTopic, on_open: Callable[[Held], None]) -> None:
         self._topic = topic
-        self._tell = tell
+        self._on_open = on_open
         self._reports: list[SinkReport] = []
-        self._under_way: list[Out] | None = None
+        self._in_flight: list[Out] | None = None
         self._begin()
 
     def poll(self) -> list[SinkReport]:
@@ -58,21 +58,21 @@ class StateSink:
     def submit(self, records: Iterable[Out]) -> None:
         """See `Sink`."""
         assert self.ready
-        self._under_way = list(records)
+        self._in_flight = list(records)
 
     @property
     def ready(self) -> bool:
         """See `Sink`."""
-        return self._under_way is None and not self._reports
+        return self._in_flight is None and not self._reports
 
     def close(self) -> None:
         """See `Sink`."""
 
     def end(self, *, written: bool = True, reported: bool = True) -> None:
-        """End the transaction: committed or aborted; an answer that is lost makes the sink begin again."""
-        if self._under_way is None:
+        """Commit or abort the transaction. If it aborts or the response is lost, the sink starts a new session."""
+        if self._in_flight is None:
             return
-        batch, self._under_way = self._under_way, None
+        batch, self._in_flight = self._in_flight, None
         fenced = self._topic.sink is not self
         if written and not fenced:
             first = self._topic.records[-1].offset + 1 if self._topic.records else 0
@@ -85,5 +85,5 @@ class StateSink:
     def _begin(self) -> None:
         self._topic.sink = self
         held, place = held_in(self._topic.records)
-        self._tell(held)
+        self._on_open(held)
         self._reports.append(SinkReport(place, True))

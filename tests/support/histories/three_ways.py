@@ -14,8 +14,11 @@ from finality.verify.refold.state_machine import Folding
 def compare(history, restore_every=49):
     """Assert equal entries and items, also after restores. Return every item that was restored."""
     saved = set()
-    genesis, document = decode_genesis(history.genesis), json.loads(history.genesis)
-    reference, usual, second = Fold(genesis, State(genesis)), Fold(genesis, State(genesis)), Folding(document)
+    genesis = decode_genesis(history.genesis)
+    document = json.loads(history.genesis)
+    reference = Fold(genesis, State(genesis))
+    usual = Fold(genesis, State(genesis))
+    second = Folding(document)
     reference._usual.fold = lambda values, number, made: number
     for position, record in enumerate(history.records, 2):
         kind = record.headers[0][1]
@@ -23,9 +26,11 @@ def compare(history, restore_every=49):
         assert [made.entry for made in usual.step(position, kind, None, record.value, ())] == wanted, record
         assert second.fold(position, kind, record.value, []) == wanted, record
         if position % restore_every == 0:
-            items, index = sorted(reference.state.items()), reference.state.index
+            items = sorted(reference.state.items())
+            index = reference.state.index
             assert sorted(usual.state.items()) == items
             assert sorted(second.items()) == items
             saved.update(items)
-            usual, second = Fold(genesis, State.restore(genesis, items, index)), restored(document, items, index)
+            usual = Fold(genesis, State.restore(genesis, items, index))
+            second = restored(document, items, index)
     return saved

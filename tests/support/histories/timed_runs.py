@@ -15,25 +15,30 @@ PHASES = ("PENDING", *["RUNNING"] * 4, "RETRYING", "SUCCEEDED", "SUCCEEDED", "FA
 SELECTORS = ({"job": "a"}, {"series": "b"}, {"labels": {"quality": "ok"}}, {"instance": "prod"}, {})
 
 
-def some(rng, share, fields):
+def random_subset(rng, share, fields):
     return {name: value for name, value in fields.items() if rng.random() < share}
 
 
 def contract(rng, name, rare):
     usual = {
         "deadline": rng.choice(("30s", "2m")),
-        "limits": some(rng, 0.7, {"runTime": "40s", "latency": "90s"}),
-        "targetState": {"metrics": {"rows": ">= 1"}, **some(rng, rare, {"phase": ["SKIPPED", "SUCCEEDED"]})},
+        "limits": random_subset(rng, 0.7, {"runTime": "40s", "latency": "90s"}),
+        "targetState": {"metrics": {"rows": ">= 1"}, **random_subset(rng, rare, {"phase": ["SKIPPED", "SUCCEEDED"]})},
         "compensations": [{"on": rng.choice(("VIOLATED", "EXPIRED")), "action": "again", "expires": "2m"}],
     }
     unusual = {
-        "expect": {"cron": "0 * * * *", **some(rng, 0.4, {"finishBy": "06:00", "per": "series", "reports": "end"})},
+        "expect": {
+            "cron": "0 * * * *",
+            **random_subset(rng, 0.4, {"finishBy": "06:00", "per": "series", "reports": "end"}),
+        },
         "predicates": [{"name": "p", "cel": rng.choice(('labels.quality == "ok"', "latency_ms > metrics.rows"))}],
         "splitBy": ["host"],
-        **some(rng, 0.3, {"follow": "latest", "cascade": {"parent": "root"}, "ordering": {"revisions": "contiguous"}}),
-        **some(rng, 0.2, {"after": [{"series": "import"}]}),
+        **random_subset(
+            rng, 0.3, {"follow": "latest", "cascade": {"parent": "root"}, "ordering": {"revisions": "contiguous"}}
+        ),
+        **random_subset(rng, 0.2, {"after": [{"series": "import"}]}),
     }
-    spec = some(rng, 0.6, usual) | some(rng, 2 * rare, unusual)
+    spec = random_subset(rng, 0.6, usual) | random_subset(rng, 2 * rare, unusual)
     spec |= {"selector": rng.choice(SELECTORS), "settle": rng.choice(("none", "20s"))}
     if "finishBy" in spec.get("expect", {}):
         spec.pop("deadline", None)
@@ -52,14 +57,16 @@ def event(rng, job, now, rare):
     unusual = {
         **{"history": True, "slot": str(time()), "revision": str(rng.randrange(4))},
         "metrics": rng.choice(({"rows": "NaN"}, {"finality.finish_by": str(rng.choice((0, time() // 10**9 + 40)))})),
-        **some(rng, 0.3, {"parent": f"default/s/prod/run/{job - 1}", "reason": "NEVER_BEGAN"}),
-        **some(
+        **random_subset(rng, 0.3, {"parent": f"default/s/prod/run/{job - 1}", "reason": "NEVER_BEGAN"}),
+        **random_subset(
             rng, 0.3, {"labels": {rng.choice(("finality.dev/order", "finality.delayed")): rng.choice(("", "a" * 32))}}
         ),
     }
-    times = some(rng, 0.85, {"at": str(time())}) | some(rng, 0.1, {"end": str(time()), "created": str(time())})
+    times = random_subset(rng, 0.85, {"at": str(time())}) | random_subset(
+        rng, 0.1, {"end": str(time()), "created": str(time())}
+    )
     head = {"job": f"default/s/{'prod' if job % 3 else 'test'}/run/{job}", "phase": rng.choice(PHASES)}
-    return head | times | some(rng, 0.35, usual) | some(rng, rare, unusual)
+    return head | times | random_subset(rng, 0.35, usual) | random_subset(rng, rare, unusual)
 
 
 def tick(rng, now):
@@ -72,14 +79,17 @@ def tick(rng, now):
 
 
 def evidence(rng, entry, number):
-    """The validator's answer to an entry of a job with terms across runs."""
+    """The validator's evidence for an entry of a job with terms across runs."""
     finding = {"actual": "x", "job": "", "verdict": rng.choice(("MET", "UNMET"))}
     return {"basis": entry["basis"], "items": {"after.import": finding}, "job": entry["job"], "number": number}
 
 
 def timed_history(seed, length=200, log_time="ticks", version=4, draw_contract=contract, draw_event=event):
     """The history and its entries. One in four starts a version earlier, and one in three has no rare features."""
-    rng, now, rare, entries = Random(seed), 10**15, 0.2 * (seed % 3 > 0), []
+    rng = Random(seed)
+    now = 10**15
+    rare = 0.2 * (seed % 3 > 0)
+    entries = []
     parameters = Parameters(digest_every=50, settle="0", log_time=log_time)
     voters = (Voters(1, "primary", ("r1",)),)
     first = version - (seed % 4 == 0)
@@ -95,7 +105,8 @@ def timed_history(seed, length=200, log_time="ticks", version=4, draw_contract=c
         replica.window.clear()
 
     for number in range(length):
-        dice, drawn = rng.random(), draw_event(rng, number // 8 + rng.randrange(4), now, rare)
+        dice = rng.random()
+        drawn = draw_event(rng, number // 8 + rng.randrange(4), now, rare)
         requests = [entry["id"] for entry in entries[-15:] if entry["kind"] == "command"]
         if number == length // 4:
             add(COMMAND, {"op": "fold", "fold": version})

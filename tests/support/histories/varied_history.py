@@ -1,7 +1,8 @@
-"""A history that uses every field of an event and every rule of the fold, drawn from a seed by a generator of our own.
+"""A seeded history that uses every event field and every rule of the fold.
 
-The Borg sample is large and plain; this one is small and crooked: gaps, ties, conflicts, leases, families, stages,
-metrics, answers, ticks, repeats, records that no fold can take. It stands for nothing real and holds only bytes still.
+The Borg sample is large and regular, whereas this history is small and irregular. It has gaps, ties, conflicts, leases,
+job families, stages, metrics, action results, ticks, duplicates and invalid records. It models nothing real, and exists
+only to detect changes in the fold's output bytes.
 """
 
 from __future__ import annotations
@@ -11,7 +12,7 @@ from typing import Any
 from finality.core.event import PHASES
 from finality.core.hashing import encode
 from finality.core.records import CAUSE, KIND, REJECTED, TICK, Record
-from support.histories.borg_history import Written, command, event_records
+from support.histories.borg_history import EncodedEvent, command, event_records
 
 SECOND = 1_000_000_000
 START = 1_700_000_000 * SECOND
@@ -32,7 +33,7 @@ FAMILY = {
     "settle": "none",
     "predicates": [{"name": "whole", "cel": "parts > 1"}],
 }
-HELPED = {
+COMPENSATED = {
     "selector": {"source": "c"},
     "targetState": {"phase": "SUCCEEDED"},
     "reconcilePolicy": "strict",
@@ -42,11 +43,11 @@ HELPED = {
 }
 CONTRACTS = [
     {**BASE, "metadata": {"name": n}, "spec": s}
-    for n, s in (("ordered", ORDERED), ("family", FAMILY), ("helped", HELPED))
+    for n, s in (("ordered", ORDERED), ("family", FAMILY), ("helped", COMPENSATED))
 ]
 
 
-class Draw:
+class StableRandom:
     """Numbers from a seed, the same in every version of Python (Knuth's MMIX generator, upper bits)."""
 
     def __init__(self, seed: int) -> None:
@@ -64,17 +65,17 @@ class Draw:
 
 def varied_records(seed: int, events: int) -> list[Record]:
     """Contracts, then events with ticks between them."""
-    draw = Draw(seed)
+    draw = StableRandom(seed)
     now = START
     records = [command(number, document) for number, document in enumerate(CONTRACTS, 1)]
     sent = 0
     while sent < events:
-        batch = [Written(b"k", encode(_event(draw, now))) for _ in range(1 + draw.below(4))]
+        batch = [EncodedEvent(b"k", encode(_event(draw, now))) for _ in range(1 + draw.below(4))]
         if draw.one_in(40):
-            batch.append(Written(b"k", b'{"job":"no key","phase":"DONE"}'))
+            batch.append(EncodedEvent(b"k", b'{"job":"no key","phase":"DONE"}'))
         records += event_records(batch, sent)
         if draw.one_in(10):
-            records.append(records[-1])  # a repeat of its source record
+            records.append(records[-1])  # a duplicate of the source record
         sent += len(batch)
         now += draw.below(8) * SECOND
         if draw.one_in(2):
@@ -84,8 +85,9 @@ def varied_records(seed: int, events: int) -> list[Record]:
     return records
 
 
-def _event(draw: Draw, now: int) -> dict[str, Any]:
-    source, kind = "abcd"[draw.below(4)], ("run", "step")[draw.below(2)]
+def _event(draw: StableRandom, now: int) -> dict[str, Any]:
+    source = "abcd"[draw.below(4)]
+    kind = ("run", "step")[draw.below(2)]
     number = now // (40 * SECOND) % 100 * 3 + draw.below(12)
     event: dict[str, Any] = {"job": f"default/{source}/main/{kind}/{number}"}
     at = now - draw.below(30) * SECOND
@@ -113,7 +115,7 @@ def _event(draw: Draw, now: int) -> dict[str, Any]:
     return event
 
 
-def _add_rare(draw: Draw, event: dict[str, Any], source: str, kind: str) -> None:
+def _add_rare(draw: StableRandom, event: dict[str, Any], source: str, kind: str) -> None:
     if draw.one_in(3):
         event["metrics"] = {"rows": str(draw.below(30)), "loss": f"-0.{draw.below(100):02}"}
     if source == "b" and draw.one_in(2):

@@ -9,16 +9,16 @@ from finality.verify.refold.job_description import LABELS, LONGEST, TEXTS
 from finality.verify.refold.merge_events import ATTEMPTS, CONDITIONS, METRICS, PARTS, RIVALS, Claim, Observation, Order
 from finality.verify.refold.parse_events import ENDED
 
-__all__ = ["WholeDescription", "WholeEvidence"]
+__all__ = ["ReferenceDescription", "ReferenceEvidence"]
 
 _PLAIN = re.compile(r"[ -~]{1,128}")
 
 
-class WholeEvidence:
+class ReferenceEvidence:
     """Everything that follows from a job's observations.
 
-    order: the greatest key of a claim. rivals: the different claims there, none when they agree. bounded: something
-    had to be left out.
+    order: the greatest order key of a claim. rivals: the claims at that key, or none if they agree. bounded: a limit
+    caused something to be dropped.
     """
 
     def __init__(self, seen: list[Observation]) -> None:
@@ -51,7 +51,7 @@ class WholeEvidence:
         self.order: Order = max([one.order for one in claiming], default=(-2, 0, 0))
         last = [one for one in claiming if one.order == self.order]
         claims = {one.claim for one in last if one.claim is not None}
-        self.rivals = _loudest(claims) if len(claims) > 1 else []
+        self.rivals = _top_claims(claims) if len(claims) > 1 else []
         shown = max(claims, default=(0, "", "", ""))
         _, self.phase, self.reason, self.word = shown
         endings = [
@@ -72,19 +72,19 @@ class WholeEvidence:
 
     def _metrics(self, seen: list[Observation]) -> None:
         for name in self._bound(sorted({name for one in seen for name in one.metrics}), METRICS):
-            saying = [one for one in seen if name in one.metrics]
-            order = max(one.order for one in saying)
-            values = {one.metrics[name] for one in saying if one.order == order}
+            reporting = [one for one in seen if name in one.metrics]
+            order = max(one.order for one in reporting)
+            values = {one.metrics[name] for one in reporting if one.order == order}
             self.metrics[name] = (order, max(values), len(values) > 1)
 
     @property
     def ended(self) -> bool:
-        """The job stands in an ended phase."""
+        """Whether the job is in a terminal phase."""
         return self.phase in ENDED
 
     @property
     def conflict(self) -> bool:
-        """Two different endings stand side by side."""
+        """Whether two different terminal phases have the same order key."""
         return len({claim[1] for claim in self.rivals if claim[1] in ENDED}) > 1
 
     @property
@@ -94,14 +94,14 @@ class WholeEvidence:
 
     @property
     def start(self) -> int | None:
-        """When the last attempt began."""
+        """When the last attempt started."""
         if self.numbered:
             return self.numbered[max(self.numbered)]
         return max(self.starts, default=None)
 
     @property
     def begun(self) -> int | None:
-        """From when on a deadline counts."""
+        """The time from which a deadline is measured."""
         return self.created if self.slot is None else self.slot
 
     @property
@@ -111,16 +111,18 @@ class WholeEvidence:
         return min([time for time in times if time is not None], default=None)
 
 
-def _loudest(claims: set[Claim]) -> list[Claim]:
-    """At most eight claims in order: the greatest of each phase first, so that no ending is left out for another's
-    many words."""
+def _top_claims(claims: set[Claim]) -> list[Claim]:
+    """At most eight claims, sorted.
+
+    The greatest claim of each phase is chosen first, so that many claims of one phase cannot displace another phase.
+    """
     first = {max(claim for claim in claims if claim[1] == phase) for phase in {claim[1] for claim in claims}}
     chosen = sorted(first, reverse=True)[:RIVALS]
     chosen += sorted(claims - first, reverse=True)[: RIVALS - len(chosen)]
     return sorted(chosen)
 
 
-class WholeDescription:
+class ReferenceDescription:
     """texts, labels: the order key and the value under each name. message: order key, text, attempt and time."""
 
     def __init__(self, seen: list[Observation]) -> None:

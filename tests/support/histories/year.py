@@ -26,12 +26,12 @@ class Size(NamedTuple):
     open_jobs: int
 
 
-class _Said(msgspec.Struct):
+class _Entry(msgspec.Struct):
     outcome: str = ""
     marks: list[str] = []
 
 
-_decode = msgspec.json.Decoder(_Said).decode
+_decode = msgspec.json.Decoder(_Entry).decode
 
 
 class Year:
@@ -68,8 +68,8 @@ class Year:
         self._position += 1
         for made in self._fold.step(self._position, kind, None, value, ()):
             if made.kind not in ("delta", "digest"):
-                said = _decode(made.entry)
-                self.results[" ".join([said.outcome or made.kind, *said.marks])] += 1
+                entry = _decode(made.entry)
+                self.results[" ".join([entry.outcome or made.kind, *entry.marks])] += 1
 
 
 def _events(number: int, at: int) -> Iterator[Event]:

@@ -11,7 +11,8 @@ from finality.core.note_collections import Collection
 
 def declared_collections():
     """Every collection, ordered by kind."""
-    package, found = Path(finality.__file__).parent, set()
+    package = Path(finality.__file__).parent
+    found = set()
     for path in package.rglob("*.py"):
         if "= Collection(" in path.read_text("utf-8"):
             module = import_module(".".join(path.relative_to(package.parent).with_suffix("").parts))

@@ -21,7 +21,10 @@ class MemoryLink:
     """A `NotesLink` to one topic. While `error` is set, the topic rejects every record."""
 
     def __init__(self):
-        self.appender, self.unread, self.stored, self.error = _Appender(self), [], {}, ""
+        self.appender = _Appender(self)
+        self.unread = []
+        self.stored = {}
+        self.error = ""
 
     def poll(self):
         records, self.unread = self.unread, []
@@ -33,7 +36,9 @@ class MemoryLink:
 
 class _Appender:
     def __init__(self, link):
-        self._link, self._reports, self._ticket = link, [], 0
+        self._link = link
+        self._reports = []
+        self._ticket = 0
 
     def append(self, partition, key, value, headers):
         self._ticket += 1
@@ -58,7 +63,10 @@ class LoadedApi:
     """`other` is the view of a second component in the same process. The stored notes are of the kinds in use."""
 
     def __init__(self, count):
-        self.now, self.link, self.token, notes = 1_800_000_000 * 10**9, MemoryLink(), make(), Notes()
+        self.now = 1_800_000_000 * 10**9
+        self.link = MemoryLink()
+        self.token = make()
+        notes = Notes()
         TOKENS.put(notes, self.token.id, Token(self.token.hash, "ann", "admin", None, "0"), self.now)
         for ident in map(str, range(count // 5)):
             INTERVENTIONS.put(notes, ident, Interventions(ident, "n", ()), self.now)
@@ -69,7 +77,8 @@ class LoadedApi:
                 SILENCES.put(notes, ident, Silence(ident, "*", "disks", "ann", 1), self.now, by="ann")
         self.link.unread = list(notes.lacking("home", self.now).items())
         hub = NotesHub(lambda shared: FollowedNotes({}, Names.of("test"), "home", shared, clock=self, link=self.link))
-        self.keeper, self.other = TokenRefresher(hub.view(), self), hub.view()
+        self.keeper = TokenRefresher(hub.view(), self)
+        self.other = hub.view()
         self.gate = Gate(self.keeper, None, self)
         self.keeper.step()
 
@@ -84,7 +93,10 @@ class LoadedApi:
     def serve(self):
         """Write and read once as each of an agent, an operator, the executor and the validator."""
         self.now += 10**9
-        gate, notes, ident, now = self.gate, self.gate.notes.records, str(self.now), self.now
+        gate = self.gate
+        notes = self.gate.notes.records
+        ident = str(self.now)
+        now = self.now
         NODES.put(notes, "n", NodeReport(node="n", at=now // 10**6), now, via=gate.say)
         INTERVENTIONS.put(notes, ident, Interventions(ident, "n", ()), now, via=gate.say)
         SILENCES.put(
@@ -96,6 +108,7 @@ class LoadedApi:
         self.other.settle(1)
         self.keeper.step()
         assert self.visitor().name == "ann"
-        assert (len(gate.noted.orders(ident)), gate.noted.listing.probe("acme", ident)) == (1, "")
+        assert len(gate.noted.orders(ident)) == 1
+        assert gate.noted.listing.probe("acme", ident) == ""
         assert INTERVENTIONS.get(self.other.notes, ident, now)
         assert self.link.stored[f"order/{ident}".encode()]

@@ -6,11 +6,13 @@ import re
 
 from support.tree import ROOT
 
-__all__ = ["PICTURE", "documented", "drawn"]
+__all__ = ["PICTURE", "documented_results", "render_svg"]
 
 PICTURE = ROOT / "docs" / "images" / "placement.svg"
 _CLASSES = ("Gold", "Silver", "Bronze")
-_WIDE, _HIGH, _BAR = 290, 130, 26
+_WIDTH = 290
+_HEIGHT = 130
+_BAR = 26
 _STYLE = """
 text { font: 12px system-ui, sans-serif; fill: #1b2026 } .title { font-weight: 600; font-size: 13px }
 .ground { fill: #fff } line { stroke: #8a939e } .r0 { fill: #0a58a6 } .r1 { fill: #d68a00 } .r2 { fill: #aab2bc }
@@ -19,7 +21,7 @@ text { font: 12px system-ui, sans-serif; fill: #1b2026 } .title { font-weight: 6
 """
 
 
-def documented():
+def documented_results():
     """The misses and the use of each class, by scene and rule."""
     rows = re.findall(
         r"^\| ([a-z ]+) \| ([a-z ]+) \| (.+/.+) \|$", (ROOT / "docs/reference/EVIDENCE.md").read_text(), re.M
@@ -33,7 +35,7 @@ def _text(x, y, text, more='text-anchor="middle"'):
     return f'<text x="{x:g}" y="{y:.1f}" {more}>{text}</text>'
 
 
-def drawn(table):
+def render_svg(table):
     """One panel for each scene and measure. The panels of a measure have the same scale, from zero."""
     scenes, rules = (list(dict.fromkeys(key[at] for key in table)) for at in (0, 1))
     parts = []
@@ -41,22 +43,24 @@ def drawn(table):
         parts.append(f'<rect class="r{number}" x="{16 + 130 * number}" y="12" width="12" height="12"/>')
         parts.append(_text(34 + 130 * number, 22, rule, ""))
     for measure, title in enumerate(("tasks missed, %", "CPU used, %")):
-        base, most = 205 + 205 * measure, max(cell[measure] for cells in table.values() for cell in cells)
+        base = 205 + 205 * measure
+        most = max(cell[measure] for cells in table.values() for cell in cells)
         for column, scene in enumerate(scenes):
-            left = 16 + (_WIDE + 16) * column
-            parts.append(_text(left, base - _HIGH - 22, f"{scene.capitalize()}: {title}", 'class="title"'))
+            left = 16 + (_WIDTH + 16) * column
+            parts.append(_text(left, base - _HEIGHT - 22, f"{scene.capitalize()}: {title}", 'class="title"'))
             for group, name in enumerate(_CLASSES):
                 parts.append(_text(left + 96 * group + 48, base + 16, name))
                 for number, rule in enumerate(rules):
-                    value, x = table[scene, rule][group][measure], left + 96 * group + 7 + (_BAR + 2) * number
-                    high = _HIGH * value / most
+                    value = table[scene, rule][group][measure]
+                    x = left + 96 * group + 7 + (_BAR + 2) * number
+                    high = _HEIGHT * value / most
                     parts.append(
                         f'<rect class="r{number}" x="{x}" y="{base - high:.1f}" width="{_BAR}" height="{high:.1f}"/>'
                     )
                     parts.append(
                         _text(x + _BAR / 2, base - high - 4, f"{value:.0f}" if value >= 9.95 else f"{value:.1f}")
                     )
-            parts.append(f'<line x1="{left}" x2="{left + _WIDE}" y1="{base}" y2="{base}"/>')
+            parts.append(f'<line x1="{left}" x2="{left + _WIDTH}" y1="{base}" y2="{base}"/>')
     head = '<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 934 440" width="934" height="440">'
     return "\n".join(
         [head, f"<style>{_STYLE}</style>", '<rect class="ground" width="934" height="440"/>', *parts, "</svg>\n"]
@@ -64,4 +68,4 @@ def drawn(table):
 
 
 if __name__ == "__main__":
-    PICTURE.write_text(drawn(documented()))
+    PICTURE.write_text(render_svg(documented_results()))

@@ -28,8 +28,11 @@ SCENES = {"roomy": (300, 0.1), "crowded": (120, 0.1), "crowded and reliable": (1
 _SHARES = {"gold": 1.5 / 3.2, "silver": 1 / 3.2, "bronze": 0.7 / 3.2}
 _UNIT = 32_000  # Borg's sizes are fractions of its largest machine.
 _NODE = _UNIT // 2  # its most common machine
-_TICK_S, _PATIENCE_S, _MET_S = 5, 300, 300
-_FAILS, _FAILS_IF_BAD = 0.005, 0.5
+_TICK_S = 5
+_MAX_WAIT_S = 300
+_MET_S = 300
+_FAILS = 0.005
+_FAILS_IF_BAD = 0.5
 
 
 class Task(NamedTuple):
@@ -44,10 +47,13 @@ class Task(NamedTuple):
 
 def read_tasks(data: Path) -> list[Task]:
     """The first attempt of each task that was submitted and ended within the sample, and that fits a node."""
-    submitted, started, found = {}, {}, {}
+    submitted = {}
+    started = {}
+    found = {}
     with gzip.open(data / "google-borg-2011" / "task-events-00001.csv.gz", "rt") as file:
         for at, _, job, number, _, kind, _, _, _, cpu, memory, *_ in csv.reader(file):
-            name, now = f"{job}-{number}", int(at) / 1e6
+            name = f"{job}-{number}"
+            now = int(at) / 1e6
             if kind == "0":
                 submitted.setdefault(name, now)
             elif kind == "1" and name in submitted:
@@ -63,7 +69,9 @@ def _with_classes(tasks):
 
     Borg's own priorities would put 94 % of the tasks into one class.
     """
-    work, dealt, classes = Counter(), Counter(), {}
+    work = Counter()
+    dealt = Counter()
+    classes = {}
     for task in tasks:
         work[task.job] += task.cpu * task.seconds
     for job, own in work.most_common():
@@ -107,7 +115,8 @@ class _Placer:
     """The product's engine with its default settings, and without agent reports."""
 
     def __init__(self, nodes):
-        self._engine, self._ended = Engine(PlacementOptions(tenants={sla: sla for sla in CLASSES})), deque()
+        self._engine = Engine(PlacementOptions(tenants={sla: sla for sla in CLASSES}))
+        self._ended = deque()
         for name in nodes:
             self._engine.book.set_node(node_of("c", name, "z", Use(_NODE, _NODE), {}))
 
@@ -131,7 +140,8 @@ class _Placer:
         while self._ended and self._ended[0][0] < now - _MET_S:
             self._ended.popleft()
         if now % 30 == 0:
-            runs, met = Counter(row[1] for row in self._ended), Counter(row[1] for row in self._ended if not row[2])
+            runs = Counter(row[1] for row in self._ended)
+            met = Counter(row[1] for row in self._ended if not row[2])
             self._engine.sharing.sample({sla: met[sla] / runs[sla] for sla in runs}, now)
 
 
@@ -140,11 +150,16 @@ def replay(tasks: list[Task], rule: str, size: int, bad: float, seed: int = 1) -
 
     size: the number of nodes. bad: the share of them that is unreliable.
     """
-    nodes, chance = [f"n{number}" for number in range(size)], Random(seed)
+    nodes = [f"n{number}" for number in range(size)]
+    chance = Random(seed)
     draws = {task.name: chance.random() for task in tasks}
     unreliable = set(chance.sample(nodes, round(bad * size)))
     placer = _Placer(nodes) if rule == "placer" else _Simple(nodes, _SHARES if rule == "static quotas" else {})
-    coming, waiting, running, missed, used = deque(tasks), [], [], Counter(), Counter()
+    coming = deque(tasks)
+    waiting = []
+    running = []
+    missed = Counter()
+    used = Counter()
     first = now = int(tasks[0].at) // 30 * 30
     last = max(task.at + task.seconds for task in tasks)
     while coming or waiting or running:
@@ -164,12 +179,13 @@ def replay(tasks: list[Task], rule: str, size: int, bad: float, seed: int = 1) -
                 heappush(running, (end, task, node, fails))
                 missed[task.sla] += fails
                 used[task.sla] += task.cpu * max(0, min(end, last) - now)
-            elif now - task.at > _PATIENCE_S:
+            elif now - task.at > _MAX_WAIT_S:
                 missed[task.sla] += 1
                 placer.ended(task, "", True, now)
             else:
                 refused.add(kind)
                 waiting.append(task)
                 placer.waits(task, now)
-    counts, whole = Counter(task.sla for task in tasks), _NODE * size * (last - first)
+    counts = Counter(task.sla for task in tasks)
+    whole = _NODE * size * (last - first)
     return {sla: (100 * missed[sla] / counts[sla], 100 * used[sla] / whole) for sla in CLASSES}

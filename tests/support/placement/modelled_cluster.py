@@ -1,4 +1,4 @@
-"""An engine with nodes of four cores, and short ways to place jobs on them and to report their outcomes."""
+"""A placement engine with four-core nodes, and shortcuts to place jobs and to report their outcomes."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from finality.features.placement.policy import PolicySpec, policy_of
 from finality.features.placement.request import Request
 from finality.settings.placement_table import PlacementOptions
 
-__all__ = ["Modelled", "policy"]
+__all__ = ["ModelledCluster", "policy"]
 
 
 def policy(name="p", scope=("tenant:t",), actions=(), **constraints):
@@ -21,11 +21,13 @@ def policy(name="p", scope=("tenant:t",), actions=(), **constraints):
     return policy_of("t", name, msgspec.convert(spec, PolicySpec))
 
 
-class Modelled:
+class ModelledCluster:
     """nodes: the labels of each node; the labels `zone` and `cluster` place it. Set `now` to let time pass."""
 
     def __init__(self, nodes, *policies, **options):
-        self.engine, self.now, self._ids = Engine(msgspec.convert(options, PlacementOptions)), 1.8e9, count()
+        self.engine = Engine(msgspec.convert(options, PlacementOptions))
+        self.now = 1.8e9
+        self._ids = count()
         self.engine.policies = {"t": policies}
         for name, labels in nodes.items():
             size = Use(4_000, 16 << 30)

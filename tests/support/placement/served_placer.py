@@ -23,10 +23,10 @@ from finality.runtime.telemetry.http_endpoints import Address
 from finality.settings import Context, Site
 from finality.settings.placement_table import PlacementOptions
 
-__all__ = ["KeptJournal", "served_placer", "serving"]
+__all__ = ["InMemoryJournal", "served_placer", "serving"]
 
 
-class KeptJournal:
+class InMemoryJournal:
     """Confirms everything at once, and keeps the decisions."""
 
     trouble = ""
@@ -43,8 +43,8 @@ class KeptJournal:
 
 
 def serving(desk):
-    """The port of a desk, at a free address."""
-    desk.journal = KeptJournal()
+    """Serve a placer's routes on a free port."""
+    desk.journal = InMemoryJournal()
     routes = routes_of(ClaimsFront(desk, lambda job: False), Extender(desk, {}, str, "default"), ["default"])
     return closing(PlacerServer(Address("127.0.0.1", 0), desk.options, routes))
 

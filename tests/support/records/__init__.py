@@ -1,1 +1,1 @@
-"""Records of sources, and what must come of them."""
+"""Source records and their expected results."""

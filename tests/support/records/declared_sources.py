@@ -1,4 +1,4 @@
-"""Small Source documents for tests, and the jobs that they make of some records."""
+"""Small Source documents for tests, and the jobs that they produce from records."""
 
 from __future__ import annotations
 
@@ -40,7 +40,7 @@ def event_of(spec: str, record: object) -> Event:
     return event
 
 
-def checked(source: Declared, path: Path) -> dict[str, Any]:
+def check_file(source: Declared, path: Path) -> dict[str, Any]:
     """What `sources check --json` prints for a file."""
     return _check(FileRecords([path], mapping=source))
 
@@ -51,8 +51,9 @@ def jobs_of(source: Declared, records: list[Any], folder: Path) -> dict[str, dic
     for ordered in (records, records[::-1]):
         path = folder / "records.ndjson"
         path.write_text("".join(json.dumps(record) + "\n" for record in ordered))
-        found = checked(source, path)
-        assert (found["first_rejections"], found["unknown_words"]) == ({}, {})
+        found = check_file(source, path)
+        assert found["first_rejections"] == {}
+        assert found["unknown_words"] == {}
         results.append({job["id"]: job for job in found["jobs"]})
     assert results[0] == results[1]
     return results[0]

@@ -5,7 +5,7 @@ from __future__ import annotations
 from random import Random
 from typing import Any
 
-from support.histories.contracts import THEMES, Shape, Theme
+from support.histories.contracts import THEMES, HistoryOptions, Theme
 
 PHASES = (
     *("PENDING", "RUNNING", "RUNNING", "PAUSED", "RETRYING", "CANCELLING", "UNKNOWN"),
@@ -26,7 +26,7 @@ _LABELS = (
 )
 
 
-def event_of(rng: Random, shape: Shape, favourite: str, theme: Theme = THEMES[0]) -> dict[str, Any]:
+def event_of(rng: Random, shape: HistoryOptions, favourite: str, theme: Theme = THEMES[0]) -> dict[str, Any]:
     """One event. In a timeless history a job has one name and one set of labels."""
     if shape.plain:
         return _plain_event(rng, shape.described)
@@ -117,7 +117,7 @@ def _description(rng: Random, chance: float) -> dict[str, Any]:
 
 
 def _crowd(rng: Random) -> dict[str, Any]:
-    """An event that alone meets a bound."""
+    """Fields with which a single event exceeds a size limit."""
     return rng.choice(
         (
             {"metrics": {f"m{number:03}": "1" for number in range(70)}},

@@ -1,4 +1,4 @@
-"""Events of many jobs through the fold's own evidence."""
+"""Merges the events of many jobs with the fold's own code."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ __all__ = ["folded"]
 
 
 def folded(events: Iterable[Event], version: int = 1) -> dict[str, Job]:
-    """Evidence of every job. version: of the fold."""
+    """The merged evidence of each job. version: the fold version."""
     contract = default_contract("default", 0)
     jobs: dict[str, Job] = {}
     for event in events:

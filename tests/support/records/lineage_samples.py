@@ -1,4 +1,4 @@
-"""Real OpenLineage events, and what a `PartReader` may leave of them."""
+"""Real OpenLineage events, and the parts of them that a `PartReader` must keep."""
 
 from __future__ import annotations
 

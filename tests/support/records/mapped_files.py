@@ -1,4 +1,4 @@
-"""Files through sources, for tests: events, rejections and unknown words, and the orders in which to give them."""
+"""Maps files through a source, collects the events, rejections and unknown statuses, and reorders the events."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ SEEDS = (1, 2, 3, 4, 5)
 
 
 class MappedFile(NamedTuple):
-    """lines: what each record (from 1) gave, a code where it was rejected."""
+    """lines: the result of each record, numbered from 1. A rejected record has its rejection code."""
 
     lines: dict[int, Mapped | str]
     events: list[Event]
@@ -33,7 +33,7 @@ class MappedFile(NamedTuple):
 
 
 def map_file(source: Source, path: Path) -> MappedFile:
-    """Every record of a file through one source."""
+    """Map every record of a file through one source."""
     lines: dict[int, Mapped | str] = {}
     rejected: Counter[str] = Counter()
     unknown: Counter[str] = Counter()
@@ -51,7 +51,7 @@ def map_file(source: Source, path: Path) -> MappedFile:
     return MappedFile(lines, events, rejected, unknown)
 
 
-def orders(events: list[Event], seeds: tuple[int, ...] = SEEDS) -> Iterator[tuple[str, list[Event]]]:
+def event_orderings(events: list[Event], seeds: tuple[int, ...] = SEEDS) -> Iterator[tuple[str, list[Event]]]:
     """The same events in file order, backwards, shuffled, and shuffled with each one twice."""
     yield "file order", events
     yield "backwards", events[::-1]

@@ -1,7 +1,7 @@
-"""The rules by which canonical events of one job become its state, written down once more as literally as possible.
+"""A literal second implementation of the rules that turn a job's canonical events into its state.
 
-It shares nothing with the fold: tables of truth are compared through it, so that a source is judged alone. It keeps all
-events and sorts them; order of arrival and duplicates cannot matter.
+It shares no code with the fold, so comparing its results with the expected ones tests a source in isolation. It keeps
+all events and sorts them, so arrival order and duplicates cannot matter.
 """
 
 from __future__ import annotations
@@ -16,7 +16,10 @@ ACTIVE = "ACTIVE"
 
 
 class State(NamedTuple):
-    """phase "CONFLICT" = two different endings at the greatest order key; conflict = any two contents at one key."""
+    """The phase "CONFLICT" means two different terminal phases at the greatest order key.
+
+    conflict: some order key has two different contents.
+    """
 
     phase: str
     reason: str
@@ -29,15 +32,15 @@ class State(NamedTuple):
     metrics: dict[str, str]
 
     @property
-    def wording(self) -> str:
-        """The phase in the neutral words of the truth tables."""
+    def table_phase(self) -> str:
+        """The phase in the source-independent vocabulary of the tables of expected results."""
         if self.phase in ENDED or self.phase == "CONFLICT":
             return self.phase
         return ACTIVE if self.phase not in ("", "UNKNOWN") else "UNKNOWN"
 
 
 def order_key(event: Event) -> tuple[int, ...]:
-    """A revisioned event is greater than any other; else attempt, occurred time, step of life; UNKNOWN is least."""
+    """Events with a revision sort last and UNKNOWN first. The rest sort by attempt, event time and phase rank."""
     if event.phase == "UNKNOWN":
         return (-1, event.attempt, int(event.at or -1), 0)
     if event.revision:

@@ -11,7 +11,7 @@ from hashlib import sha256
 from finality.core.event import encode_event
 from finality.sources.registry import source_by_name
 from support.records.mapped_files import DATA
-from support.records.sourced import give
+from support.records.sourced import map_record
 
 FILES = {
     "kubernetes": ("kubernetes/objects.ndjson",),
@@ -30,7 +30,7 @@ def digest(names: list[str]) -> str:
         source = source_by_name(name)
         for file in FILES[name]:
             for reading in source.read(DATA / file):
-                given = give(source, reading)
+                given = map_record(source, reading)
                 for event in given.events:
                     total.update(encode_event(event))
                 total.update(repr((given.unknown, given.code)).encode())

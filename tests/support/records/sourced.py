@@ -1,6 +1,6 @@
-"""Records of a file through a source, as ingest would pass them: what each gave, and what was refused.
+"""Maps the records of a file through a source as ingest would, and keeps each record's events or rejection.
 
-`hold` states what every source owes for any bytes whatever.
+`assert_valid_mapping` checks what every source must guarantee for arbitrary bytes.
 """
 
 from __future__ import annotations
@@ -18,30 +18,30 @@ from finality.sources.base import Headers, Reading, Source
 from support.records.mapped_files import SEEDS
 
 
-class Given(NamedTuple):
-    """What one record gave. code: of its rejection, "" = none."""
+class MappingResult(NamedTuple):
+    """The result of mapping one record. code: the rejection code, or "" if the record was accepted."""
 
     events: tuple[Event, ...]
     unknown: tuple[str, ...] = ()
     code: str = ""
 
 
-def give(source: Source, reading: Reading) -> Given:
-    """One record mapped, a rejection kept as its code."""
+def map_record(source: Source, reading: Reading) -> MappingResult:
+    """Map one record. A rejection is returned as its code."""
     try:
         mapped = source.map(reading.value, reading.headers)
     except Rejected as error:
-        return Given((), (), error.code)
-    return Given(mapped.events, mapped.unknown)
+        return MappingResult((), (), error.code)
+    return MappingResult(mapped.events, mapped.unknown)
 
 
-def hold(source: Source, value: bytes, headers: Headers = ()) -> None:
-    """Map, and fail for anything but a code that is stable or events that keep the rules of canonical events.
+def assert_valid_mapping(source: Source, value: bytes, headers: Headers = ()) -> None:
+    """Assert that mapping gives either a well-formed rejection code or valid canonical events.
 
-    Our own events are taken as their writer means them, so that only the fold's rules hold for those.
+    Events in Finality's own format are passed through as written, so only the fold's rules apply to them.
     """
     source.looks_like(value, headers)
-    given = give(source, Reading(value, tuple(headers)))
+    given = map_record(source, Reading(value, tuple(headers)))
     assert re.fullmatch(r"([A-Z][A-Z0-9_]{2,30})?", given.code)
     assert all(len(word) <= 128 for word in given.unknown)
     for event in given.events:
@@ -54,18 +54,18 @@ def hold(source: Source, value: bytes, headers: Headers = ()) -> None:
             assert not (event.start and event.end) or int(event.start) <= int(event.end)
 
 
-def give_file(source: Source, path: Path) -> list[Given]:
-    """Every record of a file mapped, in file order."""
-    return [give(source, reading) for reading in source.read(path)]
+def map_records(source: Source, path: Path) -> list[MappingResult]:
+    """Map every record of a file, in file order."""
+    return [map_record(source, reading) for reading in source.read(path)]
 
 
-def events_of(given: Iterable[Given]) -> list[Event]:
+def events_of(given: Iterable[MappingResult]) -> list[Event]:
     """All events, in order."""
     return [event for one in given for event in one.events]
 
 
-def deliveries(readings: list[Reading]) -> Iterator[tuple[str, list[Reading]]]:
-    """The same records as a topic may bring them: in file order, shuffled by several seeds, each twice."""
+def delivery_orders(readings: list[Reading]) -> Iterator[tuple[str, list[Reading]]]:
+    """The same records in orders that a topic may deliver: as in the file, reversed, shuffled and duplicated."""
     yield "file order", readings
     yield "reversed", readings[::-1]
     for seed in SEEDS:
@@ -75,7 +75,7 @@ def deliveries(readings: list[Reading]) -> Iterator[tuple[str, list[Reading]]]:
     yield "each twice in a row", [reading for reading in readings for _ in range(2)]
 
 
-def table(path: Path) -> list[dict[str, str]]:
-    """Rows of a truth table."""
+def read_table(path: Path) -> list[dict[str, str]]:
+    """The rows of a tab-separated table of expected results."""
     with path.open(newline="") as lines:
         return list(csv.DictReader(lines, delimiter="\t"))

@@ -1,7 +1,7 @@
-"""Recorded sets with the truth that was published with them, by job key: how each job of each source ended.
+"""Recorded data sets and the expected result of each job that was published with them, by job key.
 
-Jobs that a table does not list (nodes of workflows, states that webhooks carry) are judged by the rules of
-`reduce_events`, which share nothing with the fold. OPEN = not ended; CONFLICT = two endings that nothing puts in order.
+Jobs that a table does not list, such as workflow nodes and states within webhooks, are evaluated by `reduce_events`,
+which shares no code with the fold. OPEN means not finished, and CONFLICT means two results that cannot be ordered.
 """
 
 from __future__ import annotations
@@ -17,15 +17,15 @@ from finality.core.event import ENDED, OPEN
 from finality.sources.registry import source_by_name
 from support.records.mapped_files import DATA, map_file
 from support.records.reduce_events import reduce_events
-from support.records.sourced import table
+from support.records.sourced import read_table
 from support.waiting import until
 
 if TYPE_CHECKING:
     from support.cases.fault_case import Case
 
-__all__ = ["PATIENCE_S", "SETS", "TruthSet", "await_truth", "ending_of", "openlineage_job", "table_word", "truth_of"]
+__all__ = ["SETS", "TIMEOUT_S", "TruthSet", "await_truth", "ending_of", "openlineage_job", "table_status", "truth_of"]
 
-PATIENCE_S = 600.0  # the machine may be busy with other things
+TIMEOUT_S = 600.0  # the machine may be busy with other things
 
 
 class TruthSet(NamedTuple):
@@ -51,89 +51,93 @@ SETS = (
     ),
 )
 
-# What the certified log says of a job under the built-in contract: (phase, outcome) to the word of the tables.
+# The tables' status for each (phase, outcome) of the certified log under the built-in contract.
 _ENDINGS = {
     ("", ""): "OPEN",
     ("SUCCEEDED", "SATISFIED"): "SUCCEEDED",
     ("CANCELLED", "CANCELLED"): "CANCELLED",
     **{(phase, "VIOLATED"): phase for phase in ("FAILED", "SKIPPED", "INCONCLUSIVE", "CONTINUED")},
     **{(phase, "UNPROVEN"): "CONFLICT" for phase in ENDED},
-    **{(phase, "UNPROVEN"): "OPEN" for phase in OPEN},  # it had ended, and began again
+    **{(phase, "UNPROVEN"): "OPEN" for phase in OPEN},  # The job finished and then started again.
 }
 _BORG_CODES = ("OPEN", "OPEN", "FAILED", "FAILED", "SUCCEEDED", "CANCELLED", "INCONCLUSIVE")
 
 
-def ending_of(said: tuple[str, str]) -> str:
-    """The tables' word for a (phase, outcome) of the certified log; the pair itself when no table could say that."""
-    return _ENDINGS.get(said, f"{said[0]}/{said[1]}")
+def ending_of(outcome: tuple[str, str]) -> str:
+    """The tables' status for a (phase, outcome) of the certified log, or the pair itself if there is none."""
+    return _ENDINGS.get(outcome, f"{outcome[0]}/{outcome[1]}")
 
 
 def truth_of(recorded: TruthSet) -> dict[str, str]:
-    """How every job of a set ended, by key."""
+    """The expected status of every job in a data set, by key."""
     source = source_by_name(recorded.source)
     events = [event for file in recorded.files for event in map_file(source, file).events]
-    truth = {job: table_word(state.wording) for job, state in reduce_events(events).items()}
-    listed = {job: table_word(word) for job, word in _LISTED[recorded.source]().items()}
+    truth = {job: table_status(state.table_phase) for job, state in reduce_events(events).items()}
+    listed = {job: table_status(word) for job, word in _LISTED[recorded.source]().items()}
     assert listed.keys() <= truth.keys()
     return truth | listed
 
 
 def await_truth(case: Case, source: str, truth: dict[str, str]) -> None:
-    """Wait until the certified log says of exactly these jobs of a source how their last attempts ended."""
+    """Wait until the certified log has exactly these jobs of a source, with these results for their last attempts."""
     begin = f"default/{source}/"
 
     def differing() -> dict[str, tuple[str, str]]:
-        found = {job: ending_of(said) for job, said in case.watch.last_attempts.items() if job.startswith(begin)}
+        found = {job: ending_of(outcome) for job, outcome in case.watch.last_attempts.items() if job.startswith(begin)}
         jobs = sorted(truth.keys() | found.keys())
         return {job: (truth.get(job, ""), found.get(job, "")) for job in jobs if truth.get(job) != found.get(job)}
 
     def is_reached() -> bool:
         before = case.watch.blocks
         case.watch.read()
-        return case.watch.blocks == before and not differing()  # while more comes, looking at all jobs is a waste
+        # Comparing all jobs is wasted work while blocks still arrive.
+        return case.watch.blocks == before and not differing()
 
-    def told() -> str:
+    def describe() -> str:
         wrong = differing()
         return f"{len(wrong)} of {len(truth)} jobs of {source}, such as {list(wrong.items())[:5]} (truth, found)"
 
-    until(is_reached, told, patience_s=PATIENCE_S)
+    until(is_reached, describe, patience_s=TIMEOUT_S)
 
 
-def table_word(wording: str) -> str:
-    """A wording of `reduce_events` or of a table with all that is not ended as OPEN."""
+def table_status(wording: str) -> str:
+    """Normalize a status from `reduce_events` or a table, so that every unfinished status is OPEN."""
     return "OPEN" if wording in ("ACTIVE", "WAITING", "UNKNOWN") else wording
 
 
 def openlineage_job(row: dict[str, str]) -> str:
     """Key of a row of the runs' table: a run by its id, but a task of Airflow by its DAG run and its own id."""
-    kind, ident = "run", row["runId"]
+    kind = "run"
+    ident = row["runId"]
     if row["namespaces"] == "airflow" and row["parent_runId"]:
-        kind, ident = "task", f"{row['parent_runId']}/{row['jobs'].partition('.')[2]}"
+        kind = "task"
+        ident = f"{row['parent_runId']}/{row['jobs'].partition('.')[2]}"
     return f"default/openlineage/default/{kind}/{quote(ident, safe='')}"
 
 
 def _openlineage() -> dict[str, str]:
-    return {openlineage_job(row): row["expected"] for row in table(DATA / "openlineage" / "runs.expected.tsv")}
+    return {openlineage_job(row): row["expected"] for row in read_table(DATA / "openlineage" / "runs.expected.tsv")}
 
 
 def _dbt() -> dict[str, str]:
-    folder, begin = DATA / "dbt", "default/dbt/default/"
+    folder = DATA / "dbt"
+    begin = "default/dbt/default/"
     nodes = {
         f"{begin}node/{row['invocation_id']}%2F{row['unique_id']}": row["expected"]
-        for row in table(folder / "nodes.expected.tsv")
+        for row in read_table(folder / "nodes.expected.tsv")
     }
     commands = {
         f"{begin}invocation/{row['invocation_id']}": row["command_expected"]
-        for row in table(folder / "streams.expected.tsv")
+        for row in read_table(folder / "streams.expected.tsv")
     }
     return nodes | commands
 
 
 def _by_job(source: str, folder: str) -> Callable[[], dict[str, str]]:
-    """Truth of a set whose table names each job by the end of its key."""
+    """A reader for a table of expected results that identifies each job by the end of its key."""
 
     def read() -> dict[str, str]:
-        rows = table(DATA / folder / "jobs.expected.tsv")
+        rows = read_table(DATA / folder / "jobs.expected.tsv")
         words = {row["job"]: "OPEN" if row["expected"] in OPEN else row["expected"] for row in rows}
         return {f"default/{source}/default/{job}": word for job, word in words.items()}
 
@@ -141,12 +145,12 @@ def _by_job(source: str, folder: str) -> Callable[[], dict[str, str]]:
 
 
 def _slurm() -> dict[str, str]:
-    rows = table(DATA / "slurm" / "expected.tsv")
+    rows = read_table(DATA / "slurm" / "expected.tsv")
     return {f"default/slurm/birch/job/{row['job_id']}": row["expected"] for row in rows}
 
 
 def _temporal() -> dict[str, str]:
-    rows = [row for row in table(DATA / "temporal" / "expected.tsv") if row["run_id"]]
+    rows = [row for row in read_table(DATA / "temporal" / "expected.tsv") if row["run_id"]]
     return {f"default/temporal/default/workflow/{row['run_id']}": row["expected"] for row in rows}
 
 

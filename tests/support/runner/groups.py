@@ -17,7 +17,17 @@ from typing import Any, NamedTuple
 from support import timing
 from support.runner.results import not_passed, recorded
 
-__all__ = ["NEVER_RETRIED", "RETRY", "TIMED_OUT", "Ended", "Group", "Listener", "Run", "Running", "pytest"]
+__all__ = [
+    "NEVER_RETRIED",
+    "RETRY",
+    "TIMED_OUT",
+    "Group",
+    "GroupProcess",
+    "GroupResult",
+    "GroupRunner",
+    "Listener",
+    "pytest",
+]
 
 # The first four need no server. The tests of a release take too long to run twice.
 NEVER_RETRIED = ("tests/unit", "tests/property", "tests/simulation", "tests/promises", "tests/release")
@@ -51,7 +61,7 @@ class Group(NamedTuple):
     holds: tuple[str, ...] = ()
 
 
-class Ended(NamedTuple):
+class GroupResult(NamedTuple):
     """The result of a group. The CPU time includes the processes that the group waited for."""
 
     group: Group
@@ -71,13 +81,14 @@ class Ended(NamedTuple):
         return not any(test.startswith(NEVER_RETRIED) for test in self.not_passed)
 
 
-class Running:
+class GroupProcess:
     """A group as a process. Its output goes to a file and is printed when the process has ended."""
 
     def __init__(self, group: Group, root: Path, folder: Path, times: Path) -> None:
         self.group = group
-        self._began = time.monotonic()
-        self._output, self._results = folder / f"{group.name}.log", folder / f"{group.name}.results"
+        self._started = time.monotonic()
+        self._output = folder / f"{group.name}.log"
+        self._results = folder / f"{group.name}.results"
         command = list(group.command)
         if group.tests:
             command += [f"--results={self._results}", f"-n{group.workers if group.workers > 1 else 0}", *group.tests]
@@ -98,9 +109,10 @@ class Running:
             with contextlib.suppress(OSError):
                 Path(f"/proc/{self._process.pid}/autogroup").write_text(str(group.nice))
 
-    def poll(self) -> Ended | None:
+    def poll(self) -> GroupResult | None:
         """The result, or None while the group runs. A group that exceeds its time limit is killed."""
-        wall_s, before = time.monotonic() - self._began, os.times()
+        wall_s = time.monotonic() - self._started
+        before = os.times()
         code = self._process.poll()
         if code is None and wall_s < self.group.minutes * 60:
             return None
@@ -109,7 +121,7 @@ class Running:
         fatal = FATAL.findall(self._output.read_text("utf-8", "replace"))
         crashes = recorded(self._results, "crash") or [f"{self.group.name}: {line}" for line in fatal]
         results = not_passed(self._results), recorded(self._results, "passed"), recorded(self._results, "skipped")
-        return Ended(self.group, TIMED_OUT if code is None else code, wall_s, cpu_s, *results, crashes)
+        return GroupResult(self.group, TIMED_OUT if code is None else code, wall_s, cpu_s, *results, crashes)
 
     def progress(self) -> str:
         """How long the group has run, with the number of its finished tests or else its last line of output."""
@@ -117,7 +129,7 @@ class Running:
             done = f"{len(recorded(self._results, 'finished'))} of {len(collected[0])} tests"
         else:
             done = self._output.read_text("utf-8", "replace").strip().rpartition("\n")[2][:80] or "no output yet"
-        return f"{self.group.name}: {(time.monotonic() - self._began) / 60:.0f} min, {done}"
+        return f"{self.group.name}: {(time.monotonic() - self._started) / 60:.0f} min, {done}"
 
     def kill(self) -> None:
         """Kill whatever is left of the group's processes, and print their output."""
@@ -128,20 +140,20 @@ class Running:
 
 
 class Listener:
-    """Is told what happens during a run. This one ignores it."""
+    """Receives the events of a run. This base class ignores them."""
 
     def starting(self, group: Group) -> None:
         """A group or its retry is about to start."""
 
-    def waiting(self, running: Sequence[Running]) -> None:
+    def waiting(self, running: Sequence[GroupProcess]) -> None:
         """These groups are running. This is called ten times a second."""
 
-    def ended(self, ended: Ended) -> None:
+    def ended(self, ended: GroupResult) -> None:
         """A group or its retry has ended."""
 
 
-class Run:
-    """One run of groups in the project folder `root`. It keeps its temporary files in `folder`."""
+class GroupRunner:
+    """Runs test groups in the project folder `root`, and keeps its temporary files in `folder`."""
 
     def __init__(self, root: Path, folder: Path, at_once: int = sys.maxsize, listener: Listener | None = None) -> None:
         self._listener = listener or Listener()
@@ -150,12 +162,12 @@ class Run:
         self._folder = folder
         self._times = Path(os.environ.get(timing.VARIABLE) or folder).absolute() / f"run-{time.time_ns()}"
         self._times.mkdir(parents=True)
-        self._first: list[Ended] = []
+        self._first: list[GroupResult] = []
 
     def all(self, groups: Sequence[Group]) -> bool:
         """Run the groups, then the retries one after the other. Return whether all passed and nothing crashed."""
-        first = self._first = self._together(groups)
-        retries = {row.group.name: self._together([_retry_of(row)])[0] for row in first if row.may_retry}
+        first = self._first = self._run_concurrently(groups)
+        retries = {row.group.name: self._run_concurrently([_retry_of(row)])[0] for row in first if row.may_retry}
         print(f"\nThe {SLOWEST} slowest tests:\n  wall s   CPU s  test")
         for row in sorted(self.times(), key=lambda row: -row["wall"])[:SLOWEST]:
             print(f"{row['wall']:8.1f}{row['cpu']:8.1f}  {row['test']}")
@@ -186,8 +198,10 @@ class Run:
         """The wall and CPU seconds of every test so far."""
         return [json.loads(line) for path in self._times.iterdir() for line in path.read_text("utf-8").splitlines()]
 
-    def _together(self, groups: Sequence[Group]) -> list[Ended]:
-        waiting, running, ended = list(groups), [], []
+    def _run_concurrently(self, groups: Sequence[Group]) -> list[GroupResult]:
+        waiting = list(groups)
+        running = []
+        ended = []
         try:
             while waiting or running:
                 unfinished = {group.name for group in (*waiting, *(one.group for one in running))}
@@ -196,7 +210,7 @@ class Run:
                     if len(running) < self._at_once and held.isdisjoint(group.holds):
                         waiting.remove(group)
                         self._listener.starting(group)
-                        running.append(Running(group, self._root, self._folder, self._times))
+                        running.append(GroupProcess(group, self._root, self._folder, self._times))
                 time.sleep(0.1)
                 self._listener.waiting(running)
                 for one in list(running):
@@ -210,6 +224,6 @@ class Run:
         return ended
 
 
-def _retry_of(ended: Ended) -> Group:
+def _retry_of(ended: GroupResult) -> Group:
     tests = list(dict.fromkeys(ended.not_passed.values()))
     return ended.group._replace(name=ended.group.name + RETRY, tests=tests, workers=1, after=())

@@ -16,7 +16,7 @@ from fnmatch import fnmatchcase
 from pathlib import Path
 from typing import Any
 
-from support.runner.groups import RETRY, TIMED_OUT, Ended, Group, Listener, Run, Running
+from support.runner.groups import RETRY, TIMED_OUT, Group, GroupProcess, GroupResult, GroupRunner, Listener
 from support.runner.suites import RECORD, SUITES, digest_of, record_failure, record_pass
 
 __all__ = ["ReleaseCheck"]
@@ -31,10 +31,15 @@ class ReleaseCheck(Listener):
     """The check of the git checkout `root`. `folder` holds `results.json`, and a folder of logs for each run."""
 
     def __init__(self, root: Path, folder: Path, parts: Sequence[Group], suites_record: Path = RECORD) -> None:
-        self._root, self._folder, self._parts, self._suites_record = root, folder, parts, suites_record
+        self._root = root
+        self._folder = folder
+        self._parts = parts
+        self._suites_record = suites_record
         self._file = folder / "results.json"
         self._digests: dict[str, str] = {}
-        self._logs, self._left, self._reported = folder, 0, time.monotonic()
+        self._logs = folder
+        self._left = 0
+        self._reported = time.monotonic()
 
     def results(self) -> dict[str, dict[str, Any]]:
         """The latest result of each part that has been started."""
@@ -63,11 +68,11 @@ class ReleaseCheck(Listener):
         """Run these parts, and record their results."""
         self._logs, self._left = self._folder / datetime.now(UTC).strftime("%Y%m%d-%H%M%S-%f"), len(parts)
         print(f"Running {len(parts)} of {len(self._parts)} parts. Their logs are in {self._logs}.", flush=True)
-        Run(self._root, self._logs, at_once, self).all(parts)
+        GroupRunner(self._root, self._logs, at_once, self).all(parts)
 
     def starting(self, group: Group) -> None:
         """Replace the part's earlier result, so that an interrupted part runs again."""
-        _say(f"{group.name} has started.")
+        _log(f"{group.name} has started.")
         if group.name.endswith(RETRY):
             return
         if group.name in SUITES:
@@ -77,13 +82,13 @@ class ReleaseCheck(Listener):
         row |= {"failed": [], "retried": [], "skipped": [], "crashes": [], "log": str(self._logs / f"{group.name}.log")}
         self._write(group.name, row | {"outside_data": bool(os.environ.get("FINALITY_DATA"))})
 
-    def waiting(self, running: Sequence[Running]) -> None:
+    def waiting(self, running: Sequence[GroupProcess]) -> None:
         """Print the progress once a minute."""
         if time.monotonic() - self._reported >= PROGRESS_S:
             self._reported = time.monotonic()
-            _say("; ".join([*(one.progress() for one in running), f"parts left: {self._left}"]))
+            _log("; ".join([*(one.progress() for one in running), f"parts left: {self._left}"]))
 
-    def ended(self, ended: Ended) -> None:
+    def ended(self, ended: GroupResult) -> None:
         """Record the result. A retry only tells an unreliable test from a broken one."""
         name = ended.group.name.removesuffix(RETRY)
         row = self.results()[name]
@@ -103,17 +108,21 @@ class ReleaseCheck(Listener):
             elif name in SUITES:
                 record_failure(name, self._suites_record)
         self._write(name, row)
-        _say(f"{name}: {row['result']}, after {ended.wall_s / 60:.1f} minutes. Parts left: {self._left}.")
+        _log(f"{name}: {row['result']}, after {ended.wall_s / 60:.1f} minutes. Parts left: {self._left}.")
 
     def table(self) -> str:
         """Every part with its commit and result, followed by the tests that need attention."""
-        results, head = self.results(), self._git("rev-parse", "HEAD")
-        lines, details, passes = ["", f"{'part':20}  {'commit':17}  minutes  result"], [], []
+        results = self.results()
+        head = self._git("rev-parse", "HEAD")
+        lines = ["", f"{'part':20}  {'commit':17}  minutes  result"]
+        details = []
+        passes = []
         for name in (part.name for part in self._parts):
             if (row := results.get(name)) is None:
                 lines.append(f"{name:20}  {'-':17}  {'-':>7}  not run")
                 continue
-            commit, result = row["commit"].removesuffix(MODIFIED), row["result"]
+            commit = row["commit"].removesuffix(MODIFIED)
+            result = row["result"]
             if result == PASSED:
                 passes.append(row["commit"])
                 result += " at an older commit" * (commit != head) + " with modified files" * (commit != row["commit"])
@@ -140,7 +149,7 @@ class ReleaseCheck(Listener):
         draft.replace(self._file)
 
 
-def _result_of(ended: Ended) -> str:
+def _result_of(ended: GroupResult) -> str:
     if ended.crashes:
         return "crashed"
     if ended.code:
@@ -148,5 +157,5 @@ def _result_of(ended: Ended) -> str:
     return "ran no test" if ended.group.tests and not ended.passed else PASSED
 
 
-def _say(text: str) -> None:
+def _log(text: str) -> None:
     print(f"{datetime.now(UTC):%H:%M:%S} {text}", flush=True)

@@ -7,19 +7,21 @@ from collections.abc import Sequence
 
 from finality import __version__
 from simulation.mutants import MUTANTS
+from support.released_source import LAST_RELEASE
 from support.runner.chaos_slices import UPGRADE
 from support.runner.groups import Group, pytest
 from support.runner.suites import suite_groups
 
-__all__ = ["first_seed", "release_parts"]
+__all__ = ["LAST_RELEASE", "first_seed", "release_parts"]
 
 MINUTES = 58
-LAST_RELEASE = "13ee16f7"
-SIMULATOR_SEEDS, PROMISE_SEEDS = (5, 1_000), (10, 30)  # the number of parts, and the seeds in each
+# the number of parts, and the seeds in each
+SIMULATOR_SEEDS = (5, 1_000)
+PROMISE_SEEDS = (10, 30)
 PLANTED_PARTS = 4
 _SIMULATOR_BUG = "tests/simulation/test_simulation.py::test_every_slip_is_noticed"
 _OTHER_BUGS = (
-    "tests/promises/test_judge.py::test_the_judge_finds_a_bug_that_is_planted_in_the_product",
+    "tests/promises/test_judge.py::test_judge_detects_planted_bug",
     "tests/stack/redis/test_ledger_model.py::test_a_wrong_script_is_noticed",
 )
 _NEMESIS = "tests/systems/nemesis/test_nemesis.py"
@@ -41,6 +43,7 @@ def release_parts() -> list[Group]:
         _chaos("install", "tests/release/test_installation.py"),
         _chaos("upgrade", f"{UPGRADE}[{LAST_RELEASE}]"),
         soak._replace(command=["env", "-u", "FINALITY_SOAK_MINUTES", *soak.command]),  # A short soak is not a pass.
+        Group("speed", ["env", "PYTHONPATH=tests", sys.executable, "-m", "bench.keep_speed"], MINUTES),
         _chaos("chaos-voters", "tests/agreement"),
         _chaos("chaos-demo", "tests/stack/test_demo_hard.py"),
         _chaos("chaos-takeovers", "tests/sites/test_takeover_often.py"),
@@ -65,6 +68,7 @@ def _chaos_with_servers() -> list[Group]:
     services = ("tests/clusters", "tests/dashboard", "tests/stack/features", "tests/containers/test_keda_client.py")
     models = (f"tests/simulation/test_{name}.py" for name in ("exhaustive", "scaled_day"))
     return [
+        _chaos("lowest-dependencies", "tests/release/test_lowest_dependencies.py"),
         _chaos("chaos-drills", "tests/drills"),
         _chaos("chaos-compose", *_COMPOSE, f"{UPGRADE}[2a43e19]", holds=("profiles",)),
         _chaos("chaos-faults", "tests/faults"),
@@ -80,10 +84,8 @@ def _chaos_with_servers() -> list[Group]:
 def _seeds() -> list[Group]:
     simulate = [sys.executable, "-m", "finality", "simulate", "--first"]
     promises = ["env", "PYTHONPATH=tests", sys.executable, "-m", "promises.run", "--seed"]
-    first, kinds = (
-        first_seed(__version__),
-        (("simulator", simulate, SIMULATOR_SEEDS), ("promises", promises, PROMISE_SEEDS)),
-    )
+    first = first_seed(__version__)
+    kinds = (("simulator", simulate, SIMULATOR_SEEDS), ("promises", promises, PROMISE_SEEDS))
     return [
         Group(f"{name}-{number + 1}", [*command, str(first + number * size), "--seeds", str(size)], MINUTES)
         for name, command, (parts, size) in kinds

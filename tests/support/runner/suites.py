@@ -13,6 +13,7 @@ from hashlib import sha256
 from pathlib import Path
 from typing import NamedTuple
 
+from support.runner.file_digest import file_digest
 from support.runner.groups import Group, pytest
 
 __all__ = ["SUITES", "chosen_suites", "digest_of", "record_failure", "record_pass", "suite_groups"]
@@ -55,6 +56,17 @@ SUITES = {
         ("tests/systems/contracts",),
         ("features/across_runs", "features/contracts", "features/schedules", "features/folders"),
     ),
+    "cron": Suite(
+        ("tests/systems/cron",),
+        (
+            "features/contracts/crontabs",
+            "features/contracts/healthchecks.py",
+            "features/scripts",
+            "api/intake/ping_names.py",
+            "api/intake/script_routes.py",
+            "../../docs/sources/SCRIPTS.md",
+        ),
+    ),
     "dbt": Suite(("tests/systems/dbt",), ("features/actions/targets", "sources/dbt")),
     "game-day": Suite(("tests/systems/game_day",), ("features/alerts", "features/actions", "components/serve")),
     "guest": Suite(
@@ -92,6 +104,15 @@ SUITES = {
     "nemesis": Suite(
         ("tests/systems/nemesis",),
         ("host", "runtime/stages.py", "kafka/client", "redis", "features/self_monitoring", "api/intake"),
+    ),
+    "notifications": Suite(
+        ("tests/systems/notifications",),
+        (
+            *(f"features/alerts/{name}.py" for name in ("apprise_post", "http_post", "smtp_post")),
+            "features/alerts/receivers",
+            "features/series_metrics",
+            "../../deploy/monitoring",
+        ),
     ),
     "old-airflow": Suite(("tests/systems/old_airflow",), ("client/airflow.py", "sources/reading/cleared_dag_runs.py")),
     "one-machine": Suite(
@@ -151,12 +172,14 @@ def suite_groups() -> list[Group]:
 
 
 def digest_of(root: Path, name: str) -> str:
-    """A hash of the names and contents of a suite's files."""
-    suite, digest = SUITES[name], sha256()
+    """A hash of the names and contents of a suite's files. Tidying a Python file does not change it."""
+    suite = SUITES[name]
+    digest = sha256()
     for place in (*suite.tests, *(f"services/finality/{path}" for path in suite.code)):
         for file in sorted([root / place, *(root / place).rglob("*")]):
             if file.is_file() and "__pycache__" not in file.parts:
-                digest.update(f"{file.relative_to(root)}\0".encode() + sha256(file.read_bytes()).digest())
+                path = file.relative_to(root)
+                digest.update(f"{path}\0".encode() + file_digest(path, file.read_bytes()))
     return digest.hexdigest()[:16]
 
 

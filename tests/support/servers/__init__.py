@@ -1,1 +1,1 @@
-"""Servers, what stands between them and us, and other programs that use them."""
+"""Real servers for tests, fault-injecting proxies for them, and third-party programs that use them."""

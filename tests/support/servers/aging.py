@@ -24,7 +24,7 @@ __all__ = ["DAYS", "Mark", "age", "mark"]
 DAYS = (8, 31, 401)
 Mark = Mapping[tuple[str, int], int]  # the first offset that is not old, by topic and partition
 _DAY_MS = 86_400_000
-_PATIENCE_S = 60
+_TIMEOUT_S = 60
 
 
 def mark(site: OpenSite) -> dict[tuple[str, int], int]:
@@ -47,16 +47,16 @@ def age(site: OpenSite, day: int, old: Mark | None = None) -> dict[tuple[str, in
     cuts = {place: end for place, end in ends.items() if place[0] in expired and end > 0}
     client = open_admin(site.kafka, "test", keep_metadata=True)
     for topic in {topic for topic, _ in cuts}:  # The deletion can crash unless the client knows the leaders.
-        client.list_topics(topic, timeout=_PATIENCE_S)
+        client.list_topics(topic, timeout=_TIMEOUT_S)
     requests = [TopicPartition(topic, partition, end) for (topic, partition), end in cuts.items()]
     for future in client.delete_records(requests).values() if requests else ():
-        future.result(_PATIENCE_S)
+        future.result(_TIMEOUT_S)
     return cuts
 
 
 def _retention_ms(site: OpenSite) -> dict[str, int]:
     """The planned retention of each existing topic that has one, in all generations of the site."""
-    existing = open_admin(site.kafka, "test").list_topics(timeout=_PATIENCE_S).topics
+    existing = open_admin(site.kafka, "test").list_topics(timeout=_TIMEOUT_S).topics
     prefix = site.names.raw("")
     sources = [topic.removeprefix(prefix) for topic in existing if topic.startswith(prefix)]
     found = {}

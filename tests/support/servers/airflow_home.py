@@ -1,4 +1,4 @@
-"""A real Airflow in a folder: its commands as processes, and what its database says."""
+"""A real Airflow installation in a folder, with its commands as processes and access to its database."""
 
 from __future__ import annotations
 
@@ -16,14 +16,17 @@ from support.servers.environments import clean_variables, programs_of
 from support.tree import PACKAGE
 from support.waiting import until
 
-__all__ = ["PATIENCE_S", "AirflowHome"]
+__all__ = ["TIMEOUT_S", "AirflowHome"]
 
-PATIENCE_S = 600.0
+TIMEOUT_S = 600.0
 
 
 class AirflowHome:
-    """Its DAGs are files in `folder/dags`. transport: where its OpenLineage events go. port: of its API, 0 = any.
-    lock: the name of its environment."""
+    """An Airflow whose DAGs are the files in `folder/dags`.
+
+    transport: the destination of its OpenLineage events. port: its API's port, or 0 for any free one. lock: the name of
+    its environment.
+    """
 
     def __init__(
         self, folder: Path, transport: Mapping[str, object], port: int = 0, lock: str = "airflow", **more: str
@@ -59,32 +62,32 @@ class AirflowHome:
         return self.running[-1]
 
     def ends(self, running: Running, code: int) -> None:
-        """Wait for the end of a command."""
-        until(lambda: running.code is not None, lambda: f"the end of {running}", patience_s=PATIENCE_S)
+        """Wait until a command exits, and assert its exit code."""
+        until(lambda: running.code is not None, lambda: f"the end of {running}", patience_s=TIMEOUT_S)
         assert running.code == code, running
 
     def serve(self) -> Running:
-        """Start all that runs DAGs; the triggerer, which may be killed."""
+        """Start all components that run DAGs. Return the triggerer, which a test may kill."""
         self.run("api-server")
         self.run("dag-processor")
         self.run("scheduler", "--skip-serve-logs")
-        return self.run("triggerer", "--skip-serve-logs")  # a server of logs would outlive it
+        return self.run("triggerer", "--skip-serve-logs")  # Its log server would outlive it.
 
     def rows(self, query: str, *values: str) -> list[tuple[str, ...]]:
-        """What its own database says."""
+        """Query Airflow's database."""
         with closing(sqlite3.connect(self.folder / "airflow.db")) as database:
             return database.execute(query, values).fetchall()
 
     def dags(self) -> set[str]:
-        """Those that Airflow could read."""
+        """The IDs of the DAGs that Airflow has parsed."""
         return {name for (name,) in self.rows("select dag_id from dag")}
 
-    def said(self) -> str:
-        """All that was printed or logged."""
+    def output(self) -> str:
+        """The content of all log files."""
         return "".join(path.read_text("utf-8", "replace") for path in self.folder.rglob("*.log"))
 
     def close(self) -> None:
-        """End all that still runs."""
+        """Stop all running processes."""
         for running in self.running:
             running.signal(signal.SIGTERM)
         try:

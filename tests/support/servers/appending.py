@@ -1,4 +1,4 @@
-"""Appending faster than brokers take it."""
+"""Appends records with backpressure, for tests that produce faster than the brokers accept."""
 
 from __future__ import annotations
 
@@ -6,10 +6,10 @@ from finality.core.errors import Retry
 from finality.core.records import Headers
 from finality.kafka.client.appender import KafkaAppender
 
-__all__ = ["append_patiently"]
+__all__ = ["append_with_retry"]
 
 
-def append_patiently(appender: KafkaAppender, partition: int, key: bytes, value: bytes, headers: Headers) -> None:
+def append_with_retry(appender: KafkaAppender, partition: int, key: bytes, value: bytes, headers: Headers) -> None:
     """Append a record; while the producer's queue is full, wait for the brokers."""
     while True:
         try:

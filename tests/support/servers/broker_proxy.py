@@ -1,11 +1,11 @@
-"""A proxy before a Kafka broker that knows requests by their kind, and spoils the answers to those that a test names.
+"""A proxy for a Kafka broker that delays or drops the responses to selected request types.
 
-So a transaction is committed and its client never learns of it, or a block lies in the log while its leader still
-waits. What the broker advertises must be the proxy's port: `proxied_stack` brings such a cluster up, one proxy for each
-broker. Brokers speak among each other past the proxies.
+With it, a transaction can commit without its client learning of it, or a block can be in the log while its leader still
+waits. The broker must advertise the proxy's port. `proxied_stack` starts such a cluster, with one proxy per broker.
+Traffic between brokers bypasses the proxies.
 
-Source: Kafka protocol guide, request and response headers: size, api key, api version, correlation id; size,
-correlation id.
+Source: Kafka protocol guide. A request header has size, API key, API version and correlation ID. A response header has
+size and correlation ID.
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ _ANSWER = struct.Struct(">i")
 
 
 class Api(IntEnum):
-    """Kinds of requests that tests name."""
+    """The request types that tests can select."""
 
     PRODUCE = 0
     FETCH = 1
@@ -39,35 +39,38 @@ class Api(IntEnum):
 
 
 class BrokerProxy(FaultProxy):
-    """See the module's head. spoilt: how many answers of each kind were delayed or dropped."""
+    """fault_counts: the number of delayed or dropped responses of each type."""
 
     def __init__(self, target: int = 0) -> None:
         super().__init__(target)
-        self.spoilt: Counter[Api] = Counter()
+        self.fault_counts: Counter[Api] = Counter()
         self._faults: dict[int, float] = {}
-        self._asked: dict[Pair, dict[int, int]] = {}  # correlation id -> api key, for each connection
+        self._pending: dict[Pair, dict[int, int]] = {}  # correlation id -> api key, for each connection
 
-    def spoil(self, api: Api, delay_s: float = DROPPED) -> None:
-        """From now on answers of this kind come so much later, or never. Later answers of a connection wait too."""
+    def delay_or_drop(self, api: Api, delay_s: float = DROPPED) -> None:
+        """From now on, delay or drop the responses of this type.
+
+        A delay also holds up the connection's later responses.
+        """
         self._faults[api] = delay_s
 
     def heal(self) -> None:
-        """Answers pass again."""
+        """Stop delaying and dropping responses."""
         self._faults = {}
 
-    def answered(self, api: int, frame: bytes) -> bytes:
-        """An answer of a kind, as it is passed on; a subclass may change it, but not its length."""
+    def rewrite_response(self, api: int, frame: bytes) -> bytes:
+        """Return the response frame to forward. A subclass may change its content, but not its length."""
         return frame
 
     async def read(self, reader: asyncio.StreamReader, pair: Pair, is_answer: bool) -> bytes:
-        """The next whole frame that is to be passed on."""
-        asked = self._asked.setdefault(pair, {})
+        """The next complete frame to forward."""
+        asked = self._pending.setdefault(pair, {})
         while True:
             try:
                 size = await reader.readexactly(4)
                 frame = await reader.readexactly(int.from_bytes(size, "big"))
             except asyncio.IncompleteReadError:
-                self._asked.pop(pair, None)
+                self._pending.pop(pair, None)
                 return b""
             if not is_answer:
                 api, _, correlation = _REQUEST.unpack_from(frame)
@@ -76,8 +79,8 @@ class BrokerProxy(FaultProxy):
             api = asked.pop(_ANSWER.unpack_from(frame)[0], -1)
             delay_s = self._faults.get(api)
             if delay_s is None:
-                return size + self.answered(api, frame)
-            self.spoilt[Api(api)] += 1
+                return size + self.rewrite_response(api, frame)
+            self.fault_counts[Api(api)] += 1
             if delay_s != DROPPED:
                 await asyncio.sleep(delay_s)
                 return size + frame
@@ -87,7 +90,7 @@ class BrokerProxy(FaultProxy):
 def proxied_stack(
     folder: Path, brokers: int = 1, deadline_s: float = 180.0
 ) -> Iterator[tuple[Stack, list[BrokerProxy]]]:
-    """A stack of one site whose clients reach every broker through a proxy; deleted at the end."""
+    """Yield a one-site stack whose clients reach every broker through a proxy. It is deleted afterwards."""
     with ExitStack() as held:
         proxies = {f"primary-{node}": held.enter_context(BrokerProxy()) for node in range(1, brokers + 1)}
         stack = held.enter_context(

@@ -1,8 +1,9 @@
-"""Environments of foreign producers: each made from its own pinned lock, apart from our packages and from one another.
+"""Virtual environments for third-party producers. Each is built from its own lock file, and isolated from the others.
 
-They lie beside the packages of the interpreter that runs the tests and are made anew when their lock changes. Packages
-come from wherever this machine's installers get them. `uv` fetches an Airflow in seconds where pip takes minutes, so it
-is fetched first, by its own lock; where it cannot reach anything, pip is asked, which may be set up otherwise.
+They are stored in the prefix of the interpreter that runs the tests, and are rebuilt when their lock file changes.
+Packages come from the indexes that this machine's installers are configured for. `uv` installs Airflow in seconds where
+pip takes minutes, so it is installed first, from its own lock file. If it fails, pip is the fallback, because pip may
+be configured differently.
 """
 
 from __future__ import annotations
@@ -26,20 +27,21 @@ STRICT = ["--quiet", "--only-binary", ":all:"]
 LOCKED = [*STRICT, "--no-deps", "--require-hashes", "-r"]
 # These packages are published only as source archives.
 WITHOUT_WHEELS = {"airflow-2.10": ["--no-binary", "python-nvd3"], "spark": ["--no-binary", "pyspark"]}
-SECONDS = 240  # for one installation on a busy machine
+TIMEOUT_S = 240  # for one installation on a busy machine
 
 
 def clean_variables() -> dict[str, str]:
-    """This process's variables without those that would steer a producer, pytest or Python."""
+    """This process's environment without the variables that configure a producer, pytest or Python."""
     steering = ("AIRFLOW", "DBT", "FINALITY", "OPENLINEAGE", "PYTEST", "PYTHON", "VIRTUAL_ENV")
     return {name: value for name, value in os.environ.items() if not name.startswith(steering)}
 
 
 def programs_of(producer: str) -> Path:
-    """The folder of programs in the environment of a producer, which is made when it is not there."""
+    """The `bin` folder of a producer's environment, which is created if it is missing."""
     lock = LOCKS / f"{producer}.txt"
     home = HOME / producer
-    ready, wanted = home / ".lock", sha256(lock.read_bytes()).hexdigest()
+    ready = home / ".lock"
+    wanted = sha256(lock.read_bytes()).hexdigest()
     with machine_lock(f"environment-{producer}"):
         if not ready.exists() or ready.read_text() != wanted:
             shutil.rmtree(home, ignore_errors=True)
@@ -50,27 +52,27 @@ def programs_of(producer: str) -> Path:
 
 
 def install(python: Path, *words: str) -> None:
-    """Install into the environment of that interpreter. words: of `pip install`, as `uv` takes them, too."""
+    """Install into an interpreter's environment. words: arguments that both `pip install` and `uv` accept."""
     own = LOCKS / "uv.txt"
     tools = HOME / f"uv-{sha256(own.read_bytes()).hexdigest()[:12]}"
     pip = [sys.executable, "-m", "pip", "--disable-pip-version-check"]
     uv = [str(tools / "bin" / "uv"), "pip", "install", "--system-certs", "--python", str(python)]
-    said = ""
+    failure = ""
     with machine_lock("uv"):
         if not (tools / "bin" / "uv").exists():
-            said = _run([*pip, "install", "--target", str(tools), *LOCKED, str(own)])
+            failure = _run([*pip, "install", "--target", str(tools), *LOCKED, str(own)])
     for command in (uv, uv, [*pip, "--python", str(python), "install"]):
-        said = _run([*command, *words])
-        if not said:
+        failure = _run([*command, *words])
+        if not failure:
             return
-    raise AssertionError(f"{words[-1]} could not be installed: {said[-2000:]}")
+    raise AssertionError(f"{words[-1]} could not be installed: {failure[-2000:]}")
 
 
 def _run(command: list[str]) -> str:
-    """What a command said when it failed, "" when it did not."""
+    """Run a command. Return its error output if it fails, and "" otherwise."""
     try:
         done = subprocess.run(
-            command, env=clean_variables(), capture_output=True, text=True, timeout=SECONDS, check=False
+            command, env=clean_variables(), capture_output=True, text=True, timeout=TIMEOUT_S, check=False
         )
     except (OSError, subprocess.TimeoutExpired) as error:
         return repr(error)
@@ -86,7 +88,7 @@ def conda_programs(package: str, version: str) -> Path:
             assert shutil.which("micromamba"), f"these tests install {package} from conda-forge: install micromamba"
             shutil.rmtree(home, ignore_errors=True)
             create = ["micromamba", "create", "-q", "-y", "-p", str(home), "-c", "conda-forge", f"{package}={version}"]
-            said = _run(create) and _run(create)
-            assert not said, f"{package} could not be installed: {said[-2000:]}"
+            failure = _run(create) and _run(create)
+            assert not failure, f"{package} could not be installed: {failure[-2000:]}"
             ready.touch()
     return home / "bin"

@@ -15,14 +15,14 @@ from typing import NamedTuple
 from finality.lab.proxy import FaultProxy, Pair
 from finality.lab.stack import Stack
 
-__all__ = ["OBSERVER", "Link", "LinkFault", "Trouble", "linked_stack"]
+__all__ = ["OBSERVER", "FaultKind", "Link", "LinkFault", "linked_stack"]
 
 OBSERVER = "observer"  # A Kafka client with this ID is outside of every fault.
 _RETRANSMISSIONS = 0.05  # the share of the packets that a lossy link delivers late
 _RESETS = 0.003
 
 
-class Trouble(StrEnum):
+class FaultKind(StrEnum):
     """What happens to the bytes of a connection."""
 
     DELAY = "delay"  # They arrive `delay_s` later in each direction, however many are on their way.
@@ -35,7 +35,7 @@ class Trouble(StrEnum):
 class LinkFault(NamedTuple):
     """`client` limits the fault to the Kafka clients whose ID contains this text."""
 
-    trouble: Trouble
+    trouble: FaultKind
     client: str = ""
     delay_s: float = 0.0
 
@@ -57,7 +57,7 @@ class Link(FaultProxy):
 
         def change() -> None:
             self._fault = fault
-            if fault is not None and fault.trouble is Trouble.HALF_OPEN:
+            if fault is not None and fault.trouble is FaultKind.HALF_OPEN:
                 self._dead |= {pair for pair in self._greetings if self._fault_of(pair) is not None}
             done.set()
 
@@ -73,14 +73,14 @@ class Link(FaultProxy):
 
     def _is_blocked(self, pair: Pair, is_answer: bool) -> bool:
         fault = self._fault_of(pair)
-        blocking = (Trouble.BLACK_HOLE, Trouble.ONE_WAY) if is_answer else (Trouble.BLACK_HOLE,)
+        blocking = (FaultKind.BLACK_HOLE, FaultKind.ONE_WAY) if is_answer else (FaultKind.BLACK_HOLE,)
         return fault is not None and fault.trouble in blocking
 
     def _delay_s(self, pair: Pair) -> float:
         fault = self._fault_of(pair)
         if fault is None:
             return 0.0
-        if fault.trouble is not Trouble.LOSS:
+        if fault.trouble is not FaultKind.LOSS:
             return fault.delay_s
         draw = self._random.random()
         if draw < _RESETS:

@@ -1,4 +1,4 @@
-"""What the tests of `kafka/` on a real broker have in common: names of their own, topics, and patience."""
+"""Shared helpers for tests of `kafka/` on a real broker: unique names, topics and generous timeouts."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ from finality.kafka.client.delete_records import delete_before
 from finality.kafka.client.reader import KafkaReader
 from support.waiting import until
 
-PATIENCE_S = 120.0
+TIMEOUT_S = 120.0
 _numbers = itertools.count(1)
 T = TypeVar("T")
 
@@ -46,7 +46,7 @@ class SystemClock:
 
 
 def fresh_name() -> str:
-    """A name that no other case uses, nor another run on the same broker."""
+    """A name that is unique among all cases and test runs on a broker."""
     return f"{_run()}{time.time_ns():x}.{next(_numbers)}"
 
 
@@ -58,27 +58,27 @@ def configure(admin: AdminClient, kind: ConfigResource.Type, name: str, options:
     """Set options of a topic, or of a broker by its number, while it runs."""
     changes = [ConfigEntry(key, value, incremental_operation=AlterConfigOpType.SET) for key, value in options.items()]
     resource = ConfigResource(kind, name, incremental_configs=changes)
-    admin.incremental_alter_configs([resource])[resource].result(PATIENCE_S)
+    admin.incremental_alter_configs([resource])[resource].result(TIMEOUT_S)
 
 
 class KafkaCase:
-    """A broker and topics of one case's own."""
+    """Creates and fills uniquely named topics on a broker."""
 
     def __init__(self, settings: KafkaSettings) -> None:
         self.settings = settings
         self.admin = open_admin(settings, "test")
         self.clock = SystemClock()
-        # one for all cases, and not an idempotent one, which takes half a second to begin
+        # All cases share this producer. It is not idempotent, which saves half a second at startup.
         self._producer = Producer(
-            {**settings.options, "acks": "all", "message.timeout.ms": int(PATIENCE_S * 1000), "log_level": 0}
+            {**settings.options, "acks": "all", "message.timeout.ms": int(TIMEOUT_S * 1000), "log_level": 0}
         )
 
     def topic(self, partitions: int = 1, **config: str) -> str:
-        """A new topic; options with `_` for `.`."""
+        """Create a topic with a unique name. Write `_` for `.` in the names of its options."""
         return self.create(fresh_name(), partitions, {name.replace("_", "."): value for name, value in config.items()})
 
     def create(self, name: str, partitions: int, config: dict[str, str]) -> str:
-        """A topic by name, once a topic of that name that is being deleted is gone."""
+        """Create a topic with this name. If one with that name is being deleted, wait until it is gone."""
         new = NewTopic(name, partitions, 1, config=config)
 
         def created() -> bool:
@@ -101,33 +101,34 @@ class KafkaCase:
 
     def delete(self, topic: str) -> None:
         """Delete a topic."""
-        self.admin.delete_topics([topic])[topic].result(PATIENCE_S)
+        self.admin.delete_topics([topic])[topic].result(TIMEOUT_S)
 
     def clean(self) -> None:
-        """Delete the topics of all cases so far: a broker with thousands of partitions is slow to come back."""
-        mine = [name for name in self.admin.list_topics(timeout=PATIENCE_S).topics if name.startswith(_run())]
-        futures = self.admin.delete_topics(mine, request_timeout=PATIENCE_S) if mine else {}
+        """Delete the topics of all cases so far, because a broker with thousands of partitions restarts slowly."""
+        mine = [name for name in self.admin.list_topics(timeout=TIMEOUT_S).topics if name.startswith(_run())]
+        futures = self.admin.delete_topics(mine, request_timeout=TIMEOUT_S) if mine else {}
         for future in futures.values():
-            future.exception(PATIENCE_S)  # a case may have deleted it itself
+            future.exception(TIMEOUT_S)  # a case may have deleted it itself
 
     def cut(self, topic: str, partition: int, before: int) -> None:
         """Remove the records below an offset."""
-        delete_before(self.settings, topic, partition, before, PATIENCE_S)
+        delete_before(self.settings, topic, partition, before, TIMEOUT_S)
 
     def appender(self, topic: str, **options: Any) -> KafkaAppender:
-        """An appender with patience, unless it is told otherwise."""
-        return KafkaAppender(self.settings, topic, **{"message_timeout_s": PATIENCE_S, **options})
+        """An appender with a long delivery timeout, unless `options` overrides it."""
+        return KafkaAppender(self.settings, topic, **{"message_timeout_s": TIMEOUT_S, **options})
 
     @contextmanager
-    def standing_still(self, pid: int) -> Iterator[None]:
-        """The broker is stopped, not ended; what it had taken in before may still have been answered.
+    def suspended(self, pid: int) -> Iterator[None]:
+        """Suspend the broker with SIGSTOP. It may still have responded to requests that it received earlier.
 
-        At the end it serves again: its controller may have taken it for dead in between.
+        Afterwards, wait until it accepts writes again, because its controller may have declared it dead in the
+        meantime.
         """
         os.kill(pid, signal.SIGSTOP)
         try:
-            ask = ["ps", "-o", "state=", "-p", str(pid)]
-            until(lambda: subprocess.run(ask, check=True, capture_output=True).stdout.startswith(b"T"), "the stop")
+            command = ["ps", "-o", "state=", "-p", str(pid)]
+            until(lambda: subprocess.run(command, check=True, capture_output=True).stdout.startswith(b"T"), "the stop")
             yield
         finally:
             os.kill(pid, signal.SIGCONT)
@@ -148,16 +149,16 @@ class KafkaCase:
                 headers=list(headers),
                 on_delivery=lambda error, _: errors.append(error),
             )
-        assert self._producer.flush(PATIENCE_S) == 0
+        assert self._producer.flush(TIMEOUT_S) == 0
         assert set(errors) <= {None}, errors
 
 
 def drain(reader: KafkaReader, count: int, limit: int = 1000) -> list[Record]:
-    """The next `count` records at least."""
+    """Read at least `count` records."""
     records: list[Record] = []
-    deadline = time.monotonic() + PATIENCE_S
+    deadline = time.monotonic() + TIMEOUT_S
     while len(records) < count:
         assert time.monotonic() < deadline, f"{len(records)} of {count} records came"
-        with suppress(DependencyError):  # the broker may be busy with other things; the next call goes on
+        with suppress(DependencyError):  # The broker may be busy, and the next call resumes.
             records += reader.poll(limit, 0.2)
     return records

@@ -1,6 +1,7 @@
-"""What is true of every Kafka behind our ports: the real broker through `kafka/`, and the simulator's model of it.
+"""Conformance tests for both implementations of the Kafka interfaces: `kafka/` on a real broker, and the simulator.
 
-Subclass `KafkaConformance` as a test class and give it a fixture `world`. Only what the loops rely on is asked.
+Subclass `KafkaConformance` as a test class and give it a fixture `world`. Only the behaviour that the service loops
+rely on is tested.
 """
 
 from __future__ import annotations
@@ -16,13 +17,13 @@ T = TypeVar("T")
 
 
 class World(Protocol):
-    """A cluster of a test's own."""
+    """A cluster that belongs to one test."""
 
     def topic(self, partitions: int) -> str:
         """A new topic."""
 
     def appender(self, topic: str) -> Appender:
-        """An appender that gives up after a while."""
+        """An appender with a delivery timeout."""
 
     def reader(self, topic: str, starts: dict[int, int]) -> RecordReader:
         """A reader of those partitions."""
@@ -34,33 +35,33 @@ class World(Protocol):
         """A sink to partition 0 whose tail is the last record's value as a number, 0 for an empty topic."""
 
     def retire(self, topic: str, before: int) -> None:
-        """Retention takes the records of partition 0 below an offset."""
+        """Delete the records of partition 0 below an offset, as retention does."""
 
     def compacted(self) -> str:
-        """A new topic of one partition that the log cleaner looks after."""
+        """A new compacted topic with one partition."""
 
     def compact(self, topic: str) -> None:
-        """Let the cleaner take what it may, now or soon."""
+        """Make the log cleaner compact the topic, now or soon."""
 
     def shorten(self, topic: str, keep: int) -> None:
-        """Partition 0 loses all but its first records."""
+        """Truncate partition 0 to its first `keep` records."""
 
     def now(self) -> int:
         """Monotonic ns."""
 
     def until(self, condition: Callable[[], T], what: str) -> T:
-        """The first true value of the condition, time passing between two questions."""
+        """Poll the condition while time passes, and return its first truthy value."""
 
 
 def read(world: World, reader: RecordReader, count: int) -> list[Record]:
     """The next `count` records."""
     found: list[Record] = []
 
-    def came() -> bool:
+    def is_done() -> bool:
         found.extend(reader.poll(count - len(found), 0.05))
         return len(found) >= count
 
-    world.until(came, f"{count} records")
+    world.until(is_done, f"{count} records")
     return found
 
 
@@ -68,30 +69,30 @@ def reports(world: World, appender: Appender, count: int) -> list[Delivery]:
     """The next `count` reports."""
     found: list[Delivery] = []
 
-    def came() -> bool:
+    def is_done() -> bool:
         appender.flush(0.1)
         found.extend(appender.poll())
         return len(found) >= count
 
-    world.until(came, f"{count} reports")
+    world.until(is_done, f"{count} reports")
     return found
 
 
-def said(world: World, sink: Sink) -> SinkReport:
+def next_sink_report(world: World, sink: Sink) -> SinkReport:
     """The sink's next report."""
     found: list[SinkReport] = []
 
-    def came() -> bool:
+    def is_done() -> bool:
         found.extend(sink.poll())
         return bool(found)
 
-    world.until(came, "a report of the sink")
+    world.until(is_done, "a report of the sink")
     assert len(found) == 1
     return found[0]
 
 
-def outs(*numbers: int) -> list[Out]:
-    """Records whose value is their place."""
+def numbered_records(*numbers: int) -> list[Out]:
+    """Records whose value is their position."""
     return [Out(number, None, b"%d" % number, ()) for number in numbers]
 
 
@@ -105,33 +106,31 @@ def fill(world: World, topic: str, rows: Sequence[tuple[bytes | None, bytes | No
 
 
 def fault_of(world: World, poll: Callable[[int, float], object]) -> str:
-    """The name of the fault that polling comes to."""
+    """Poll until an `IntegrityFault` is raised, and return its name."""
     found: list[str] = []
 
-    def came() -> bool:
+    def is_done() -> bool:
         try:
             poll(10, 0.05)
         except IntegrityFault as fault:
             found.append(fault.name)
         return bool(found)
 
-    world.until(came, "a fault")
+    world.until(is_done, "a fault")
     return found[0]
 
 
 class KafkaConformance:
-    """The tests."""
+    """The tests that every implementation must pass."""
 
-    def test_appends_are_reported_and_read_where_they_landed(self, world: World) -> None:
+    def test_appends_are_reported_and_read_at_the_same_offsets(self, world: World) -> None:
         topic = world.topic(2)
         appender = world.appender(topic)
         tickets = {appender.append(n % 2, b"k%d" % n, b"%d" % n, (("h", b"x"),)): n for n in range(20)}
         for report in reports(world, appender, 20):
-            assert (report.partition, report.offset, report.error) == (
-                tickets[report.ticket] % 2,
-                tickets[report.ticket] // 2,
-                "",
-            )
+            assert report.partition == tickets[report.ticket] % 2
+            assert report.offset == tickets[report.ticket] // 2
+            assert report.error == ""
         reader = world.reader(topic, {0: 0, 1: 0})
         found = read(world, reader, 20)
         for partition in (0, 1):
@@ -143,7 +142,7 @@ class KafkaConformance:
         reader.close()
         appender.close()
 
-    def test_a_reader_begins_and_goes_on_where_it_is_told(self, world: World) -> None:
+    def test_a_reader_starts_and_seeks_at_the_given_offset(self, world: World) -> None:
         topic = world.topic(1)
         appender = world.appender(topic)
         for number in range(5):
@@ -156,10 +155,11 @@ class KafkaConformance:
         reader.close()
         appender.close()
 
-    def test_an_end_that_was_asked_for_later_covers_what_was_acknowledged(self, world: World) -> None:
-        """What a leader in doubt relies on."""
+    def test_a_fresh_end_offset_covers_acknowledged_records(self, world: World) -> None:
+        """A leader relies on this when it does not know whether its append succeeded."""
         topic = world.topic(1)
-        appender, reader = world.appender(topic), world.reader(topic, {0: 0})
+        appender = world.appender(topic)
+        reader = world.reader(topic, {0: 0})
         appender.append(0, None, b"x", ())
         reports(world, appender, 1)
         since = world.now()
@@ -176,7 +176,7 @@ class KafkaConformance:
         reader.close()
         appender.close()
 
-    def test_a_dropped_producer_says_nothing_more_and_the_next_one_does(self, world: World) -> None:
+    def test_a_reset_appender_reports_only_new_records(self, world: World) -> None:
         topic = world.topic(1)
         appender = world.appender(topic)
         old = appender.append(0, None, b"old", ())
@@ -197,11 +197,11 @@ class KafkaConformance:
             member = world.member(topic)
             found: list[bytes | None] = []
 
-            def came(member: GroupReader = member, found: list[bytes | None] = found, begin: int = begin) -> bool:
+            def is_done(member: GroupReader = member, found: list[bytes | None] = found, begin: int = begin) -> bool:
                 found.extend(raw.record.value for raw in member.poll(10, 0.1))
                 return len(found) >= 5 - begin
 
-            world.until(came, "records of the group")
+            world.until(is_done, "records of the group")
             assert found == [b"%d" % number for number in range(begin, 5)]
             [(place, base)] = member.opened()
             assert base == begin
@@ -209,38 +209,39 @@ class KafkaConformance:
             member.close()
         appender.close()
 
-    def test_a_sink_begins_at_the_tail_and_writes_whole_batches(self, world: World) -> None:
+    def test_a_sink_starts_at_the_tail_and_writes_whole_batches(self, world: World) -> None:
         topic = world.topic(1)
         sink = world.sink(topic)
-        assert said(world, sink) == SinkReport(0, True)
+        assert next_sink_report(world, sink) == SinkReport(0, True)
         assert sink.ready
-        sink.submit(outs(1, 2, 3))
+        sink.submit(numbered_records(1, 2, 3))
         assert not sink.ready
-        assert said(world, sink) == SinkReport(3, False)
+        assert next_sink_report(world, sink) == SinkReport(3, False)
         sink.close()
         again = world.sink(topic)
-        assert said(world, again) == SinkReport(3, True)
+        assert next_sink_report(world, again) == SinkReport(3, True)
         again.close()
 
-    def test_who_comes_later_fences_who_was_there(self, world: World) -> None:
-        """The first one's batch does not land; it begins again, at the tail that the second one left."""
+    def test_a_new_sink_fences_the_previous_one(self, world: World) -> None:
+        """The first sink's batch is not written, and that sink restarts at the tail that the second one left."""
         topic = world.topic(1)
         first = world.sink(topic)
-        said(world, first)
+        next_sink_report(world, first)
         second = world.sink(topic)
-        said(world, second)
-        second.submit(outs(1, 2))
-        said(world, second)
-        first.submit(outs(1, 2))
-        assert said(world, first) == SinkReport(2, True)
+        next_sink_report(world, second)
+        second.submit(numbered_records(1, 2))
+        next_sink_report(world, second)
+        first.submit(numbered_records(1, 2))
+        assert next_sink_report(world, first) == SinkReport(2, True)
         first.close()
         second.close()
 
-    def test_who_stands_before_what_retention_left_is_told_so(self, world: World) -> None:
-        """Nobody jumps: what was not read is lost, and that has a name."""
+    def test_reading_below_the_retained_range_raises_a_fault(self, world: World) -> None:
+        """A reader never skips deleted records silently. It raises a specific fault."""
         topic = world.topic(1)
         fill(world, topic, [(None, b"%d" % number) for number in range(6)])
-        behind, member = world.reader(topic, {0: 4}), world.member(topic)
+        behind = world.reader(topic, {0: 4})
+        member = world.member(topic)
         rows = read(world, member, 2)
         member.commit([(rows[0].place, 2)])
         member.close()
@@ -254,7 +255,7 @@ class KafkaConformance:
         for reader in (behind, late, member):
             reader.close()
 
-    def test_a_group_that_never_read_begins_where_the_topic_does(self, world: World) -> None:
+    def test_a_new_group_starts_at_the_first_retained_offset(self, world: World) -> None:
         topic = world.topic(1)
         fill(world, topic, [(None, b"%d" % number) for number in range(6)])
         world.retire(topic, 4)
@@ -262,13 +263,13 @@ class KafkaConformance:
         assert [raw.record.offset for raw in read(world, member, 2)] == [4, 5]
         member.close()
 
-    def test_the_cleaner_leaves_the_last_value_of_each_key_where_it_lay(self, world: World) -> None:
+    def test_compaction_keeps_the_last_value_of_each_key_at_its_offset(self, world: World) -> None:
         topic = world.compacted()
         rows = [(b"a", b"1"), (b"b", b"1"), (b"a", b"2"), (b"c", b"1"), (b"b", None), (b"a", b"3"), (b"d", b"0")]
         fill(world, topic, rows)
 
         def left() -> list[Record]:
-            """What the cleaner has left, once no key comes twice; the last one keeps it going."""
+            """The records after compaction, or [] while a key has duplicates. The final key `d` is excluded."""
             world.compact(topic)
             reader = world.reader(topic, {0: 0})
             found: list[Record] = []
@@ -282,7 +283,7 @@ class KafkaConformance:
         assert [row for row in found if row[2]] == [(3, b"c", b"1"), (5, b"a", b"3")]
         assert [row for row in found if not row[2]] in ([], [(4, b"b", None)])
 
-    def test_who_has_read_what_is_lost_stops_by_name(self, world: World) -> None:
+    def test_a_reader_past_a_truncation_raises_a_fault(self, world: World) -> None:
         topic = world.topic(1)
         fill(world, topic, [(None, b"%d" % number) for number in range(5)])
         reader = world.reader(topic, {0: 0})

@@ -1,7 +1,7 @@
-"""Other programs of the same Kafka, as processes of a test: its own test tools, MirrorMaker 2, Kafka Streams.
+"""Runs other programs of the Kafka distribution in tests: its test tools, MirrorMaker 2 and Kafka Streams.
 
 Their jars are locked in `jars/` beside this file (by `python -m finality.lab.stack.install.lock COORDINATES…`), and
-kept in the cache of the broker's.
+cached with the broker's jars.
 
 | lock | coordinates |
 | --- | --- |
@@ -26,7 +26,7 @@ _LOCKS = Path(__file__).with_name("jars")
 
 
 def jars_of(*locks: str) -> list[Path]:
-    """The broker's jars and those of the locks named; fetched once."""
+    """The broker's jars and those of the given lock files. They are downloaded once."""
     lock = load_lock([_LOCKS / f"{name}.toml" for name in locks])
     return JarCache(cache_folders(os.environ), lock, local_repository(os.environ), print).provide()
 

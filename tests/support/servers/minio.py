@@ -23,7 +23,10 @@ from support.waiting import until
 __all__ = ["minio_program", "running_minio"]
 
 _PACKAGE = "minio-server=2025.01.20.14.49.07"
-_USER, _PASSWORD, _REGION, _BUCKET = "archiver", "a-password-for-tests", "us-east-1", "audit"
+_USER = "archiver"
+_PASSWORD = "a-password-for-tests"
+_REGION = "us-east-1"
+_BUCKET = "audit"
 
 
 @machine_lock("minio")

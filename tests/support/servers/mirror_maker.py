@@ -16,7 +16,7 @@ _MAIN = "org.apache.kafka.connect.mirror.MirrorMaker"
 
 
 def mirror_properties(source: str, target: str, namespace: str) -> str:
-    """The properties that the document shows, with these addresses, for brokers that stand alone."""
+    """The properties from the manual, with these addresses and adapted to single-broker clusters."""
     shown = re.search(r"```properties\n(.+?)```", (ROOT / "docs/recover/MIRROR.md").read_text("utf-8"), re.S)
     assert shown is not None
     text = shown[1]

@@ -31,10 +31,12 @@ class Postgres:
             install_packages(["postgresql"])
         self._programs = max(_INSTALLED.glob("*/bin/initdb")).parent
         self._folder = folder = Path(tempfile.mkdtemp(prefix="finality-database-"))
-        self._daemons, self._data = Daemons(folder, {"PATH": os.defpath, "LC_ALL": "C"}), folder / "data"
+        self._daemons = Daemons(folder, {"PATH": os.defpath, "LC_ALL": "C"})
+        self._data = folder / "data"
         with socket.create_server((host, 0)) as probe:
             port = probe.getsockname()[1]
-        self.url, self.password = f"postgresql://finality@{host}:{port}/postgres", secrets.token_hex(12)
+        self.url = f"postgresql://finality@{host}:{port}/postgres"
+        self.password = secrets.token_hex(12)
         self._options = ("-h", host, "-p", str(port), "-k", folder, *options)
         if _USER:
             os.chown(folder, 65534, 65534)
@@ -60,7 +62,7 @@ class Postgres:
 
     @contextmanager
     def frozen(self):
-        """The server keeps its connections open, and answers nothing."""
+        """Suspend the server, which keeps its connections open but does not respond."""
         pids = [int((self._data / "postmaster.pid").read_text().split()[0])]
         os.kill(pids[0], signal.SIGSTOP)
         pids += map(int, Path(f"/proc/{pids[0]}/task/{pids[0]}/children").read_text().split())

@@ -1,6 +1,6 @@
-"""A real Prometheus with the project's alert rules, in which a minute lasts a second.
+"""A real Prometheus with the project's alert rules, sped up so that a minute lasts a second.
 
-Debian's package is fetched where the machine has none; nothing is installed, and apt checks its signature.
+If the machine has no Prometheus, Debian's package is unpacked without being installed. apt checks its signature.
 """
 
 from __future__ import annotations
@@ -44,7 +44,8 @@ def _fetched() -> Path:
         folder.mkdir()
         get = ["apt-get", "-qq", "download", "prometheus"]
         if subprocess.run(get, cwd=folder, check=False, capture_output=True).returncode:
-            subprocess.run(["apt-get", "-qq", "update"], check=True, capture_output=True)  # a fresh machine knows none
+            # A new machine has no package lists.
+            subprocess.run(["apt-get", "-qq", "update"], check=True, capture_output=True)
             subprocess.run(get, cwd=folder, check=True, capture_output=True)
         subprocess.run(["dpkg", "-x", str(next(folder.glob("*.deb"))), str(folder)], check=True)
         (folder / "whole").touch()
@@ -52,13 +53,13 @@ def _fetched() -> Path:
 
 
 def hurried(rules: str) -> str:
-    """The rules with seconds for minutes, and a tenth of each bound that is given in seconds."""
+    """Speed up the rules: minutes become seconds, and thresholds in seconds are divided by ten."""
     rules = re.sub(r"\b(\d+)m\b", r"\1s", rules)
     return re.sub(r"(_seconds\) > )(\d+)", lambda found: f"{found[1]}{int(found[2]) / 10:g}", rules)
 
 
 class Prometheus:
-    """See the module's head. ports: of services, by a name for each; more can be added while it runs."""
+    """A Prometheus process. `watch` changes its scrape targets while it runs."""
 
     def __init__(self, folder: Path) -> None:
         self._folder = folder
@@ -82,7 +83,7 @@ class Prometheus:
         self._process.kill()
 
     def watch(self, ports: Mapping[str, int], but: Iterable[str] = ()) -> None:
-        """Watch these services, too, and some no longer."""
+        """Add scrape targets, given as ports by name, and remove those listed in `but`."""
         self._targets = {name: port for name, port in {**self._targets, **ports}.items() if name not in set(but)}
         rows = [
             {"targets": [f"127.0.0.1:{port}"], "labels": {"instance": name}} for name, port in self._targets.items()
@@ -92,25 +93,25 @@ class Prometheus:
         new.rename(self._folder / "targets.json")
 
     def firing(self) -> set[tuple[str, str]]:
-        """Alerts that fire: name, and what tells them apart: an instance, a state, or nothing."""
+        """The firing alerts. Each is a name with its state label, or else its instance label, or else ""."""
         return {
             (row["labels"]["alertname"], row["labels"].get("state") or row["labels"].get("instance", ""))
-            for row in self._ask("alerts")["alerts"]
+            for row in self._get("alerts")["alerts"]
             if row["state"] == "firing"
         }
 
     def query(self, text: str) -> list[Any]:
-        """What an expression comes to."""
-        rows: list[Any] = self._ask("query?" + urllib.parse.urlencode({"query": text}))["result"]
+        """The result of a PromQL expression."""
+        rows: list[Any] = self._get("query?" + urllib.parse.urlencode({"query": text}))["result"]
         return rows
 
-    def _ask(self, path: str) -> Any:
+    def _get(self, path: str) -> Any:
         with urllib.request.urlopen(f"http://127.0.0.1:{self._port}/api/v1/{path}", timeout=60) as answer:
             return json.load(answer)["data"]
 
     def _is_ready(self) -> bool:
         assert self._process.code is None, str(self._process)
         try:
-            return bool(self._ask("rules")["groups"])
+            return bool(self._get("rules")["groups"])
         except OSError:
             return False

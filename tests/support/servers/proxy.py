@@ -1,5 +1,4 @@
-"""What tests add to the proxy of the lab: a schedule of faults from a seed, so that a failing run can be had again, and
-a long line."""
+"""Additions to the lab's proxy: a seeded fault schedule that makes failures reproducible, and a high-latency link."""
 
 from __future__ import annotations
 
@@ -10,32 +9,32 @@ from typing import NamedTuple
 
 from finality.lab.proxy import FaultProxy, Mode, Pair
 
-__all__ = ["Distance", "FaultProxy", "Mode", "Pair", "Schedule", "Turn"]
+__all__ = ["FaultPeriod", "FaultProxy", "LatencyProxy", "Mode", "Pair", "Schedule"]
 
 
-class Turn(NamedTuple):
-    """A mode for so many seconds."""
+class FaultPeriod(NamedTuple):
+    """A proxy mode and its duration."""
 
     mode: Mode
     seconds: float
 
 
 class Schedule:
-    """An endless run of turns, the same for the same seed: a fault, then calm, and so on."""
+    """An endless, seeded sequence of periods that alternate between a fault and normal operation."""
 
     def __init__(self, seed: int, longest_s: float = 1.0) -> None:
         self._chance = random.Random(seed)
         self._longest_s = longest_s
 
-    def __iter__(self) -> Iterator[Turn]:
+    def __iter__(self) -> Iterator[FaultPeriod]:
         faults = [mode for mode in Mode if mode is not Mode.CALM]
         while True:
-            yield Turn(self._chance.choice(faults), self._chance.uniform(0.05, self._longest_s))
-            yield Turn(Mode.CALM, self._chance.uniform(0.05, self._longest_s))
+            yield FaultPeriod(self._chance.choice(faults), self._chance.uniform(0.05, self._longest_s))
+            yield FaultPeriod(Mode.CALM, self._chance.uniform(0.05, self._longest_s))
 
 
-class Distance(FaultProxy):
-    """A long line: everything arrives `delay_s` later, however much is on its way."""
+class LatencyProxy(FaultProxy):
+    """A high-latency link: all data arrives `delay_s` later, however much is in flight."""
 
     async def _pump(
         self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter, pair: Pair, is_answer: bool

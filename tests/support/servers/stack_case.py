@@ -1,4 +1,4 @@
-"""What the tests of the local stack have in common: a folder to work in, the command, and a look at what runs."""
+"""Shared helpers for the tests of the local stack: a working folder, the command, and its running processes."""
 
 from __future__ import annotations
 
@@ -18,11 +18,11 @@ from finality.lab.stack.server_process import recorded
 
 PATIENCE_S = 300.0
 TOOL = [sys.executable, "-c", "from finality.cli.main import run; run()", "stack"]
-NARROW = ["/bin/sh", "-c", "trap '' XFSZ; ulimit -f 4; exec \"$@\"", "sh"]  # files of 2 or 4 KiB, no more
+LIMIT_FILE_SIZE = ["/bin/sh", "-c", "trap '' XFSZ; ulimit -f 4; exec \"$@\"", "sh"]  # This limits files to 2 or 4 KiB.
 
 
 class Folder:
-    """A working folder of the command, and what runs in it."""
+    """A working folder for `finality stack`, with the stacks that run in it."""
 
     def __init__(self, path: Path) -> None:
         self.path = path
@@ -36,7 +36,7 @@ class Folder:
         environment = {**os.environ, **changes}
         environment.pop("FINALITY_CONFIG", None)
         return subprocess.Popen(
-            [*(NARROW if narrow else ()), *TOOL, *words],
+            [*(LIMIT_FILE_SIZE if narrow else ()), *TOOL, *words],
             cwd=self.path,
             env=environment,
             text=True,
@@ -51,7 +51,7 @@ class Folder:
         return out, err
 
     def failure(self, *words: str, code: int, narrow: bool = False, **changes: str) -> str:
-        """The one line of a command that fails; checks that it is one, without a trace, and that nothing runs."""
+        """Run a command that must fail with one error line, no traceback and no process left. Return that line."""
         _, err = self.run(*words, code=code, narrow=narrow, **changes)
         assert "Traceback" not in err
         last = [line for line in err.splitlines() if line.startswith("finality: ")]
@@ -71,7 +71,7 @@ class Folder:
 
 @pytest.fixture
 def folder(tmp_path: Path) -> Iterator[Folder]:
-    """A folder of its own; whatever runs in it at the end is ended."""
+    """A new working folder. Any stack in it is stopped and deleted after the test."""
     made = Folder(tmp_path)
     yield made
     for home in made.stacks.glob("*/"):
@@ -79,12 +79,12 @@ def folder(tmp_path: Path) -> Iterator[Folder]:
 
 
 def alive(pid: int) -> bool:
-    """Whether a process of that number runs; one that only waits for its parent does not."""
+    """Whether the process with this ID is running. A zombie does not count."""
     state = subprocess.run(["ps", "-o", "stat=", "-p", str(pid)], capture_output=True, text=True, check=False).stdout
     return bool(state.strip()) and not state.startswith("Z")
 
 
 def warm_cache() -> Path:
-    """The folder of jars that this machine uses, filled if it was not."""
+    """This machine's jar cache, which is filled first if necessary."""
     JarCache(cache_folders(os.environ), load_lock(), local_repository(os.environ), lambda line: None).provide()
     return next(folder for folder in cache_folders(os.environ) if folder.exists())

@@ -24,7 +24,7 @@ from support.servers.kafka_case import KafkaCase
 VARIABLE = "FINALITY_TEST_STACK"
 SESSION_TIMEOUT_MS = 3_000  # a killed broker is noticed after this
 FEW_THREADS = {"num.network.threads": "1", "num.io.threads": "2"}  # Fewer threads keep the CPU caches warm.
-DEADLINE_S = 180.0  # for a start: the machine may be busy with other things
+DEADLINE_S = 180.0  # for starting a stack on a busy machine
 
 
 @contextmanager
@@ -40,7 +40,7 @@ def running_stack(name: str, brokers: int) -> Iterator[Stack]:
             session_timeout_ms=SESSION_TIMEOUT_MS,
             overrides=FEW_THREADS,
             deadline_s=DEADLINE_S,
-            tied=not given,  # a test run that is killed takes its stacks along
+            tied=not given,  # The stacks die with the test process.
         )
         try:
             yield stack

@@ -14,14 +14,14 @@ from serve.conftest import Starter
 from serve.served import Served, write_config
 from support.command import finality
 from support.systems.daemons import Daemons
-from support.waiting import PATIENCE_S, until
+from support.waiting import TIMEOUT_S, until
 
 __all__ = ["ActingSite"]
 
-Box = dict[str, Any]
+JsonObject = dict[str, Any]
 
 
-def _document(kind: str, name: str, spec: Box) -> str:
+def _document(kind: str, name: str, spec: JsonObject) -> str:
     return json.dumps({"apiVersion": "finality.dev/v1alpha1", "kind": kind, "metadata": {"name": name}, "spec": spec})
 
 
@@ -31,7 +31,12 @@ class ActingSite:
     served: Served
 
     def __init__(
-        self, stack: Stack, folder: Path, tables: str, actions: Mapping[str, Box], sites: tuple[str, ...] = ("primary",)
+        self,
+        stack: Stack,
+        folder: Path,
+        tables: str,
+        actions: Mapping[str, JsonObject],
+        sites: tuple[str, ...] = ("primary",),
     ) -> None:
         self.folder = folder
         self.config = write_config(folder, stack, sites, tables)
@@ -41,7 +46,7 @@ class ActingSite:
             (folder / "actions" / f"{name}.json").write_text(_document("Action", name, spec))
 
     def start(self, serve: Starter, *words: str) -> None:
-        """Start the primary site, and wait until its API answers."""
+        """Start the primary site, and wait until its API responds."""
         self.served = serve(self.config, *words)
         until(lambda: self.served.get("jobs"), lambda: f"the API of {self.served.process}")
 
@@ -56,14 +61,14 @@ class ActingSite:
         assert done.code == 0, done.err
         return done.out
 
-    def contract(self, name: str, selector: Box, action: str, **more: Any) -> None:
+    def contract(self, name: str, selector: JsonObject, action: str, **more: Any) -> None:
         """Apply a contract that requests the action up to twice."""
         rule = {"on": "VIOLATED", "action": action, "budget": 2, "backoff": "0s", "expires": "10m"}
         spec = {"selector": selector, "settle": "none", "compensations": [rule], **more}
         (self.folder / "contract.json").write_text(_document("StatefulJob", name, spec))
         self.command("contracts", "apply", "contract.json")
 
-    def requests(self, key: str) -> list[Box]:
+    def requests(self, key: str) -> list[JsonObject]:
         """The action requests of a job, oldest first."""
         return json.loads(self.command("actions", "list", "--job", key, "--json"))["orders"][::-1]
 
@@ -71,14 +76,14 @@ class ActingSite:
         """Wait until the job has exactly these requests."""
         until(lambda: tuple(row["state"] for row in self.requests(key)) == states, lambda: str(self.requests(key)))
 
-    def ends(self, key: str, outcome: str, attempts: int, patience_s: float = PATIENCE_S) -> Box:
+    def ends(self, key: str, outcome: str, attempts: int, patience_s: float = TIMEOUT_S) -> JsonObject:
         """Wait until the job has this outcome and this many attempts. Returns its last entry that has an outcome."""
 
-        def last() -> Box:
+        def last() -> JsonObject:
             entries = self.served.get(f"jobs/{key}/history") or []
             return next((row["entry"] for row in reversed(entries) if "outcome" in row["entry"]), {})
 
-        def has_ended() -> Box | None:
+        def has_ended() -> JsonObject | None:
             entry = last()
             return entry if (entry.get("outcome"), entry.get("attempts")) == (outcome, attempts) else None
 

@@ -26,7 +26,8 @@ _AT = "2026-05-04T03:02:01Z"
 
 def workflow(number: int, steps: int, done: int = 0, version: int = 1) -> Box:
     """A running workflow whose first `done` steps have succeeded. A step takes about 1.2 KB."""
-    name, nodes = f"flow-{number}", {}
+    name = f"flow-{number}"
+    nodes = {}
     for step in range(steps):
         parameters = [{"name": f"parameter-{n}", "value": f"s3://bucket/{name}/{step}/part-{n}"} for n in range(14)]
         node = {"id": f"{name}-{step}", "displayName": f"step-{step}", "type": "Pod", "startedAt": _AT}
@@ -42,14 +43,16 @@ class _Handler(BaseHTTPRequestHandler):
     server: ArgoApi
 
     def do_GET(self) -> None:
-        url, api = urlsplit(self.path), self.server
+        url = urlsplit(self.path)
+        api = self.server
         query = dict(parse_qsl(url.query))
         self.send_response(200)
         self.end_headers()
         if "watch" in query:
             api.closing.wait()
             return
-        first, total = int(query.get("continue", 0)), api.count if url.path == WORKFLOWS else 0
+        first = int(query.get("continue", 0))
+        total = api.count if url.path == WORKFLOWS else 0
         end = min(first + int(query.get("limit", total)), total)
         metadata = {"resourceVersion": "1", "continue": str(end) if end < total else ""}
         with suppress(ConnectionError):  # The client hangs up on a page that is too large.
@@ -99,7 +102,8 @@ def collecting(
         lists = {f"{kind}s": [{"name": "c", kind: entry}] for kind, entry in parts.items()}
         (folder / "kubeconfig").write_text(json.dumps({"current-context": "c", **lists}))
         (folder / "finality.toml").write_text('[sites.unused]\nkafka = {"bootstrap.servers" = "unused.invalid:9092"}\n')
-        context, client = load_context(str(folder / "finality.toml")), Client(login_of(str(folder / "kubeconfig"), ""))
+        context = load_context(str(folder / "finality.toml"))
+        client = Client(login_of(str(folder / "kubeconfig"), ""))
         opened.callback(client.close)
         yield (
             context,

@@ -15,22 +15,23 @@ from support.web.raw_servers import Received, response
 
 __all__ = ["GitHubApi", "GitLabApi", "JenkinsApi"]
 
-Box = dict[str, Any]
+JsonObject = dict[str, Any]
 
 
 def _json(document: object, *headers: str) -> list[bytes]:
     return response(404, b"{}") if document is None else response(200, json.dumps(document).encode(), *headers)
 
 
-def _asked(request: Received) -> tuple[str, dict[str, str]]:
+def _path_and_query(request: Received) -> tuple[str, dict[str, str]]:
     parts = urlsplit(request.target)
     return parts.path, dict(parse_qsl(parts.query))
 
 
-def _page(request: Received, rows: list[Box]) -> tuple[list[Box], list[str]]:
+def _page(request: Received, rows: list[JsonObject]) -> tuple[list[JsonObject], list[str]]:
     """The requested page and its Link header."""
-    path, query = _asked(request)
-    size, page = min(int(query.get("per_page", 20)), 100), int(query.get("page", 1))
+    path, query = _path_and_query(request)
+    size = min(int(query.get("per_page", 20)), 100)
+    page = int(query.get("page", 1))
     url = f"http://{request.headers['host']}{path}?"
     link = f'Link: <{url}page=1>; rel="first", <{url}{urlencode(query | {"page": page + 1})}>; rel="next"'
     return rows[(page - 1) * size : page * size], [link] if page * size < len(rows) else []
@@ -40,9 +41,9 @@ class GitHubApi:
     """The repository acme/shop. unindexed: runs that a filtered listing omits. charged: responses other than 304."""
 
     def __init__(self) -> None:
-        self.runs: dict[int, Box] = {}
-        self.jobs: list[Box] = []
-        self.workflows: dict[int, Box] = {}
+        self.runs: dict[int, JsonObject] = {}
+        self.jobs: list[JsonObject] = []
+        self.workflows: dict[int, JsonObject] = {}
         self.unindexed: set[int] = set()
         self.charged = 0
 
@@ -54,7 +55,7 @@ class GitHubApi:
         return self._answer(request, f"ETag: {etag}")
 
     def _answer(self, request: Received, etag: str) -> list[bytes]:
-        path, query = _asked(request)
+        path, query = _path_and_query(request)
         if workflow := re.fullmatch(r"/repos/acme/shop/actions/workflows/(\d+)", path):
             return _json(self.workflows.get(int(workflow[1])), etag)
         match = re.fullmatch(r"/repos/acme/shop/actions/runs(?:/(\d+)(/jobs)?)?", path)
@@ -77,12 +78,12 @@ class GitLabApi:
     """The project acme/data/etl. jobs: by pipeline."""
 
     def __init__(self) -> None:
-        self.pipelines: dict[int, Box] = {}
-        self.jobs: dict[int, list[Box]] = {}
-        self.merge_requests: dict[int, Box] = {}
+        self.pipelines: dict[int, JsonObject] = {}
+        self.jobs: dict[int, list[JsonObject]] = {}
+        self.merge_requests: dict[int, JsonObject] = {}
 
     def __call__(self, request: Received) -> list[bytes]:
-        path, query = _asked(request)
+        path, query = _path_and_query(request)
         if asked := re.fullmatch(r"/api/v4/projects/acme%2Fdata%2Fetl/merge_requests/(\d+)", path):
             return _json(self.merge_requests.get(int(asked[1])))
         match = re.fullmatch(r"/api/v4/projects/acme%2Fdata%2Fetl/pipelines(?:/(\d+)(/jobs)?)?", path)
@@ -107,10 +108,10 @@ class JenkinsApi:
     """builds: by the full name of their job, the oldest first."""
 
     def __init__(self) -> None:
-        self.builds: dict[str, list[Box]] = {}
+        self.builds: dict[str, list[JsonObject]] = {}
 
     def __call__(self, request: Received) -> list[bytes]:
-        path, query = _asked(request)
+        path, query = _path_and_query(request)
         match = re.fullmatch(r"/((?:job/[^/]+/)*)(?:(\d+)/)?api/json", path)
         assert match is not None
         name = "/".join(map(unquote, match[1].split("/")[1::2]))
@@ -120,7 +121,7 @@ class JenkinsApi:
             return _json({"allBuilds": self.builds[name][::-1][int(span[1]) : int(span[2])]})
         return _json(self._item(name))
 
-    def _item(self, name: str) -> Box | None:
+    def _item(self, name: str) -> JsonObject | None:
         own = {"name": name.rpartition("/")[2]}
         if name in self.builds:
             return own | {"lastBuild": self.builds[name][-1] if self.builds[name] else None}

@@ -9,7 +9,7 @@ from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
 
-from support.waiting import PATIENCE_S, until
+from support.waiting import TIMEOUT_S, until
 
 __all__ = ["Daemons"]
 
@@ -27,7 +27,7 @@ class Daemons:
         name: str,
         command: Sequence[str | Path],
         is_ready: Callable[[], object] = lambda: True,
-        patience_s: float = PATIENCE_S,
+        patience_s: float = TIMEOUT_S,
     ) -> None:
         """Start a process and wait until it is ready. Fails with its log if it exits first."""
         with (self._folder / f"{name}.out").open("ab") as output:

@@ -27,10 +27,10 @@ __all__ = ["Cluster", "job_manifest", "running_cluster"]
 
 _ADMIN = "a-token-for-the-administrator"
 _CONTROLLERS = "job,cronjob,ttl-after-finished,garbagecollector,serviceaccount,namespace"
-Box = dict[str, Any]
+JsonObject = dict[str, Any]
 
 
-def job_manifest(name: str, labels: Box | None = None, restart: str = "Never", **spec: Any) -> Box:
+def job_manifest(name: str, labels: JsonObject | None = None, restart: str = "Never", **spec: Any) -> JsonObject:
     """A Job with one container. spec: further fields, by Kubernetes' names."""
     pod = {"restartPolicy": restart, "containers": [{"name": "work", "image": "example.invalid/work:1"}]}
     metadata = {"name": name, "labels": labels or {}}
@@ -42,10 +42,12 @@ class Cluster:
     """url, ca_file: of the API server. kubeconfig: the administrator's. http: a client with that login."""
 
     def __init__(self, folder: Path, flags: tuple[str, ...], host: str = "127.0.0.1", port: int = 0) -> None:
-        self.folder, self.authority = folder, Authority(folder, "cluster-ca")
+        self.folder = folder
+        self.authority = Authority(folder, "cluster-ca")
         self._etcd, self._peer, free = choose_ports(3)
         port = port or free
-        self.url, self.ca_file = f"https://{host}:{port}", self.authority.file
+        self.url = f"https://{host}:{port}"
+        self.ca_file = self.authority.file
         self.kubeconfig = self.write_kubeconfig("admin", {"token": _ADMIN})
         self._servers = conda_programs("kubernetes-server", "1.34")
         self._daemons = Daemons(folder, clean_variables())
@@ -59,7 +61,8 @@ class Cluster:
             *(f"--service-account-issuer={self.url}", f"--service-account-key-file={cert}"),
             *(f"--service-account-signing-key-file={key}", *flags),
         ]
-        login, trusted = {"Authorization": f"Bearer {_ADMIN}"}, ssl.create_default_context(cafile=self.ca_file)
+        login = {"Authorization": f"Bearer {_ADMIN}"}
+        trusted = ssl.create_default_context(cafile=self.ca_file)
         self.http = httpx.Client(base_url=self.url, verify=trusted, headers=login, trust_env=False, timeout=60)
 
     def start(self, controllers: str = _CONTROLLERS) -> None:
@@ -89,7 +92,7 @@ class Cluster:
         """Kill the API server, which loses its history of changes."""
         self._daemons.stop("api", signal.SIGKILL)
 
-    def write_kubeconfig(self, name: str, user: Box) -> Path:
+    def write_kubeconfig(self, name: str, user: JsonObject) -> Path:
         """A kubeconfig with this entry for its user."""
         cluster = {"server": self.url, "certificate-authority": str(self.ca_file)}
         parts = {"cluster": cluster, "user": user, "context": {"cluster": "test", "user": "test"}}
@@ -106,7 +109,7 @@ class Cluster:
         assert done.returncode == code, done.stderr
         return done.stdout + done.stderr
 
-    def ask(self, method: str, path: str, body: Box | None = None) -> Box:
+    def ask(self, method: str, path: str, body: JsonObject | None = None) -> JsonObject:
         """One request that must succeed. PATCH sends a merge patch."""
         media = "application/merge-patch+json" if method == "PATCH" else "application/json"
         answer = self.http.request(method, path, json=body, headers={"Content-Type": media})
@@ -124,13 +127,13 @@ class Cluster:
         path = f"/api/v1/namespaces/{namespace}/serviceaccounts/{account}/token"
         return self.ask("POST", path, {"spec": {}})["status"]["token"]
 
-    def open_pods(self, namespace: str, job: str = "", count: int = 1) -> list[Box]:
+    def open_pods(self, namespace: str, job: str = "", count: int = 1) -> list[JsonObject]:
         """Wait for that many Pods that have not ended, of one Job or of all."""
         path = f"/api/v1/namespaces/{namespace}/pods?fieldSelector=status.phase!=Failed,status.phase!=Succeeded"
         path += f"&labelSelector=job-name={job}" if job else ""
         return until(lambda: len(found := self.ask("GET", path)["items"]) >= count and found, f"Pods of {job}")
 
-    def set_pod(self, pod: Box, phase: str, state: Box, restarts: int = 0) -> None:
+    def set_pod(self, pod: JsonObject, phase: str, state: JsonObject, restarts: int = 0) -> None:
         """Report the status of a Pod as a kubelet would."""
         container = pod["spec"]["containers"][0]
         row = {"name": container["name"], "image": container["image"], "imageID": "", "ready": False}
@@ -138,7 +141,7 @@ class Cluster:
         path = f"/api/v1/namespaces/{pod['metadata']['namespace']}/pods/{pod['metadata']['name']}/status"
         self.ask("PATCH", path, {"status": status})
 
-    def end_pod(self, pod: Box, code: int, reason: str = "", message: str = "", restarts: int = 0) -> None:
+    def end_pod(self, pod: JsonObject, code: int, reason: str = "", message: str = "", restarts: int = 0) -> None:
         """End a Pod's container with an exit code."""
         now = datetime.now(UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
         ended = {"exitCode": code, "reason": reason or ("Error" if code else "Completed"), "message": message}

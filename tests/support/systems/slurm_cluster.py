@@ -115,7 +115,8 @@ class SlurmCluster:
     def start(self) -> None:
         """Write the configuration and start all daemons."""
         controller, node, accounting, database = choose_ports(4)
-        password, host = secrets.token_hex(12), socket.gethostname().partition(".")[0]
+        password = secrets.token_hex(12)
+        host = socket.gethostname().partition(".")[0]
         ports = {"controller": controller, "node": node, "accounting": accounting, "database": database}
         values = {"name": self.name, "host": host, "folder": self.folder, "password": password, **ports}
         self.conf.write_text(_SLURM_CONF.format(**values))

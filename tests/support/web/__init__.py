@@ -1,1 +1,1 @@
-"""Servers of the tests that speak HTTP, and the browser."""
+"""HTTP servers for tests, and the browser."""

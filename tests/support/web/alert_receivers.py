@@ -1,8 +1,9 @@
-"""Receivers of alerts on this machine, each by the rules in its provider's documents: what it refuses, and what it
-counts as the same alert. The product's files of the same names say where those rules stand.
+"""Local alert receivers that follow their providers' documented rules for rejecting and deduplicating alerts.
 
-A fault that is due comes before or after the request was taken: a status, with `Retry-After` where one is named, or
-silence, which lasts until `release` is called.
+The product's modules for the same receivers cite that documentation.
+
+A queued fault applies either before or after the request is processed. It returns a status, optionally with
+`Retry-After`, or it withholds the response until `release` is called.
 """
 
 from __future__ import annotations
@@ -35,7 +36,7 @@ _LABEL = re.compile(r"[a-zA-Z_][a-zA-Z0-9_]*")
 
 
 class Fault(NamedTuple):
-    """status: 0 = no answer. taken: the request counts all the same. after: `Retry-After`, "" = without."""
+    """status: 0 withholds the response. taken: the request is still processed. after: `Retry-After`, if not empty."""
 
     status: int
     taken: bool = False
@@ -43,8 +44,8 @@ class Fault(NamedTuple):
     location: str = ""
 
 
-class Refused(Exception):
-    """status, text: the answer."""
+class RequestRejected(Exception):
+    """The status and the text of an error response."""
 
     def __init__(self, status: int, text: str) -> None:
         super().__init__(text)
@@ -53,7 +54,7 @@ class Refused(Exception):
 
 
 class Receiver:
-    """told: (opened or resolved, id) for each thing that a person is told. now: ms UTC, moved by the test."""
+    """told: ("opened" or "resolved", ID) for each notification that a user gets. clock: returns ms UTC."""
 
     ok = (200, "ok")
 
@@ -72,11 +73,11 @@ class Receiver:
         Thread(target=self._server.serve_forever, args=(0.02,), daemon=True).start()
 
     def take(self, body: bytes, headers: Any) -> None:
-        """What this kind of receiver does with a request. Raises `Refused`."""
+        """Process a request as this kind of receiver does. Raises `RequestRejected`."""
         raise NotImplementedError
 
     def release(self) -> None:
-        """End all silence."""
+        """Release all requests whose response is being withheld."""
         self._free.set()
 
     def close(self) -> None:
@@ -93,7 +94,7 @@ class Receiver:
                 return fault.status, "not now", fault
             try:
                 self.take(body, headers)
-            except Refused as refused:
+            except RequestRejected as refused:
                 return refused.status, refused.text, None
             self.bodies.append(json.loads(body))
             return (*self.ok, None) if fault is None else (fault.status, "taken, but", fault)
@@ -120,13 +121,13 @@ class Receiver:
                 self.wfile.write(text.encode())
 
             def log_message(self, *_: Any) -> None:
-                """Nobody reads it."""
+                """Suppress the request log."""
 
         return Handler
 
 
 class PagerDutyServer(Receiver):
-    """open: incidents by `dedup_key`. An event for an open one is noted there, and tells nobody anew."""
+    """open: the incidents by `dedup_key`. An event for an open incident is added to it without a notification."""
 
     ok = (202, '{"status": "success"}')
 
@@ -137,16 +138,17 @@ class PagerDutyServer(Receiver):
     def take(self, body: bytes, headers: Any) -> None:
         """See `Receiver`."""
         event = json.loads(body)
-        key, action = event.get("dedup_key", ""), event.get("event_action")
+        key = event.get("dedup_key", "")
+        action = event.get("event_action")
         if len(event.get("routing_key", "")) != 32 or action not in ("trigger", "resolve") or not 0 < len(key) <= 255:
-            raise Refused(400, f"Event object is invalid for {event.get('routing_key')}")
+            raise RequestRejected(400, f"Event object is invalid for {event.get('routing_key')}")
         if action == "trigger":
             payload = event.get("payload", {})
             severities = ("critical", "error", "warning", "info")
             if not 0 < len(payload.get("summary", "")) <= 1024 or not payload.get("source"):
-                raise Refused(400, "summary or source")
+                raise RequestRejected(400, "summary or source")
             if payload.get("severity") not in severities or any(not row["href"] for row in event.get("links", ())):
-                raise Refused(400, "severity or links")
+                raise RequestRejected(400, "severity or links")
             datetime.fromisoformat(payload["timestamp"])
             if key not in self.open:
                 self.told.append(("opened", key))
@@ -156,7 +158,7 @@ class PagerDutyServer(Receiver):
 
 
 class AlertmanagerServer(Receiver):
-    """ends: by labels, until when an alert counts as open, ms UTC."""
+    """ends: the time at which each open alert expires, in ms UTC, by labels."""
 
     def __init__(self, clock: Callable[[], int]) -> None:
         super().__init__(clock)
@@ -169,7 +171,7 @@ class AlertmanagerServer(Receiver):
             labels = alert["labels"]
             begin, end = (datetime.fromisoformat(alert[name]).timestamp() * 1000 for name in ("startsAt", "endsAt"))
             if not labels.get("alertname") or not all(map(_LABEL.fullmatch, labels)) or end < begin:
-                raise Refused(400, "invalid alert")
+                raise RequestRejected(400, "invalid alert")
             key = json.dumps(labels, sort_keys=True)
             if end > self.clock() and key not in self.ends:
                 self.told.append(("opened", key))
@@ -178,7 +180,7 @@ class AlertmanagerServer(Receiver):
         self.look()
 
     def look(self) -> None:
-        """Who was not heard of for long enough is resolved."""
+        """Resolve the alerts that have expired."""
         for key, end in list(self.ends.items()):
             if end <= self.clock():
                 del self.ends[key]
@@ -186,7 +188,7 @@ class AlertmanagerServer(Receiver):
 
 
 class SlackServer(Receiver):
-    """Takes one message a second. It knows no ids: each message is read by people. texts: as they see them."""
+    """Accepts one message per second and does not deduplicate. texts: the messages as users see them."""
 
     def __init__(self, clock: Callable[[], int]) -> None:
         super().__init__(clock)
@@ -197,9 +199,9 @@ class SlackServer(Receiver):
         """See `Receiver`."""
         text = json.loads(body).get("text", "")
         if not text:
-            raise Refused(400, "no_text")
+            raise RequestRejected(400, "no_text")
         if self.clock() - self._last < 1000:
-            raise Refused(429, "rate_limited")
+            raise RequestRejected(429, "rate_limited")
         self._last = self.clock()
         calls = re.findall(r"<([@!#][^>]*)>", text)
         assert not calls, f"it calls {calls}"
@@ -214,7 +216,7 @@ class SlackServer(Receiver):
 
 
 class TeamsServer(Receiver):
-    """Takes one Adaptive Card of at most 28 KB. texts: what people read."""
+    """Accepts one Adaptive Card of at most 28 KB. texts: the cards as users see them."""
 
     ok = (202, "")
 
@@ -227,9 +229,9 @@ class TeamsServer(Receiver):
         message = json.loads(body)
         (attachment,) = message["attachments"]
         if len(body) > 28_000:
-            raise Refused(413, "too large")
+            raise RequestRejected(413, "too large")
         if (message["type"], attachment["contentType"]) != ("message", "application/vnd.microsoft.card.adaptive"):
-            raise Refused(400, "not a card")
+            raise RequestRejected(400, "not a card")
         elements: list[Any] = []
         json.loads(body, object_hook=lambda element: elements.append(element) or element)
         assert {row["type"] for row in elements if "text" in row} == {"TextRun"}, "text that is read as Markdown"
@@ -240,7 +242,7 @@ class TeamsServer(Receiver):
 
 
 class WebhookServer(Receiver):
-    """Checks signatures, and takes each id once."""
+    """Checks signatures, and deduplicates by ID."""
 
     ok = (204, "")
 
@@ -250,12 +252,13 @@ class WebhookServer(Receiver):
 
     def take(self, body: bytes, headers: Any) -> None:
         """See `Receiver`."""
-        ident, second = headers["webhook-id"], headers["webhook-timestamp"]
+        ident = headers["webhook-id"]
+        second = headers["webhook-timestamp"]
         wanted = hmac.digest(b64decode(SECRET.removeprefix("whsec_")), f"{ident}.{second}.".encode() + body, sha256)
         if headers["webhook-signature"] != f"v1,{b64encode(wanted).decode()}" or "." in ident:
-            raise Refused(401, "no signature of ours")
+            raise RequestRejected(401, "no signature of ours")
         if abs(int(second) * 1000 - self.clock()) > 300_000 or len(body) >= 20_000:
-            raise Refused(400, "too old, or too long")
+            raise RequestRejected(400, "too old, or too long")
         if ident not in self.seen:
             self.seen.add(ident)
             event = json.loads(body)

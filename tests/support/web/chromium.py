@@ -1,4 +1,4 @@
-"""The browser in which pages are tried."""
+"""The browser that tests the pages."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ __all__ = ["chromium"]
 
 
 def chromium() -> str:
-    """Its path; it is installed where there is none."""
+    """The path of Chromium, which is installed if it is missing."""
     if not shutil.which("chromium"):
         install_packages(["chromium"])
     found = shutil.which("chromium")

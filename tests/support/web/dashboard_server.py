@@ -1,6 +1,6 @@
-"""Serves the dashboard's files with answers of the tests, to see the pages without Kafka.
+"""Serves the dashboard's files with stub API responses, so that the pages work without Kafka.
 
-By hand, to look at them: PYTHONPATH=tests python -m support.web.dashboard_server 8600
+To view them: PYTHONPATH=tests python -m support.web.dashboard_server 8600
 """
 
 from __future__ import annotations
@@ -17,17 +17,20 @@ from urllib.parse import unquote, urlsplit
 import msgspec
 
 from finality.api.pages import page_files
-from support.api.dashboard_answers import EMPTY, STRANGE_ANSWERS, USUAL
+from support.api.dashboard_answers import EMPTY, HOSTILE_RESPONSES, USUAL
 
 __all__ = ["DashboardServer"]
 
-CASES = {"usual": USUAL, "empty": EMPTY, "strange": STRANGE_ANSWERS}
+CASES = {"usual": USUAL, "empty": EMPTY, "strange": HOSTILE_RESPONSES}
 TOKEN = "the-token-of-this-test"
 
 
 class DashboardServer(ThreadingHTTPServer):
-    """See the module's head. `POST /control` changes what it says: {case}, {answers: {path: answer}}, {down: status},
-    {event: job}, {drop: true} ends the streams."""
+    """A stub server that `POST /control` reconfigures.
+
+    `{case}` selects a set of responses, `{answers: {path: response}}` overrides some, `{down: status}` makes requests
+    fail, `{event: job}` sends an event, and `{drop: true}` closes the event streams.
+    """
 
     daemon_threads = True
 
@@ -49,13 +52,14 @@ class DashboardServer(ThreadingHTTPServer):
 
     @property
     def address(self) -> str:
-        """Where pages find it."""
+        """The base URL."""
         return f"http://127.0.0.1:{self.server_port}"
 
     def control(self, wanted: Mapping[str, Any]) -> None:
-        """See the class."""
+        """Apply the body of a `POST /control` request."""
         if "case" in wanted:
-            self.answers, self.down = CASES[wanted["case"]], 0
+            self.answers = CASES[wanted["case"]]
+            self.down = 0
         self.answers = {**self.answers, **wanted.get("answers", {})}
         self.down = wanted.get("down", self.down)
         for stream in list(self.streams):
@@ -99,7 +103,7 @@ class _Handler(BaseHTTPRequestHandler):
             self._api(unquote(path.removeprefix("/api/v1")))
 
     def log_message(self, *_: object) -> None:
-        """Says nothing: the tests read what the browser says."""
+        """Suppress the request log. The tests read the browser's console instead."""
 
     def _api(self, path: str) -> None:
         if self.server.down:
@@ -140,7 +144,7 @@ class _Handler(BaseHTTPRequestHandler):
             while (event := events.get()) is not None:
                 self.wfile.write(b"event: job\ndata: " + msgspec.json.encode(event) + b"\n\n")
         except OSError:
-            pass  # the page was left
+            pass  # The browser has left the page.
         finally:
             self.server.streams.remove(events)
 

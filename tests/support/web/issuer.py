@@ -1,4 +1,4 @@
-"""An OpenID Connect issuer on loopback, with keys of its own that it may change, and a test's word on what it says."""
+"""An OpenID Connect issuer on loopback. A test can rotate its keys and choose the claims of its tokens."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ __all__ = ["LoopbackIssuer", "loopback_issuer"]
 
 
 class LoopbackIssuer:
-    """address: its name. asked: paths that were asked for. is_away: it answers 503."""
+    """address: the issuer's URL. asked: the requested paths. is_away: it responds with 503."""
 
     def __init__(self) -> None:
         self.address = ""
@@ -32,29 +32,29 @@ class LoopbackIssuer:
         self.new_key("first")
 
     def new_key(self, name: str) -> None:
-        """Take another key in place of those before."""
+        """Replace all signing keys with a new one."""
         self._keys = {name: ec.generate_private_key(ec.SECP256R1())}
 
     def token(self, **claims: Any) -> str:
-        """A token for `finality`, for an hour, by its key; None leaves a claim out."""
+        """A signed token for the audience `finality` that is valid for an hour. A claim set to None is omitted."""
         usual = {"iss": self.address, "aud": "finality", "sub": "ada", "exp": int(time.time()) + 3600}
         (name, key), *_ = self._keys.items()
-        said = {name: value for name, value in {**usual, **claims}.items() if value is not None}
-        return jwt.encode(said, key, "ES256", {"kid": name})
+        payload = {name: value for name, value in {**usual, **claims}.items() if value is not None}
+        return jwt.encode(payload, key, "ES256", {"kid": name})
 
-    def let_in(self, address: str, **claims: Any) -> tuple[str, str]:
-        """Somebody signs in at the page to which a browser was sent: the code, and the state that comes back."""
+    def sign_in(self, address: str, **claims: Any) -> tuple[str, str]:
+        """Sign a user in at the URL that the browser was redirected to. Return the code and the state."""
         asked = dict(parse_qsl(urlsplit(address).query))
         code = f"code-{len(self._codes)}"
         self._codes[code] = (asked, self.token(aud=asked["client_id"], nonce=asked["nonce"], **claims))
         return code, asked["state"]
 
-    def say_instead(self, code: str, **claims: Any) -> None:
-        """Give another token for a code."""
+    def replace_token(self, code: str, **claims: Any) -> None:
+        """Replace the token that a code is exchanged for."""
         self._codes[code] = (self._codes[code][0], self.token(**claims))
 
     def exchange(self, form: Mapping[str, str], login: str) -> dict[str, Any] | None:
-        """What a code is exchanged for, once, as RFC 6749 and 7636 have it; None: refused."""
+        """Exchange a code for a token, once, according to RFC 6749 and RFC 7636. Return None if it is rejected."""
         asked, token = self._codes.pop(form.get("code", ""), ({}, ""))
         digest = urlsafe_b64encode(sha256(form.get("code_verifier", "").encode()).digest()).rstrip(b"=").decode()
         same = (form.get("client_id"), form.get("redirect_uri"), digest, form.get("grant_type"), login) == (
@@ -67,7 +67,7 @@ class LoopbackIssuer:
         return {"id_token": token, "access_token": "opaque", "token_type": "Bearer"} if same else None
 
     def answer(self, path: str) -> dict[str, Any]:
-        """What it says at a path."""
+        """The response to a GET request for this path."""
         if path == "/.well-known/openid-configuration":
             places = {f"{name}_endpoint": f"{self.address}/{name}" for name in ("authorization", "token")}
             return {"issuer": self.address, "jwks_uri": f"{self.address}/keys", **places}
@@ -80,17 +80,17 @@ class LoopbackIssuer:
 
 @contextmanager
 def loopback_issuer() -> Iterator[LoopbackIssuer]:
-    """One that runs."""
+    """Yield a running issuer."""
     issuer = LoopbackIssuer()
 
     class Handler(BaseHTTPRequestHandler):
         def do_GET(self) -> None:
-            """Its description, or its keys."""
+            """Serve the discovery document or the keys."""
             issuer.asked.append(self.path)
             self._send(503 if issuer.is_away else 200, issuer.answer(self.path))
 
         def do_POST(self) -> None:
-            """A token for a code."""
+            """Exchange a code for a token."""
             form = dict(parse_qsl(self.rfile.read(int(self.headers["Content-Length"])).decode()))
             found = issuer.exchange(form, self.headers.get("Authorization", ""))
             self._send(400 if found is None else 200, found or {"error": "invalid_grant"})
@@ -103,7 +103,7 @@ def loopback_issuer() -> Iterator[LoopbackIssuer]:
             self.wfile.write(body)
 
         def log_message(self, form: str, *values: object) -> None:
-            """Says nothing."""
+            """Suppress the request log."""
 
     server = ThreadingHTTPServer(("127.0.0.1", 0), Handler)
     issuer.address = f"http://127.0.0.1:{server.server_port}"

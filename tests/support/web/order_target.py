@@ -1,4 +1,4 @@
-"""A target of orders on this machine that knows idempotency keys, and notes every request."""
+"""A local target for action requests that honours idempotency keys and records every request."""
 
 from __future__ import annotations
 
@@ -8,10 +8,10 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from threading import Thread
 from typing import Any, NamedTuple
 
-__all__ = ["OrderTarget", "Seen"]
+__all__ = ["ActionTarget", "ReceivedRequest"]
 
 
-class Seen(NamedTuple):
+class ReceivedRequest(NamedTuple):
     """A request. headers: names in lower case."""
 
     method: str
@@ -20,15 +20,16 @@ class Seen(NamedTuple):
     body: Any
 
 
-class OrderTarget:
-    """answer: status, document and optionally headers for a request. The default is 200, and 0 hangs up.
+class ActionTarget:
+    """An HTTP server with configurable responses.
 
-    effects: what was done, by key, once.
+    answer: returns the status, the document and optionally the headers for a request. The default status is 200, and 0
+    closes the connection. effects: the body of the first successful request for each idempotency key.
     """
 
-    def __init__(self, answer: Callable[[Seen], tuple[Any, ...]] = lambda seen: (200, {"ok": True})) -> None:
+    def __init__(self, answer: Callable[[ReceivedRequest], tuple[Any, ...]] = lambda seen: (200, {"ok": True})) -> None:
         self.answer = answer
-        self.seen: list[Seen] = []
+        self.seen: list[ReceivedRequest] = []
         self.effects: dict[str, Any] = {}
         target = self
 
@@ -36,7 +37,7 @@ class OrderTarget:
             def respond(self) -> None:
                 length = int(self.headers.get("Content-Length", 0))
                 body = json.loads(self.rfile.read(length)) if length else None
-                seen = Seen(self.command, self.path, {k.lower(): v for k, v in self.headers.items()}, body)
+                seen = ReceivedRequest(self.command, self.path, {k.lower(): v for k, v in self.headers.items()}, body)
                 target.seen.append(seen)
                 status, document, *headers = target.answer(seen)
                 if status < 300 and "idempotency-key" in seen.headers:
@@ -51,16 +52,16 @@ class OrderTarget:
                 self.end_headers()
                 self.wfile.write(content)
 
-            do_GET = do_POST = do_PUT = do_PATCH = respond  # noqa: N815  # the base class calls them so
+            do_GET = do_POST = do_PUT = do_PATCH = respond  # noqa: N815  # The base class requires these names.
 
             def log_message(self, *_: Any) -> None:
-                """Quietly."""
+                """Suppress the request log."""
 
         self._server = ThreadingHTTPServer(("127.0.0.1", 0), Handler)
         self.url = f"http://127.0.0.1:{self._server.server_port}"
         Thread(target=self._server.serve_forever, args=(0.02,), daemon=True).start()
 
     def close(self) -> None:
-        """Free the address."""
+        """Stop the server."""
         self._server.shutdown()
         self._server.server_close()

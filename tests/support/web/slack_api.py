@@ -30,6 +30,7 @@ class Message:
     arguments: dict
     replies: list[Message] = field(default_factory=list)
     edits: int = 0
+    is_broadcast: bool = False  # It is a reply that the channel shows too, but only with its `text`.
 
     @property
     def text(self):
@@ -65,12 +66,14 @@ class Message:
 class SlackWorkspace:
     """`clock` returns ms. The bot is a member of `channels`, which have their messages by name, oldest first.
 
-    A test may put error codes or HTTP statuses into `faults`, and give a channel an error code in `closed`.
+    A test may put error codes or HTTP statuses into `faults`, and give a channel an error code in `closed`. With
+    `needs_ids`, the token is for a whole organization.
     """
 
     def __init__(self, clock, *channels):
         self.channels = {name: [] for name in channels}
         self.closed = {}
+        self.needs_ids = False
         self.faults = deque()
         self.requests = []
         self.throttled = 0
@@ -113,6 +116,8 @@ class SlackWorkspace:
         return {"channel": self._ids[message.channel], "ts": message.ts, "message": arguments}
 
     def _post(self, arguments):
+        if self.needs_ids and arguments["channel"].startswith("#"):
+            raise SlackError("team_not_found")
         name = next((name for name, ident in self._ids.items() if arguments["channel"] in (name, ident)), None)
         self._require_open(name)
         now = self._clock()
@@ -121,6 +126,7 @@ class SlackWorkspace:
         self._posted_at[name] = now
         message = Message(name, f"{now // 1_000}.{len(self.requests):06}", arguments)
         parents = [one for one in self.channels[name] if one.ts == arguments.get("thread_ts")]
+        message.is_broadcast = bool(parents and arguments.get("reply_broadcast"))
         (parents[0].replies if parents else self.channels[name]).append(message)
         return message
 
@@ -133,7 +139,7 @@ class SlackWorkspace:
         self._edited_at.append(self._clock())
         for message in [one for root in self.channels[name] for one in (root, *root.replies)]:
             if message.ts == arguments["ts"]:
-                kept = {name: message.arguments[name] for name in ("attachments",) if name in message.arguments}
+                kept = {name: message.arguments[name] for name in ("attachments", "text") if name in message.arguments}
                 message.arguments = kept | arguments
                 message.edits += 1
                 return message

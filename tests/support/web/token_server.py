@@ -1,4 +1,4 @@
-"""A server that gives out tokens as OpenID Connect does, for brokers that believe unsigned ones."""
+"""An OpenID Connect token endpoint, for brokers that accept unsigned tokens."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ def unsigned_token(user: str, lifetime_s: int = 3600) -> str:
 
 class _Tokens(BaseHTTPRequestHandler):
     def do_POST(self) -> None:
-        """A token for the client whose name stands in the request, for an hour."""
+        """Issue a one-hour token for the client in the Authorization header."""
         self.rfile.read(int(self.headers["Content-Length"]))
         user = base64.b64decode(self.headers["Authorization"].split()[1]).decode().split(":")[0]
         body = json.dumps({"access_token": unsigned_token(user), "token_type": "bearer", "expires_in": 3600}).encode()
@@ -36,12 +36,12 @@ class _Tokens(BaseHTTPRequestHandler):
         self.wfile.write(body)
 
     def log_message(self, form: str, *values: object) -> None:
-        """Says nothing."""
+        """Suppress the request log."""
 
 
 @contextmanager
 def token_server() -> Iterator[str]:
-    """Its address."""
+    """Yield the URL of the token endpoint."""
     server = HTTPServer(("127.0.0.1", 0), _Tokens)
     threading.Thread(target=server.serve_forever, args=(0.02,), daemon=True).start()
     try:

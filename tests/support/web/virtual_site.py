@@ -62,7 +62,8 @@ class _Site(VirtualInstallation):
             setup.receivers.append(SimpleNamespace(until=inf, table=lambda url: _SLACK_BOT.format(url, TOKEN)))
         self.slack = SlackWorkspace(lambda: self.wall_ns() // 10**6, "#data-oncall")
         super().__init__(company, folder, True, setup)
-        self.received, self.streams = [], []
+        self.received = []
+        self.streams = []
         words = ("api", "token", "add", "--role=admin", "--expires=60d")
         self.tokens = {
             tenant: self.command(*words, f"--name={tenant}-admin", f"--tenant={tenant}")[1].strip()
@@ -97,7 +98,8 @@ class _Site(VirtualInstallation):
 
 class _Handler(BaseHTTPRequestHandler):
     def do_GET(self):
-        site, body = self.server, self.rfile.read(int(self.headers.get("content-length", 0)))
+        site = self.server
+        body = self.rfile.read(int(self.headers.get("content-length", 0)))
         if self.path == "/control":
             response = httpx.Response(200, json=site.control(**json.loads(body)))
         elif self.path == "/api/v1/events/stream":
@@ -119,7 +121,8 @@ class _Handler(BaseHTTPRequestHandler):
 def _serve(folder, has_slack, has_tokens):
     """A browser opens connections before it needs them, so one is read only when it has a request."""
     load_product()
-    site, listener = _Site(folder, has_slack, has_tokens), socket.create_server(("127.0.0.1", 0))
+    site = _Site(folder, has_slack, has_tokens)
+    listener = socket.create_server(("127.0.0.1", 0))
     print(f"http://127.0.0.1:{listener.getsockname()[1]}", flush=True)
     waiting = [listener]
     while True:

@@ -1,4 +1,4 @@
-"""Starts a visit of `dashboard/visit_dashboard.py`, in the environment that has the browser."""
+"""Runs a browser scenario of `dashboard/visit_dashboard.py` in the environment that has the browser."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ _VISIT = ROOT / "tests" / "dashboard" / "visit_dashboard.py"
 
 
 def visited(name: str, address: str, pictures: Path | None = None) -> list[str]:
-    """What a visit finds wrong. pictures: the folder for those that it takes."""
+    """Run a scenario, and return the problems that it finds. pictures: the folder for its screenshots."""
     command = [programs_of("browser") / "python", _VISIT, chromium(), address, name]
     done = subprocess.run(
         command, cwd=pictures, env=clean_variables(), check=False, capture_output=True, text=True, timeout=540

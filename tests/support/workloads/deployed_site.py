@@ -15,9 +15,9 @@ from support.waiting import until
 from support.web.raw_servers import RawServer, response
 from support.workloads.relay import Relay
 
-PATIENCE_S = 240
+TIMEOUT_S = 240
 # gRPC connects from pooled threads, which can be in another network namespace. A new process has none of those.
-_ASK_SCALER = """
+_QUERY_SCALER = """
 import sys, grpc
 from finality.features.scaling.keda_server import message
 asked = message("GetMetricsRequest")(scaledObjectRef={"scalerMetadata": {"fleet": "workers"}})
@@ -45,7 +45,8 @@ class OutsideSystems:
     """One server that is a Jenkins for GET requests, and accepts every POST. It listens at an address of the host."""
 
     def __init__(self, host, port):
-        self.jenkins, self._server = JenkinsApi(), RawServer()
+        self.jenkins = JenkinsApi()
+        self._server = RawServer()
         self.jenkins.builds["etl"] = []
         self._server.reply = lambda request: self.jenkins(request) if request.method == "GET" else response(200, b"{}")
         self._relay = Relay((host, port), lambda: ("127.0.0.1", self._server.port))
@@ -63,10 +64,12 @@ class DeployedSite:
     """url: of the API. logs: gives what a failed wait reports."""
 
     def __init__(self, url, token, logs):
-        self.url, self.token, self.logs = url, token, logs
+        self.url = url
+        self.token = token
+        self.logs = logs
 
     def ask(self, method, path, body=None):
-        """The JSON response, or None while the API is away, is catching up or does not know the token yet."""
+        """The JSON response, or None while the API is unreachable, is catching up or does not know the token yet."""
         headers = {"Authorization": f"Bearer {self.token}"}
         with suppress(httpx.TransportError):
             url = self.url + (path if path.startswith("/") else f"/api/v1/{path}")
@@ -76,7 +79,7 @@ class DeployedSite:
         return None
 
     def wait(self, condition, what):
-        return until(condition, lambda: f"{what}\n{self.logs()}", lambda: time.sleep(1), PATIENCE_S)
+        return until(condition, lambda: f"{what}\n{self.logs()}", lambda: time.sleep(1), TIMEOUT_S)
 
     def send(self, key, phase, **fields):
         self.wait(lambda: self.ask("POST", "events/canonical", {"job": key, "phase": phase, **fields}), "the API")
@@ -106,7 +109,7 @@ class DeployedSite:
             self.send(f"default/canonical/shop/run/busy-{number}", "RUNNING")
 
         def size():
-            done = subprocess.run([sys.executable, "-c", _ASK_SCALER, scaler], capture_output=True, check=False)
+            done = subprocess.run([sys.executable, "-c", _QUERY_SCALER, scaler], capture_output=True, check=False)
             assert done.returncode == 0, done.stderr.decode()
             return int(done.stdout)
 

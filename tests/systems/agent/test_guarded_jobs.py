@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from support.agent.sandbox import MB, MOUNTED, PYTHON, ROLES
+from support.agent.sandbox import CGROUP_ROOT, CONTROLLERS, MB, PYTHON
 from support.waiting import until
 
 HOLD = "kept = b'x' * (150 << 20); print(flush=True); input()"
@@ -55,7 +55,7 @@ def crowd(site, box, *options):
     agent, vital = box.agent("--memory-reserve=30", *options), box.exec("vital", "cat")
     until(lambda: site.actions("vital"), "the critical job's limits")
     hog = box.exec("hog", *PYTHON, f"import os; os.setuid(65534); {HOLD}")
-    until(lambda: any("freeze" in action for action in site.actions("hog")), lambda: f"the breaker: {agent.said}")
+    until(lambda: any("freeze" in action for action in site.actions("hog")), lambda: f"the breaker: {agent.output}")
     return agent, vital, hog
 
 
@@ -67,7 +67,7 @@ def test_the_batch_job_is_limited_and_frozen_and_a_stop_undoes_it(site, box):
     assert agent.metric("finality_agent_frozen_jobs") == agent.metric("finality_agent_short_of_memory") == 1
     until(lambda: site.access.gate.noted.nodes["n1"].is_short_of_memory, "the node's report")
     second = box.agent(f"--state={box.folder}/other", waits=False)
-    assert (second.process.wait(60), "another agent" in second.said, is_frozen(box, "hog")) == (2, True, True)
+    assert (second.process.wait(60), "another agent" in second.output, is_frozen(box, "hog")) == (2, True, True)
 
     box.file("memory", "own/memory.limit_in_bytes").write_text(str(400 * MB))
     until(lambda: not is_frozen(box, "hog"), "the thaw")
@@ -83,14 +83,15 @@ def test_the_batch_job_is_limited_and_frozen_and_a_stop_undoes_it(site, box):
     assert site.actions("hog") == ["limit", "freeze", "thaw", "freeze", "thaw", "release"]
     assert not site.access.gate.noted.nodes["n1"].is_short_of_memory
     for job in (hog, vital):
-        assert (job.communicate("\n", 60)[1], job.returncode) == ("", 0)
+        assert job.communicate("\n", 60)[1] == ""
+        assert job.returncode == 0
 
 
 @pytest.mark.parametrize("version", [1, 2])
 def test_nothing_stays_frozen_after_kill_9_and_the_next_agent_carries_on(site, box, version):
     (mounted := box.folder / "cgroups").mkdir()
-    for role in ROLES[version == 1 :]:
-        (mounted / role).symlink_to(MOUNTED / role)
+    for role in CONTROLLERS[version == 1 :]:
+        (mounted / role).symlink_to(CGROUP_ROOT / role)
     agent, vital, hog = crowd(site, box, "--guard=on", f"--cgroup-fs={mounted}")
     until(lambda: is_frozen(box, "hog", version), "the freeze")
     agent.stop(signal.SIGKILL)
@@ -101,7 +102,8 @@ def test_nothing_stays_frozen_after_kill_9_and_the_next_agent_carries_on(site, b
     assert [limits_of(box, "hog")[at] for at in (0, 1, 3)] == ["1024", "-1", "0"]
     until(lambda: site.actions("hog") == ["limit", "freeze", "thaw", "release"], lambda: str(site.actions("hog")))
     for job in (hog, vital):
-        assert (job.communicate("\n", 60)[1], job.returncode) == ("", 0)
+        assert job.communicate("\n", 60)[1] == ""
+        assert job.returncode == 0
     assert int(site.runs("hog")[0].metrics["usage_peak_memory_bytes"]) > 150 * MB
 
 
@@ -127,19 +129,18 @@ def test_a_hung_job_is_warned_terminated_and_killed_but_a_quiet_one_is_not(site,
         "quiet", *PYTHON, "import os, select\nwhile not select.select([0], [], [], 1)[0]: os.write(1, b'.')"
     )
     orphan = Path(f"/proc/{int(stubborn.stdout.readline())}/cmdline")
-    assert (stubborn.wait(90), polite.wait(90)) == (124, 124)
+    assert stubborn.wait(90) == 124
+    assert polite.wait(90) == 124
     until(lambda: site.actions("stubborn") == ["warn", "terminate", "kill"], lambda: str(site.actions("stubborn")))
     until(lambda: not orphan.exists() or not orphan.read_bytes(), "the end of the process that left its session")
     times = [one.at for one in site.decisions("stubborn")]
     assert min(times[1] - times[0], times[2] - times[1]) >= 900
     for name in ("stubborn", "polite"):
         (run,) = site.runs(name)
-        assert (run.phase, run.reason, run.outcome, "no activity" in run.message) == (
-            "FAILED",
-            "HUNG",
-            "VIOLATED",
-            True,
-        )
+        assert run.phase == "FAILED"
+        assert run.reason == "HUNG"
+        assert run.outcome == "VIOLATED"
+        assert "no activity" in run.message
     time.sleep(4)
     assert (site.actions("polite"), site.actions("quiet")) == (["warn", "terminate"], [])
     quiet.communicate("\n", 60)

@@ -47,7 +47,7 @@ def test_usage_and_faults_appear_on_the_right_job(site, traced):
     site.apply("clean", targetState={"metrics": {"usage_write_errors": "== 0", "usage_oom_kills": "== 0"}})
     site.apply("slowed", agent={"cpuQuota": "10%"})
     agent = traced.agent("--guard=on")
-    assert agent.metric("finality_agent_ebpf") == 1, agent.said
+    assert agent.metric("finality_agent_ebpf") == 1, agent.output
     disk = traced.mount("disk", "tmpfs", "size=64k")
     jobs = {
         "clean": traced.exec("clean", *PYTHON, WORK),
@@ -71,16 +71,17 @@ def test_usage_and_faults_appear_on_the_right_job(site, traced):
     for name, wanted in {"write_errors": ("careless", 7), "oom_kills": ("greedy", 1)}.items():
         assert {job: row[name] for job, row in used.items()} == dict.fromkeys(jobs, 0) | dict([wanted])
     assert [name for name, row in used.items() if row["throttled_seconds"]] == ["slowed"]
-    assert (used["careless"]["write_errors_ENOSPC"], used["piped"]["write_errors_EPIPE"]) == (7, 1)
-    assert (used["greedy"]["over_memory_limit"], used["greedy"]["memory_limit_bytes"]) == (1, 50 * MB)
-    assert (runs["careless"].phase, runs["careless"].outcome, runs["clean"].outcome) == (
-        "SUCCEEDED",
-        "VIOLATED",
-        "SATISFIED",
-    )
-    first = {entry["name"]: entry["metrics"] for entry in site.partition.said if entry["kind"] == "outcome"}
+    assert used["careless"]["write_errors_ENOSPC"] == 7
+    assert used["piped"]["write_errors_EPIPE"] == 1
+    assert used["greedy"]["over_memory_limit"] == 1
+    assert used["greedy"]["memory_limit_bytes"] == 50 * MB
+    assert runs["careless"].phase == "SUCCEEDED"
+    assert runs["careless"].outcome == "VIOLATED"
+    assert runs["clean"].outcome == "SATISFIED"
+    first = {entry["name"]: entry["metrics"] for entry in site.partition.entries if entry["kind"] == "outcome"}
     assert first == {name: run.metrics for name, run in runs.items()}, "no summary needed an amendment"
-    assert (agent.metric("finality_agent_write_errors_total"), agent.metric("finality_agent_oom_kills_total")) == (7, 1)
+    assert agent.metric("finality_agent_write_errors_total") == 7
+    assert agent.metric("finality_agent_oom_kills_total") == 1
     node = site.access.gate.noted.nodes["n1"]
     assert (node.has_ebpf, node.guard, 0 < node.memory < 1) == (True, "on", True)
     assert agent.stop() == 0
@@ -90,16 +91,18 @@ def test_usage_and_faults_appear_on_the_right_job(site, traced):
 def test_without_ebpf_failed_writes_are_unknown_and_commands_run_as_usual(site, box):
     site.apply("careless", targetState={"metrics": {"usage_write_errors": "== 0"}})
     agent = box.agent()
-    assert "eBPF is unavailable" in agent.said
+    assert "eBPF is unavailable" in agent.output
     box.exec("careless", *PYTHON, FAILING, "/dev/full", "0").communicate(timeout=60)
     run = ended(site, "careless")
-    assert (run.outcome, run.actual["metrics.usage_write_errors"]) == ("UNPROVEN", "MISSING")
+    assert run.outcome == "UNPROVEN"
+    assert run.actual["metrics.usage_write_errors"] == "MISSING"
     assert numbers(run)["cpu_seconds"] > 0
 
     (script := box.folder / "plain").write_text("cat; grep SigBlk /proc/self/status; echo no >&2; exit 3")
     script.chmod(0o700)
     job = box.exec("plain", str(script))
-    assert (job.communicate("in\n", 60), job.returncode) == (("in\nSigBlk:\t" + "0" * 16 + "\n", "no\n"), 3)
+    assert job.communicate("in\n", 60) == ("in\nSigBlk:\t" + "0" * 16 + "\n", "no\n")
+    assert job.returncode == 3
     assert box.exec("absent", "no-such-program").wait(60) == 127
     job = box.exec("waiting", "sh", "-c", "echo; sleep 100")
     job.stdout.readline()
@@ -111,11 +114,13 @@ def test_without_ebpf_failed_writes_are_unknown_and_commands_run_as_usual(site, 
 
     agent.stop(signal.SIGKILL)
     job = box.exec("alone", "true")
-    assert ("does not watch this run" in job.communicate(timeout=60)[1], job.returncode) == (True, 0)
+    assert "does not watch this run" in job.communicate(timeout=60)[1]
+    assert job.returncode == 0
 
 
 def test_pods_and_slurm_jobs_get_their_summaries_and_are_never_changed(site, traced):
-    pod, slurm = f"kubepods/burstable/pod{POD}", "slurm/uid_1000/job_4712"
+    pod = f"kubepods/burstable/pod{POD}"
+    slurm = "slurm/uid_1000/job_4712"
     keys = ["default/kubernetes/default/job/u1", "default/slurm/birch/job/4711_1"]
     rules = {"priorityClass": "batch", "cpuQuota": "5%", "hangTimeout": "1s"}
     for series in ("etl", "array"):
@@ -138,7 +143,8 @@ def test_pods_and_slurm_jobs_get_their_summaries_and_are_never_changed(site, tra
     assert (site.actions(keys[0]), agent.metric("finality_agent_jobs")) == (["warn"], 3)
     assert traced.file("cpu", f"{pod}/cpu.cfs_quota_us").read_text() == "-1\n"
     for job in jobs:
-        assert (job.communicate("\n", 60), job.returncode) == (("", ""), 0)
+        assert job.communicate("\n", 60) == ("", "")
+        assert job.returncode == 0
     kernel = [int(traced.file("cpuacct", f"{path}/cpuacct.usage").read_text()) / 1e9 for path in (pod, slurm)]
     time.sleep(0.3)
     assert traced.remove(pod)
@@ -147,7 +153,7 @@ def test_pods_and_slurm_jobs_get_their_summaries_and_are_never_changed(site, tra
     for key, series in zip(keys, ("etl", "array"), strict=True):  # The collector sees the Slurm job only now.
         site.event(key, "SUCCEEDED", series=series)
     site.tick()
-    until(lambda: not any(site.jobs.job(key).said.delta for key in keys), lambda: f"the summaries: {agent.said}")
+    until(lambda: not any(site.jobs.job(key).said.delta for key in keys), lambda: f"the summaries: {agent.output}")
     site.tick(31)
     runs = [site.jobs.job(key).said for key in keys]
     assert [(run.kind, run.outcome) for run in runs] == [("outcome", "SATISFIED")] * 2
@@ -165,4 +171,5 @@ def test_systemd_accepts_the_unit(tmp_path):
         UNIT.read_text().replace("/opt/finality/bin", str(Path(PYTHON[0]).parent))
     )
     done = subprocess.run(["systemd-analyze", "verify", "--man=no", unit], check=False, capture_output=True, text=True)
-    assert (done.returncode, done.stderr) == (0, "")
+    assert done.returncode == 0
+    assert done.stderr == ""

@@ -20,7 +20,8 @@ RUNS = (("backup", "n1", 7), ("export", "n2", 1_200), ("backup", "n2", 30), ("ex
 def fill(site):
     now = int(time.time())
     for number, (name, node, errors) in enumerate(RUNS):
-        key, start = f"default/script/default/run/{name}@{number}", str((now - 600) * 10**9)
+        key = f"default/script/default/run/{name}@{number}"
+        start = str((now - 600) * 10**9)
         site.event(key, "RUNNING", name=name, series=name, labels={"host": node}, start=start, at=start)
         metrics = {"usage_write_errors": str(errors), "usage_write_errors_ENOSPC": str(errors)}
         site.event(key, "SUCCEEDED", metrics=metrics, at=str((now - 60) * 10**9))

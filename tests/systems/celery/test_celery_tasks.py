@@ -1,4 +1,4 @@
-"""Real Celery tasks, through the relay, HTTP intake and the preset, as docs/sources/CELERY.md describes it."""
+"""Real Celery tasks, through the relay, HTTP intake and the preset, as docs/sources/RELAYS.md describes it."""
 
 from __future__ import annotations
 

@@ -74,12 +74,12 @@ class Reader:
         """Return what the line has printed."""
         for old, new in self._replacements.items():
             line = line.replace(old, new)
-        before = len(self.shell.said())
-        actual = self.shell.tell(line)
-        said = self.shell.said()[before:]
+        before = len(self.shell.output())
+        actual = self.shell.run(line)
+        said = self.shell.output()[before:]
         if actual != code:
-            self.shell.tell("journalctl --no-pager --lines=60")
-            pytest.fail(f"{line}\nexited with {actual}:\n{self.shell.said()[before:]}", pytrace=False)
+            self.shell.run("journalctl --no-pager --lines=60")
+            pytest.fail(f"{line}\nexited with {actual}:\n{self.shell.output()[before:]}", pytrace=False)
         return said
 
     def follow(self, heading):
@@ -217,4 +217,5 @@ def test_both_units_start_again_after_a_reboot_without_a_network(shared, tmp_pat
             for unit in commands:
                 assert "before-reboot" in report(reader, unit, "after-reboot")
             journal = reader.type("journalctl --no-pager --unit finality-local")
-            assert ("Deactivated successfully" in journal, "server_died" in journal) == (True, False), journal
+            assert "Deactivated successfully" in journal, journal
+            assert "server_died" not in journal, journal

@@ -9,7 +9,7 @@ import pytest
 
 from serve.served import OPTIONS, Served
 from support.cases.running import Running
-from support.command import Ended
+from support.command import CommandResult
 from systems.managed.managed_servers import ManagedServers
 
 
@@ -29,7 +29,7 @@ def command(servers, tmp_path):
         done = subprocess.run(
             line, env=servers.variables, cwd=tmp_path, capture_output=True, text=True, timeout=400, check=False
         )
-        return Ended(done.returncode, done.stdout, done.stderr)
+        return CommandResult(done.returncode, done.stdout, done.stderr)
 
     return run
 

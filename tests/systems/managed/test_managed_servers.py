@@ -19,10 +19,12 @@ def refused_settings(done):
 def test_a_policy_that_refuses_one_setting_costs_only_that_one(servers, command):
     config = servers.write_config("company")
     done = command(config, "setup", "apply", "--partitions", "1")
-    assert (done.code, refused_settings(done)) == (0, {"unclean.leader.election.enable"}), done
+    assert done.code == 0, done
+    assert refused_settings(done) == {"unclean.leader.election.enable"}, done
     assert "and uses false, which is safe" in done.err
     checked = command(config, "setup", "check")
-    assert (checked.code, checked.err) == (0, "all topics are as planned\n"), checked
+    assert checked.code == 0, checked
+    assert checked.err == "all topics are as planned\n", checked
 
 
 def test_a_cluster_that_would_delete_the_log_is_refused_every_time(servers, command):
@@ -44,7 +46,9 @@ def test_a_command_gets_one_token_for_each_cluster_and_reports_the_error_of_the_
     assert set(servers.tokens.sessions) == {"finality"}
     servers.tokens.outage.touch()
     done = command(config, "setup", "check")
-    assert (done.code, "Amazon's signer" in done.err, OUTAGE in done.err) == (2, True, True), done
+    assert done.code == 2, done
+    assert "Amazon's signer" in done.err, done
+    assert OUTAGE in done.err, done
 
 
 def test_a_service_starts_with_a_signer_that_is_slower_than_the_library_allows(servers, serve):

@@ -129,4 +129,5 @@ def test_no_event_is_lost_and_no_service_exits(servers, command, serve, receiver
     for site in (primary, dr):
         jobs.are_listed_at(site)
     succeeds(command(config, "setup", "check"))
-    assert (primary.process.code, dr.process.code) == (None, None)
+    assert primary.process.code is None
+    assert dr.process.code is None

@@ -10,7 +10,7 @@ from typing import NamedTuple
 from confluent_kafka import KafkaException
 from confluent_kafka.admin import AdminClient, NewPartitions
 
-from support.servers.faulty_link import OBSERVER, LinkFault, Trouble
+from support.servers.faulty_link import OBSERVER, FaultKind, LinkFault
 
 EVERYTHING = "everything"  # the part of a fault that overlaps with no other
 
@@ -62,9 +62,9 @@ def link_faults(name, links, causes, tolerated_s):
     """Every kind of trouble for all clients. A round trip of `tolerated_s` must raise no alert."""
     causes = (*causes, "stall")
     return [
-        link_fault(name, links, (), LinkFault(Trouble.DELAY, delay_s=tolerated_s / 2)),
-        link_fault(name, links, causes, LinkFault(Trouble.DELAY, delay_s=1.5)),
-        *(link_fault(name, links, causes, LinkFault(one)) for one in Trouble if one is not Trouble.DELAY),
+        link_fault(name, links, (), LinkFault(FaultKind.DELAY, delay_s=tolerated_s / 2)),
+        link_fault(name, links, causes, LinkFault(FaultKind.DELAY, delay_s=1.5)),
+        *(link_fault(name, links, causes, LinkFault(one)) for one in FaultKind if one is not FaultKind.DELAY),
     ]
 
 
@@ -73,7 +73,7 @@ def client_faults(name, links, clients):
     return [
         link_fault(name, links, ("stall", "kafka"), LinkFault(trouble, client))
         for client in clients
-        for trouble in (Trouble.BLACK_HOLE, Trouble.HALF_OPEN)
+        for trouble in (FaultKind.BLACK_HOLE, FaultKind.HALF_OPEN)
     ]
 
 

@@ -8,7 +8,7 @@ from typing import NamedTuple
 from clusters.redis_groups import with_sentinel
 from finality.lab.stack.tcp_ports import choose_ports
 from support.command import finality
-from support.servers.faulty_link import Link, LinkFault, Trouble, linked_stack
+from support.servers.faulty_link import FaultKind, Link, LinkFault, linked_stack
 from systems.nemesis import faults
 from systems.nemesis.outside import Receivers
 from systems.nemesis.services import Service
@@ -161,7 +161,9 @@ def two_sites(folder):
             faults.freeze("dr", "dr", ("site",), standby),
             faults.freeze("the primary site", faults.EVERYTHING, ("site", "kafka"), primary, *stack.brokers("primary")),
             *faults.link_faults("the other site", between, ("site", "kafka"), tolerated_s=0.6) * 2,
-            faults.link_fault("the other site", between[:1], ("site", "kafka", "stall"), LinkFault(Trouble.BLACK_HOLE)),
+            faults.link_fault(
+                "the other site", between[:1], ("site", "kafka", "stall"), LinkFault(FaultKind.BLACK_HOLE)
+            ),
             *faults.client_faults("the other site", between, ("input.reader", "log.reader")),
             *faults.client_faults("kafka", [links["dr-1"]], ("input.appender", "outcomes.sink")),
             faults.wrong_clock(standby, 3_000),

@@ -128,7 +128,8 @@ class Workload:
             try:
                 status, text = request(f"{self._url}/api/v1/events/canonical", event, self._token)
             except (OSError, HTTPException):
-                status, text = 503, ""
+                status = 503
+                text = ""
             if status == 202:
                 return True
             if status != 503:

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from finality.lab.stack.tcp_ports import choose_ports
-from support.servers.airflow_home import PATIENCE_S, AirflowHome
+from support.servers.airflow_home import TIMEOUT_S, AirflowHome
 from support.systems.collecting_site import collecting_site
 from support.waiting import until
 from support.web.alert_receivers import SECRET, WebhookServer
@@ -50,7 +50,7 @@ def test_a_cleared_run_repairs_its_failure(site, webhook, tmp_path, environment)
     broken.touch()
 
     def state():
-        return f"{webhook.bodies} {site.jobs()} {airflow.said()[-3000:]}"
+        return f"{webhook.bodies} {site.jobs()} {airflow.output()[-3000:]}"
 
     def outcomes():
         return sorted((job["series"], job["outcome"]) for job in site.jobs().values())
@@ -59,17 +59,17 @@ def test_a_cleared_run_repairs_its_failure(site, webhook, tmp_path, environment)
         if environment == "airflow":  # The tasks of Airflow 3 fail without its API.
             airflow.run("api-server")
             airflow.run("dag-processor")
-            until(lambda: "Uvicorn running" in airflow.said(), airflow.said, patience_s=PATIENCE_S)
+            until(lambda: "Uvicorn running" in airflow.output(), airflow.output, patience_s=TIMEOUT_S)
         airflow.run("scheduler", "--skip-serve-logs")
         failed = [(name, "SATISFIED" if name.endswith("extract") else "VIOLATED") for name in SERIES]
-        until(lambda: outcomes() == failed and webhook.told, state, patience_s=PATIENCE_S)
+        until(lambda: outcomes() == failed and webhook.told, state, patience_s=TIMEOUT_S)
         opening = webhook.bodies[0]["data"]
         assert "default.shop.clean" in opening["summary"]
         assert "the ledger does not balance" in opening["summary"]
 
         broken.unlink()
         airflow.ends(airflow.run("tasks", "clear", "shop", "-t", "clean", "--downstream", "--yes"), 0)
-        until(lambda: outcomes() == [(name, "SATISFIED") for name in SERIES], state, patience_s=PATIENCE_S)
+        until(lambda: outcomes() == [(name, "SATISFIED") for name in SERIES], state, patience_s=TIMEOUT_S)
         assert airflow.rows("select state, clear_number from dag_run") == [("success", 1)]
     until(lambda: not json.loads(site.finality.command("alerts", "list", "--json"))["alerts"], state)
     until(lambda: webhook.told[-1][0] == "resolved", state)

@@ -40,7 +40,9 @@ class Company:
     """A site with an API and a webhook, and the environment of an orchestrator that reports to it."""
 
     def __init__(self, site, webhook, folder):
-        self.site, self.webhook, self.folder = site, webhook, folder
+        self.site = site
+        self.webhook = webhook
+        self.folder = folder
         port, stream_port = choose_ports(2)
         self.url = f"http://127.0.0.1:{port}"
         added = site.finality.command("api", "token", "add", "--name=relay", "--role=producer", "--tenant=default")

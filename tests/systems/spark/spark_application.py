@@ -19,6 +19,10 @@ def take(step):
         totals = rows.groupBy("account").count()
         checked = totals.withColumn("checked", sql.assert_true(sql.col("count") < 5, "an account has too many rows"))
         checked.select("account", sql.col("checked").cast("string")).write.mode("overwrite").parquet("out/totals")
+    elif step == "later":  # The first task writes its rows, and only the second one fails.
+        ranges = rows.repartitionByRange(2, "id")
+        checked = ranges.withColumn("checked", sql.assert_true(sql.col("id") < 90, "a late row is wrong"))
+        checked.select("id", sql.col("checked").cast("string")).write.mode("overwrite").parquet("out/ranges")
     elif step == "exists":
         rows.write.parquet("out/orders")
     elif step == "missing":

@@ -127,10 +127,11 @@ def test_an_error_that_the_application_catches_pages_nobody(company):
     [
         ("nightly", "error", [("ledger", "VIOLATED")], "the ledger does not balance"),
         ("shuffle", "shuffle", [("totals", "SATISFIED")], "an account has too many rows"),
+        ("later", "later", [("ranges", "SATISFIED")], "a late row is wrong"),
         ("exists", "write exists", [("orders", "SATISFIED")] * 2, "[PATH_ALREADY_EXISTS]"),
         ("missing", "missing", [], "[PATH_NOT_FOUND]"),
     ],
-    ids=["error", "shuffle", "exists", "missing"],
+    ids=["error", "shuffle", "later", "exists", "missing"],
 )
 def test_a_crash_is_one_incident_with_its_error_whatever_the_listener_says(company, name, steps, queries, error):
     (opening,) = company.run_wrapped(name, steps, 1, queries)

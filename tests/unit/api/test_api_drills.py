@@ -19,7 +19,8 @@ def test_a_report_is_shown_to_who_sees_all_tenants(tmp_path: Path) -> None:
     with case.client() as client:
         (drill,) = client.get("/api/v1/drills").json()
         page = client.get(drill["report"])
-        assert (page.status_code, page.text) == (200, "<!doctype html><title>A drill</title>")
+        assert page.status_code == 200
+        assert page.text == "<!doctype html><title>A drill</title>"
         assert page.headers["content-type"] == "text/html; charset=utf-8"
         assert "default-src 'none'" in page.headers["content-security-policy"]
         for other in ("none", "%2E%2E", "..%2F..", "report.html"):

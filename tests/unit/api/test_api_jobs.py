@@ -16,7 +16,7 @@ from finality.core.hashing import chain_next, entry_hash
 from finality.core.job_key import job_key
 from finality.core.log.read_entries import LogView
 from support.api.api_case import CONTRACT, ApiCase, model_events
-from support.histories.borg_history import HOME, Written
+from support.histories.borg_history import HOME, EncodedEvent
 
 KEYS = [
     job_key("acme", "canonical", "here", "a/b", "100%"),
@@ -27,9 +27,9 @@ KEYS = [
 DOTS = [job_key("acme", "canonical", "..", "x", "."), job_key("..", "canonical", "here", "x", "..")]
 
 
-def ended(key: str, phase: str = "SUCCEEDED") -> Written:
+def ended(key: str, phase: str = "SUCCEEDED") -> EncodedEvent:
     """An event that ends a job."""
-    return Written(key.encode(), msgspec.json.encode({"job": key, "phase": phase, "at": "1772000000000000000"}))
+    return EncodedEvent(key.encode(), msgspec.json.encode({"job": key, "phase": phase, "at": "1772000000000000000"}))
 
 
 @pytest.fixture(scope="module")
@@ -94,7 +94,8 @@ def test_filters_add_up(case: ApiCase, client: TestClient[Any], asked: dict[str,
 def test_times_are_those_of_the_end(client: TestClient[Any]) -> None:
     ended = sorted(job["ended"] for job in pages(client) if job["ended"])
     middle = ended[len(ended) // 2]
-    after, before = pages(client, since=middle), pages(client, until=middle)
+    after = pages(client, since=middle)
+    before = pages(client, until=middle)
     assert sorted(job["ended"] for job in before + after) == ended
     assert all(job["ended"] >= middle for job in after)
 
@@ -104,7 +105,8 @@ def test_any_key_works_also_through_a_proxy_that_decodes_once(client: TestClient
     once = key.replace("%", "%25")
     for address in (once, quote(key, safe="")):
         answer = client.get(f"/api/v1/jobs/{address}/contract-state")
-        assert (answer.status_code, answer.json()["key"]) == (200, key)
+        assert answer.status_code == 200
+        assert answer.json()["key"] == key
     if key != KEYS[2]:  # its name is another job's key when it is decoded twice
         assert client.get(f"/api/v1/jobs/{key}/contract-state").json()["key"] == key
 
@@ -117,7 +119,8 @@ def test_a_part_of_dots_is_written_so_that_nobody_takes_it_for_a_step_between_fo
     decoded_once = written.replace("%25", "%")
     for address in (written, written.replace("%252E", "%252e"), decoded_once):
         answer = client.get(f"/api/v1/jobs/{address}/contract-state")
-        assert (answer.status_code, answer.json()["key"]) == (200, key)
+        assert answer.status_code == 200
+        assert answer.json()["key"] == key
 
 
 def test_the_proof_can_be_computed_again(case: ApiCase, client: TestClient[Any]) -> None:
@@ -125,7 +128,8 @@ def test_the_proof_can_be_computed_again(case: ApiCase, client: TestClient[Any])
     state = client.get(f"/api/v1/jobs/{key}/contract-state").json()
     assert state["outcome"] == "VIOLATED"
     assert state["final"] is True
-    assert (state["expected"]["metrics.accuracy"], state["actual"]["metrics.accuracy"]) == (">= 0.92", "0.907")
+    assert state["expected"]["metrics.accuracy"] == ">= 0.92"
+    assert state["actual"]["metrics.accuracy"] == "0.907"
     assert state["delta"] == {"metrics.accuracy": "UNMET"}
     proof = state["proof"]
     entry = proof["entry"].encode()
@@ -194,9 +198,13 @@ def test_the_summary_tells_what_is_broken(case: ApiCase, client: TestClient[Any]
     assert len(told["broken"][0]["jobs"]) == min(5, len(missed))
     assert told["open"] == sum(not row.get("outcome") for row in latest(case).values())
     brief = client.get("/api/v1/summary?broken=false").json()
-    assert (brief["broken"], brief["open"], brief["outcomes"]) == ([], told["open"], told["outcomes"])
+    assert brief["broken"] == []
+    assert brief["open"] == told["open"]
+    assert brief["outcomes"] == told["outcomes"]
     none = client.get("/api/v1/summary", headers={"x-who": "umbra"}).json()
-    assert (none["broken"], none["open"], none["unproven"]) == ([], 0, 0)
+    assert none["broken"] == []
+    assert none["open"] == 0
+    assert none["unproven"] == 0
     assert told["unproven"] == sum(row.get("outcome") == "UNPROVEN" for row in latest(case).values()) > 0
 
 
@@ -207,4 +215,5 @@ def test_the_summary_counts_more_jobs_that_owe_than_it_shows(tmp_path: Path) -> 
     with case.client() as client:
         told = client.get("/api/v1/summary").json()
     case.close()
-    assert (len(told["owing"]), told["all_owing"]) == (20, 25)
+    assert len(told["owing"]) == 20
+    assert told["all_owing"] == 25

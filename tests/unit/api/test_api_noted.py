@@ -19,15 +19,15 @@ from finality.features.actions.request_history import ORDER, Done
 from finality.features.alerts.alert_state import ALERT, StoredAlert
 from finality.features.alerts.problem import Problem
 from support.api.api_case import ApiCase, model_events
-from support.histories.borg_history import Written
+from support.histories.borg_history import EncodedEvent
 
 JOB = job_key("acme", "canonical", "nightly", "training", "open-1")
 ENDED = job_key("acme", "canonical", "nightly", "training", "ended-1")
 DONE = Done(JOB, "rerun", 1, "done", 1_772_000_000_000, 1_772_000_001_000, 2, "POST /x", "HTTP 200: <b>one</b>")
 
 
-def event(key: str, phase: str) -> Written:
-    return Written(key.encode(), msgspec.json.encode({"job": key, "phase": phase, "at": "1772000000000000000"}))
+def event(key: str, phase: str) -> EncodedEvent:
+    return EncodedEvent(key.encode(), msgspec.json.encode({"job": key, "phase": phase, "at": "1772000000000000000"}))
 
 
 @pytest.fixture
@@ -58,8 +58,12 @@ def test_orders_of_a_job_are_listed_the_newest_first(client: TestClient[Any], no
     assert said(client, JOB, "orders").json() == [], "nobody took them in"
     client.take()  # type: ignore[attr-defined]
     newest, first = said(client, JOB, "orders").json()
-    assert (newest["id"], newest["state"], newest["ended"]) == ("b", "begun", "")
-    assert (first["answer"], first["tries"], first["begun"]) == (DONE.answer, 2, "2026-02-25T06:13:20Z")
+    assert newest["id"] == "b"
+    assert newest["state"] == "begun"
+    assert newest["ended"] == ""
+    assert first["answer"] == DONE.answer
+    assert first["tries"] == 2
+    assert first["begun"] == "2026-02-25T06:13:20Z"
     assert said(client, JOB, "orders", **{"x-who": "umbra"}).status_code == 404
 
     notes.say(note_key(ORDER, "b"), None, time.time_ns())

@@ -21,7 +21,7 @@ from finality.core.job_key import job_key
 from finality.core.results.dead_letter import Letter
 from finality.features.contracts.apply import Applied
 from support.api.api_case import CONTRACT, DATA, ApiCase, model_events
-from support.histories.borg_history import Written
+from support.histories.borg_history import EncodedEvent
 
 FORMULA = job_key("=1+1", "canonical", "here", "x", "@cmd")
 SITE = {
@@ -91,7 +91,7 @@ def case(tmp_path_factory: pytest.TempPathFactory, applied: list[Applied]) -> It
             }
         ],
     }
-    made = ApiCase(tmp_path_factory.mktemp("api"), [*model_events(), Written(FORMULA.encode(), event)], 1, **given)
+    made = ApiCase(tmp_path_factory.mktemp("api"), [*model_events(), EncodedEvent(FORMULA.encode(), event)], 1, **given)
     made.visitors |= {
         "reader": Visitor("r", "reader", None),
         "umbra": Visitor("u", "operator", frozenset({"umbra"})),
@@ -122,7 +122,9 @@ def test_exports_say_what_the_list_says(client: TestClient[Any]) -> None:
 def test_no_cell_of_a_table_is_a_formula(client: TestClient[Any]) -> None:
     rows = list(csv.DictReader(StringIO(client.get("/api/v1/jobs.csv").text, newline="")))
     found = next(row for row in rows if FORMULA in row["key"])
-    assert (found["key"], found["tenant"], found["name"]) == (f"'{FORMULA}", "'=1+1", "'@cmd")
+    assert found["key"] == f"'{FORMULA}"
+    assert found["tenant"] == "'=1+1"
+    assert found["name"] == "'@cmd"
     assert not [cell for row in rows for cell in row.values() if cell.startswith(("=", "+", "-", "@"))]
 
 
@@ -141,7 +143,9 @@ def test_a_contract_is_checked_tried_and_applied(client: TestClient[Any], applie
 
     events = (DATA / "models.ndjson").read_text("utf-8")
     tried = client.post("/api/v1/contracts/dry-run", json={"contract": text, "events": events}).json()
-    assert (tried["selected"], tried["jobs"], len(tried["results"])) == (12, 12, 12)
+    assert tried["selected"] == 12
+    assert tried["jobs"] == 12
+    assert len(tried["results"]) == 12
     assert sum(tried["outcomes"].values()) == 12
 
     put = client.put("/api/v1/contracts", json={"text": text})
@@ -185,9 +189,11 @@ def test_the_line_is_told(client: TestClient[Any]) -> None:
     assert client.get("/api/v1/partitions").json() == site["partitions"]
     assert site["partitions"][0]["behind"] == 2
     (alert,) = client.get("/api/v1/alerts").json()
-    assert (alert["text"], alert["since"]) == ("long", "1970-01-01T00:00:01Z")
+    assert alert["text"] == "long"
+    assert alert["since"] == "1970-01-01T00:00:01Z"
     (drill,) = client.get("/api/v1/drills").json()
-    assert (drill["id"], drill["report"]) == ("one", ""), "its report has no page"
+    assert drill["id"] == "one", "its report has no page"
+    assert drill["report"] == "", "its report has no page"
 
 
 def test_one_tenant_is_told_nothing_of_others(client: TestClient[Any]) -> None:
@@ -216,7 +222,8 @@ def test_jobs_are_known_while_the_sites_are_not(tmp_path: Any) -> None:
         refused = client.get("/api/v1/sites")
         case.visitors["umbra"] = Visitor("u", "reader", frozenset({"umbra"}))
         assert "nobody answers" not in client.get("/api/v1/sites", headers={"x-who": "umbra"}).text
-    assert (refused.status_code, refused.json()["detail"]) == (503, "nobody answers")
+    assert refused.status_code == 503
+    assert refused.json()["detail"] == "nobody answers"
     assert refused.headers["retry-after"]
     case.close()
 

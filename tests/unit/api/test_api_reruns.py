@@ -33,7 +33,9 @@ def ask(chain: RerunChain) -> Iterator[Ask]:
 
 def test_the_original_job_shows_its_chain(chain: RerunChain, ask: Ask) -> None:
     state = ask("get", f"/jobs/{CHAIN}/contract-state").json()
-    assert (state["outcome"], state["attempts"], state["reruns"]) == ("SATISFIED", 3, chain.reruns)
+    assert state["outcome"] == "SATISFIED"
+    assert state["attempts"] == 3
+    assert state["reruns"] == chain.reruns
     assert [job["state"] for job in ask("get", f"/jobs/{CHAIN}/reruns").json()] == ["failed", "succeeded"]
 
 
@@ -49,19 +51,22 @@ def test_lists_series_and_statistics_count_the_chain_once(chain: RerunChain, ask
 def test_an_operator_of_the_tenant_reruns_a_job(chain: RerunChain, ask: Ask) -> None:
     path = f"/jobs/{CHAIN}/rerun"
     refused = [ask("post", path, {}, "reader"), ask("post", path, {}, tenant="x"), ask("post", path, {"action": "y"})]
-    assert ([answer.status_code for answer in refused], chain.asked) == ([403, 404, 400], [])
+    assert [answer.status_code for answer in refused] == [403, 404, 400]
+    assert chain.asked == []
     assert ask("get", "/actions", tenant="x").json() == []
     assert ask("post", path, {}).status_code == 204
     assert [(command.job, command.name) for command in chain.asked] == [(CHAIN, "rerun-job\noperator of ('acme',)")]
 
 
 def test_an_operator_of_the_tenant_decides_once(chain: RerunChain, ask: Ask) -> None:
-    path, body = f"/approvals/{chain.request}", {"decision": "approved", "comment": "fine"}
+    path = f"/approvals/{chain.request}"
+    body = {"decision": "approved", "comment": "fine"}
     assert [row["job"] for row in ask("get", "/approvals", role="reader").json()] == [WAITING]
     assert ask("get", "/approvals", tenant="x").json() == []
     assert [ask("put", path, body, "reader").status_code, ask("put", path, body, tenant="x").status_code] == [403, 404]
     assert ask("put", path, body).status_code == 200
     assert "has already approved" in ask("put", path, {"decision": "rejected"}).json()["detail"]
     (order,) = ask("get", f"/jobs/{WAITING}/orders").json()
-    assert (order["approval"]["by"], order["approval"]["comment"]) == ("operator of ('acme',)", "fine")
+    assert order["approval"]["by"] == "operator of ('acme',)"
+    assert order["approval"]["comment"] == "fine"
     assert ask("get", "/approvals").json() == []

@@ -18,7 +18,7 @@ from finality.core.notes import Notes, note_key
 from finality.features.scaling.decisions import DECISION, FLEET, Decision, FleetState, Rule
 from finality.options import FleetOptions
 from support.api.api_case import ApiCase
-from support.histories.borg_history import Written
+from support.histories.borg_history import EncodedEvent
 
 BEGIN = 1_772_000_000
 PHASES = ("SUCCEEDED", "SUCCEEDED", "SUCCEEDED", "FAILED", "CANCELLED")
@@ -31,11 +31,11 @@ CONTRACT = {
 DECIDED = Decision(mode="STEADY", before=1, after=3, rules=(Rule("load", "yes", "x"),), busy=2, percent=99.0)
 
 
-def ended(tenant: str, number: int, phase: str) -> Written:
+def ended(tenant: str, number: int, phase: str) -> EncodedEvent:
     """One job a second."""
     key = job_key(tenant, "canonical", "here", "run", f"{tenant}-{number}")
     event = {"job": key, "phase": phase, "at": str((BEGIN + number) * 10**9)}
-    return Written(key.encode(), msgspec.json.encode(event))
+    return EncodedEvent(key.encode(), msgspec.json.encode(event))
 
 
 EVENTS = [ended(tenant, number, phase) for number, phase in enumerate(PHASES * 20) for tenant in ("acme", "umbra")]
@@ -43,7 +43,9 @@ EVENTS = [ended(tenant, number, phase) for number, phase in enumerate(PHASES * 2
 
 @pytest.fixture(scope="module")
 def client(tmp_path_factory: pytest.TempPathFactory) -> Iterator[TestClient[Any]]:
-    notes, noted, now = Notes(), NoteStore(), time.time_ns()
+    notes = Notes()
+    noted = NoteStore()
+    now = time.time_ns()
     for name, at in (("primary/etl", 5), ("primary/all", 7)):
         notes.say(note_key(FLEET, name), msgspec.to_builtins(FleetState(3, "STEADY", at)), now)
         notes.say(note_key(DECISION, f"{name}/{at}"), msgspec.to_builtins(DECIDED), now)
@@ -68,12 +70,15 @@ def achieved(client: TestClient[Any], window: str = "1h", at: int | None = None,
 
 def test_each_outcome_counts_once_in_its_second(client: TestClient[Any]) -> None:
     whole = achieved(client)
-    assert (whole["met"], whole["missed"], whole["percent"]) == (60, 20, 75.0)
+    assert whole["met"] == 60
+    assert whole["missed"] == 20
+    assert whole["percent"] == 75.0
     assert [row["contract"] for row in whole["contracts"]] == ["owed"], "umbra's jobs have no contract of their own"
     for begin, seconds in ((0, 5), (3, 1), (7, 11), (90, 60)):
         part = achieved(client, f"{seconds}s", BEGIN + begin + seconds)
         phases = (PHASES * 20)[begin : begin + seconds]
-        assert (part["met"], part["missed"]) == (phases.count("SUCCEEDED"), phases.count("FAILED")), begin
+        assert part["met"] == phases.count("SUCCEEDED"), begin
+        assert part["missed"] == phases.count("FAILED"), begin
 
 
 def test_nothing_is_no_success(client: TestClient[Any]) -> None:
@@ -100,10 +105,14 @@ def test_one_tenant_sees_no_other(client: TestClient[Any]) -> None:
         assert [row["name"] for row in client.get("/api/v1/fleets", headers=headers).json()] == seen
         assert [row["fleet"] for row in client.get("/api/v1/decisions", headers=headers).json()] == seen
     (one,) = client.get("/api/v1/decisions", params={"fleet": "primary/etl"}).json()
-    assert (one["before"], one["after"], one["waiting"], one["rules"][0]["says"]) == (1, 3, None, "yes")
+    assert one["before"] == 1
+    assert one["after"] == 3
+    assert one["waiting"] is None
+    assert one["rules"][0]["says"] == "yes"
 
 
 @pytest.mark.parametrize("window", ["", "0s", "x", "8d", "1ms", "-1m"])
 def test_a_window_that_is_none_is_refused(client: TestClient[Any], window: str) -> None:
     answer = client.get("/api/v1/achievement", params={"window": window})
-    assert (answer.status_code, "window" in answer.json()["detail"]) == (400, True)
+    assert answer.status_code == 400
+    assert "window" in answer.json()["detail"]

@@ -89,15 +89,20 @@ def test_the_status_follows_the_latest_run_by_event_time(client: Client) -> None
         ("sync", "ok", "s2"),
     ]
     assert [row["name"] for row in page["series"] if "UNPROVEN" in row["note"]] == ["vague"]
-    assert (page["counts"], page["unproven"]) == ({"failing": 2, "late": 2, "running": 1, "ok": 1}, 1)
+    assert page["counts"] == {"failing": 2, "late": 2, "running": 1, "ok": 1}
+    assert page["unproven"] == 1
 
 
 def test_a_series_has_its_figures_and_its_next_run(client: Client) -> None:
     rows = {row["name"]: row for row in ask(client, "series")["series"]}
-    billing, report = rows["billing"], rows["report"]
-    assert (billing["success_rate"], billing["typical_duration_s"]) == (0.75, 60)
-    assert (billing["next_expected"], billing["next_basis"]) == ("2026-03-06T00:00:00Z", "estimate")
-    assert (report["next_expected"][10:], report["next_basis"]) == ("T05:00:00Z", "contract")
+    billing = rows["billing"]
+    report = rows["report"]
+    assert billing["success_rate"] == 0.75
+    assert billing["typical_duration_s"] == 60
+    assert billing["next_expected"] == "2026-03-06T00:00:00Z"
+    assert billing["next_basis"] == "estimate"
+    assert report["next_expected"][10:] == "T05:00:00Z"
+    assert report["next_basis"] == "contract"
     assert report["next_expected"] > time.strftime("%Y-%m-%dT%H:%M", time.gmtime(time.time() - 60))
     assert [rows[name]["success_rate"] for name in ("vague", "train")] == [0, None]
     assert rows["sync"]["next_expected"] == ""
@@ -151,17 +156,20 @@ def test_jobs_are_filtered_and_ordered_by_event_time(
     client: Client, monkeypatch: pytest.MonkeyPatch, scanned: int, query: str, wanted: str
 ) -> None:
     monkeypatch.setattr(find_jobs, "_LOOKED_AT", scanned)
-    found, cursor = [], ""
+    found = []
+    cursor = ""
     while cursor is not None:
         page = ask(client, f"jobs?order=time&limit=3&{query}" + (cursor and f"&cursor={cursor}"))
-        found, cursor = found + [job["name"] for job in page["jobs"]], page["next"]
+        found = found + [job["name"] for job in page["jobs"]]
+        cursor = page["next"]
     assert found == wanted.split()
     assert {job["name"] for job in ask(client, f"jobs?{query}")["jobs"]} == set(found)
 
 
 def test_a_label_without_a_value_is_rejected(client: Client) -> None:
     answer = client.get("/api/v1/jobs?label=team")
-    assert (answer.status_code, "name=value" in answer.json()["detail"]) == (400, True)
+    assert answer.status_code == 400
+    assert "name=value" in answer.json()["detail"]
 
 
 def test_the_summary_lists_the_newest_by_event_time(client: Client) -> None:
@@ -188,8 +196,11 @@ def test_a_job_says_what_it_is_everywhere(client: Client, case: ApiCase) -> None
 def test_the_csv_export_keeps_text_as_text(client: Client) -> None:
     lines = client.get("/api/v1/jobs.csv?label=team=pay&order=time").text.splitlines()
     first = next(csv.DictReader(lines))
-    assert (first["message"], first["labels"], first["attempts"]) == (f"'{MESSAGE}", "team pay; env prod", "")
-    assert (len(lines), list(first)) == (5, list(Job.__struct_fields__))
+    assert first["message"] == f"'{MESSAGE}"
+    assert first["labels"] == "team pay; env prod"
+    assert first["attempts"] == ""
+    assert len(lines) == 5
+    assert list(first) == [name for name in Job.__struct_fields__ if name != "unmet_wording"]
 
 
 def test_another_tenants_series_leave_no_trace(client: Client) -> None:
@@ -197,9 +208,11 @@ def test_another_tenants_series_leave_no_trace(client: Client) -> None:
     assert [job["name"] for job in ask(client, "jobs?series=billing&order=time&limit=2", "all")["jobs"]] == ["z1", "b9"]
     for query in ("tenant=zeta", "text=secret"):
         page = ask(client, f"series?{query}")
-        assert (page["series"], sum(page["counts"].values())) == ([], 0)
+        assert page["series"] == []
+        assert sum(page["counts"].values()) == 0
     foreign, absent = (client.get(f"/api/v1/series/detail?tenant=zeta&name={name}") for name in ("secret", "none"))
-    assert (foreign.status_code, foreign.content) == (404, absent.content)
+    assert foreign.status_code == 404
+    assert foreign.content == absent.content
 
 
 def test_the_client_and_the_command_list_series(tmp_path: Path) -> None:

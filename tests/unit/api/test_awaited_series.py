@@ -10,7 +10,7 @@ from finality.core.contracts.read_yaml import load_contract
 from finality.features.contracts.apply import Applied
 from support.api.api_case import ApiCase
 from support.api.recurring_jobs import current_fold
-from support.histories.borg_history import Written
+from support.histories.borg_history import EncodedEvent
 
 DAILY = {"cron": "0 3 * * *"}
 
@@ -32,7 +32,9 @@ def client(tmp_path):
     key = "acme/canonical/prod/run/1"
     event = {"at": "1772000000000000000", "job": key, "phase": "SUCCEEDED", "series": "load"}
     with current_fold():
-        case = ApiCase(tmp_path, [Written(key.encode(), json.dumps(event).encode())], 1, contracts=lambda: contracts)
+        case = ApiCase(
+            tmp_path, [EncodedEvent(key.encode(), json.dumps(event).encode())], 1, contracts=lambda: contracts
+        )
     case.visitors["umbra"] = Visitor("u", "reader", frozenset({"umbra"}))
     with closing(case), case.client() as client:
         case.read()

@@ -48,7 +48,8 @@ def test_every_word_must_match_a_value(get):
 
 def test_a_contract_comes_with_its_schedule_and_its_budget(get):
     (scheduled,), (used,) = (get(name=name).json()["contracts"] for name in ("load-0003", "nightly-models"))
-    assert (scheduled["expected"]["next"][0][-6:], scheduled["last_selected"]) == ("02:03Z", "")
+    assert scheduled["expected"]["next"][0][-6:] == "02:03Z"
+    assert scheduled["last_selected"] == ""
     assert [used["objective"]] == get("objectives").json()
     assert used["last_selected"]
 

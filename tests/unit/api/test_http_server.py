@@ -11,7 +11,7 @@ from litestar import Litestar, Request, post
 
 from finality.api.http.serve import Server
 from finality.runtime.telemetry.http_endpoints import Address
-from support.waiting import PATIENCE_S
+from support.waiting import TIMEOUT_S
 
 
 @post("/echo", status_code=200)
@@ -28,7 +28,7 @@ def address():
 def test_a_request_that_offers_http_2_keeps_its_body(address):
     """Java's HTTP client makes this offer by default."""
     offer = {"Connection": "Upgrade, HTTP2-Settings", "Upgrade": "h2c", "HTTP2-Settings": "AAEAAEAAAAIAAAAA"}
-    with closing(HTTPConnection(*address, timeout=PATIENCE_S)) as connection:
+    with closing(HTTPConnection(*address, timeout=TIMEOUT_S)) as connection:
         connection.request("POST", "/echo", b"an event", offer)
         assert connection.getresponse().read() == b"an event"
 

@@ -13,7 +13,7 @@ from finality.api.operations.monitors import _past_miss
 from support.api.api_case import ApiCase
 from support.api.recurring_jobs import current_fold
 from support.api.written_runs import change_of_entry, run_entry
-from support.histories.borg_history import Written
+from support.histories.borg_history import EncodedEvent
 
 JOB = "acme/canonical/prod/run/1"
 TEXT = {"message": "KeyError: PRIVATE", "labels": {"host": "PRIVATE"}, "url": "https://example.com/PRIVATE"}
@@ -39,7 +39,7 @@ def test_a_stream_hides_all_that_is_derived_from_redacted_text():
 def case(tmp_path):
     event = {"job": JOB, "series": "load", "phase": "FAILED", "at": "1772000000000000000", **TEXT}
     with current_fold():
-        case = ApiCase(tmp_path, [Written(JOB.encode(), json.dumps(event, sort_keys=True).encode())], 1)
+        case = ApiCase(tmp_path, [EncodedEvent(JOB.encode(), json.dumps(event, sort_keys=True).encode())], 1)
     with closing(case):
         case.read()
         yield case

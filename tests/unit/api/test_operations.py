@@ -35,7 +35,8 @@ TEAM = Visitor("ci", "operator", frozenset({"acme"}))
 
 def test_each_method_of_the_client_sends_a_valid_request(tmp_path):
     (tmp_path / "one.yaml").write_text("")
-    known, client = {row.path: row for row in all_operations()}, MagicMock()
+    known = {row.path: row for row in all_operations()}
+    client = MagicMock()
     values = {"path": tmp_path / "one.yaml", "tenants": ["x"], "approve": True}
     for name, method in inspect.getmembers(Operations, inspect.isfunction):
         rows = list(inspect.signature(method).parameters.values())[1:]

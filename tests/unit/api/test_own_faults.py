@@ -37,7 +37,8 @@ def case():
 def assert_unavailable(client, paths):
     for path in paths:
         answer = client.post(path, json=REQUESTS[path])
-        assert (answer.status_code, "retry-after" in answer.headers) == (503, True), (path, answer.text)
+        assert answer.status_code == 503, (path, answer.text)
+        assert "retry-after" in answer.headers, (path, answer.text)
 
 
 @pytest.mark.parametrize("step", ["describe", "append", "notes"])

@@ -28,7 +28,9 @@ def slots(expect, latest_start):
 )
 def test_the_slots_end_with_that_of_the_latest_run(cron, latest_start, first, last):
     found = slots(f"{{cron: '{cron}'}}", latest_start)
-    assert (len(found), found[0], found[-1]) == (14, first, last)
+    assert len(found) == 14
+    assert found[0] == first
+    assert found[-1] == last
 
 
 def test_an_interval_from_the_last_run_has_no_slots():

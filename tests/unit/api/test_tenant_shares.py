@@ -55,7 +55,9 @@ def test_streams(tmp_path):
 
 @pytest.mark.parametrize("route", ["export", "verify"])
 def test_slow_requests(tmp_path, monkeypatch, route):
-    started, finish, calls = Event(), Event(), []
+    started = Event()
+    finish = Event()
+    calls = []
 
     def work(*_):
         calls.append(route)

@@ -20,13 +20,14 @@ from finality.core.contracts.read_yaml import load_contract
 from finality.core.errors import Retry, UsageError
 from finality.features.contracts.apply import Applied
 from finality.index.redacting_reader import RedactingReader
-from support.api.api_case import given_of
-from support.api.costly_requests import costly_check, costly_dry_run, hold
+from support.api.api_case import api_dependencies
+from support.api.costly_requests import costly_check, costly_dry_run, hold_memory
 from support.api.incident import CONTRACT, incident_case, incident_events
 from support.waiting import until
 
 pytestmark = pytest.mark.slow
-RED, BLUE = frozenset({"red"}), frozenset({"blue"})
+RED = frozenset({"red"})
+BLUE = frozenset({"blue"})
 
 
 @pytest.fixture
@@ -45,7 +46,7 @@ def case(tmp_path):
 def ask(case, requests, **changes):
     hidden = frozenset(event.job for event in incident_events()[::7])
     applied = [Applied(load_contract(json.dumps(CONTRACT), "contract")[0], 1)]
-    given = given_of(RedactingReader(case.jobs, lambda: hidden), case.changes, contracts=lambda: applied)
+    given = api_dependencies(RedactingReader(case.jobs, lambda: hidden), case.changes, contracts=lambda: applied)
     case.app = build_app(given._replace(ticks=lambda: False, **changes), case, ())
     with case.client() as client:
         send = partial(client.request, headers={"x-who": "acme"})
@@ -83,19 +84,20 @@ def test_a_costly_request_is_stopped_and_the_next_one_is_served(case):
 @pytest.mark.skipif(sys.platform != "linux", reason="The limit needs /proc.")
 def test_memory_is_limited(pool, tmp_path):
     with pytest.raises(UsageError, match="more than 500 MB"):
-        pool.run(RED, partial(hold, tmp_path / "held", 510))
+        pool.run(RED, partial(hold_memory, tmp_path / "held", 510))
 
 
 def test_errors_keep_their_type_and_the_worker_is_reused(pool):
     pid = pool.run(RED, os.getpid)
     with pytest.raises(ContractError, match="is not JSON") as caught:
         pool.run(RED, partial(compile_contract, b"{"))
-    assert (len(caught.value.faults), pool.run(RED, os.getpid)) == (1, pid)
+    assert len(caught.value.faults) == 1
+    assert pool.run(RED, os.getpid) == pid
 
 
 def test_a_tenant_leaves_a_worker_to_others_and_closing_ends_its_call(pool, tmp_path):
     with ThreadPoolExecutor() as threads, closing(pool):
-        held = threads.submit(pool.run, RED, partial(hold, tmp_path / "held"))
+        held = threads.submit(pool.run, RED, partial(hold_memory, tmp_path / "held"))
         until((tmp_path / "held").exists, "the first call")
         for tenants in (RED, RED | BLUE):
             with pytest.raises(TooManyRequestsException):

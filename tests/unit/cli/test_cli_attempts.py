@@ -83,7 +83,7 @@ def test_each_amendment_says_what_it_changed(capsys):
     part.event("RUNNING", attempt=2, at=2)
     part.event("SUCCEEDED", attempt=2, at=3)
     origin = {"sender": "local", "arrived": str(START)}
-    show_amendments([entry | (origin if entry["kind"] == "amendment" else {}) for entry in part.said])
+    show_amendments([entry | (origin if entry["kind"] == "amendment" else {}) for entry in part.entries])
     assert [line.partition("Z: ")[2] for line in lines_of(capsys.readouterr().out)] == [
         "it changed message",
         "attempt 2 reported RUNNING",
@@ -111,10 +111,10 @@ def test_attempt_0_is_the_missed_slot(capsys):
     part.event("FAILED", at=START, reason="NEVER_BEGAN")
     part.tick()
     part.tick(MINUTE)
-    (request,) = [entry["id"] for entry in part.said if entry["kind"] == "command"]
+    (request,) = [entry["id"] for entry in part.entries if entry["kind"] == "command"]
     times = {"start": START + MINUTE, "at": START + 2 * MINUTE}
     part.event("SUCCEEDED", "default/s/i/run/2", labels={ORDER_LABEL: request}, repairs=request, **times)
-    show_attempts([entry for entry in part.said if entry.get("job") == JOB][-1]["attempt_history"])
+    show_attempts([entry for entry in part.entries if entry.get("job") == JOB][-1]["attempt_history"])
     assert lines_of(capsys.readouterr().out)[1:] == [
         "missed slot FAILED VIOLATED",
         "1 2027-01-15 08:01:00Z 1m SUCCEEDED SATISFIED yes",

@@ -23,7 +23,8 @@ KNOWN = {"CANCELLED": 19_570, "OPEN": 4_008, "SATISFIED": 28_770, "UNPROVEN": 75
 @pytest.mark.parametrize("path", CONTRACTS, ids=lambda path: path.name)
 def test_packaged_contracts_have_no_fault(path: Path, tmp_path: Path) -> None:
     done = finality("contracts", "check", path, "--json", folder=tmp_path)
-    assert (done.code, faults_of("contracts-check", done.document)) == (0, [])
+    assert done.code == 0
+    assert faults_of("contracts-check", done.document) == []
     assert [fault for row in done.document["files"] for fault in row["faults"] if not fault["warning"]] == []
 
 
@@ -37,7 +38,9 @@ def test_every_fault_of_a_file_is_a_line_that_editors_jump_to(tmp_path: Path) ->
     assert any(line.startswith("bad.yaml:8: ") and "runTime" in line for line in lines), done.out
     assert any(line.startswith("bad.yaml:9: ") and "settle" in line for line in lines), done.out
     document = finality("contracts", "check", "bad.yaml", "--json", folder=tmp_path)
-    assert (document.code, document.err, faults_of("contracts-check", document.document)) == (2, "", [])
+    assert document.code == 2
+    assert document.err == ""
+    assert faults_of("contracts-check", document.document) == []
     assert [row["contract"] for row in document.document["files"]] == [None]
 
 
@@ -45,14 +48,17 @@ def test_every_fault_of_a_file_is_a_line_that_editors_jump_to(tmp_path: Path) ->
 def test_what_is_no_contract_is_named(content: bytes, tmp_path: Path) -> None:
     (tmp_path / "bad.yaml").write_bytes(content)
     done = finality("contracts", "check", "bad.yaml", folder=tmp_path)
-    assert (done.code, done.out.startswith("bad.yaml:"), done.err) == (2, True, "")
+    assert done.code == 2
+    assert done.out.startswith("bad.yaml:")
+    assert done.err == ""
 
 
 @pytest.mark.slow
 def test_a_rehearsal_of_all_borg_jobs_gives_the_known_outcomes(tmp_path: Path) -> None:
     words = ("contracts", "dry-run", BORG, SHIPPED / "borg-jobs.csv.gz", "--source", "google-borg")
     done = finality(*words, "--json", folder=tmp_path)
-    assert (done.code, done.err) == (0, "")
+    assert done.code == 0
+    assert done.err == ""
     assert faults_of("contracts-dry-run", done.document) == []
     document = done.document
     results = document.pop("results")
@@ -76,7 +82,8 @@ def test_a_rehearsal_judges_run_times_of_local_times_once_their_zone_is_named(tm
     words = ("contracts", "dry-run", "short.yaml", DATA / "slurm" / "sacct.log", "--json")
     unknown = finality(*words, folder=tmp_path).document["by_outcome"]
     known = finality(*words, "--zone", "UTC", folder=tmp_path).document["by_outcome"]
-    assert (unknown["UNPROVEN"], known["SATISFIED"]) == (22, 22)
+    assert unknown["UNPROVEN"] == 22
+    assert known["SATISFIED"] == 22
 
 
 def test_the_model_runs_end_as_a_person_wrote_it_down_in_any_company(tmp_path: Path) -> None:
@@ -90,16 +97,21 @@ def test_the_model_runs_end_as_a_person_wrote_it_down_in_any_company(tmp_path: P
         path.write_text("".join(line for line in events if any(f'"{job}"' in line for job in company)))
         jobs, rejected = rehearse(contract, FileRecords([path]))
         said = {job: (word["phase"], word.get("outcome", "")) for job, word in jobs.items()}
-        assert (said, rejected) == ({job: (truth[job].phase, truth[job].outcome) for job in company}, 0)
+        assert said == {job: (truth[job].phase, truth[job].outcome) for job in company}
+        assert rejected == 0
 
 
 def test_outcomes_of_jobs_that_a_contract_does_not_select_are_not_its_own(tmp_path: Path) -> None:
-    models, log = SHIPPED / "contracts" / "models.yaml", DATA / "slurm" / "sacct.log"
+    models = SHIPPED / "contracts" / "models.yaml"
+    log = DATA / "slurm" / "sacct.log"
     done = finality("contracts", "dry-run", models, log, "--json", folder=tmp_path)
     document = done.document
     assert sum(row["jobs"] for row in document.pop("names")) == 40
     assert "deadlines count from the times in the events" in document.pop("notes")[0]
-    assert document.pop("warnings") == ["nightly-models is for tenant acme, but these jobs belong to default"]
+    assert document.pop("warnings") == [
+        "nightly-models is for tenant acme, but these jobs belong to default",
+        "unknown: times without a zone: name it with --zone, or in the setting zone (40)",
+    ]
     assert document == {"by_outcome": {}, "jobs": 40, "selected": 0, "rejected": 0, "results": []}
     people = finality("contracts", "dry-run", models, log, folder=tmp_path)
     assert "nightly-models is for tenant acme, but these jobs belong to default" in people.err
@@ -166,7 +178,8 @@ def test_a_misspelt_source_and_a_name_given_twice_are_told(tmp_path: Path) -> No
     assert "did you mean 'openlineage'?" in warned.out.splitlines()[0]
     assert "my-own" not in warned.out
     twice = finality("contracts", "check", ".", folder=tmp_path)
-    assert (twice.code, "also the name of a contract in a.yaml" in twice.out) == (2, True)
+    assert twice.code == 2
+    assert "also the name of a contract in a.yaml" in twice.out
 
 
 def test_a_contract_that_grows_by_aliases_is_refused_in_a_few_short_lines(tmp_path: Path) -> None:

@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from support.command import Ended, finality
+from support.command import CommandResult, finality
 from support.records.mapped_files import DATA
 
 CONTEXT = """
@@ -28,7 +28,7 @@ spec: {targetState: {phase: SUCCEEDED}}
 """
 
 
-def one_line(done: Ended) -> str:
+def one_line(done: CommandResult) -> str:
     """The only line on standard error; standard output is empty."""
     assert done.out == ""
     assert done.err.endswith("\n")
@@ -53,26 +53,30 @@ def one_line(done: Ended) -> str:
 )
 def test_wrong_usage_is_2_with_a_suggestion(words: tuple[str, ...], says: str, tmp_path: Path) -> None:
     done = finality(*words, folder=tmp_path)
-    assert (done.code, says in one_line(done)) == (2, True), done
+    assert done.code == 2, done
+    assert says in one_line(done), done
 
 
 @pytest.mark.parametrize("words", [(), ("jobs",)])
 def test_a_bare_group_shows_its_help_once(words: tuple[str, ...], tmp_path: Path) -> None:
     done = finality(*words, folder=tmp_path)
-    assert (done.code, (done.out + done.err).count("Usage:")) == (2, 1)
+    assert done.code == 2
+    assert (done.out + done.err).count("Usage:") == 1
 
 
 @pytest.mark.parametrize("words", [("jobs", "list"), ("verify",), ("setup", "check"), ("run", "ingest", "--wait", "0")])
 def test_no_site_at_all_is_3(words: tuple[str, ...], tmp_path: Path) -> None:
     done = finality(*words, folder=tmp_path)
-    assert (done.code, "finality stack up" in one_line(done)) == (3, True), done
+    assert done.code == 3, done
+    assert "finality stack up" in one_line(done), done
 
 
 @pytest.mark.parametrize("words", [("setup", "check"), ("verify",)])
 def test_brokers_that_cannot_be_reached_are_3(words: tuple[str, ...], tmp_path: Path) -> None:
     (tmp_path / "sites.toml").write_text(CONTEXT)
     done = finality("--config", "sites.toml", *words, folder=tmp_path)
-    assert (done.code, "127.0.0.1:1" in one_line(done)) == (3, True), done
+    assert done.code == 3, done
+    assert "127.0.0.1:1" in one_line(done), done
 
 
 @pytest.mark.parametrize(
@@ -95,7 +99,9 @@ def test_a_wrong_context_is_2_and_names_the_place(text: str, says: str, tmp_path
 def test_the_trace_is_shown_with_debug_only(tmp_path: Path) -> None:
     assert "Traceback" not in finality("jobs", "list", folder=tmp_path).err
     shown = finality("--debug", "jobs", "list", folder=tmp_path)
-    assert (shown.code, "Traceback" in shown.err, shown.err.splitlines()[-1][:10]) == (3, True, "finality: ")
+    assert shown.code == 3
+    assert "Traceback" in shown.err
+    assert shown.err.splitlines()[-1][:10] == "finality: "
 
 
 @pytest.mark.parametrize(
@@ -116,15 +122,19 @@ def test_a_file_that_cannot_be_mapped_is_one_line(content: bytes | None, code: i
         (tmp_path / name).write_bytes(content)
     done = finality("sources", "check", name, folder=tmp_path)
     line = one_line(done)
-    assert (done.code, says in line, name in line) == (code, True, True), done
+    assert done.code == code, done
+    assert says in line, done
+    assert name in line, done
 
 
 def test_a_folder_without_what_was_asked_for_is_one_line(tmp_path: Path) -> None:
     (tmp_path / "folder").mkdir()
     done = finality("sources", "check", "folder", folder=tmp_path)
-    assert (done.code, "irectory" in one_line(done)) == (3, True), done
+    assert done.code == 3, done
+    assert "irectory" in one_line(done), done
     done = finality("contracts", "check", "folder", folder=tmp_path)
-    assert (done.code, "no contracts in this folder" in one_line(done)) == (2, True), done
+    assert done.code == 2, done
+    assert "no contracts in this folder" in one_line(done), done
 
 
 def test_rehearsals_name_what_is_wrong(tmp_path: Path) -> None:
@@ -150,7 +160,8 @@ def test_a_reader_who_leaves_early_is_no_error(tmp_path: Path) -> None:
         assert process.stderr is not None
         process.stdout.close()
         said = process.stderr.read()
-        assert (process.wait(120), said) == (0, b"")
+        assert process.wait(120) == 0
+        assert said == b""
 
 
 @pytest.mark.slow

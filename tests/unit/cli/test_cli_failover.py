@@ -73,8 +73,10 @@ def site(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Run:
 def test_the_command_matches_takeover(site: Run, command: str, flag: str, options: tuple[str, ...]) -> None:
     new, new_calls = site(command, *options)
     old, old_calls = site("takeover", flag, *options)
-    assert (new.exit_code, len(new_calls)) == (0, 1), new.output
-    assert (new_calls, new.output) == (old_calls, old.output)
+    assert new.exit_code == 0, new.output
+    assert len(new_calls) == 1, new.output
+    assert new_calls == old_calls
+    assert new.output == old.output
 
 
 @pytest.mark.parametrize(
@@ -82,7 +84,10 @@ def test_the_command_matches_takeover(site: Run, command: str, flag: str, option
 )
 def test_the_other_site_becomes_active(site: Run, arguments: tuple[str, ...], kind: str) -> None:
     document = json.loads(site(*arguments, "--json")[0].stdout)
-    assert (document["kind"], document["from"], document["to"], document["epoch"]) == (kind, "primary", "dr", 2)
+    assert document["kind"] == kind
+    assert document["from"] == "primary"
+    assert document["to"] == "dr"
+    assert document["epoch"] == 2
 
 
 def test_failover_requires_fencing_or_an_accepted_fork(site: Run) -> None:
@@ -106,4 +111,5 @@ def test_failover_requires_fencing_or_an_accepted_fork(site: Run) -> None:
 )
 def test_an_option_that_does_not_apply_is_rejected(site: Run, arguments: tuple[str, ...]) -> None:
     result, calls = site(*arguments)
-    assert (result.exit_code, calls) == (2, [])
+    assert result.exit_code == 2
+    assert calls == []

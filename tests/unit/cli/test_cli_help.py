@@ -83,7 +83,7 @@ def test_help_groups_the_commands_by_task() -> None:
         ("Get started", "demo serve exec"),
         ("Sources", "sources replay dead-letters interfaces kubernetes"),
         ("Contracts", "contracts diff apply rollouts"),
-        ("Monitor", "jobs series alerts actions causes report"),
+        ("Monitor", "jobs series alerts actions causes report summaries"),
         ("Capacity", "agent fleets decisions"),
         ("Operate", "setup config run api audit"),
         ("Recover", "backup restore site drills verify archive"),
@@ -122,7 +122,8 @@ def test_the_version_is_the_package_s(tmp_path: Path) -> None:
 @pytest.mark.parametrize("shell", ["bash", "zsh", "fish"])
 def test_shells_can_have_completion(shell: str, tmp_path: Path) -> None:
     done = finality(folder=tmp_path, _FINALITY_COMPLETE=f"source_{shell}")
-    assert (done.code, "_FINALITY_COMPLETE=complete_" + shell in done.out) == (0, True), done
+    assert done.code == 0, done
+    assert "_FINALITY_COMPLETE=complete_" + shell in done.out, done
 
 
 def test_completion_can_be_installed() -> None:
@@ -167,7 +168,7 @@ def test_colours_are_for_terminals_and_can_be_turned_off(tmp_path: Path) -> None
         terminal = Terminal(words, tmp_path, changes)
         try:
             assert terminal.end() == 0
-            assert ("\x1b[31mFAILED" in terminal.said) == there, terminal.said
+            assert ("\x1b[31mFAILED" in terminal.output) == there, terminal.output
         finally:
             terminal.close()
     assert "\x1b" not in finality(*check, folder=tmp_path).out
@@ -187,8 +188,8 @@ def test_long_work_shows_how_far_it_is_and_leaves_no_trace(tmp_path: Path) -> No
     terminal = Terminal(["sh", "-c", shlex.join(map(str, words)) + " > found.json"], tmp_path, {"TERM": "xterm"})
     try:
         assert terminal.end() == 0
-        assert re.search(r"reading.* [\d,]+ records", terminal.said), terminal.said
-        assert terminal.said.endswith(("\x1b[2K", "\x1b[?25h")), terminal.said[-200:]
+        assert re.search(r"reading.* [\d,]+ records", terminal.output), terminal.output
+        assert terminal.output.endswith(("\x1b[2K", "\x1b[?25h")), terminal.output[-200:]
     finally:
         terminal.close()
     assert json.loads((tmp_path / "found.json").read_text())["jobs"]

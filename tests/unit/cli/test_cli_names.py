@@ -18,7 +18,7 @@ from finality.core.log.read_entries import CertifiedEntry
 from finality.core.notes import Notes
 from finality.core.results.job_table import latest_entry_of, read_row, row_of
 from finality.site.jobs import LatestEntries
-from support.command import Ended, faults_of, finality
+from support.command import CommandResult, faults_of, finality
 from support.histories.small_partition import BASE, JOB, Partition
 
 HOSTILE = "no \x1b[2J space\nsecond \x07 line"
@@ -30,7 +30,7 @@ def run(day: int, time: str = "05:01", **more: Any) -> dict[str, Any]:
     return {"job": {"id": f"{day}-{time}"}, "series": "billing", "phase": "SUCCEEDED", "start": at, "at": at, **more}
 
 
-def dry_run(folder: Path, spec: dict[str, Any], events: list[dict[str, Any]], *words: str) -> Ended:
+def dry_run(folder: Path, spec: dict[str, Any], events: list[dict[str, Any]], *words: str) -> CommandResult:
     (folder / "c.yaml").write_text(json.dumps({**BASE, "metadata": {"name": "c"}, "spec": spec}))
     (folder / "events").write_text("\n".join(map(json.dumps, events)))
     return finality("contracts", "dry-run", "c.yaml", "events", *words, folder=folder)
@@ -52,7 +52,8 @@ def dry_run(folder: Path, spec: dict[str, Any], events: list[dict[str, Any]], *w
 def test_a_dry_run_finds_the_run_that_never_came(tmp_path: Path, fourth: list[Any], missed: int) -> None:
     done = dry_run(tmp_path, DAILY, [run(5), *fourth, run(3)], "--json", "--fail-on", "VIOLATED")
     found = [(row["job"][-17:], row["series"]) for row in done.document["results"] if row["reason"] == "NEVER_BEGAN"]
-    assert (done.code, found) == (missed, [("2026-05-04T05:00Z", "billing")] * missed)
+    assert done.code == missed
+    assert found == [("2026-05-04T05:00Z", "billing")] * missed
     assert faults_of("contracts-dry-run", done.document) == []
 
 
@@ -68,19 +69,22 @@ def test_a_dry_run_that_selects_nothing_shows_the_names_that_it_saw(tmp_path: Pa
     assert done.out.splitlines()[1].split() == ["canonical", "job", "billing", "load\\x1b", "2"]
     assert "'expect' was not checked" in done.err
     document = dry_run(tmp_path, spec, events, "--json").document
-    assert (document["names"][0]["series"], faults_of("contracts-dry-run", document)) == ("billing", [])
+    assert document["names"][0]["series"] == "billing"
+    assert faults_of("contracts-dry-run", document) == []
 
 
 def test_offline_commands_apply_the_configured_rules(tmp_path: Path) -> None:
     settings = '[redact]\nmask_messages = ["space"]\n[sources.canonical]\nurl_template = "https://ci.example/{series}"'
     (tmp_path / "rules.toml").write_text(settings)
     assert "billing: second   line\n" in dry_run(tmp_path, {}, [run(3, phase="FAILED", message=HOSTILE)]).out
-    check, dry = ("sources", "check", "events"), ("contracts", "dry-run", "c.yaml", "events")
+    check = ("sources", "check", "events")
+    dry = ("contracts", "dry-run", "c.yaml", "events")
     for words, member in ((check, "jobs"), (dry, "results")):
         (job,) = finality("--config", "rules.toml", *words, "--json", folder=tmp_path).document[member]
         assert (job["message"], job["url"]) == (HOSTILE.replace("space", "***"), "https://ci.example/billing")
     broken = finality("--config", "missing.toml", *check, folder=tmp_path)
-    assert (broken.code, "are not applied" in broken.err) == (0, True)
+    assert broken.code == 0
+    assert "are not applied" in broken.err
     assert "billing" in broken.out
     assert "\x1b" not in broken.out
 
@@ -90,7 +94,9 @@ def test_jobs_list_and_show_name_the_job(monkeypatch: pytest.MonkeyPatch) -> Non
     part = Partition(fold=3)
     part.event("PENDING", at=1, name="load", series="billing", url="https://ci.example/1", labels={"a": "\x1b"})
     part.event("RETRYING", at=2, message=HOSTILE)
-    history = [CertifiedEntry(n, n, 0, encode(row), b"", bytes(32), 0, 1, 1, ()) for n, row in enumerate(part.said, 1)]
+    history = [
+        CertifiedEntry(n, n, 0, encode(row), b"", bytes(32), 0, 1, 1, ()) for n, row in enumerate(part.entries, 1)
+    ]
     stored = read_row(b"0" + row_of(*latest_entry_of(history[-1])).word)
     assert stored is not None
     monkeypatch.setattr("finality.cli.direct_access.chosen_site", lambda *_: SimpleNamespace(genesis=part.genesis))

@@ -20,7 +20,8 @@ def test_status_says_what_it_cannot_reach(tmp_path: Path) -> None:
     assert done.code == 3, done
     assert faults_of("site-status", done.document) == []
     (site,) = done.document["sites"]
-    assert (site["active"], [row["lives"] for row in site["voters"]]) == (None, [None, None])
+    assert site["active"] is None
+    assert [row["lives"] for row in site["voters"]] == [None, None]
     assert "127.0.0.1:1" in site["unreachable"][0]
     assert len(done.err.splitlines()) == 1
 

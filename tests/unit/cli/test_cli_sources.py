@@ -13,7 +13,7 @@ import pytest
 from finality.sources.registry import SOURCES
 from support.command import faults_of, finality
 from support.records.mapped_files import DATA, SHIPPED
-from support.records.sourced import table
+from support.records.sourced import read_table
 from support.records.truth_tables import SETS, openlineage_job
 
 ACTIVE = {"PENDING", "RUNNING", "PAUSED", "RETRYING", "CANCELLING"}
@@ -25,7 +25,8 @@ Document = dict[str, Any]
 def checked(path: Path, folder: Path, *words: str) -> Document:
     """The document about one file, which keeps its schema."""
     done = finality("sources", "check", path, "--json", *words, folder=folder)
-    assert (done.code, done.err) == (0, ""), done
+    assert done.code == 0, done
+    assert done.err == "", done
     document: Document = done.document
     assert faults_of("sources-check", document) == []
     assert document["by_phase"] == dict(Counter(job["phase"] for job in document["jobs"]))
@@ -107,18 +108,19 @@ def test_people_are_told_how_the_borg_jobs_ended(
     done = finality("sources", "check", path, "--limit", "1", folder=tmp_path)
     truth = Counter(borg_truth(path, *id_columns, code=code).values())
     told = ", ".join(f"{phase} {truth[phase]}" for phase in sorted(truth))
-    assert (done.code, done.err.splitlines()[0]) == (0, f"{truth.total()} jobs ({told}); 1 shown")
+    assert done.code == 0
+    assert done.err.splitlines()[0] == f"{truth.total()} jobs ({told}); 1 shown"
 
 
 def test_slurm_jobs(tmp_path: Path) -> None:
     document = checked(DATA / "slurm" / "sacct.log", tmp_path)
-    truth = {row["job_id"]: (row["expected"], row["reason"]) for row in table(DATA / "slurm" / "expected.tsv")}
+    truth = {row["job_id"]: (row["expected"], row["reason"]) for row in read_table(DATA / "slurm" / "expected.tsv")}
     assert {job["id"]: (job["phase"], job["reason"]) for job in document["jobs"]} == truth
 
 
 def test_openlineage_runs(tmp_path: Path) -> None:
     document = checked(DATA / "openlineage" / "events.ndjson.gz", tmp_path)
-    rows = table(DATA / "openlineage" / "runs.expected.tsv")
+    rows = read_table(DATA / "openlineage" / "runs.expected.tsv")
     found = {job["key"]: wording(job) for job in document["jobs"]}
     assert found == {openlineage_job(row): row["expected"] for row in rows}
     assert document["rejections"] == {"NO_RUN": 2}
@@ -127,7 +129,8 @@ def test_openlineage_runs(tmp_path: Path) -> None:
 
 def test_dbt_nodes_and_invocations(tmp_path: Path) -> None:
     document = checked(DATA / "dbt" / "structured-logs.jsonl.gz", tmp_path)
-    nodes, streams = table(DATA / "dbt" / "nodes.expected.tsv"), table(DATA / "dbt" / "streams.expected.tsv")
+    nodes = read_table(DATA / "dbt" / "nodes.expected.tsv")
+    streams = read_table(DATA / "dbt" / "streams.expected.tsv")
     truth = {f"{row['invocation_id']}/{row['unique_id']}": row["expected"] for row in nodes}
     truth |= {row["invocation_id"]: row["command_expected"] for row in streams}
     assert told(document) == truth
@@ -135,7 +138,7 @@ def test_dbt_nodes_and_invocations(tmp_path: Path) -> None:
 
 def test_temporal_histories(tmp_path: Path) -> None:
     document = checked(DATA / "temporal" / "histories.ndjson.gz", tmp_path)
-    rows = table(DATA / "temporal" / "expected.tsv")
+    rows = read_table(DATA / "temporal" / "expected.tsv")
     assert told(document) == {row["run_id"]: row["expected"] for row in rows if row["run_id"]}
     assert document["rejections"] == {"NO_ID": 1}
 
@@ -144,18 +147,23 @@ def test_temporal_histories(tmp_path: Path) -> None:
 def test_jobs_of_sample_records(name: str, tmp_path: Path) -> None:
     (recorded,) = (one for one in SETS if one.source == name)
     document = checked(recorded.files[0], tmp_path, *map(str, recorded.files[1:]))
-    rows = table(recorded.files[0].parent / "jobs.expected.tsv")
+    rows = read_table(recorded.files[0].parent / "jobs.expected.tsv")
     found = {job["key"].split("/", 3)[3]: job["phase"] for job in document["jobs"]}
     assert found == {row["job"]: row["expected"] for row in rows}
 
 
 def test_what_a_contract_can_judge_is_told_by_source_and_kind(tmp_path: Path) -> None:
     runs, tasks = checked(DATA / "openlineage" / "events.ndjson.gz", tmp_path)["evidence"]
-    rows = table(DATA / "openlineage" / "runs.expected.tsv")
+    rows = read_table(DATA / "openlineage" / "runs.expected.tsv")
     ended = [row for row in rows if row["expected"] in ("SUCCEEDED", "FAILED") and "/run/" in openlineage_job(row)]
     timed = [row for row in ended if row["has_start"] == "1" and row["bad_time_events"] == "0"]
-    assert (runs["kind"], runs["ended"], runs["runTime"]) == ("run", len(ended), len(timed))
-    assert (tasks["kind"], tasks["ended"], tasks["runTime"], tasks["metrics"]) == ("task", 13, 13, {})
+    assert runs["kind"] == "run"
+    assert runs["ended"] == len(ended)
+    assert runs["runTime"] == len(timed)
+    assert tasks["kind"] == "task"
+    assert tasks["ended"] == 13
+    assert tasks["runTime"] == 13
+    assert tasks["metrics"] == {}
     (nodes,) = checked(DATA / "dbt" / "structured-logs.jsonl.gz", tmp_path)["evidence"][1:]
     assert nodes["metrics"] == {"execution_time_s": 39, "failures": 39, "rows_affected": 29}
 
@@ -217,6 +225,9 @@ def test_a_refused_record_is_named_with_its_place_and_what_is_wrong(tmp_path: Pa
 def test_local_times_count_once_their_zone_is_named(tmp_path: Path) -> None:
     path = DATA / "slurm" / "sacct.log"
     (without,), (within,) = (checked(path, tmp_path, *words)["evidence"] for words in ((), ("--zone", "Europe/Berlin")))
-    assert (without["runTime"], within["runTime"], within["latency"]) == (0, 35, 40)
+    assert without["runTime"] == 0
+    assert within["runTime"] == 35
+    assert within["latency"] == 40
     done = finality("sources", "check", path, "--zone", "Europe/Berln", folder=tmp_path)
-    assert (done.code, "Europe/Berln" in done.err) == (2, True)
+    assert done.code == 2
+    assert "Europe/Berln" in done.err

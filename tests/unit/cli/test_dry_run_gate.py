@@ -31,7 +31,8 @@ def gate(folder, rows, *words):
 )
 def test_input_that_was_not_judged_fails_unless_it_is_allowed(tmp_path, rows, gap):
     done = gate(tmp_path, rows, "--fail-on", "VIOLATED")
-    assert (done.exit_code, f"--allow {gap}" in done.output) == (1, True)
+    assert done.exit_code == 1
+    assert f"--allow {gap}" in done.output
     assert gate(tmp_path, rows, "--fail-on", "VIOLATED", "--allow", gap).exit_code == 0
     assert gate(tmp_path, rows).exit_code == 0
 
@@ -50,3 +51,43 @@ def test_a_date_in_the_future_makes_no_other_run_overdue(tmp_path):
 @pytest.mark.parametrize("row", ["1,ok,,2026-05-04T09:00:00Z", "1,ok,2026-05-04T09:00:00Z,"])
 def test_an_unproven_run_says_what_to_send(tmp_path, row):
     assert "add `start` to the RUNNING event" in gate(tmp_path, [row]).output
+
+
+BEGIN = "2025-10-26T01:00:00"
+REPEATED = "2025-10-26T02:30:00"  # The clocks in Zurich show this time twice.
+LOCAL_RUNS = {
+    "slurm": f"JobID|State|Submit|Start|End|JobName\n7|COMPLETED|{BEGIN}|{BEGIN}|{REPEATED}|load\n",
+    "canonical": json.dumps({"job": "default/own/a/run/1", "series": "load", "phase": "SUCCEEDED", "end": REPEATED}),
+    "mapping": f"i,s,t\n1,SUCCEEDED,{REPEATED}\n",
+}
+
+
+def local_gate(folder, source, terms, *words):
+    head = {"apiVersion": "finality.dev/v1alpha1", "kind": "StatefulJob"}
+    metadata = {"name": "c", "tenant": "acme" if source == "mapping" else "default"}
+    (folder / "c").write_text(
+        json.dumps({**head, "metadata": metadata, "spec": {"selector": {"series": "load"}, **terms}})
+    )
+    (folder / "m").write_text(document_text("id: i\nphase: s\nseries: {value: load}\nendedAt: t"))
+    (folder / "e").write_text(LOCAL_RUNS[source])
+    app = typer.Typer()
+    app.command()(dry_run)
+    mapping = ["--mapping", f"{folder}/m"] if source == "mapping" else []
+    return CliRunner().invoke(app, [f"{folder}/c", f"{folder}/e", *mapping, *words], catch_exceptions=False)
+
+
+@pytest.mark.parametrize("source", LOCAL_RUNS)
+@pytest.mark.parametrize("zone", ["", "Europe/Zurich"])
+@pytest.mark.parametrize("terms", [{"deadline": "2h"}, {"expect": {"cron": "0 1 * * *", "zone": "Europe/Zurich"}}])
+def test_a_run_with_an_unknown_time_satisfies_no_contract_that_depends_on_times(tmp_path, source, zone, terms):
+    done = local_gate(tmp_path, source, terms, "--zone", zone, "--fail-on", "VIOLATED")
+    assert done.exit_code == 1
+    assert "SATISFIED" not in done.output
+    assert "1 run with unknown times; name the zone with --zone" in done.output
+
+
+@pytest.mark.parametrize(("terms", "zone"), [({}, ""), ({"deadline": "2h"}, "UTC")])
+def test_times_that_are_known_or_not_needed_pass(tmp_path, terms, zone):
+    done = local_gate(tmp_path, "slurm", terms, "--zone", zone, "--fail-on", "VIOLATED,EXPIRED,UNPROVEN")
+    assert done.exit_code == 0
+    assert "SATISFIED" in done.output

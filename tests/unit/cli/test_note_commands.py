@@ -35,10 +35,8 @@ def test_the_audit_trail_shows_who_paused_and_resumed_actions(notes):
     run(actions, "resume", "bob")
     run(actions, "resume", "eve")
     paused, resumed = noted_changes(notes, time.time_ns())
-    assert (paused.summary, resumed.summary) == (
-        "ann (unverified) created pause actions",
-        "bob (unverified) removed pause actions",
-    )
+    assert paused.summary == "ann (unverified) created pause actions"
+    assert resumed.summary == "bob (unverified) removed pause actions"
     assert paused.lines == ["owner: (none) -> ops", "reason: (none) -> moving"]
 
 

@@ -7,7 +7,7 @@ import sys
 from pathlib import Path
 
 from support.records.mapped_files import SHIPPED
-from support.terminal import Terminal, kept
+from support.terminal import Terminal, golden_and_actual
 
 FINALITY = [sys.executable, "-m", "finality"]
 
@@ -19,7 +19,7 @@ def shown(folder: Path, *sessions: tuple[str, ...]) -> str:
         terminal = Terminal([*FINALITY, *words], folder)
         try:
             code = terminal.end()
-            text += f"$ finality {' '.join(words)}\n{terminal.said}[{code}]\n"
+            text += f"$ finality {' '.join(words)}\n{terminal.output}[{code}]\n"
         finally:
             terminal.close()
     return text
@@ -31,7 +31,7 @@ def test_a_failed_start_is_as_recorded(tmp_path: Path) -> None:
         holder.listen()
         port = str(holder.getsockname()[1])
         said = shown(tmp_path, ("jobs", "list"), ("stack", "up", "--port", port), ("stack", "status"))
-    golden, seen = kept("start", said)
+    golden, seen = golden_and_actual("start", said)
     assert golden == seen
 
 
@@ -42,5 +42,5 @@ def test_a_contract_s_faults_are_as_recorded(tmp_path: Path) -> None:
         text = text.replace(right, wrong)
     (tmp_path / "models.yaml").write_text(text)
     said = shown(tmp_path, ("contracts", "check", "models.yaml"), ("contracts", "apply", "models.yaml"))
-    golden, seen = kept("contract", said)
+    golden, seen = golden_and_actual("contract", said)
     assert golden == seen

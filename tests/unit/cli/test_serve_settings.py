@@ -62,7 +62,8 @@ def write(text='[alerts]\nquiet = "5m"\n', mode=0o644, path=FILE):
 
 def test_the_file_is_used_from_when_it_appears_until_it_is_removed(site):
     first = site.start()
-    assert (first.alerts.quiet, first.path) == (DEFAULT, "finality.toml"), "the reloader watches this path"
+    assert first.alerts.quiet == DEFAULT, "the reloader watches this path"
+    assert first.path == "finality.toml", "the reloader watches this path"
     write()
     assert load_context(None).alerts.quiet == DEFAULT, "the server has not read it yet"
     assert site.settings.load().alerts.quiet == load_context(None).alerts.quiet == "5m"
@@ -117,13 +118,16 @@ def test_messages_link_to_the_local_dashboard_unless_the_file_has_a_link(site):
 @pytest.mark.parametrize("words", [["serve", "--private"], ["serve", "--local-port", "9000"], ["backup", "copy"]])
 def test_what_needs_a_local_site_says_so(site, tmp_path, words):
     refused = finality(*words, folder=tmp_path)
-    assert (refused.code, "--local" in refused.err, list(tmp_path.iterdir())) == (2, True, [])
+    assert refused.code == 2
+    assert "--local" in refused.err
+    assert list(tmp_path.iterdir()) == []
 
 
 def test_an_unfinished_restore_is_not_replaced_by_an_empty_site(site, tmp_path):
     (tmp_path / ".finality/restoring").mkdir(parents=True)
     refused = finality("serve", "--local", folder=tmp_path)
-    assert (refused.code, "restore into this folder is unfinished" in refused.err) == (2, True), refused
+    assert refused.code == 2, refused
+    assert "restore into this folder is unfinished" in refused.err, refused
     assert not (tmp_path / ".finality/stack").exists()
 
 
@@ -187,22 +191,27 @@ def test_a_receiver_passes_its_test_only_once_the_server_has_it(site, tmp_path):
         site.settings.record_url(f"http://{server.address}")
         for words in ([], ["chat"], ["#jobs"]):
             missing = finality("alerts", "test", *words, folder=tmp_path)
-            assert (missing.code, "create finality.toml" in missing.err, "--api" in missing.err) == (2, True, False)
+            assert missing.code == 2
+            assert "create finality.toml" in missing.err
+            assert "--api" not in missing.err
         write(f'[alerts.receivers.chat]\nkind = "slack"\nurl = "{slack.url}{PATHS.get("slack", "")}"\n', 0o664)
         loaded.append(site.settings.load())
         early = finality("--config", "finality.toml", "alerts", "test", "chat", folder=tmp_path)
-        assert (early.code, slack.requests) == (2, 0), early
+        assert early.code == 2, early
+        assert slack.requests == 0, early
         assert "chmod 600 finality.toml" in early.err
         FILE.chmod(0o600)
         loaded.append(site.settings.load())
         done = finality("alerts", "test", "chat", folder=tmp_path)
-        assert (done.code, [word for word, _ in slack.told]) == (0, ["opened", "resolved"]), done
+        assert done.code == 0, done
+        assert [word for word, _ in slack.told] == ["opened", "resolved"], done
         assert "which uses the settings in finality.toml" in done.err
         write(f'[alerts.receivers.chat]\nkind = "slack"\nurl = "{slack.url}"\nkey = "xoxb-1"\nallow.acme = ["#jobs"]\n')
         loaded.append(site.settings.load())
         for words in ([], ["chat"]):
             bot = finality("alerts", "test", *words, folder=tmp_path)
-            assert (bot.code, "finality alerts test '#jobs' --tenant acme" in bot.err) == (2, True), bot
+            assert bot.code == 2, bot
+            assert "finality alerts test '#jobs' --tenant acme" in bot.err, bot
 
 
 def test_a_receiver_can_be_tested_without_a_token_for_a_server_that_requires_one(site, tmp_path):
@@ -216,4 +225,5 @@ def test_a_receiver_can_be_tested_without_a_token_for_a_server_that_requires_one
     with closing(slack), closing(gate.gate), closing(Server(app, Address("127.0.0.1", 0))) as server:
         site.settings.record_url(f"http://{server.address}")
         done = finality("alerts", "test", "chat", folder=tmp_path)
-        assert (done.code, [word for word, _ in slack.told]) == (0, ["opened", "resolved"]), done
+        assert done.code == 0, done
+        assert [word for word, _ in slack.told] == ["opened", "resolved"], done

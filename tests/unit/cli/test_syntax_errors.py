@@ -116,7 +116,8 @@ def test_an_invisible_character_in_a_contract_comes_first(
 def test_the_line_is_counted_from_the_start_of_a_file_with_several_contracts(parser: Any) -> None:
     text = CONTRACT + "---\n" + CONTRACT.replace("  tenant", "\ttenant")
     (good, _), (bad, faults) = load_contracts(text, "f.yaml", parser)
-    assert (good is None, bad is None) == (False, True)
+    assert good is not None
+    assert bad is None
     assert [(fault.line, fault.reason) for fault in faults] == [(15, "is indented with a tab")]
 
 

@@ -10,7 +10,7 @@ from typer.testing import CliRunner
 from finality.cli.main import command_line
 from finality.core.errors import FinalityError
 from finality.settings import CURRENT
-from support.api.served_api import Elsewhere
+from support.api.served_api import FixedResponseServer
 
 
 @pytest.fixture(autouse=True)
@@ -28,11 +28,11 @@ def run(line, **environment):
 
 
 def problem(status, **fields):
-    return Elsewhere(status, json.dumps({"title": "", "status": status, "detail": "no", **fields}).encode())
+    return FixedResponseServer(status, json.dumps({"title": "", "status": status, "detail": "no", **fields}).encode())
 
 
 def test_the_url_counts_only_without_a_site_and_the_option_always(tmp_path):
-    with Elsewhere(200, b"[]") as api:
+    with FixedResponseServer(200, b"[]") as api:
         variables = {"FINALITY_URL": api.url, "FINALITY_TOKEN": "one"}
         assert run("alerts list", **variables)[0] == 0
         assert "absent.toml" in run("--config absent.toml alerts list", **variables)[1]
@@ -58,7 +58,8 @@ def test_the_url_counts_only_without_a_site_and_the_option_always(tmp_path):
 def test_an_error_has_its_exit_code_and_stays_text(status, fields, code, text):
     with problem(status, **fields) as api:
         found, output = run("alerts list", FINALITY_URL=api.url)
-    assert (found, text in output) == (code, True), output
+    assert found == code, output
+    assert text in output, output
 
 
 def test_a_released_use_of_the_option_keeps_its_exit_code():
@@ -67,7 +68,7 @@ def test_a_released_use_of_the_option_keeps_its_exit_code():
 
 
 def test_a_query_moves_to_the_next_site_but_a_change_is_not_repeated():
-    with problem(503) as first, Elsewhere(200, b"[]") as second:
+    with problem(503) as first, FixedResponseServer(200, b"[]") as second:
         urls = f"{first.url},{second.url}"
         assert [run(line, FINALITY_URL=urls)[0] for line in ("alerts list", "alerts close 1")] == [0, 3]
     assert [path for path, _, _ in second.requests if "operations" in path] == ["/api/v1/operations/alerts/list"]

@@ -16,10 +16,10 @@ from finality.client import Finality, Job, LostPlace, NotEnded, Refused, Unavail
 from finality.core.errors import UsageError
 from finality.core.job_key import job_key
 from support.api.api_case import model_events
-from support.api.served_api import TOKEN, Elsewhere, ServedApi, beside
-from support.histories.borg_history import Written
+from support.api.served_api import TOKEN, FixedResponseServer, ServedApi, run_in_background
+from support.histories.borg_history import EncodedEvent
 from support.tree import ROOT
-from support.waiting import PATIENCE_S, until
+from support.waiting import TIMEOUT_S, until
 
 MANUAL = (ROOT / "docs/reference/CLIENT.md").read_text("utf-8")
 RANKING = "acme/canonical/nightly/training/ranking-0309"
@@ -31,9 +31,11 @@ KEYS = [
 ]
 
 
-def ended(key: str) -> Written:
+def ended(key: str) -> EncodedEvent:
     """An event that ends a job."""
-    return Written(key.encode(), msgspec.json.encode({"job": key, "phase": "SUCCEEDED", "at": "1772000000000000000"}))
+    return EncodedEvent(
+        key.encode(), msgspec.json.encode({"job": key, "phase": "SUCCEEDED", "at": "1772000000000000000"})
+    )
 
 
 @pytest.fixture(scope="module")
@@ -109,7 +111,10 @@ def test_what_the_api_refuses_is_said_in_its_words(api: ServedApi, client: Final
 
 
 def test_a_token_goes_nowhere_but_to_the_server_that_was_named() -> None:
-    with Elsewhere(200, b"{}") as other, Elsewhere(307, headers={"location": f"{other.url}/api/v1/summary"}) as first:
+    with (
+        FixedResponseServer(200, b"{}") as other,
+        FixedResponseServer(307, headers={"location": f"{other.url}/api/v1/summary"}) as first,
+    ):
         for call in (Finality(first.url, token=TOKEN).summary, lambda: Finality(first.url, token=TOKEN).send({})):
             with pytest.raises(Refused, match="use that URL directly"):
                 call()
@@ -141,21 +146,25 @@ def test_wrong_settings_get_one_line_without_secrets(url: str, token: str) -> No
 
 def test_an_answer_of_something_else_is_no_answer() -> None:
     with (
-        Elsewhere(200, b"<html>Welcome</html>") as proxy,
+        FixedResponseServer(200, b"<html>Welcome</html>") as proxy,
         pytest.raises(Refused, match="did not return a valid Finality response"),
     ):
         Finality(proxy.url).summary()
-    with Elsewhere(502, b"<html>Bad Gateway</html>") as proxy, pytest.raises(Unavailable, match="Bad Gateway"):
+    with (
+        FixedResponseServer(502, b"<html>Bad Gateway</html>") as proxy,
+        pytest.raises(Unavailable, match="Bad Gateway"),
+    ):
         Finality(proxy.url).summary()
-    with Elsewhere(503, b"{}", {"retry-after": "7"}) as proxy, pytest.raises(Unavailable) as later:
+    with FixedResponseServer(503, b"{}", {"retry-after": "7"}) as proxy, pytest.raises(Unavailable) as later:
         Finality(proxy.url).summary()
-    assert (later.value.status, later.value.retry_after) == (503, 7)
+    assert later.value.status == 503
+    assert later.value.retry_after == 7
 
 
 def test_many_events_are_sent_in_several_requests(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("finality.client.finality._BODY", 100)
     events = [{"job": f"acme/canonical/here/x/{number}", "phase": "SUCCEEDED"} for number in range(5)]
-    with Elsewhere(202, b'{"records": 1}') as server:
+    with FixedResponseServer(202, b'{"records": 1}') as server:
         client = Finality(server.url, token=TOKEN)
         assert client.send(events) == len(server.requests) > 1
         sent = [msgspec.json.decode(line) for _, _, body in server.requests for line in body.splitlines()]
@@ -168,18 +177,19 @@ def test_many_events_are_sent_in_several_requests(monkeypatch: pytest.MonkeyPatc
 
 def test_a_wait_goes_on_while_the_api_is_away_and_ends_with_the_outcome(tmp_path: Path) -> None:
     api = ServedApi(tmp_path, model_events())
-    client = Finality(api.url, token=TOKEN, patience=PATIENCE_S)
+    client = Finality(api.url, token=TOKEN, patience=TIMEOUT_S)
     with pytest.raises(NotEnded, match=f"{RANKING} is unknown"):
         client.wait(RANKING, timeout=0.01)
-    waiting = beside(lambda: client.wait(RANKING, every=0.01))
+    waiting = run_in_background(lambda: client.wait(RANKING, every=0.01))
     asked = len(api.asked)
     until(lambda: len(api.asked) > asked + 3, "some questions")
     api.stop()
     api.read()
     assert not waiting.done()
     api.start()
-    state = waiting.result(PATIENCE_S)
-    assert (state.key, state.outcome) == (RANKING, "VIOLATED")
+    state = waiting.result(TIMEOUT_S)
+    assert state.key == RANKING
+    assert state.outcome == "VIOLATED"
     api.stop()
     with pytest.raises(Unavailable, match="cannot be reached"):
         Finality(api.url, token=TOKEN, patience=0).wait(RANKING)
@@ -189,11 +199,11 @@ def test_a_wait_goes_on_while_the_api_is_away_and_ends_with_the_outcome(tmp_path
 def test_a_stream_goes_on_where_it_broke_off(tmp_path: Path) -> None:
     api = ServedApi(tmp_path, model_events())
     half = len(api.records) // 2
-    with Finality(api.url, token=TOKEN, patience=PATIENCE_S).changes() as changes:
-        first = beside(lambda: next(changes))
+    with Finality(api.url, token=TOKEN, patience=TIMEOUT_S).changes() as changes:
+        first = run_in_background(lambda: next(changes))
         until(lambda: api.changes.streams == 1, "the stream")
         api.read(half)
-        told = [first.result(PATIENCE_S)]
+        told = [first.result(TIMEOUT_S)]
         api.stop()
         api.read()
         api.start()
@@ -257,7 +267,7 @@ def test_a_stream_moves_to_the_site_that_takes_over(tmp_path: Path, monkeypatch:
     one = ServedApi(tmp_path / "one", model_events(), "one", epoch=1)
     two = ServedApi(tmp_path / "two", model_events(), "two", epoch=0)
     half = len(one.records) // 2
-    with Finality(one.url, two.url, token=TOKEN, patience=PATIENCE_S).changes("ab@1:0") as changes:
+    with Finality(one.url, two.url, token=TOKEN, patience=TIMEOUT_S).changes("ab@1:0") as changes:
         one.read(half)
         two.read()
         told = [next(changes)]

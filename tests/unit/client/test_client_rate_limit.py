@@ -8,7 +8,8 @@ from finality.client import Finality, Unavailable, finality
 
 
 def test_only_the_first_request_of_a_call_fails_on_429(monkeypatch: pytest.MonkeyPatch) -> None:
-    statuses, pauses = [429, 202, 429, 202], []
+    statuses = [429, 202, 429, 202]
+    pauses = []
 
     def send(self: Finality, source: str, lines: list[bytes]) -> int:
         if statuses.pop(0) == 429:
@@ -18,7 +19,9 @@ def test_only_the_first_request_of_a_call_fails_on_429(monkeypatch: pytest.Monke
     monkeypatch.setattr(Finality, "_send", send)
     monkeypatch.setattr(finality, "_BODY", 1)
     monkeypatch.setattr(finality.time, "sleep", pauses.append)
-    client, events = Finality("http://127.0.0.1:1"), [{"job": "a"}, {"job": "b"}]
+    client = Finality("http://127.0.0.1:1")
+    events = [{"job": "a"}, {"job": "b"}]
     with pytest.raises(Unavailable):
         client.send(events)
-    assert (client.send(events), pauses) == (2, [7.0])
+    assert client.send(events) == 2
+    assert pauses == [7.0]

@@ -11,7 +11,7 @@ from finality.components import validator_loop
 from finality.core.errors import IntegrityFault
 from support.api.alert_case import AlertCase, problem
 from support.api.kept_notes import KeptNotes
-from support.waiting import PATIENCE_S, until
+from support.waiting import TIMEOUT_S, until
 
 
 @pytest.fixture
@@ -52,14 +52,14 @@ def test_known_and_new_misses_are_sent_while_a_task_is_stuck(case, tasks, valida
 
     def block():
         is_stuck.set()
-        release.wait(2 * PATIENCE_S)
+        release.wait(2 * TIMEOUT_S)
         return 0
 
     tasks.step.side_effect = block
     with ThreadPoolExecutor(1) as loop:
         step = loop.submit(validator.step)
         try:
-            assert is_stuck.wait(PATIENCE_S)
+            assert is_stuck.wait(TIMEOUT_S)
             case.alerting.broken(problem(1, case.now))
             until(lambda: len(server.told) == 1, "the alert that was already in the outbox")
             tasks.read_outcomes.side_effect = lambda: case.alerting.broken(problem(2, 0, "EXPIRED")) or 0

@@ -80,7 +80,8 @@ def test_site_and_replica_need_an_option_only_if_there_is_a_choice():
     three = configured(sites={"a": SITE | {"voters": ["x", "y", "z"]}})
     with pytest.raises(UsageError, match="--replica"):
         choose_replica(three, "a", "", BASE)
-    assert (choose_replica(three, "a", "y", BASE), choose_replica(three, "a", "", ["api"])) == ("y", "x")
+    assert choose_replica(three, "a", "y", BASE) == "y"
+    assert choose_replica(three, "a", "", ["api"]) == "x"
 
 
 def test_the_kafka_user_of_serve_has_exactly_the_permissions_of_its_components():
@@ -115,7 +116,8 @@ def test_the_kafka_user_of_serve_has_exactly_the_permissions_of_its_components()
 def test_bad_options_are_rejected_in_one_line_before_anything_starts(tmp_path, words, more, line):
     (tmp_path / "f.toml").write_text(f'[sites.primary]\nkafka = {{"bootstrap.servers" = "127.0.0.1:1"}}\n{more}')
     done = finality("--config", "f.toml", "serve", *words, folder=tmp_path)
-    assert (done.code, len(done.err.splitlines())) == (2, 1), done
+    assert done.code == 2, done
+    assert len(done.err.splitlines()) == 1, done
     assert line in done.err
     assert [path.name for path in tmp_path.iterdir()] == ["f.toml"]
 

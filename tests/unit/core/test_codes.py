@@ -42,7 +42,10 @@ DOCUMENT = {**BASE, "metadata": {"name": "c"}, "spec": {"settle": "none"}}
 def test_a_record_that_is_no_event_is_rejected(value: bytes, code: str) -> None:
     """One entry, with the code, and the place and hash of the bytes."""
     entry = Partition().record(EVENT, value)[0]
-    assert (entry["kind"], entry["code"], entry["length"], entry["position"]) == ("rejected", code, len(value), 2)
+    assert entry["kind"] == "rejected"
+    assert entry["code"] == code
+    assert entry["length"] == len(value)
+    assert entry["position"] == 2
 
 
 @pytest.mark.parametrize(
@@ -101,7 +104,8 @@ def test_a_command_leaves_an_entry_with_or_without_an_error(body: dict[str, Any]
     part = Partition()
     before = [item for item in part.fold.state.items() if not item.startswith(b"h\0")]
     entry = part.command(**body)[0]
-    assert (entry["kind"], entry.get("error", "")) == ("control", error)
+    assert entry["kind"] == "control"
+    assert entry.get("error", "") == error
     if error:
         assert [item for item in part.fold.state.items() if not item.startswith(b"h\0")] == before
     assert part.command(op="sing")[0]["number"] == 2
@@ -130,7 +134,8 @@ def test_a_command_out_of_turn_or_unreadable_says_nothing(value: bytes) -> None:
     """No entry, no change, and the next one in turn counts."""
     part = Partition()
     assert part.record(COMMAND, value) == []
-    assert (part.fold.state.control_number, part.fold.state.epoch) == (0, 1)
+    assert part.fold.state.control_number == 0
+    assert part.fold.state.epoch == 1
     assert part.command(op="fold", fold=1)[0]["number"] == 1
 
 
@@ -140,7 +145,9 @@ def test_an_epoch_command_names_the_source_marks() -> None:
     mark = encode_source(SourceMark("topic", 3, 0, Coordinate(7, 1), None, 7))
     part.record(EVENT, json.dumps({"job": JOB}).encode(), ((SOURCE, mark),))
     entry = part.record(COMMAND, b'{"epoch":2,"number":0,"op":"epoch","generation":1,"site":"dr"}')[0]
-    assert (entry["site"], entry["generation"], entry["sources"]) == ("dr", 1, [["topic", 3, 7, 1]])
+    assert entry["site"] == "dr"
+    assert entry["generation"] == 1
+    assert entry["sources"] == [["topic", 3, 7, 1]]
     part.number = 0
     assert part.command(op="fold", fold=1)[0]["epoch"] == 2
 
@@ -159,7 +166,8 @@ def test_repeats_and_gaps_of_a_source_are_dropped_and_counted() -> None:
         *(["outcome"], [], [], []),
         *(["outcome"], ["outcome"]),
     ]
-    assert (part.fold.counts["source_repeat"], part.fold.counts["source_gap"]) == (2, 1)
+    assert part.fold.counts["source_repeat"] == 2
+    assert part.fold.counts["source_gap"] == 1
     assert part.record(EVENT, b"{}", ((SOURCE, b"t 0 0 9.0 ?8"),)) == []
     assert part.fold.counts["bad_coordinates"] == 1
 
@@ -171,7 +179,8 @@ def test_a_tick_that_is_none_moves_no_time(value: bytes) -> None:
     """Counted, nothing else."""
     part = Partition()
     assert part.record(TICK, value) == []
-    assert (part.fold.state.log_time, part.fold.counts["bad_tick"]) == (0, 1)
+    assert part.fold.state.log_time == 0
+    assert part.fold.counts["bad_tick"] == 1
 
 
 def test_an_unknown_kind_says_nothing() -> None:

@@ -111,4 +111,5 @@ def test_other_messages(message, expected):
 def test_ingest_keeps_the_error_of_a_long_traceback():
     message = "Traceback (most recent call last):\n" + '  File "job.py", line 1, in f\n    f()\n' * 100 + "KeyError: 1"
     event = EventRules("canonical", RuleSettings()).apply(Event(job="a/b/c/d/e", phase="FAILED", message=message))
-    assert (len(event.message) <= MAX_MESSAGE, error_line(event.message)) == (True, "KeyError: 1")
+    assert len(event.message) <= MAX_MESSAGE
+    assert error_line(event.message) == "KeyError: 1"

@@ -31,7 +31,8 @@ def record(at, says, ends, version=1):
 
 class ScanningStore:
     def __init__(self):
-        self.latest, self.places = {}, defaultdict(dict)
+        self.latest = {}
+        self.places = defaultdict(dict)
 
     def read(self, place, key, value):
         self.places[place][key] = value
@@ -62,7 +63,10 @@ class ScanningStore:
 
 
 def change(dice, new, old, now):
-    place, key, ident, n = dice.choice("xy"), dice.choice(KEYS), dice.choice(IDS), dice.randrange(9)
+    place = dice.choice("xy")
+    key = dice.choice(KEYS)
+    ident = dice.choice(IDS)
+    n = dice.randrange(9)
     match dice.randrange(7):
         case 0:
             ITEMS.put(new, ident, Item(n), now)
@@ -83,7 +87,8 @@ def change(dice, new, old, now):
                 new.read(place, *pair)
                 old.read(place, *pair)
         case _:
-            says, ends = dice.choice([{"n": n}, {"n": n}, {"other": 1}, None]), dice.choice([0, now, now + DAY])
+            says = dice.choice([{"n": n}, {"n": n}, {"other": 1}, None])
+            ends = dice.choice([0, now, now + DAY])
             valid = record(now + dice.randint(-1, 1) * DAY, says, ends, dice.choice([1, 1, 1, 2]))
             value = dice.choice([valid, valid, valid, None, b"", b"junk"])
             new.read(place, key, value)
@@ -92,7 +97,11 @@ def change(dice, new, old, now):
 
 @pytest.mark.parametrize("seed", range(20))
 def test_random_histories_give_the_same_documents_and_bytes(seed):
-    dice, new, old, now, derived = Random(seed), Notes(), ScanningStore(), 1_000 * DAY, Derived(ITEMS.all, ITEMS)
+    dice = Random(seed)
+    new = Notes()
+    old = ScanningStore()
+    now = 1_000 * DAY
+    derived = Derived(ITEMS.all, ITEMS)
     for step in range(400):
         now += dice.choices([0, DAY // 2, -DAY // 2, 401 * DAY], [60, 30, 9, 1])[0]
         change(dice, new, old, now)

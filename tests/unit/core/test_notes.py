@@ -7,7 +7,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from finality.core.notes import FORGOTTEN_NS, Notes, note_key
-from support.histories.effort import effort
+from support.histories.effort import search_settings
 
 KEY = note_key("pet", "rex")
 DAY = 86_400 * 10**9
@@ -70,7 +70,7 @@ def test_kinds_versions_and_forms_that_are_not_ours_are_left_alone() -> None:
     assert notes.lacking("a", 2).keys() == {b"pet/new", b"pet/odd", b"plant/fern"}, "others know what they mean"
 
 
-@effort(100)
+@search_settings(100)
 @given(
     st.lists(
         st.tuples(st.sampled_from("ab"), st.sampled_from("xyz"), st.none() | st.integers(0, 9), st.integers(1, 5)),

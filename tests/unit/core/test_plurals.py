@@ -14,4 +14,5 @@ def test_an_irregular_plural_can_be_given() -> None:
 
 
 def test_thousands_are_separated_only_on_request() -> None:
-    assert (counted(1234, "job"), counted(1234, "job", grouped=True)) == ("1234 jobs", "1,234 jobs")
+    assert counted(1234, "job") == "1234 jobs"
+    assert counted(1234, "job", grouped=True) == "1,234 jobs"

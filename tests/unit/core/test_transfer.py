@@ -46,7 +46,9 @@ def test_a_link_goes_on_behind_what_the_target_holds() -> None:
     assert target.held == [1, 2, 3, 5, 8]
     assert len(link) == 3, "nothing counts before the target is known to hold it"
     target.reports.append(SinkReport(5, False))
-    assert (link.poll(), len(link), link.tail) == (2, 1, 5)
+    assert link.poll() == 2
+    assert len(link) == 1
+    assert link.tail == 5
 
 
 def test_what_was_under_way_at_a_doubt_is_sent_again_unless_it_landed() -> None:

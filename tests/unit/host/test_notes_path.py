@@ -51,7 +51,8 @@ def test_a_revocation_during_an_outage_applies_at_once_and_is_stored_and_audited
     api.link.error = "no broker"
     with pytest.raises(DependencyError, match="no broker"):
         TOKENS.delete(api.gate.notes.records, api.token.id, api.now, by="bob", via=api.gate.say)
-    assert (api.visitor(), api.keeper.register.session(session.text, api.now)) == (None, None)
+    assert api.visitor() is None
+    assert api.keeper.register.session(session.text, api.now) is None
     api.link.error, api.now = "", api.now + 6 * 10**9
     api.other.follow()
     assert b'"says":null' in api.link.stored[f"token/{api.token.id}".encode()]
@@ -68,7 +69,8 @@ def test_a_session_expires_without_any_write_and_then_leaves_the_topic():
 
 
 def test_requests_read_while_another_thread_writes():
-    api, interval = LoadedApi(100), sys.getswitchinterval()
+    api = LoadedApi(100)
+    interval = sys.getswitchinterval()
     noted = api.gate.noted
     sys.setswitchinterval(1e-5)
     try:

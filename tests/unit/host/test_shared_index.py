@@ -76,7 +76,8 @@ def index(follower, tmp_path):
 
 
 def test_a_caller_that_arrives_during_a_step_receives_its_error(follower, index):
-    inside, release = Event(), Event()
+    inside = Event()
+    release = Event()
 
     def slow():
         inside.set()
@@ -97,7 +98,8 @@ def test_a_caller_that_arrives_during_a_step_receives_its_error(follower, index)
 
 
 def test_subscribers_learn_where_they_start_also_after_the_index_started_over(follower, index):
-    early, late = Calls(), Calls()
+    early = Calls()
+    late = Calls()
     index.subscribe(early)
     index.step()
     index.subscribe(late)

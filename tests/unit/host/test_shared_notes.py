@@ -13,7 +13,9 @@ class Topic:
     """Stands in for the consumer and producer of the notes topic."""
 
     def __init__(self, notes):
-        self.notes, self.records, self.trouble = notes, {}, ""
+        self.notes = notes
+        self.records = {}
+        self.trouble = ""
 
     def follow(self):
         if not self.trouble:
@@ -40,7 +42,8 @@ def say(notes, ident, number, at):
 
 def test_a_note_reaches_the_topic_and_other_views_only_when_their_owners_follow():
     hub = NotesHub(Topic)
-    one, other = hub.view(), hub.view()
+    one = hub.view()
+    other = hub.view()
     say(one.notes, "a", 1, 10)
     assert hub.followed.records == {}
     one.follow()
@@ -52,7 +55,9 @@ def test_a_note_reaches_the_topic_and_other_views_only_when_their_owners_follow(
 
 def test_the_latest_note_wins_in_every_view_whoever_wrote_it():
     hub = NotesHub(Topic)
-    one, other, remote = hub.view(), hub.view(), Notes()
+    one = hub.view()
+    other = hub.view()
+    remote = Notes()
     say(one.notes, "a", 1, 20)
     say(other.notes, "a", 2, 10)
     say(other.notes, "b", 3, 10)
@@ -65,7 +70,8 @@ def test_the_latest_note_wins_in_every_view_whoever_wrote_it():
 
 
 def test_a_note_is_kept_through_an_outage_and_a_busy_consumer():
-    hub, closed = NotesHub(Topic), []
+    hub = NotesHub(Topic)
+    closed = []
     view = hub.view(lambda: closed.append(True))
     say(view.notes, "a", 1, 10)
     with hub.lock:
@@ -79,12 +85,15 @@ def test_a_note_is_kept_through_an_outage_and_a_busy_consumer():
     say(view.notes, "b", 2, 10)
     view.close()
     view.close()
-    assert (sorted(hub.followed.records), closed) == ([b"kind/a", b"kind/b"], [True])
+    assert sorted(hub.followed.records) == [b"kind/a", b"kind/b"]
+    assert closed == [True]
 
 
 def test_ended_notes_leave_the_memory_of_the_consumer_and_all_views():
-    day, hub = 86_400 * 10**9, NotesHub(Topic)
-    view, notes = hub.view(), hub.followed.notes
+    day = 86_400 * 10**9
+    hub = NotesHub(Topic)
+    view = hub.view()
+    notes = hub.followed.notes
     view.notes.say(note_key("kind", "ended"), {"n": 1}, 10, ends=20)
     say(view.notes, "lasting", 2, 10)
     view.follow()

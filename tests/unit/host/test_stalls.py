@@ -56,7 +56,8 @@ def process(monkeypatch):
 
 def test_a_stalled_stage_is_rebuilt_with_a_growing_delay_and_reported_if_that_does_not_help(process):
     process.run(120, STUCK)
-    assert (process.rebuilds, process.alerts) == ([62], [])
+    assert process.rebuilds == [62]
+    assert process.alerts == []
     process.run(6, STUCK)
     (text,) = process.alerts
     assert "the projector has made no progress in writing outcomes partition 0" in text
@@ -72,7 +73,8 @@ def test_a_rebuild_that_helps_raises_no_alert_and_the_next_stall_starts_afresh(p
     process.run(64, STUCK)
     process.run(70, process.moving)
     process.run(100, STUCK)
-    assert (process.rebuilds, process.alerts) == ([62, 196], [])
+    assert process.rebuilds == [62, 196]
+    assert process.alerts == []
 
 
 def test_the_moves_of_a_restart_do_not_hide_a_stall(process):
@@ -92,14 +94,17 @@ def test_a_stage_that_is_idle_or_loading_or_slow_is_left_alone(process, step_s):
     process.run(1_000, [], step_s)
     process.run(1_000, process.moving, step_s)
     process.run(1_000, None, step_s)
-    assert (process.rebuilds, process.renewals, process.alerts) == ([], [], [])
+    assert process.rebuilds == []
+    assert process.renewals == []
+    assert process.alerts == []
 
 
 def test_the_time_in_which_the_process_was_frozen_does_not_count(process):
     process.run(4, STUCK)
     process.run(600, STUCK, step_s=600)
     process.run(20, STUCK)
-    assert (process.rebuilds, process.alerts) == ([], [])
+    assert process.rebuilds == []
+    assert process.alerts == []
 
 
 def test_an_outage_is_reported_as_such_and_the_clients_get_time_to_recover_after_it(process):
@@ -116,7 +121,8 @@ def test_an_outage_is_reported_as_such_and_the_clients_get_time_to_recover_after
 
 def test_a_stage_that_backs_off_gets_only_new_shared_clients_and_is_reported_with_its_reason(process):
     process.run(190, [Work("writing the job table", 0, "Redis refused the connection")])
-    assert (process.rebuilds, process.renewals) == ([], [62, 182])
+    assert process.rebuilds == []
+    assert process.renewals == [62, 182]
     assert process.alerts[0].endswith(": Redis refused the connection")
 
 
@@ -130,7 +136,8 @@ def test_a_former_site_that_is_lost_raises_no_alert(process):
     process.use(origin="primary", origin_may_be_lost=True)
     process.trouble = "no answer"
     process.run(1_000, STUCK)
-    assert (process.rebuilds, process.alerts) == ([], [])
+    assert process.rebuilds == []
+    assert process.alerts == []
 
 
 def test_voters_are_rebuilt_in_turn(process):
@@ -142,7 +149,9 @@ def test_voters_are_rebuilt_in_turn(process):
 def test_a_disabled_watchdog_rebuilds_nothing_but_the_stall_is_still_reported(process):
     process.timeout_s = 0
     process.run(190, STUCK)
-    assert (process.rebuilds, process.renewals, len(process.alerts)) == ([], [], 1)
+    assert process.rebuilds == []
+    assert process.renewals == []
+    assert len(process.alerts) == 1
 
 
 def test_a_step_that_hangs_again_after_an_interruption_is_reported(process):
@@ -160,7 +169,7 @@ def test_an_outage_with_its_own_alert_explains_the_stages_that_wait_for_it():
 
     assert groups() == {"copier", "projector"}
     assert groups(Finding("SITE_SILENT", "primary", "")) == {"projector", "site/primary"}
-    assert groups(Finding("STALLED", "r1", "no answer from Redis (REDIS)")) == {"copier", "outcomes"}
+    assert groups(Finding("STALLED", "r1", "no answer from Redis", "REDIS")) == {"copier", "outcomes"}
     assert groups(Finding("STALLED", "r1", "start r2 (VOTERS)")) == {"copier", "projector", "outcomes"}
     assert groups(Finding("KAFKA_UNREACHABLE", "", "")) == {"outcomes"}
 

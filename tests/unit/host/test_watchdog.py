@@ -89,7 +89,8 @@ except FinalityError as error:
 
 class Watched:
     def __init__(self, folder, how, **options):
-        self.log, self.go = folder / "log", folder / "go"
+        self.log = folder / "log"
+        self.go = folder / "go"
         with self.log.open("wb") as log:
             self.process = subprocess.Popen([sys.executable, "-c", PROGRAM, how], cwd=folder, stderr=log, **options)
 
@@ -179,9 +180,11 @@ class Ticked:
     """A watchdog with a limit of 10 s, and a runner without a thread."""
 
     def __init__(self, phase, has_stepped=True):
-        self.now, self.failures = 0.0, []
+        self.now = 0.0
+        self.failures = []
         self.runner = Runner({"service": "part", "site": "a"}, None, Policy(inf))
-        self.runner.pulse, self.runner.phase = Pulse(lambda: self.now), phase
+        self.runner.pulse = Pulse(lambda: self.now)
+        self.runner.phase = phase
         if has_stepped:
             self.runner.pulse.beat()
         self.watchdog = Watchdog(lambda: [self.runner], lambda: 10, lambda *failure: self.failures.append(failure))
@@ -219,7 +222,8 @@ def test_each_interruption_doubles_the_limit():
 
 
 def test_a_rebuild_that_finds_a_damaged_file_waits_instead_of_ending_the_process():
-    files, host = ["good"], SimpleNamespace(step=int, figures=list, close=str)
+    files = ["good"]
+    host = SimpleNamespace(step=int, figures=list, close=str)
 
     def build():
         if files[-1] != "good":
@@ -227,7 +231,8 @@ def test_a_rebuild_that_finds_a_damaged_file_waits_instead_of_ending_the_process
         return host
 
     runner = Runner({"service": "part", "site": "a"}, build, Policy(0))
-    interval, thresholds = sys.getswitchinterval(), gc.get_threshold()
+    interval = sys.getswitchinterval()
+    thresholds = gc.get_threshold()
     runner.start(lambda: None)
     until(lambda: runner.phase is Phase.STEPPING, "the first build")
     runner.pause()

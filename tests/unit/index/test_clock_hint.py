@@ -78,4 +78,5 @@ def test_a_report_that_may_have_been_delayed_needs_an_earlier_one_that_was_equal
 
 def test_a_creation_time_needs_an_earlier_run_because_the_run_may_have_been_queued():
     run, earlier = (expired(stored=at, start="", created=str(at - HOUR)) for at in (NOW, NOW - HOUR))
-    assert (bool(clock_hint(run)), bool(clock_hint(run, index_with(earlier)))) == (False, True)
+    assert not bool(clock_hint(run))
+    assert bool(clock_hint(run, index_with(earlier)))

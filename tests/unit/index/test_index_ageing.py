@@ -41,15 +41,16 @@ from finality.runtime.telemetry.health import Pulse
 from finality.runtime.telemetry.http_endpoints import Address
 from finality.settings import Context
 from finality.site import jobs, log_reader
-from support.api.api_case import CONTRACT, given_of
+from support.api.api_case import CONTRACT, api_dependencies
 from support.api.reports import report_and_files
 from support.command import faults_of
-from support.histories.borg_history import HOME, event_records, head, written
-from support.histories.log_history import MemoryLog, attested_log
+from support.histories.borg_history import HOME, encoded_event, event_records, initial_records
+from support.histories.log_history import MemoryLog, certified_log
 
 DAY_MS = 86_400_000
 FIRST_MS = 1_700_000_000_000
-OPEN, PREFIX = "acme/canonical/prod/run/open", "acme/canonical/prod/run/day-"
+OPEN = "acme/canonical/prod/run/open"
+PREFIX = "acme/canonical/prod/run/day-"
 DAYS = 40
 
 
@@ -59,13 +60,18 @@ class Site:
     def __init__(self) -> None:
         events = [Event(job=OPEN, phase="RUNNING", at="5", start="5")]
         events += [Event(job=f"{PREFIX}{day}", phase="SUCCEEDED", at=str(10 + day)) for day in range(DAYS)]
-        rows = [written(event) for event in events]
-        self.genesis_value, records = attested_log(rows, 1, CONTRACT)
+        rows = [encoded_event(event) for event in events]
+        self.genesis_value, records = certified_log(rows, 1, CONTRACT)
         self.log = [replace(row, timestamp=FIRST_MS + row.offset * DAY_MS) for row in records]
         self.genesis = decode_genesis(self.genesis_value)
-        self.home, self.names, self.kafka, self.is_mirrored, self.head = HOME, Names(), None, False, 0
-        replica, view = Replica(self.genesis_value, 0, HOME), LogView(self.genesis_value, 0, HOME)
-        for record in (*head(self.genesis_value, CONTRACT), *event_records(rows)):
+        self.home = HOME
+        self.names = Names()
+        self.kafka = None
+        self.is_mirrored = False
+        self.head = 0
+        replica = Replica(self.genesis_value, 0, HOME)
+        view = LogView(self.genesis_value, 0, HOME)
+        for record in (*initial_records(self.genesis_value, CONTRACT), *event_records(rows)):
             replica.feed(record)
         replica.fold.state.drop_tombstones([f"{PREFIX}{day}" for day in range(DAYS - 3)])
         for record in self.log[:-1]:
@@ -121,7 +127,7 @@ def days_in(index: JobIndex) -> list[int]:
 
 
 def api_of(index: JobIndex) -> TestClient[Any]:
-    return TestClient(build_app(given_of(index.jobs, Changes()), SimpleNamespace(visitor=lambda *_: EVERYBODY)))
+    return TestClient(build_app(api_dependencies(index.jobs, Changes()), SimpleNamespace(visitor=lambda *_: EVERYBODY)))
 
 
 def test_finished_jobs_leave_the_index_by_age_and_open_ones_stay(site: Site, tmp_path: Path) -> None:
@@ -148,7 +154,8 @@ def test_the_lag_counts_what_is_read_but_not_yet_written(site: Site, tmp_path: P
     monkeypatch.setattr(follow_log, "_RECORDS", 1_000)
     monkeypatch.setattr(follow_log, "_ENTRIES", 8)
     monkeypatch.setattr(catch_up_status, "_FAR_ENTRIES", 20)
-    write, seen = IndexWriter.write, []
+    write = IndexWriter.write
+    seen = []
 
     def watched(*words):
         seen.append((index.figures()[1].value, index.behind(), bool(index.jobs.catching_up)))
@@ -168,7 +175,8 @@ def test_an_unknown_job_is_503_until_the_index_has_caught_up(site: Site, tmp_pat
         index.step()
         for part in ("contract-state", "history", "orders"):
             answer = client.get(f"/api/v1/jobs/{PREFIX}39/{part}")
-            assert (answer.status_code, answer.headers["retry-after"]) == (503, "2")
+            assert answer.status_code == 503
+            assert answer.headers["retry-after"] == "2"
             assert "catching up" in answer.json()["detail"]
         assert client.get(f"/api/v1/jobs/{PREFIX}0/contract-state").status_code == 200
         catch_up(index)
@@ -215,7 +223,8 @@ def test_the_whole_retained_log_is_indexed_when_its_head_is_gone(aged: JobIndex)
             assert client.get(f"/api/v1/jobs/{PREFIX}{day}/contract-state").json()["proof"]["chain"]
         state = client.get(f"/api/v1/jobs/{OPEN}/contract-state").json()
     assert (state["phase"], state["final"], state["proven"], state["proof"]["chain"]) == ("RUNNING", False, False, "")
-    assert (state["expected"]["metrics.accuracy"], state["actual"]["phase"]) == (">= 0.92", "RUNNING")
+    assert state["expected"]["metrics.accuracy"] == ">= 0.92"
+    assert state["actual"]["phase"] == "RUNNING"
 
 
 def test_an_open_job_without_entries_comes_from_the_saved_state(site: Any) -> None:
@@ -223,7 +232,9 @@ def test_an_open_job_without_entries_comes_from_the_saved_state(site: Any) -> No
     site.cut_before(20)
     found = jobs.saved_job(site, OPEN, [0])
     assert found is not None
-    assert (found["phase"], found["outcome"], found["contract"][0]) == ("RUNNING", "", "nightly-models")
+    assert found["phase"] == "RUNNING"
+    assert found["outcome"] == ""
+    assert found["contract"][0] == "nightly-models"
     assert jobs.saved_job(site, f"{PREFIX}0", [0]) is None
 
 

@@ -55,7 +55,8 @@ def test_the_order_of_reading_makes_no_difference(tmp_path, read, entries, outco
         read(writer, [change_of_entry(entry, number) for number, entry in enumerate(entries, 1)])
     with closing(IndexReader(tmp_path / "i")) as jobs:
         run = jobs.job(FAILED["job"]).run
-    assert (run.outcome, run.miss) == (outcome, miss)
+    assert run.outcome == outcome
+    assert run.miss == miss
 
 
 def test_redaction_hides_the_error_of_an_earlier_attempt(tmp_path):

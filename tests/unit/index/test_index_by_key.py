@@ -39,9 +39,12 @@ FILTERS = [
 @pytest.fixture(scope="module")
 def site(tmp_path_factory):
     """An index, and the latest entry of each of its jobs."""
-    rng, entries, latest = random.Random(1), [], {}
+    rng = random.Random(1)
+    entries = []
+    latest = {}
     for number in range(1, 200):
-        job, outcome = rng.randrange(120), rng.choice(["SATISFIED"] * 3 + ["VIOLATED", ""])
+        job = rng.randrange(120)
+        outcome = rng.choice(["SATISFIED"] * 3 + ["VIOLATED", ""])
         more = {"name": f"Load äß-{job % 12}", "message": "x" * 300, "url": "https://example.com"} if job % 3 else {}
         more |= {"series": f"s{job % 20}", "marks": ["RERUN"] * (job % 7 == 0)}
         entries.append(run_entry(f"Run{job}", rng.uniform(0, 60), outcome, ("acme", "a%20b")[job % 4 == 0], **more))

@@ -15,17 +15,20 @@ from finality.index.report_queries import PeriodJobs
 from finality.index.series_members import DAY
 from finality.index.tables import open_tables
 from finality.index.write_index import IndexWriter, count_ended
-from support.api.written_runs import HOUR, T0, back_to_form_4, change_of_entry, index_runs, run_entry
+from support.api.written_runs import HOUR, T0, change_of_entry, downgrade_to_schema_4, index_runs, run_entry
 
 CONTRACT = ("acme", "nightly")
 
 
 def write_history(path, seed, batch):
     """Runs end, are amended, move in time and are forgotten with their partition."""
-    rng, changes = random.Random(seed), []
+    rng = random.Random(seed)
+    changes = []
     for number in range(1, 400):
-        job, outcome = rng.randrange(200), rng.choice(["SATISFIED"] * 5 + ["VIOLATED", "CANCELLED", ""])
-        tenant, series = ("acme", "other")[job % 5 == 0], f"s{job % 40}"
+        job = rng.randrange(200)
+        outcome = rng.choice(["SATISFIED"] * 5 + ["VIOLATED", "CANCELLED", ""])
+        tenant = ("acme", "other")[job % 5 == 0]
+        series = f"s{job % 40}"
         entry = run_entry(str(job), rng.uniform(0, 120), outcome, tenant, series=series, labels={"env": "prod"})
         changes.append(change_of_entry(entry, number, partition=job % 3))
     with closing(IndexWriter(open_tables(path, "h"))) as writer:
@@ -63,7 +66,7 @@ def test_hourly_and_daily_counts_follow_every_change(tmp_path, seed, batch):
 @pytest.mark.sqlite_only
 def test_a_file_of_form_4_gets_its_counts(tmp_path):
     write_history(tmp_path / "i", 3, 50)
-    back_to_form_4(tmp_path / "i")
+    downgrade_to_schema_4(tmp_path / "i")
     index_runs(tmp_path / "i", [])
     with closing(IndexReader(tmp_path / "i")) as jobs:
         check_counts(jobs, random.Random(3))

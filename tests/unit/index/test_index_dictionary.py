@@ -87,10 +87,12 @@ def test_an_index_of_form_5_stays_readable_for_the_previous_release_for_six_hour
     base = open_tables(tmp_path / "i", "h")
     with closing(IndexWriter(base)) as writer:
         writer.write(changes[100:1_200], {})
-        assert (facts_of(base)["form"], dictionaries_in(base)) == ("5", [])
+        assert facts_of(base)["form"] == "5"
+        assert dictionaries_in(base) == []
         clock.monotonic = lambda: 6 * 3_600
         writer.write(changes[1_200:], {})
-        assert (facts_of(base)["form"], len(dictionaries_in(base))) == ("6", 1)
+        assert facts_of(base)["form"] == "6"
+        assert len(dictionaries_in(base)) == 1
     assert entries_in(tmp_path / "i") == {change.entry for change in changes}
 
 

@@ -23,7 +23,7 @@ from finality.index.read_index import IndexReader
 from finality.index.write_index import IndexWriter
 from support.across_runs.dependent_runs import contract
 from support.api.api_case import ApiCase
-from support.api.written_runs import T0, back_to_form_4, index_runs, run_entry
+from support.api.written_runs import T0, downgrade_to_schema_4, index_runs, run_entry
 from support.command import faults_of
 
 BACK_TO_FORM_3 = """
@@ -44,11 +44,12 @@ def test_a_file_of_form_3_gets_its_members_and_misses(tmp_path):
         run_entry("c", 2, "VIOLATED", series="lint", phase="SKIPPED", contract=["default", ""]),
     ]
     index_runs(tmp_path / "i", runs)
-    back_to_form_4(tmp_path / "i", BACK_TO_FORM_3)
+    downgrade_to_schema_4(tmp_path / "i", BACK_TO_FORM_3)
     index_runs(tmp_path / "i", [])
     with closing(IndexReader(tmp_path / "i")) as jobs:
         assert jobs.series(SeriesQuery(), 9)[1] == {"failed": 1, "cancelled": 1}
-        assert (jobs.counts(JobQuery()).total(), jobs.counts(JobQuery(unmet=True)).total()) == (3, 1)
+        assert jobs.counts(JobQuery()).total() == 3
+        assert jobs.counts(JobQuery(unmet=True)).total() == 1
 
 
 def test_no_entry_is_lost_while_the_contracts_cannot_be_read(tmp_path, monkeypatch):
@@ -73,7 +74,8 @@ def test_no_entry_is_lost_while_the_contracts_cannot_be_read(tmp_path, monkeypat
 
 
 def test_the_api_and_the_command_show_the_last_selected_run(tmp_path, monkeypatch):
-    applied, notes = {("default", name): Applied(contract(name, {}), 1) for name in ("nightly", "typo")}, Notes()
+    applied = {("default", name): Applied(contract(name, {}), 1) for name in ("nightly", "typo")}
+    notes = Notes()
     missed = run_entry("", 3, "VIOLATED", job="default/canonical/expected/run/typo@1", contract=["typo", "v"])
     with closing(ApiCase(tmp_path, (), contracts=applied.values)) as case, case.client() as client:
         index_runs(case.path, [run_entry("a", 2, "", "default"), run_entry("b", 1, tenant="default"), missed])

@@ -34,8 +34,12 @@ def test_omitted_fields_except_the_message_keep_their_last_value(tmp_path: Path)
     assert row is not None
     assert row.entry == later[1].entry, "the certified bytes stay as they are"
     for said in (row.said, later[1].said):
-        assert (said.display_name, said.series, said.url, said.message) == ("Billing 1", "billing", "u", "")
-        assert (said.labels, said.outcome) == ({"team": "pay"}, "SATISFIED")
+        assert said.display_name == "Billing 1"
+        assert said.series == "billing"
+        assert said.url == "u"
+        assert said.message == ""
+        assert said.labels == {"team": "pay"}
+        assert said.outcome == "SATISFIED"
 
 
 def test_an_older_entry_supplies_only_what_is_missing(tmp_path: Path) -> None:
@@ -45,7 +49,9 @@ def test_an_older_entry_supplies_only_what_is_missing(tmp_path: Path) -> None:
         writer.write([], {}, earlier=[older])
     with closing(IndexReader(tmp_path / "i")) as reader:
         said = reader.page(JobQuery(), 9)[0][0].said
-    assert (said.series, said.url, said.outcome) == ("billing", "new", "SATISFIED")
+    assert said.series == "billing"
+    assert said.url == "new"
+    assert said.outcome == "SATISFIED"
 
 
 def earlier_file(path: Path, **fields: str) -> None:

@@ -21,12 +21,15 @@ def test_few_runs_are_listed_with_those_just_before_the_period(tmp_path):
     hours = [(run.began - T0) // HOUR for run in few.runs]
     assert hours == [3, 4, 5, 6, 7, 8, 9]
     assert [run.state for run in few.runs[-3:]] == ["failed", "expired", "succeeded"]
-    assert (len(most.runs), most.stretches) == (MAX_SINGLE, [])
+    assert len(most.runs) == MAX_SINGLE
+    assert most.stretches == []
 
 
 def test_each_stretch_of_many_runs_has_its_worst_run(tmp_path):
     (found,) = runs_between(tmp_path, (0, 360))
-    assert (found.runs, len(found.stretches), found.misses) == ([], STRETCHES, {"failed": 2, "expired": 1})
+    assert found.runs == []
+    assert len(found.stretches) == STRETCHES
+    assert found.misses == {"failed": 2, "expired": 1}
     failed = [
         (one.key.rpartition("/")[2], (one.since - T0) // HOUR) for one in found.stretches if one.state != "succeeded"
     ]

@@ -50,7 +50,8 @@ def missed_slot(minute, *reruns, rule="calendar", **fields):
 )
 def test_the_deciding_attempt_gives_the_category_and_the_time(results, category, missed_minute):
     verdict = judge(execution("a", *results))
-    assert (verdict.category, verdict.miss and verdict.miss.at // MINUTE) == (category, missed_minute)
+    assert verdict.category == category
+    assert (verdict.miss and verdict.miss.at // MINUTE) == missed_minute
 
 
 @pytest.mark.parametrize(

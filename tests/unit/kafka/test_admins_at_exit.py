@@ -66,4 +66,5 @@ def test_no_request_ends_after_the_interpreter(case):
         address = f"127.0.0.1:{silent.getsockname()[1]}"
         command = [sys.executable, "-c", PRELUDE + CASES[case], address]
         ended = subprocess.run(command, check=False, capture_output=True, text=True, timeout=120)
-    assert (ended.returncode, ended.stderr) == (0, "")
+    assert ended.returncode == 0
+    assert ended.stderr == ""

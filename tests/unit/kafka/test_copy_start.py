@@ -14,7 +14,8 @@ IGNORED = None  # a record that has no place, such as a repetition
 
 
 class Tail:
-    place, home = 0, SimpleNamespace(site="dr")
+    place = 0
+    home = SimpleNamespace(site="dr")
 
     def take(self, record):
         self.place += 1

@@ -13,7 +13,11 @@ class Producer:
     """Its queue holds two records."""
 
     def __init__(self, error="", unanswered=0):
-        self.error, self.unanswered, self.queue, self.sent, self.is_closed = error, unanswered, [], [], False
+        self.error = error
+        self.unanswered = unanswered
+        self.queue = []
+        self.sent = []
+        self.is_closed = False
 
     def append(self, partition, key, value, headers):
         if len(self.queue) == 2:
@@ -34,7 +38,8 @@ class Producer:
 
 @pytest.mark.parametrize(("fault", "text"), [({"error": "denied"}, "denied"), ({"unanswered": 1}, "no response")])
 def test_a_retry_uses_a_new_producer_and_waits_when_its_queue_is_full(fault, text):
-    broken, working = Producer(**fault), Producer()
+    broken = Producer(**fault)
+    working = Producer()
     writer = EventWriter("events", [(working, 3), (broken, 3)].pop, 1)
     writer.write(b"job", b"1")
     with pytest.raises(DependencyError, match=f"topic events .{text}"):

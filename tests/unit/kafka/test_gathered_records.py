@@ -78,7 +78,9 @@ def test_the_first_record_ends_the_wait(reader):
     reader._consumer = consumer = Consumer(lambda: [Message(7)], lambda: [Message(8)])
     assert offsets(reader) == [7, 8]
     (first, wait), (rest, moment) = consumer.asked
-    assert (first, wait, rest) == (1, 0.1, 99)
+    assert first == 1
+    assert wait == 0.1
+    assert rest == 99
     assert moment < wait / 2
 
 

@@ -14,7 +14,9 @@ from finality.kafka.lease import Lease
 
 class Topic:
     def __init__(self):
-        self.records, self.end, self.now = [], 0, 0
+        self.records = []
+        self.end = 0
+        self.now = 0
 
     def monotonic_ns(self):
         return self.now
@@ -32,7 +34,10 @@ class Topic:
 
 class Process:
     def __init__(self, topic):
-        self.topic, self.is_cut, self._next, self._end = topic, False, 0, None
+        self.topic = topic
+        self.is_cut = False
+        self._next = 0
+        self._end = None
         self.writer = Writer(self)
         self.lease = Lease(b"lease/test", lambda: self, self.writer, topic)
 
@@ -57,7 +62,8 @@ class Writer:
     poll = close = list
 
     def __init__(self, process):
-        self._process, self._queued = process, []
+        self._process = process
+        self._queued = []
 
     def append(self, partition, key, value, headers):
         self._queued.append((key, value))
@@ -72,13 +78,15 @@ class Writer:
 @pytest.fixture
 def pair():
     topic = Topic()
-    first, second = Process(topic), Process(topic)
+    first = Process(topic)
+    second = Process(topic)
     assert topic.run(65, first, second) == [True, False]
     return topic, first, second
 
 
 def test_a_single_holder_writes_one_record_that_is_not_replicated():
-    topic, notes = Topic(), Notes()
+    topic = Topic()
+    notes = Notes()
     assert topic.run(600, Process(topic)) == [True]
     (record,) = topic.records
     notes.read("primary", record.key, record.value)
@@ -120,7 +128,8 @@ def test_the_holder_rests_during_an_outage_of_kafka(pair):
 
 @pytest.mark.parametrize("seed", range(20))
 def test_pauses_partitions_and_late_writes_never_give_two_holders(seed):
-    topic, dice = Topic(), Random(seed)
+    topic = Topic()
+    dice = Random(seed)
     processes = [Process(topic) for _ in range(3)]
     for _ in range(80):
         for one in processes:

@@ -12,7 +12,9 @@ class Watched:
     """A watch on a clock that the test sets. Its check runs in the caller's thread."""
 
     def __init__(self, monkeypatch):
-        self.now, self.answer, self.checks = 0, [], []
+        self.now = 0
+        self.answer = []
+        self.checks = []
         monkeypatch.setattr(reader_warnings, "time", SimpleNamespace(monotonic=lambda: self.now))
         monkeypatch.setattr(
             reader_warnings, "threading", SimpleNamespace(Thread=lambda target, **_: SimpleNamespace(start=target))

@@ -87,7 +87,8 @@ class Watched:
 def test_a_failure_that_the_next_login_does_not_confirm_opens_no_alert(error):
     case = Watched(OWN)
     case.error = error
-    assert (case.run(400), case.watch.lockout) == ([], "")
+    assert case.run(400) == []
+    assert case.watch.lockout == ""
 
 
 def test_a_process_that_is_not_ready_blames_the_login_and_not_the_brokers(monkeypatch):
@@ -117,13 +118,15 @@ def test_readiness_and_the_heartbeat_end_after_five_minutes_without_a_login(monk
 
 def test_the_login_at_another_site_opens_an_alert_but_never_ends_readiness():
     case = Watched(OTHER)
-    assert (case.run(400), case.watch.lockout) == ([("LOGIN_FAILED", "sites.dr.kafka")], "")
+    assert case.run(400) == [("LOGIN_FAILED", "sites.dr.kafka")]
+    assert case.watch.lockout == ""
 
 
 def test_a_reload_with_other_credentials_ends_the_alert():
     case = Watched(OWN)
     assert case.run(400)
-    assert (case.run(1, {"sites.primary.kafka": OWN | {"sasl.password": "new"}}), case.watch.lockout) == ([], "")
+    assert case.run(1, {"sites.primary.kafka": OWN | {"sasl.password": "new"}}) == []
+    assert case.watch.lockout == ""
 
 
 class Signer:
@@ -154,7 +157,8 @@ def test_a_token_is_renewed_after_half_of_its_lifetime_or_when_it_was_refused():
     signer = Signer()
     assert signer.token("") == ("token-1", signer.clock.now + 60)
     signer.clock.now += 449
-    assert (signer.token("")[0], signer.calls) == ("token-1", 1)
+    assert signer.token("")[0] == "token-1"
+    assert signer.calls == 1
     signer.clock.now += 2
     assert signer.gives("token-2")
     signer.token.distrust()
@@ -243,7 +247,8 @@ def test_oidc_options_that_only_librdkafka_knows_are_left_to_it(more, is_shared)
     own = {"method": "oidc", "client.id": "a", "client.secret": "b", "token.endpoint.url": "http://127.0.0.1:1/token"}
     options = SASL | {"sasl.mechanism": "OAUTHBEARER"} | {f"sasl.oauthbearer.{key}": one for key, one in own.items()}
     found = with_oidc_login(options | more)
-    assert ("oauth_cb" in found, found != options | more) == (is_shared, is_shared)
+    assert ("oauth_cb" in found) == is_shared
+    assert (found != options | more) == is_shared
 
 
 def test_a_missing_permission_stays_fatal_in_a_transaction():

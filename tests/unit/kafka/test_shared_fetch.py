@@ -127,7 +127,8 @@ def test_every_reader_gets_every_record_from_one_client_until_the_last_closes_it
     topic.append(1)
     assert readers[2].read() == [2, 3, 4, 5]
     readers[2].consumer.close()
-    assert (len(topic.clients), topic.open) == (3, [])
+    assert len(topic.clients) == 3
+    assert topic.open == []
     with pytest.raises(RuntimeError):
         readers[2].read()
 
@@ -136,7 +137,8 @@ def test_a_reader_just_ahead_of_the_shared_client_gets_no_record_twice(topic, re
     monkeypatch.setattr(sharing_consumer, "_ALONE_S", 0)
     topic.append(2)
     late = Reader(topic)
-    assert (late.read(), len(topic.open)) == ([0, 1, 2, 3], 1)
+    assert late.read() == [0, 1, 2, 3]
+    assert len(topic.open) == 1
     topic.append(1)
     assert [readers[0].read(), late.read()] == [[2, 3, 4], [4]]
 
@@ -146,7 +148,8 @@ def test_a_reader_elsewhere_or_of_committed_records_keeps_its_client(topic, read
     monkeypatch.setattr(sharing_consumer, "_ALONE_S", 0)
     topic.append(500)
     other = Reader(topic, config)
-    assert (len(other.read(limit)), len(topic.open)) == (limit, 2)
+    assert len(other.read(limit)) == limit
+    assert len(topic.open) == 2
 
 
 @pytest.mark.parametrize(
@@ -246,4 +249,5 @@ def test_a_repeated_read_reaches_the_end_although_the_shared_client_is_stuck(top
     monkeypatch.setattr(repeated_reads, "_PATIENCE_S", 0.01)
     topic.open[0].consume = lambda *_: []
     topic.append(2)
-    assert (repeated.read(2), topic.open) == ([2, 3], [])
+    assert repeated.read(2) == [2, 3]
+    assert topic.open == []

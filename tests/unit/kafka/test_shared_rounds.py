@@ -129,9 +129,11 @@ def polled(cluster, monkeypatch):
 def test_a_polling_thread_uses_a_recent_request_but_no_older_one(cluster, polled):
     assert polled("a") == 10
     cluster.ends["a"] = 11
-    assert (polled("a"), cluster.requests.count("ends")) == (10, 1)
+    assert polled("a") == 10
+    assert cluster.requests.count("ends") == 1
     cluster.now += recent_end.RECENT_NS
-    assert (polled("a"), cluster.requests.count("ends")) == (11, 2)
+    assert polled("a") == 11
+    assert cluster.requests.count("ends") == 2
 
 
 def test_a_polling_thread_asks_alone_after_an_error_and_takes_its_topic_out(cluster, polled):

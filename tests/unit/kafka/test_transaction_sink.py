@@ -161,6 +161,8 @@ def test_an_idle_sink_drops_its_producer_and_later_continues_at_the_tail(broker:
         link.put(out)
     until(lambda: link.tail == 3, lambda: f"the end, not {link.tail}", pump)
     assert broker.held == [1, 2, 3]
-    assert (link.opened, sink.failures, sink.trouble) == (2, 0, "")
+    assert link.opened == 2
+    assert sink.failures == 0
+    assert sink.trouble == ""
     link.close()
     assert not sink.ready

@@ -22,7 +22,7 @@ from finality.features.alerts.try_receivers import try_receivers
 from finality.runtime.log_lines import secrets_of
 from finality.settings import Context, load_context
 from support.api.alert_case import AlertCase, problem
-from support.api.order_case import OrderCase, action_of, order_of
+from support.api.order_case import ExecutorCase, action_of, enqueue_request
 from support.web.issuer import LoopbackIssuer
 from support.web.probe_once import probe
 from support.web.raw_servers import ProxyServer, RawServer, loopback_only, response
@@ -55,9 +55,10 @@ def try_alert(context: Context, url: str) -> bool:
 def act(context: Context, url: str) -> bool:
     (Path(context.path).parent / "actions").mkdir(exist_ok=True)
     actions_of(context)
-    case = OrderCase()
-    order_of(case, 7)
-    order, action = read_order(case.topic.values[0]), action_of(f'http: {{url: "{url}/run"}}')
+    case = ExecutorCase()
+    enqueue_request(case, 7)
+    order = read_order(case.topic.values[0])
+    action = action_of(f'http: {{url: "{url}/run"}}')
     assert order is not None
     with suppress(Away):
         return carry_out(action, ExecutionContext(context.actions, action.spec, order)).ok
@@ -119,7 +120,8 @@ def test_each_sender_uses_its_own_proxy_and_ca_file(
         monkeypatch.setenv("https_proxy", inherited.url)
         assert sender(load(tmp_path, *trusted, f'{setting} = "none"'), server.url)
         assert sender(load(tmp_path, *trusted, f'{setting} = "{configured.url}"'), server.url)
-        assert (bool(configured.received), bool(inherited.received)) == (True, False)
+        assert bool(configured.received)
+        assert not bool(inherited.received)
         assert sender(load(tmp_path, *trusted), server.url)
         assert bool(inherited.received) == uses_environment
 
@@ -129,7 +131,8 @@ def test_each_sender_uses_its_own_proxy_and_ca_file(
     ("name", "reason"), [("absent.pem", "No such file"), ("finality.toml", "no valid certificate")]
 )
 def test_a_service_rejects_an_unusable_ca_file(sender: Sender, name: str, reason: str, tmp_path: Path) -> None:
-    section, url = SENDERS[sender][0].rpartition(".")[0], "https://service.invalid"
+    section = SENDERS[sender][0].rpartition(".")[0]
+    url = "https://service.invalid"
     context = load(tmp_path, *features(url), f'{section}.ca_file = "{name}"')
     with pytest.raises(UsageError, match=f"^{section}.ca_file .*{name} cannot be used: .*{reason}"):
         sender(context, url)

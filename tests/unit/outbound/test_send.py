@@ -19,7 +19,7 @@ from clusters.secured import Authority
 from finality.outbound.http_messages import InvalidRequest, NotSent, PossiblySent, Request, Response
 from finality.outbound.proxy_and_tls import ENVIRONMENT, Route
 from finality.outbound.request import send
-from support.waiting import PATIENCE_S
+from support.waiting import TIMEOUT_S
 from support.web.raw_servers import ProxyServer, RawServer, loopback_only, response
 
 __all__ = ["loopback_only"]
@@ -50,7 +50,7 @@ def proxy(secure: RawServer) -> Iterator[ProxyServer]:
         yield server
 
 
-def get(url: str, route: Route = DIRECT, timeout_s: float = PATIENCE_S, max_bytes: int = 100) -> Response:
+def get(url: str, route: Route = DIRECT, timeout_s: float = TIMEOUT_S, max_bytes: int = 100) -> Response:
     return send(Request("GET", url), route, timeout_s, max_bytes)
 
 
@@ -65,10 +65,12 @@ def drip(start: bytes) -> Iterator[bytes]:
 def test_a_request_arrives_as_written_and_an_error_status_is_a_response(plain: RawServer) -> None:
     plain.reply = lambda request: response(429, b"later", "Retry-After: 7")
     request = Request("POST", f"{plain.url}/a%2Fb?c=d", {"user-agent": "mine", "X-Name": " Zoë "}, b"body")
-    found = send(request, DIRECT, PATIENCE_S, 100)
+    found = send(request, DIRECT, TIMEOUT_S, 100)
     assert (found.status, found.body, found.retry_after_s, found.is_success) == (429, b"later", 7, False)
     (seen,) = plain.received
-    assert (seen.method, seen.target, seen.body) == ("POST", "/a%2Fb?c=d", b"body")
+    assert seen.method == "POST"
+    assert seen.target == "/a%2Fb?c=d"
+    assert seen.body == b"body"
     assert [seen.headers[name] for name in ("user-agent", "x-name", "accept-encoding")] == ["mine", "Zoë", "identity"]
 
 
@@ -90,7 +92,8 @@ def test_a_redirect_is_not_followed(plain: RawServer, status: int) -> None:
 def test_an_endless_body_is_cut_at_the_limit(plain: RawServer, limit: int) -> None:
     plain.reply = lambda request: chain([b"HTTP/1.1 200 OK\r\n\r\n"], repeat(b"x" * 4096))
     found = get(plain.url, max_bytes=limit)
-    assert (found.body, found.body_error) == (b"x" * limit, "")
+    assert found.body == b"x" * limit
+    assert found.body_error == ""
 
 
 @pytest.mark.parametrize("way", ["plain", "tls", "tunnel"])
@@ -116,7 +119,9 @@ def test_a_body_that_trickles_in_ends_at_the_deadline(plain: RawServer) -> None:
 def test_a_body_that_ends_early_keeps_its_status(plain: RawServer) -> None:
     plain.reply = lambda request: [b"HTTP/1.1 202 OK\r\nContent-Length: 9\r\n\r\nhalf"]
     found = get(plain.url)
-    assert (found.status, found.body, bool(found.body_error)) == (202, b"half", True)
+    assert found.status == 202
+    assert found.body == b"half"
+    assert bool(found.body_error)
 
 
 @pytest.mark.parametrize("reply", [b"", b"not HTTP\r\n\r\n"], ids=["hangs up", "garbage"])
@@ -142,7 +147,7 @@ def test_a_request_that_cannot_connect_was_not_sent() -> None:
 )
 def test_an_invalid_request_is_rejected_without_its_text(plain: RawServer, path: str, value: str) -> None:
     with pytest.raises(InvalidRequest) as caught:
-        send(Request("GET", plain.url + path, {"Authorization": value}), Route(allowed=(plain.url,)), PATIENCE_S, 0)
+        send(Request("GET", plain.url + path, {"Authorization": value}), Route(allowed=(plain.url,)), TIMEOUT_S, 0)
     assert "secret" not in str(caught.value)
     assert plain.received == []
 
@@ -173,7 +178,8 @@ def test_a_tunnel_shows_the_credentials_to_the_proxy_only(
         route = Route(proxy.url.replace("://", "://ada:hunter%402@"), str(authority.file))
         assert get(f"{secure.url}/secret-path", route).status == 200
     (seen,) = proxy.received
-    assert (seen.method, seen.target) == ("CONNECT", f"127.0.0.1:{secure.port}")
+    assert seen.method == "CONNECT"
+    assert seen.target == f"127.0.0.1:{secure.port}"
     assert seen.headers["proxy-authorization"] == f"Basic {b64encode(b'ada:hunter@2').decode()}"
     assert "proxy-authorization" not in secure.received[0].headers
     assert "hunter" not in caplog.text + repr(route)

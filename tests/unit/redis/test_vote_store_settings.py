@@ -44,14 +44,21 @@ def test_options_reach_the_connection_and_the_address_wins() -> None:
     options = RedisOptions(username="u", password="p", ca_file="ca", cert_file="cert", key_file="key")
     connection = wire("rediss://host:7/2", options)
     assert isinstance(connection, SSLConnection)
-    assert (connection.host, connection.port, connection.db) == ("host", 7, 2)
-    assert (connection.username, connection.password) == ("u", "p")
-    assert (connection.ca_certs, connection.certfile, connection.keyfile) == ("ca", "cert", "key")
+    assert connection.host == "host"
+    assert connection.port == 7
+    assert connection.db == 2
+    assert connection.username == "u"
+    assert connection.password == "p"
+    assert connection.ca_certs == "ca"
+    assert connection.certfile == "cert"
+    assert connection.keyfile == "key"
     assert connection.check_hostname
-    assert (wire("redis://a:b@host", options).username, wire("redis://a:b@host", options).password) == ("a", "b")
+    assert wire("redis://a:b@host", options).username == "a"
+    assert wire("redis://a:b@host", options).password == "b"
     local = wire("unix:///run/s", options)
     assert isinstance(local, UnixDomainSocketConnection)
-    assert (local.path, local.username) == ("/run/s", "u")
+    assert local.path == "/run/s"
+    assert local.username == "u"
 
 
 def test_a_password_is_not_shown() -> None:

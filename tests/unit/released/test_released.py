@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 
 from finality.old_names import MODULES, NAMES
-from support.visible import PARTS, broken_calls, missing, parameters_of, signature
+from support.visible import PARTS, breaking_changes, broken_calls, parameters_of, signature
 
 RECORDS = {path.stem: json.loads(path.read_text("utf-8")) for path in sorted(Path(__file__).parent.glob("*.json"))}
 ADDED_LATER = {"2a43e19": {"services", "routes", "chart values", "signatures"}}  # parts that a record lacks
@@ -30,7 +30,7 @@ def present(part: str) -> Any:
 def test_nothing_of_a_release_is_gone(release: str, part: str) -> None:
     """New things are welcome; a wrong result that was corrected is taken from the record, with its reason."""
     assert RECORDS[release][part]
-    assert list(missing(RECORDS[release][part], present(part))) == []
+    assert list(breaking_changes(RECORDS[release][part], present(part))) == []
 
 
 @pytest.mark.parametrize("release", releases_with("modules"))
@@ -118,4 +118,4 @@ def test_an_old_name_is_the_new_thing() -> None:
 )
 def test_what_is_gone_or_another_is_named(was: Any, now: Any, count: int) -> None:
     """A comparison that finds nothing proves nothing."""
-    assert len(list(missing(was, now))) == count
+    assert len(list(breaking_changes(was, now))) == count

@@ -32,7 +32,8 @@ def source():
 
 def test_the_first_caller_after_a_pause_gets_a_new_answer(source):
     source.answer()
-    source.value, source.seconds = "new", 4
+    source.value = "new"
+    source.seconds = 4
     assert source.answer() == "old"
     source.seconds = 11
     assert source.answer() == "new"
@@ -40,7 +41,8 @@ def test_the_first_caller_after_a_pause_gets_a_new_answer(source):
 
 def test_failed_renewals_do_not_extend_the_age(source):
     source.answer()
-    source.value, source.seconds = None, 64
+    source.value = None
+    source.seconds = 64
     assert source.answer() == "old"
     source.seconds = 66
     with pytest.raises(DependencyError, match="unreachable"):

@@ -15,7 +15,8 @@ from finality.runtime import collector_lag
 from finality.runtime.collector_lag import CollectorHolds, CollectorWatch, expected_collectors
 from finality.site.collector_positions import Position, save_position
 
-BEGIN, SCOPE = 1_800_000_000, "collector:acme/slurm"
+BEGIN = 1_800_000_000
+SCOPE = "collector:acme/slurm"
 CONTEXT = SimpleNamespace(
     collectors={"hpc": CollectorOptions(kind="slurm", tenant="acme", watch=("a", "b"))},
     kubernetes=KubernetesOptions(),
@@ -30,7 +31,8 @@ def ms(second):
 
 class Leader:
     def __init__(self):
-        self.holds, self.notes = CollectorHolds(), Notes()
+        self.holds = CollectorHolds()
+        self.notes = Notes()
 
     def save(self, at, until=None, saved=None, **more):
         position = Position(ms(at if until is None else until), ms(at if saved is None else saved), **more)
@@ -61,7 +63,8 @@ def test_a_new_leader_continues_the_hold(until, at, is_held):
 
 
 def test_a_slow_collector_does_not_hold_its_jobs_for_ever():
-    leader, free = Leader(), []
+    leader = Leader()
+    free = []
     for begun in range(0, 1_800, 300):
         leader.save(begun + 240, until=begun)
         free.append(sum(not leader.is_held(at) for at in range(begun + 240, begun + 540, 5)))
@@ -84,8 +87,11 @@ def test_a_collector_whose_process_is_down_raises_the_alert_after_max_lag():
 
 def test_a_voter_holds_the_configured_collectors_until_it_has_read_their_positions(monkeypatch):
     monkeypatch.setattr(collector_lag, "threading", Mock())
-    site, launch, ports = Mock(), Mock(), Mock(on_close=())
-    site.context.topics.allow, launch.shared.context = (), CONTEXT
+    site = Mock()
+    launch = Mock()
+    ports = Mock(on_close=())
+    site.context.topics.allow = ()
+    launch.shared.context = CONTEXT
     _with_watches(site, launch, ports)
     behind = ports._replace.call_args.kwargs["collectors"]
     assert behind() == [SCOPE]
@@ -95,7 +101,8 @@ def test_a_voter_holds_the_configured_collectors_until_it_has_read_their_positio
 
 
 def test_the_watch_reads_the_positions_and_distrusts_an_answer_that_it_cannot_renew(monkeypatch):
-    leader, clock = Leader(), Mock(wall_ns=lambda: ms(1) * 10**6, monotonic_ns=lambda: 0)
+    leader = Leader()
+    clock = Mock(wall_ns=lambda: ms(1) * 10**6, monotonic_ns=lambda: 0)
     leader.save(0)
     tail = Mock(notes=leader.notes, catch_up=Mock(side_effect=[None, Retry("no broker responds")]))
     for name, stand_in in {"threading": Mock(), "Demand": Mock(), "NotesTail": Mock(return_value=tail)}.items():

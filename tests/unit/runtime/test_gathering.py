@@ -11,7 +11,8 @@ class Topic:
     trouble = "none"
 
     def __init__(self, arrivals):
-        self.arrivals, self.now = list(arrivals), 0.0
+        self.arrivals = list(arrivals)
+        self.now = 0.0
 
     def sleep(self, seconds):
         self.now += seconds
@@ -25,7 +26,8 @@ class Topic:
 
 def read(arrivals):
     """For each batch, how long each of its records waited."""
-    topic, batches = Topic(arrivals), []
+    topic = Topic(arrivals)
+    batches = []
     reader = gathering(topic, 0.1, lambda: topic.now, topic.sleep)
     assert reader.trouble == "none"
     while topic.arrivals:

@@ -21,8 +21,10 @@ class Says:
 
 
 def test_the_own_sources_always_count_and_the_others_after_a_takeover() -> None:
-    first, later = ActiveSite(1, "a", 1), ActiveSite(2, "b", 1)
-    behind, well = Says("raw.x is behind"), Says()
+    first = ActiveSite(1, "a", 1)
+    later = ActiveSite(2, "b", 1)
+    behind = Says("raw.x is behind")
+    well = Says()
     assert LagEverywhere(behind, [well], Says(newest=first)).held() == "raw.x is behind"
     assert LagEverywhere(well, [behind], Says(newest=first)).held() == ""
     assert LagEverywhere(well, [behind], Says()).held() == ""

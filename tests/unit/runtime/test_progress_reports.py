@@ -16,7 +16,8 @@ NAMES = Names.of("test")
 
 @pytest.mark.parametrize(("questions_until_marker", "end"), [(0, 8), (1, 8), (5, 8), (10**9, -1)])
 def test_the_last_report_waits_for_the_commit_marker(monkeypatch, questions_until_marker, end):
-    asked, reports = [], {}
+    asked = []
+    reports = {}
 
     def end_offsets(settings, topic, partitions, isolation="read_uncommitted", timeout_s=0):
         asked.append(topic)
@@ -37,7 +38,8 @@ def test_the_last_report_waits_for_the_commit_marker(monkeypatch, questions_unti
 
 @pytest.mark.parametrize(("commit_s", "end"), [(4.0, 8), (60.0, -1)])
 def test_the_last_report_waits_a_bounded_time_for_a_slow_transaction(monkeypatch, commit_s, end):
-    pauses, reports = [], {}
+    pauses = []
+    reports = {}
 
     def has_committed():
         return sum(pauses) >= commit_s

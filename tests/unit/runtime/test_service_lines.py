@@ -20,7 +20,10 @@ def test_the_last_line_is_that_of_every_command(tmp_path: Path) -> None:
     words = ("run", "ingest", "--wait", 0, "--log-format", "json")
     done = finality("--config", "site.toml", *words, folder=tmp_path)
     event, last = done.err.splitlines()
-    assert (done.code, done.out, last.startswith("finality: "), "127.0.0.1:1" in last) == (3, "", True, True), done
+    assert done.code == 3, done
+    assert done.out == "", done
+    assert last.startswith("finality: "), done
+    assert "127.0.0.1:1" in last, done
     row = json.loads(event)
     told = [row[name] for name in ("event", "level", "service", "exit_code", "message")]
     assert told == ["failed", "error", "ingest", 3, last.removeprefix("finality: ")]
@@ -29,6 +32,9 @@ def test_the_last_line_is_that_of_every_command(tmp_path: Path) -> None:
 def test_a_wrong_word_is_named_with_the_right_ones(tmp_path: Path) -> None:
     (tmp_path / "site.toml").write_text(AWAY.replace('"text"', '"jsn"'))
     done = finality("--config", "site.toml", "run", "ingest", folder=tmp_path)
-    assert (done.code, "log_format" in done.err, done.err.count("\n")) == (2, True, 1), done
+    assert done.code == 2, done
+    assert "log_format" in done.err, done
+    assert done.err.count("\n") == 1, done
     done = finality("--config", "site.toml", "run", "ingest", "--log-level", "loud", folder=tmp_path)
-    assert (done.code, "'debug', 'info', 'warning', 'error'" in done.err) == (2, True), done
+    assert done.code == 2, done
+    assert "'debug', 'info', 'warning', 'error'" in done.err, done

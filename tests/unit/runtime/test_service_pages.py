@@ -52,11 +52,13 @@ def served():
 def test_a_service_lives_while_it_waits_and_is_ready_while_it_works(served):
     now, pulse, _, ask, _ = served
     now[0] += 10 * HANGS_S  # it loads what there is
-    assert (ask("/livez")[0], ask("/readyz")) == (200, (503, "the service is starting\n"))
+    assert ask("/livez")[0] == 200
+    assert ask("/readyz") == (503, "the service is starting\n")
     pulse.beat()
     assert ask("/readyz") == (200, "ok\n")
     pulse.wait("no broker answers")
-    assert (ask("/livez")[0], ask("/readyz")) == (200, (503, "no broker answers\n"))
+    assert ask("/livez")[0] == 200
+    assert ask("/readyz") == (503, "no broker answers\n")
     pulse.beat()
     pulse.judge = lambda: "3 partitions catch up"
     assert ask("/readyz") == (503, "3 partitions catch up\n")
@@ -84,7 +86,9 @@ def test_numbers_are_read_as_prometheus_reads_them(served):
     assert [row.value for row in families["finality_source_records"].samples if row.labels == who] == [7]
     assert {row.labels["partition"]: row.value for row in families["finality_jobs_open"].samples} == {"0": 3, "1": 4}
     buckets = {row.labels.get("le", row.name): row.value for row in families["finality_quorum_seconds"].samples}
-    assert (buckets["0.1"], buckets["1.0"], buckets["+Inf"]) == (1, 2, 3)
+    assert buckets["0.1"] == 1
+    assert buckets["1.0"] == 2
+    assert buckets["+Inf"] == 3
     assert buckets["finality_quorum_seconds_sum"] == pytest.approx(7.6)
     assert "process_resident_memory_bytes" in families
 

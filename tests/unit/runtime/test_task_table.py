@@ -13,7 +13,9 @@ class Case:
     """A task that raises `error`, followed by one that works."""
 
     def __init__(self, error):
-        self.now, self.error, self.tries = 0, error, []
+        self.now = 0
+        self.error = error
+        self.tries = []
         self.table = TaskTable("validator", [Task("faulty", self.faulty), Task("healthy", lambda: 1)], self)
 
     def wall_ns(self):

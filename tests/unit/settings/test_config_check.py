@@ -26,7 +26,8 @@ def check(tmp_path):
 @pytest.mark.slow
 def test_the_rules_of_the_manual_reject_one_voter_without_tls(check):
     done = check(PLAIN, "--rules", "rules.toml", "--json")
-    assert (done.code, faults_of("config-check", done.document)) == (1, [])
+    assert done.code == 1
+    assert faults_of("config-check", done.document) == []
     assert [(row["name"], row["passed"]) for row in done.document["rules"]] == [
         ("three voters", False),
         ("TLS on", False),
@@ -45,7 +46,8 @@ def test_a_warning_does_not_fail_and_the_configured_rules_always_apply(check):
 def test_a_service_does_not_start_on_settings_that_violate_a_rule(check, tmp_path):
     check('reload.rules_file = "rules.toml"\n' + PLAIN)
     done = finality("--config", "f.toml", "run", "ingest", folder=tmp_path)
-    assert (done.code, "violates the rule 'three voters'" in done.err) == (2, True)
+    assert done.code == 2
+    assert "violates the rule 'three voters'" in done.err
 
 
 @pytest.mark.parametrize(
@@ -62,7 +64,8 @@ def test_a_service_does_not_start_on_settings_that_violate_a_rule(check, tmp_pat
 def test_rules_see_documented_names_but_no_secret_and_never_pass_by_accident(check, expression, code, line):
     rules = f"[[rule]]\nname = 'own'\ncheck = '''{expression} '''\n"
     done = check(SECURE + "[fleets.etl]\nmax_workers = 7\n", "--rules", "rules.toml", "--skip-files", rules=rules)
-    assert (done.code, line in done.out + done.err) == (code, True), done
+    assert done.code == code, done
+    assert line in done.out + done.err, done
 
 
 @pytest.mark.parametrize(
@@ -83,6 +86,9 @@ def test_rules_see_documented_names_but_no_secret_and_never_pass_by_accident(che
 )
 def test_invalid_settings_get_one_line(check, text, line, is_file):
     done = check(text)
-    assert (done.code, len(done.err.splitlines()), line in done.err, "hunter2" in done.err) == (2, 1, True, False), done
+    assert done.code == 2, done
+    assert len(done.err.splitlines()) == 1, done
+    assert line in done.err, done
+    assert "hunter2" not in done.err, done
     if is_file:
         assert check(text, "--skip-files").code == 0

@@ -67,7 +67,8 @@ def load(tmp_path):
     ],
 )
 def test_each_change_has_its_components_and_counts_as_drift_or_not(load, old, new, readers, restart, drift):
-    before, wanted = load(), load(old, new)
+    before = load()
+    wanted = load(old, new)
     after = reloadable_part(before, wanted)
     assert sorted(readers_of(changed(flatten(before), flatten(after)), before, after)) == readers.split()
     left = [name_of(key) for key in changed(flatten(after), flatten(wanted))]
@@ -80,7 +81,8 @@ def test_each_change_has_its_components_and_counts_as_drift_or_not(load, old, ne
 
 
 def test_a_voter_may_have_a_file_without_the_tables_of_other_services(load):
-    full, small = load(), load(BASE[BASE.index("[api.webhooks]") :], "")
+    full = load()
+    small = load(BASE[BASE.index("[api.webhooks]") :], "")
     assert sections_of(flatten(full), ["reconciler"]) == sections_of(flatten(small), ["standby"])
     assert sections_of(flatten(full), ["validator"]) != sections_of(flatten(small), ["validator"])
 
@@ -109,10 +111,8 @@ def report(name, fingerprint, since=0, at=0, **more):
 def test_drift_is_shown_at_once_and_is_a_problem_after_five_minutes():
     reports = [report("a", "old"), report("b", "new", 60 * MINUTE), report("c", "new", 64 * MINUTE)]
     fields, problems = settings_status(reports, 65 * MINUTE)
-    assert (fields["drift"], problems) == (
-        [{"section": "alerts", "fingerprints": {"old": ["a"], "new": ["b", "c"]}}],
-        [],
-    )
+    assert fields["drift"] == [{"section": "alerts", "fingerprints": {"old": ["a"], "new": ["b", "c"]}}]
+    assert problems == []
     assert settings_status(reports, 66 * MINUTE)[1] == [
         "the settings of alerts differ between a and b (+1); give them the same file"
     ]

@@ -13,7 +13,7 @@ from finality.plugins.registry import PLUGINS
 from finality.sources.base import SourceSettings
 from finality.sources.registry import source_by_name
 from support.api.alert_case import MINUTE, AlertCase, problem
-from support.api.order_case import OrderCase, action_of, order_of
+from support.api.order_case import ExecutorCase, action_of, enqueue_request
 from support.command import finality
 from support.systems.installed_plugins import plugin_folder
 from support.waiting import until
@@ -71,7 +71,8 @@ def test_a_failure_concerns_one_record_and_names_the_plugin(lines, record, text)
     assert mapped(**record).startswith(text)
     assert ("in act <" in "".join(lines)) == ("UNAVAILABLE" in text)
     event = mapped(id="../" + "x" * 100, metrics={"rows": 100, "ratio": 0.25}, message="y" * 200_000)
-    assert (event.job.partition("/")[0], event.metrics) == ("acme", {"rows": "100", "ratio": "0.25"})
+    assert event.job.partition("/")[0] == "acme"
+    assert event.metrics == {"rows": "100", "ratio": "0.25"}
     assert "s3cret" not in "".join(lines)
 
 
@@ -91,14 +92,16 @@ def test_a_plugin_that_keeps_crashing_is_paused_and_then_tried_again(lines):
     ]
     assert plugin.figures()[0].value == 0
     now[0] += 31
-    assert (run(""), plugin.figures()[0].value) == ("ok", 1)
+    assert run("") == "ok"
+    assert plugin.figures()[0].value == 1
     plugin.drain()
 
 
 def test_the_previous_plugin_maps_what_the_new_one_cannot_and_is_drained_afterwards(lines, tmp_path):
     assert use("source", drained=str(tmp_path / "drained")).start() == ""
     new = use("source", call="raise")
-    assert (mapped().phase, new.regressions) == ("SUCCEEDED", 1)
+    assert mapped().phase == "SUCCEEDED"
+    assert new.regressions == 1
     assert not (tmp_path / "drained").exists()
     PLUGINS.settle()
     assert (tmp_path / "drained").exists()
@@ -118,8 +121,8 @@ def test_the_previous_plugin_maps_what_the_new_one_cannot_and_is_drained_afterwa
 def test_a_request_is_repeated_only_if_that_is_safe(lines, mode, idempotent, line):
     use("target")
     call = {"name": "troubled-target", "arguments": {"mode": mode, "text": "hello"}, "idempotent": idempotent}
-    case = OrderCase(action_of(f"plugin: {json.dumps(call)}"))
-    order_of(case, 1)
+    case = ExecutorCase(action_of(f"plugin: {json.dumps(call)}"))
+    enqueue_request(case, 1)
     executor = case.begin()
     until(lambda: line in "".join(case.lines), lambda: str(case.lines), executor.step)
     assert ("in doubt" in "".join(case.lines)) == line.startswith("in doubt")
@@ -128,11 +131,11 @@ def test_a_request_is_repeated_only_if_that_is_safe(lines, mode, idempotent, lin
 
 def test_a_reload_waits_for_running_requests_and_starts_no_new_one(tmp_path):
     script = f"while [ ! -e {tmp_path}/go ]; do sleep 0.05; done"
-    case = OrderCase(action_of(f"command: {json.dumps({'run': ['/bin/sh', '-c', script]})}"), commands=("/bin/sh",))
-    first = order_of(case, 1)
+    case = ExecutorCase(action_of(f"command: {json.dumps({'run': ['/bin/sh', '-c', script]})}"), commands=("/bin/sh",))
+    first = enqueue_request(case, 1)
     executor = case.begin()
     executor.step()
-    order_of(case, 2)
+    enqueue_request(case, 2)
     assert not executor.wind_down()
     (tmp_path / "go").touch()
     until(executor.wind_down, "the running request")
@@ -153,5 +156,7 @@ def test_an_alert_waits_while_its_plugin_fails_and_is_delivered_once(lines, tmp_
     path.parent.mkdir()
     case.run(MINUTE, 10_000)
     (alert,) = map(json.loads, Path(path).read_text().splitlines())
-    assert (alert["type"], alert["data"]["contract"], alert["id"][-2:]) == ("finality.alert.opened", "nightly", "-1")
+    assert alert["type"] == "finality.alert.opened"
+    assert alert["data"]["contract"] == "nightly"
+    assert alert["id"][-2:] == "-1"
     case.close()

@@ -82,7 +82,8 @@ class World:
     def take_over(self, target: Home) -> None:
         """See `Return`."""
         self.act()
-        self.leads, self.is_led = target, False
+        self.leads = target
+        self.is_led = False
         self.act()
         self.is_led = True
         self.takeovers += 1
@@ -120,13 +121,17 @@ def test_a_return_that_is_killed_anywhere_ends_the_same() -> None:
             fail_back(world, world.hear)
         world.lives = 10**6
         fail_back(world, world.hear)
-        assert (world.leads, world.there, world.takeovers) == (whole.leads, whole.there, 1), lives
+        assert world.leads == whole.leads, lives
+        assert world.there == whole.there, lives
+        assert world.takeovers == 1, lives
 
 
 def test_prepared_it_follows_and_nobody_moves() -> None:
     world = World(forced=True, owed=7)
     view, _ = fail_back(world, world.hear, prepare=True)
-    assert (step_of(view), world.leads, world.takeovers) == (Step.MOVE, DR, 0)
+    assert step_of(view) == Step.MOVE
+    assert world.leads == DR
+    assert world.takeovers == 0
 
 
 def test_a_dry_run_changes_nothing() -> None:
@@ -134,7 +139,9 @@ def test_a_dry_run_changes_nothing() -> None:
     before = dict(world.there)
     lines: list[str] = []
     view, created = fail_back(world, lines.append, dry_run=True)
-    assert (step_of(view), created, world.there) == (Step.CREATE, [], before)
+    assert step_of(view) == Step.CREATE
+    assert created == []
+    assert world.there == before
     assert lines == ["primary was replaced by a failover, so it continues with new topics of generation 2"]
 
 

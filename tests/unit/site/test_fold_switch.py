@@ -32,9 +32,12 @@ class Site:
     """A site that started on version 2. folds: the version of each partition, or None while Kafka is down."""
 
     def __init__(self, monkeypatch: pytest.MonkeyPatch, folds: list[int] | None) -> None:
-        self.kafka, self.names, self.context = None, Names(), Context(sites={})
+        self.kafka = None
+        self.names = Names()
+        self.context = Context(sites={})
         self.genesis = SimpleNamespace(fold_version=2)
-        self.folds, self.questions = folds, 0
+        self.folds = folds
+        self.questions = 0
         self.sent: list[Any] = []
         monkeypatch.setattr(fold_switch, "tips_of", self.tips)
         for module in (event_writer, replay):

@@ -36,9 +36,12 @@ def counted() -> str:
 
 def test_a_read_fetches_only_the_new_records_and_the_one_before(topic: ControlInMemory) -> None:
     give(*"abcdef")
-    earlier, topic.fetched = read_control(KAFKA, NAMES), 0
+    earlier = read_control(KAFKA, NAMES)
+    topic.fetched = 0
     topic.append(0, None, encode(removal("g", 1, 7)), ((KIND, COMMAND),))
-    assert (counted(), topic.fetched, earlier.last) == ("abcdefg", 2, (1, 6))
+    assert counted() == "abcdefg"
+    assert topic.fetched == 2
+    assert earlier.last == (1, 6)
     read_control(KAFKA, NAMES).commands.clear()
     assert counted() == "abcdefg", "a caller changes only its own copy"
 
@@ -55,7 +58,8 @@ def test_a_replaced_topic_is_read_from_its_start(topic: ControlInMemory, names: 
 def test_a_topic_that_lost_its_start_reads_as_it_does_in_a_new_process(topic: ControlInMemory) -> None:
     give(*"abc")
     topic.start = 1
-    assert (counted(), read_control(KAFKA, NAMES).ignored) == ("", 2)
+    assert counted() == ""
+    assert read_control(KAFKA, NAMES).ignored == 2
 
 
 def test_commands_that_lose_their_numbers_are_appended_again_once(topic: ControlInMemory) -> None:
@@ -71,6 +75,7 @@ def test_a_batch_that_meets_a_new_epoch_is_numbered_in_that_epoch(topic: Control
 
 
 def test_long_and_large_lists_are_split(topic: ControlInMemory) -> None:
-    assert (give(*"a" * (MAX_BATCH + 1))[-1], topic.flushes) == ((1, MAX_BATCH + 1), 2)
+    assert give(*"a" * (MAX_BATCH + 1))[-1] == (1, MAX_BATCH + 1)
+    assert topic.flushes == 2
     give(*["b" * 30_000] * 40)
     assert topic.flushes == 4

@@ -13,7 +13,7 @@ from finality.kafka.unread_sources import UnreadSource
 from finality.site.fork.report import Histories, ProgressLines, report_of, takeover_of
 from support.histories.fork_reports import GENESIS_VALUE, fates, forked, report
 from support.histories.logs import DR, PRIMARY
-from support.histories.parted import SOURCE_TOPIC, Stretch, TwoSites
+from support.histories.parted import SOURCE_TOPIC, MemoryPartition, TwoSites
 
 
 def test_both_histories_are_one_up_to_the_last_copied_record() -> None:
@@ -22,8 +22,11 @@ def test_both_histories_are_one_up_to_the_last_copied_record() -> None:
     [row] = found["partitions"]
     behind = sites.new.replica.input
     assert (found["epoch"], found["kind"], found["fork"], found["complete"]) == (2, "forced", True, True)
-    assert (found["from"]["site"], found["to"]["site"]) == ("primary", "dr")
-    assert (row["position"], row["copied"]) == (13, 12)  # genesis is position 1 at offset 0
+    assert found["from"]["site"] == "primary"
+    assert found["to"]["site"] == "dr"
+    # genesis is position 1 at offset 0
+    assert row["position"] == 13
+    assert row["copied"] == 12
     assert behind.position == 14  # the epoch command
     fresh = TwoSites.begin(GENESIS_VALUE)
     for offset in range(12):
@@ -94,7 +97,10 @@ def test_an_amendment_stands_beside_the_outcome_that_both_sites_had() -> None:
     sites.old.ingest(20, "t/s/i/run/3", "FAILED")
     sites.old.publish()
     [row] = report(sites, words="SATISFIED")["outcomes"]
-    assert (row["job"], row["outcome"], row["now"], row["verdict"]) == ("t/s/i/run/3", "VIOLATED", "SATISFIED", "other")
+    assert row["job"] == "t/s/i/run/3"
+    assert row["outcome"] == "VIOLATED"
+    assert row["now"] == "SATISFIED"
+    assert row["verdict"] == "other"
 
 
 def test_a_planned_takeover_has_no_fork_and_what_lies_behind_it_is_named() -> None:
@@ -105,7 +111,8 @@ def test_a_planned_takeover_has_no_fork_and_what_lies_behind_it_is_named() -> No
     found = report(sites)
     [row] = found["partitions"]
     assert (found["kind"], found["fork"], found["orphans"], found["outcomes"]) == ("planned", False, [], [])
-    assert (row["position"], row["index"]) == (7, sites.old.replica.number)
+    assert row["position"] == 7
+    assert row["index"] == sites.old.replica.number
     assert (row["input_chain"], row["chain"]) == (
         sites.old.replica.input.chain.hex(),
         sites.old.replica.chain.hex(),
@@ -123,14 +130,16 @@ def test_after_there_and_back_each_takeover_has_its_own_report() -> None:
     there.plan()
     there.new.ingest(5, opens=True)
     there.new.publish()
-    back = there.turned()
+    back = there.with_roles_swapped()
     back.copy()
     back.new.publish()
     back.old.ingest(6)
     back.force()
     assert report(back, 2)["kind"] == "planned"
     found = report(back)
-    assert (found["epoch"], found["kind"], found["to"]["site"]) == (3, "forced", "primary")
+    assert found["epoch"] == 3
+    assert found["kind"] == "forced"
+    assert found["to"]["site"] == "primary"
     assert [row["job"] for row in found["orphans"]] == ["t/s/i/run/6"]
     with pytest.raises(UsageError, match="epoch 4 did not start with a takeover: primary is active in epoch 3"):
         report(back, 4)
@@ -141,18 +150,20 @@ def test_who_lost_its_site_at_once_after_it_began_to_lead_has_a_report() -> None
     back = TwoSites.begin(GENESIS_VALUE)
     back.old.ingest(0)
     back.plan()
-    there = back.turned()
+    there = back.with_roles_swapped()
     there.copy()
     there.old.ingest(1, opens=True)
     there.force()
     found = report(there)
-    assert (found["kind"], found["partitions"][0]["position"]) == ("forced", 3)
+    assert found["kind"] == "forced"
+    assert found["partitions"][0]["position"] == 3
     assert [row["job"] for row in found["orphans"]] == ["t/s/i/run/1"]
 
 
 def test_while_the_old_site_is_away_the_new_one_says_how_far_it_had_come() -> None:
     sites = forked()
-    whole, half = report(sites), report(sites, away=True)
+    whole = report(sites)
+    half = report(sites, away=True)
     assert (half["complete"], half["orphans"], half["partitions"][0]["beyond"]) == (False, [], None)
     for name in ("position", "input_chain", "index", "chain", "copied"):
         assert half["partitions"][0][name] == whole["partitions"][0][name], name
@@ -203,7 +214,8 @@ def test_before_the_new_site_leads_there_is_nothing_to_say() -> None:
 
 def test_copies_that_lie_there_twice_and_stray_records_change_nothing() -> None:
     """Copiers overlap, and a service that was passed over still writes for a moment."""
-    plain, noisy = TwoSites.begin(GENESIS_VALUE), TwoSites.begin(GENESIS_VALUE)
+    plain = TwoSites.begin(GENESIS_VALUE)
+    noisy = TwoSites.begin(GENESIS_VALUE)
     for offset in range(30):
         for sites in (plain, noisy):
             sites.old.ingest(offset)
@@ -232,7 +244,7 @@ def test_a_long_history_is_not_read() -> None:
     sites.copy()
     sites.old.ingest(3_000)
     sites.force()
-    stretches = [Stretch(site.of(kind)) for site in (sites.new, sites.old) for kind in ("input", "log")]
+    stretches = [MemoryPartition(site.of(kind)) for site in (sites.new, sites.old) for kind in ("input", "log")]
     takeover = takeover_of(GENESIS_VALUE, sites.commands)
     histories = Histories(
         GENESIS_VALUE,
@@ -243,7 +255,7 @@ def test_a_long_history_is_not_read() -> None:
         sites.order,
     )
     assert [row["job"] for row in report_of(takeover, histories)["orphans"]] == ["t/s/i/run/3000"]
-    assert stretches[0].read_records + stretches[2].read_records < 100
+    assert stretches[0].read_count + stretches[2].read_count < 100
 
 
 @pytest.mark.parametrize(

@@ -24,14 +24,14 @@ from finality.site.audit.control_tail import ControlTail
 from finality.site.log_reader import LogReader, PartitionScan, open_log, view_of
 from support.api.api_case import CONTRACT, model_events
 from support.histories.borg_history import HOME
-from support.histories.log_history import MemoryLog, attested_log
+from support.histories.log_history import MemoryLog, certified_log
 
 HALF = 4  # records
 
 
 @cache
 def history() -> tuple[bytes, list[Record], list[CertifiedEntry]]:
-    genesis, records = attested_log(model_events(), 5, CONTRACT)
+    genesis, records = certified_log(model_events(), 5, CONTRACT)
     assert len(records) > HALF + 1
     view = LogView(genesis, 0, HOME)
     return genesis, records, [entry for record in records for entry in view.read(record)]
@@ -43,7 +43,10 @@ class Site:
     def __init__(self) -> None:
         self.genesis_value, self._records, self.entries = history()
         self.genesis = decode_genesis(self.genesis_value)
-        self.home, self.names, self.kafka, self.is_mirrored = HOME, Names.of("finality"), None, True
+        self.home = HOME
+        self.names = Names.of("finality")
+        self.kafka = None
+        self.is_mirrored = True
         self.log = self._records[:HALF]
         self.readers: list[MemoryLog] = []
 
@@ -71,7 +74,9 @@ def outcomes(entries: list[CertifiedEntry]) -> dict[str, tuple[str, str]]:
 def test_a_scan_continues_where_its_last_pass_ended(site: Any) -> None:
     scan = PartitionScan(site, 0)
     first = list(scan.entries())
-    assert (list(scan.entries()), scan.position.offset, scan.position.tip.index) == ([], HALF, first[-1].number)
+    assert list(scan.entries()) == []
+    assert scan.position.offset == HALF
+    assert scan.position.tip.index == first[-1].number
     site.grow()
     assert first + list(scan.entries()) == site.entries
 
@@ -94,7 +99,8 @@ def test_a_reader_seeks_to_its_start_and_reports_the_tip_after_each_record(site:
     assert [one.record for one in read] == site.log[HALF:]
     assert first + [entry for one in read for entry in one.entries] == site.entries
     assert [one.tip.index for one in read if one.entries] == [one.entries[-1].number for one in read if one.entries]
-    assert (reader.lag(), reader.ends_fetched_at() > 0) == (0, True)
+    assert reader.lag() == 0
+    assert reader.ends_fetched_at() > 0
 
 
 def test_a_reader_survives_an_outage_and_claims_no_lag_without_an_end(
@@ -109,7 +115,8 @@ def test_a_reader_survives_an_outage_and_claims_no_lag_without_an_end(
         patch.setattr(site.readers[0], "end", lambda partition: None)
         with pytest.raises(DependencyError):
             reader.poll(10, 0)
-        assert (reader.lag(), reader.ends_fetched_at()) == (None, 0)
+        assert reader.lag() is None
+        assert reader.ends_fetched_at() == 0
     assert [one.record for one in reader.poll(10, 0)] == site.log
 
 
@@ -126,7 +133,8 @@ def test_the_index_resumes_from_its_file(site: Any, tmp_path: Path, monkeypatch:
         if len(site.log) == HALF:
             site.grow()
     rest = len(site.log) - HALF
-    assert (counts, numbers) == ([(HALF, HALF, 0), (rest, rest, 0)], {0: site.entries[-1].number})
+    assert counts == [(HALF, HALF, 0), (rest, rest, 0)]
+    assert numbers == {0: site.entries[-1].number}
 
 
 def test_a_feed_continues_a_listing(site: Any, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -154,12 +162,15 @@ def test_a_command_is_answered_by_an_entry_that_arrives_later(site: Any, monkeyp
     monkeypatch.setattr(await_command, "end_offsets", lambda *_: {0: len(site.log)})
     monkeypatch.setattr(log_reader, "read_to_end", read_to_end)
     answer = await_command.await_command(site, (1, 1), 600)[0]
-    assert (answer["kind"], answer["number"], starts) == ("control", 1, [0, 1])
+    assert answer["kind"] == "control"
+    assert answer["number"] == 1
+    assert starts == [0, 1]
 
 
 def test_a_drill_and_a_tally_see_every_outcome(site: Any) -> None:
     truth = outcomes(site.entries)
-    followed, tally = Followed(site, truth, {}), Tally({0: view_of(site, 0)})
+    followed = Followed(site, truth, {})
+    tally = Tally({0: view_of(site, 0)})
     followed.step()
     assert followed.missing
     site.grow()

@@ -19,14 +19,15 @@ from finality.site import await_command, log_end_positions, log_reader
 from support.api.api_case import CONTRACT, model_events
 from support.histories.borg_history import HOME
 from support.histories.control_in_memory import KAFKA
-from support.histories.log_history import attested_log
+from support.histories.log_history import certified_log
 
-TAIL, SHORT_TAIL = 10, 3
+TAIL = 10
+SHORT_TAIL = 3
 
 
 @cache
 def history() -> tuple[bytes, list[Record]]:
-    genesis, records = attested_log(model_events(), 1, CONTRACT)
+    genesis, records = certified_log(model_events(), 1, CONTRACT)
     assert len(records) > 20
     return genesis, records
 
@@ -37,7 +38,10 @@ class Site:
     def __init__(self, monkeypatch: pytest.MonkeyPatch) -> None:
         self.genesis_value, self.all = history()
         self.genesis = msgspec.structs.replace(decode_genesis(self.genesis_value), partitions=1)
-        self.home, self.names, self.kafka, self.is_mirrored = HOME, Names(), KAFKA, False
+        self.home = HOME
+        self.names = Names()
+        self.kafka = KAFKA
+        self.is_mirrored = False
         self.log: list[Record] = []
         self.fetched = 0
         control = ControlLog()
@@ -65,9 +69,14 @@ class Site:
         return view.tip
 
     def cost_of_tip(self: Any, log: list[Record]) -> int:
-        self.log, self.fetched = [msgspec.structs.replace(row, offset=at) for at, row in enumerate(log)], 0
-        tip, true = log_end_positions.tips_of(self)[0], self.true_tip()
-        assert (tip.index, tip.chain, tip.term, tip.sites) == (true.index, true.chain, true.term, true.sites)
+        self.log = [msgspec.structs.replace(row, offset=at) for at, row in enumerate(log)]
+        self.fetched = 0
+        tip = log_end_positions.tips_of(self)[0]
+        true = self.true_tip()
+        assert tip.index == true.index
+        assert tip.chain == true.chain
+        assert tip.term == true.term
+        assert tip.sites == true.sites
         return int(self.fetched)
 
 
@@ -94,7 +103,8 @@ def test_a_log_that_was_written_again_is_noticed(site: Any) -> None:
 
 
 def commit_at(site: Any, offset: int, reached: tuple[int, int]) -> Any:
-    after, header = site.true_tip(offset + 1), b'h\0[9,"0",%d,%d]' % reached
+    after = site.true_tip(offset + 1)
+    header = b'h\0[9,"0",%d,%d]' % reached
     return SimpleNamespace(
         tip=site.true_tip(offset), block_offset=offset, index=after.index, chain=after.chain, header=header
     )
@@ -105,7 +115,8 @@ def test_awaiting_a_command_reads_the_commit_record_and_no_state(site: Any, monk
     monkeypatch.setattr(await_command, "_LONG", 5)
     monkeypatch.setattr(await_command, "last_state", lambda *_, needed: pytest.fail("the state was loaded"))
     monkeypatch.setattr(await_command, "last_commit", lambda *_: commit_at(site, 18, (1, 1)))
-    assert (await_command.await_command(site, (1, 2), 1e-9), site.fetched) == ({}, 3)
+    assert await_command.await_command(site, (1, 2), 1e-9) == {}
+    assert site.fetched == 3
     monkeypatch.setattr(await_command, "blocks_before", lambda *_: iter(()))
     assert await_command.await_command(site, (1, 1), 1e-9)[0]["number"] == 1
 

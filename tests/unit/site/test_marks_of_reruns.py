@@ -89,19 +89,22 @@ def test_a_marked_run_is_the_second_attempt_in_every_partition(
     parts = [LongPartition({"settle": "none", "compensations": [RULE]}) for _ in range(3)]
     for part in parts:  # The request ID is the same in each, which shows that the original can be anywhere.
         part.event("FAILED")
-    (ident,) = {entry["id"] for part in parts for entry in part.said if entry["kind"] == "command"}
+    (ident,) = {entry["id"] for part in parts for entry in part.entries if entry["kind"] == "command"}
     for partition, value in ingested(tmp_path, source, records(ident)):
         parts[partition].record(EVENT, value)
     for part in parts:
         outcome = part.last(key(1))
         (rerun,) = outcome["reruns"]
-        assert (outcome["phase"], outcome["attempts"], rerun.split("/")[3]) == (phase, 2, kind)
-        assert all("RERUN" in entry["marks"] for entry in part.said if entry.get("job", key(1)) != key(1))
+        assert outcome["phase"] == phase
+        assert outcome["attempts"] == 2
+        assert rerun.split("/")[3] == kind
+        assert all("RERUN" in entry["marks"] for entry in part.entries if entry.get("job", key(1)) != key(1))
 
 
 def test_an_element_of_a_slurm_array_repairs_nothing(tmp_path: Path) -> None:
     ((_, value),) = ingested(tmp_path, "slurm", slurm(ID, "4711_1"))
-    assert (json.loads(value)["labels"], b"repairs" in value) == ({ORDER_LABEL: ID}, False)
+    assert json.loads(value)["labels"] == {ORDER_LABEL: ID}
+    assert b"repairs" not in value
 
 
 def test_earlier_fold_versions_get_no_marks(tmp_path: Path) -> None:
@@ -113,11 +116,13 @@ def test_earlier_fold_versions_get_no_marks(tmp_path: Path) -> None:
 
 def test_a_make_up_run_repairs_the_missed_job_and_fills_no_slot(tmp_path: Path) -> None:
     spec: dict[str, Any] = {"selector": {"job": "*"}, "expect": {"cron": "0 5 * * *"}, "compensations": [RULE]}
-    part, scheduled = LongPartition(spec | {"settle": "none"}), contract(spec)
+    part = LongPartition(spec | {"settle": "none"})
+    scheduled = contract(spec)
     missed = missed_job(scheduled, part.time, part.time)
     part.event(**missed)
-    runs, selectors = BegunRuns(), selectors_of([scheduled])
-    for partition, value in ingested(tmp_path, "slurm", slurm(part.said[-1]["id"])):
+    runs = BegunRuns()
+    selectors = selectors_of([scheduled])
+    for partition, value in ingested(tmp_path, "slurm", slurm(part.entries[-1]["id"])):
         assert runs.take(value, selectors, part.time, part.time) is None
         if partition == 0:
             part.record(EVENT, value)

@@ -17,10 +17,11 @@ from finality.site.fork.diverged_outcomes import SharedLog, outcomes_behind
 from finality.site.jobs import speaks_of
 from finality.verify.drill_report.read_site_logs import Partition, Site
 from finality.verify.refold import Refold
-from support.histories.borg_history import HOME, event_records, head, written
-from support.histories.log_history import attested_log
+from support.histories.borg_history import HOME, encoded_event, event_records, initial_records
+from support.histories.log_history import certified_log
 
-JOB, OTHER = "acme/canonical/prod/run/a", "acme/canonical/prod/run/b"
+JOB = "acme/canonical/prod/run/a"
+OTHER = "acme/canonical/prod/run/b"
 
 
 class History:
@@ -28,10 +29,10 @@ class History:
 
     def __init__(self, **labels: str) -> None:
         self.events = [
-            written(Event(job=JOB, phase="RUNNING", at="5", labels=labels)),
-            written(Event(job=OTHER, phase="SUCCEEDED", at="6")),
+            encoded_event(Event(job=JOB, phase="RUNNING", at="5", labels=labels)),
+            encoded_event(Event(job=OTHER, phase="SUCCEEDED", at="6")),
         ]
-        self.genesis, self.log = attested_log(self.events, 1, fold_version=3, digest_every=1, settle="0")
+        self.genesis, self.log = certified_log(self.events, 1, fold_version=3, digest_every=1, settle="0")
         self.tip = first_tip(self.genesis, decode_genesis(self.genesis), 0)
         view = LogView(self.genesis, 0, HOME)
         self.entries = [entry for record in self.log for entry in view.read(record)]
@@ -58,7 +59,8 @@ def test_a_fork_report_does_not_list_an_open_job_as_an_outcome(kind):
     partition = SimpleNamespace(start=0, end=len(log), at=log.__getitem__, read=lambda first, upto: log[first:upto])
     shared = SharedLog(0, b"", history.entries[-1].number, history.entries[-1].number)
     told, total = outcomes_behind((partition, partition), history.tip.stream, shared, 0, lambda job: "", 10)
-    assert ([(row.job, row.verdict) for row in told], total) == ([(OTHER, "same")], 1)
+    assert [(row.job, row.verdict) for row in told] == [(OTHER, "same")]
+    assert total == 1
 
 
 @pytest.mark.parametrize("labels", [{"job": OTHER}, {"error": "NO_SUCH_JOB"}])
@@ -68,10 +70,11 @@ def test_an_entry_belongs_to_the_history_of_its_own_job_only(labels):
 
 
 def test_a_drill_report_counts_only_real_digests(monkeypatch):
-    history, counted = History(kind="digest"), []
+    history = History(kind="digest")
+    counted = []
     monkeypatch.setattr(Site, "count_digest", lambda site, entry: counted.append(json.loads(entry)["kind"]))
     site = Site(history.genesis, HOME, 0, True, True)
     partition = Partition(site, 0, Refold(history.genesis, 0, *HOME), lambda entry: None)
-    partition.read(iter([*head(history.genesis, None), *event_records(history.events)]), iter(history.log))
+    partition.read(iter([*initial_records(history.genesis, None), *event_records(history.events)]), iter(history.log))
     assert partition.is_equal
     assert set(counted) == {"digest"}

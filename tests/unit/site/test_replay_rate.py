@@ -22,7 +22,8 @@ from finality.site import replay
     ],
 )
 def test_records_are_sent_at_the_rate(rate, records, batches, tmp_path, monkeypatch):
-    slept, sent_at = [], Counter()
+    slept = []
+    sent_at = Counter()
     appender = Mock(append=lambda *_: sent_at.update([round(sum(slept), 3)]), flush=lambda _: 0, poll=list)
     monkeypatch.setattr(replay, "time", SimpleNamespace(monotonic=lambda: sum(slept), sleep=slept.append))
     monkeypatch.setattr(replay, "KafkaAppender", Mock(return_value=appender))
@@ -31,5 +32,6 @@ def test_records_are_sent_at_the_rate(rate, records, batches, tmp_path, monkeypa
     events = tmp_path / "events.ndjson"
     events.write_text((json.dumps({"job": "acme/canonical/prod/nightly/1", "phase": "RUNNING"}) + "\n") * records)
     *_, sent = replay.send_files(Mock(), "canonical", [events], rate)
-    assert (sent, sent_at) == (records, batches)
+    assert sent == records
+    assert sent_at == batches
     assert sum(slept) == pytest.approx(max(batches)), "it does not wait after the last record"

@@ -5,7 +5,8 @@ from __future__ import annotations
 from finality.core.interfaces import ActiveSite
 from finality.site.roles import Said, roles_of
 
-BEGAN, TOOK = ActiveSite(1, "a", 1), ActiveSite(2, "b", 1)
+BEGAN = ActiveSite(1, "a", 1)
+TOOK = ActiveSite(2, "b", 1)
 
 
 def test_before_any_takeover() -> None:

@@ -17,10 +17,8 @@ from finality.site.takeover.preconditions import Move, ObservedSite, TakeoverReq
 FIRST = ActiveSite(1, "a", 1)
 A = ObservedSite(leads=FIRST, voters={"r1": 2}, quorum=1)
 B = ObservedSite(leads=FIRST, voters={"s1": 2, "s2": 2}, quorum=2, lag=(12, 0.4))
-PLANNED, FORCED = (
-    TakeoverRequest(planned=True, forced=False),
-    TakeoverRequest(planned=False, forced=True, fenced="power off"),
-)
+PLANNED = TakeoverRequest(planned=True, forced=False)
+FORCED = TakeoverRequest(planned=False, forced=True, fenced="power off")
 AWAY = ObservedSite(trouble="no broker answers")
 MOVED = ActiveSite(2, "b", 1)
 
@@ -82,7 +80,8 @@ def test_a_refusal_says_what_to_do(
 ) -> None:
     with pytest.raises(FinalityError) as refusal:
         judge(wanted, sites)
-    assert (refusal.value.exit_code, says in str(refusal.value)) == (code, True), refusal.value
+    assert refusal.value.exit_code == code, refusal.value
+    assert says in str(refusal.value), refusal.value
     assert "\n" not in str(refusal.value)
 
 
@@ -107,7 +106,8 @@ def test_the_same_words_go_on_with_a_takeover_and_never_undo_it() -> None:
 def test_the_command_that_the_status_advises_is_accepted_at_any_age() -> None:
     said = {"a": Said(FIRST, False, 1), "b": Said(MOVED, True, 1)}
     assert roles_of("a", True, said)["debts"][0]["why"].endswith("finality site failover --accept-fork --to b")
-    wanted, active = TakeoverRequest(False, True, "b", accept_fork=True), after(9_999.0, epoch=2, is_forced=True)["b"]
+    wanted = TakeoverRequest(False, True, "b", accept_fork=True)
+    active = after(9_999.0, epoch=2, is_forced=True)["b"]
     for old in (A, A._replace(leads=MOVED, age_s=inf, epoch=2, has_missed_takeover=True)):
         assert judge(wanted, seen(a=old, b=active)) == ("a", MOVED, False, True)
     third = after(9_999.0, epoch=2) | {"c": A}
@@ -117,7 +117,8 @@ def test_the_command_that_the_status_advises_is_accepted_at_any_age() -> None:
 
 
 def test_a_failover_that_the_logs_no_longer_hold_is_still_recorded_at_the_old_site(monkeypatch) -> None:
-    sites, order = MagicMock(), Mock()
+    sites = MagicMock()
+    order = Mock()
     monkeypatch.setattr(
         reapply_commands, "give_again", Mock(side_effect=IntegrityFault("RETENTION_OVERTOOK", "too old"))
     )

@@ -11,7 +11,8 @@ from finality.site.takeover.auto_failover import Policy, Sight, Watcher, run_pro
 
 AWAY = Sight("primary", "no broker answers")
 WELL = Sight("primary", "")
-ASK, FENCE = ("ask",), ("fence", "primary")
+ASK = ("ask",)
+FENCE = ("fence", "primary")
 
 
 class Desk:
@@ -41,9 +42,11 @@ def test_it_waits_then_asks_then_fences_then_takes_over() -> None:
     desk = Desk()
     assert not desk.watcher.step(0)
     assert not desk.watcher.step(59)
-    assert (desk.ran, desk.taken) == ([], [])
+    assert desk.ran == []
+    assert desk.taken == []
     assert not desk.watcher.step(60)
-    assert (desk.ran, desk.taken) == ([ASK, FENCE], ["fence primary"])
+    assert desk.ran == [ASK, FENCE]
+    assert desk.taken == ["fence primary"]
     desk.sight = Sight("dr", "")
     assert desk.watcher.step(61)
 

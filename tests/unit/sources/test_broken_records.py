@@ -14,7 +14,7 @@ from finality.sources.reading.payload import MAX_BYTES
 from finality.sources.registry import build
 from support.histories.fuzz import FUZZ
 from support.records.mapped_files import DATA, SHIPPED
-from support.records.sourced import hold
+from support.records.sourced import assert_valid_mapping
 
 NAMES = ("canonical", "cloudevents", "cdevents", "google-borg", "openlineage", "dbt")
 SOURCES = build()
@@ -55,7 +55,7 @@ SAMPLES = {name: samples(name) for name in NAMES}
 @pytest.mark.parametrize("name", NAMES)
 def test_every_sample_maps_to_events_that_the_fold_takes(name: str) -> None:
     for value in SAMPLES[name]:
-        hold(SOURCES[name], value)
+        assert_valid_mapping(SOURCES[name], value)
     assert any(SOURCES[name].map(value, ()).events for value in SAMPLES[name])
 
 
@@ -64,8 +64,8 @@ def test_every_sample_maps_to_events_that_the_fold_takes(name: str) -> None:
 @FUZZ
 @given(value=st.binary(max_size=300), header=st.binary(max_size=40))
 def test_random_bytes_raise_nothing_but_a_rejection(name: str, value: bytes, header: bytes) -> None:
-    hold(SOURCES[name], value, (("content-type", header),))
-    hold(SOURCES[name], value)
+    assert_valid_mapping(SOURCES[name], value, (("content-type", header),))
+    assert_valid_mapping(SOURCES[name], value)
 
 
 @pytest.mark.slow
@@ -83,7 +83,7 @@ def test_a_real_record_with_bytes_changed_raises_nothing_but_a_rejection(name: s
                 [b"null", b"{}", b"[]", b'""', b"-1", b"1e9", b"true", b'"x":', b"\\u0000", b"999999999999999999999"]
             )
         )
-    hold(SOURCES[name], bytes(value))
+    assert_valid_mapping(SOURCES[name], bytes(value))
 
 
 _TOKEN = re.compile(rb'"(?:[^"\\]|\\.)*"(?!\s*:)|-?[0-9]+(?:\.[0-9]+)?|true|false|null')
@@ -107,14 +107,14 @@ def test_a_real_record_with_values_of_other_types_raises_nothing_but_a_rejection
             )
         )
         value = value[: token.start()] + other + value[token.end() :]
-    hold(SOURCES[name], value)
+    assert_valid_mapping(SOURCES[name], value)
 
 
 @pytest.mark.parametrize("name", NAMES)
 def test_a_record_cut_off_anywhere_is_rejected_or_still_sound(name: str) -> None:
     for value in SAMPLES[name][:3]:
         for end in range(0, len(value), 1 + len(value) // 300):
-            hold(SOURCES[name], value[:end])
+            assert_valid_mapping(SOURCES[name], value[:end])
 
 
 @pytest.mark.parametrize("name", [name for name in NAMES if name != "google-borg"])

@@ -13,8 +13,8 @@ from finality.sources.base import SourceSettings
 from finality.sources.registry import NAMED, SOURCES, build, detect, pick, pin, source_by_name
 from support.records.mapped_files import DATA, SHIPPED
 from support.records.reduce_events import reduce_events
-from support.records.sourced import give
-from support.records.truth_tables import SETS, table_word, truth_of
+from support.records.sourced import map_record
+from support.records.truth_tables import SETS, table_status, truth_of
 
 RECORDS = [
     ("openlineage", DATA / "openlineage" / "events.ndjson.gz"),
@@ -126,6 +126,6 @@ def test_records_of_six_sources_shuffled_and_doubled_in_one_topic_reach_every_tr
     for reading in readings:
         found = pick(sources, "mixed", reading.value, reading.headers)
         assert found is not None, reading.where
-        events += give(found, reading).events
-    told = {job: table_word(state.wording) for job, state in reduce_events(events).items()}
+        events += map_record(found, reading).events
+    told = {job: table_status(state.table_phase) for job, state in reduce_events(events).items()}
     assert told == {job: ending for recorded in sets for job, ending in truth_of(recorded).items()}

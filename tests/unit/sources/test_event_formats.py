@@ -17,7 +17,7 @@ from finality.sources.base import NOTHING, Headers, SourceSettings
 from finality.sources.canonical import Canonical
 from finality.sources.cdevents import CDEvents
 from finality.sources.cloudevents import EVENT_TYPE, CloudEvents
-from support.records.mapped_files import orders
+from support.records.mapped_files import event_orderings
 from support.records.reduce_events import reduce_events
 
 SETTINGS = SourceSettings()
@@ -205,10 +205,12 @@ def test_a_pipeline_run_from_queue_to_end_in_any_order() -> None:
         cdevent("pipelinerun.finished", 9, pipelineName="train", outcome="success"),
     ]
     events = [event for record in records for event in source.map(record, ()).events]
-    for order, mixed in orders(events):
+    for order, mixed in event_orderings(events):
         ((job, state),) = reduce_events(mixed).items()
         assert job == "default/cdevents/default/pipelinerun/%2Fci%2Ftekton%23ns%2Frun-77", order
-        assert (state.phase, state.attempts, state.word) == ("SUCCEEDED", 1, "finished success"), order
+        assert state.phase == "SUCCEEDED", order
+        assert state.attempts == 1, order
+        assert state.word == "finished success", order
         assert int(state.end) - int(state.created) == 8 * 10**9, order
     assert events[0].name == "train"
 
@@ -234,7 +236,8 @@ def test_a_pipeline_run_from_queue_to_end_in_any_order() -> None:
 @pytest.mark.parametrize("field", ["outcome", "status"])
 def test_each_outcome_becomes_its_phase_under_either_name(field: str, outcome: str, phase: str, reason: str) -> None:
     (event,) = CDEvents(SETTINGS).map(cdevent("taskrun.finished", 0, None, **{field: outcome}), ()).events
-    assert (event.phase, event.reason) == (phase, reason)
+    assert event.phase == phase
+    assert event.reason == reason
 
 
 def test_a_custom_event_of_a_tool_is_sound_and_no_job() -> None:
@@ -247,7 +250,8 @@ def test_a_custom_event_of_a_tool_is_sound_and_no_job() -> None:
 
 def test_an_outcome_that_nobody_knows_ends_nothing() -> None:
     mapped = CDEvents(SETTINGS).map(cdevent("taskrun.finished", outcome="melted"), ())
-    assert (mapped.events[0].phase, mapped.unknown) == ("INCONCLUSIVE", ("outcome melted",))
+    assert mapped.events[0].phase == "INCONCLUSIVE"
+    assert mapped.unknown == ("outcome melted",)
 
 
 def test_older_capitalised_subjects_are_the_same_kind() -> None:
@@ -305,9 +309,12 @@ def test_the_records_printed_in_the_pages_are_taken() -> None:
     pages = Path(__file__).parents[3] / "docs" / "sources"
     printed = (pages / "canonical.md").read_text(encoding="utf-8").split("```json\n")[1].split("```")[0]
     (event,) = Canonical(SETTINGS).map(printed.encode(), ()).events
-    assert (event.phase, event.attempt, event.metrics) == ("SUCCEEDED", 2, {"accuracy": "0.93"})
-    shown = (pages / "cloudevents.md").read_text(encoding="utf-8").split("```text\n")[1].split("```")[0]
+    assert event.phase == "SUCCEEDED"
+    assert event.attempt == 2
+    assert event.metrics == {"accuracy": "0.93"}
+    shown = (pages / "canonical.md").read_text(encoding="utf-8").split("```text\n")[1].split("```")[0]
     head, value = shown.strip().split("\n")
     headers = tuple((name, text.encode()) for name, text in (pair.split(" = ") for pair in head.split(", ")))
     (event,) = CloudEvents(SETTINGS).map(value.encode(), headers).events
-    assert (event.job, event.phase) == ("default/ours/hpc1/job/4711", "SUCCEEDED")
+    assert event.job == "default/ours/hpc1/job/4711"
+    assert event.phase == "SUCCEEDED"

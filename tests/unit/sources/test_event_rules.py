@@ -97,7 +97,10 @@ def test_an_invalid_rule_names_its_setting(own: dict[str, Any], place: str) -> N
 
 def test_long_texts_never_cost_the_event() -> None:
     event = mapped({"series": "s" * 300, "message": "m" * 2_000, "url": "https://a/" + "u" * 1_024, "phase": "failed"})
-    assert (len(event.series), len(event.message), event.url, event.phase) == (256, 1_024, "", "FAILED")
+    assert len(event.series) == 256
+    assert len(event.message) == 1_024
+    assert event.url == ""
+    assert event.phase == "FAILED"
 
 
 def test_cloudevents_carry_the_new_fields() -> None:
@@ -130,7 +133,8 @@ def test_below_version_3_other_sources_give_no_schedule(source: Any, labels: dic
 
 
 def test_writers_remove_the_new_fields_and_keep_every_digit() -> None:
-    new, old = b'{"job":"j","at":1.10,"series":"s"}', b'{"job":"j","at":1.10}'
+    new = b'{"job":"j","at":1.10,"series":"s"}'
+    old = b'{"job":"j","at":1.10}'
     head = json.dumps(ENVELOPE, separators=(",", ":")).encode()[:-1]
     assert older_record("canonical", new) == old
     for data in (b',"data":%b}' % new, b',"data_base64":"%b"}' % base64.b64encode(new)):

@@ -13,7 +13,7 @@ from finality.core.jobs.job import NO_TIME, Job
 from finality.sources.base import SourceSettings
 from finality.sources.registry import source_by_name
 from support.records.folded import folded
-from support.records.mapped_files import DATA, SHIPPED, map_file, orders
+from support.records.mapped_files import DATA, SHIPPED, event_orderings, map_file
 from support.records.reduce_events import reduce_events
 from support.records.truth_tables import openlineage_job
 
@@ -66,7 +66,7 @@ def test_the_fold_and_the_rules_written_down_once_more_agree(name: str, file: st
         )
         for key, state in reduce_events(events).items()
     }
-    for order, mixed in orders(events):
+    for order, mixed in event_orderings(events):
         assert {key: told(job) for key, job in folded(mixed).items()} == expected, order
 
 
@@ -95,5 +95,5 @@ def test_the_fold_ends_all_54042_borg_jobs_as_the_trace_says() -> None:
             last[ident] = max(last.get(ident, (0, 0)), (int(time), int(code)))
     expected = {f"default/google-borg/default/job/{ident}": phases[code] for ident, (_, code) in last.items()}
     events = map_file(source_by_name("google-borg"), path).events
-    for order, mixed in orders(events, seeds=(7,)):
+    for order, mixed in event_orderings(events, seeds=(7,)):
         assert {key: job.phase for key, job in folded(mixed).items()} == expected, order

@@ -13,7 +13,7 @@ import pytest
 from finality.core.errors import Rejected, UsageError
 from finality.sources.base import NOTHING, SourceSettings
 from finality.sources.google_borg import GoogleBorg
-from support.records.mapped_files import DATA, SHIPPED, MappedFile, map_file, orders
+from support.records.mapped_files import DATA, SHIPPED, MappedFile, event_orderings, map_file
 from support.records.reduce_events import State, reduce_events
 
 JOBS = SHIPPED / "borg-jobs.csv.gz"
@@ -113,8 +113,10 @@ def test_all_54042_jobs_end_as_the_trace_says_in_any_order(jobs: MappedFile, job
     expected = truth(job_history)
     assert len(expected) == 54_042
     assert last_codes(job_history) == {4: 29_782, 5: 19_570, 3: 670, 2: 9, 6: 3, 1: 4_007, 0: 1}
-    assert (len(jobs.events), jobs.rejected, jobs.unknown) == (158_120, {}, {})
-    for order, events in orders(jobs.events, seeds=(1,)):
+    assert len(jobs.events) == 158_120
+    assert jobs.rejected == {}
+    assert jobs.unknown == {}
+    for order, events in event_orderings(jobs.events, seeds=(1,)):
         assert answers(reduce_events(events)) == expected, order
 
 
@@ -177,8 +179,10 @@ def test_job_6253771429_failed_was_submitted_again_and_finished(jobs: MappedFile
 def test_all_45_rare_jobs_end_as_the_trace_says_in_any_order(rare: MappedFile) -> None:
     history = histories(rows_of(RARE), job_of, 3)
     assert last_codes(history) == {4: 1, 5: 3, 2: 22, 6: 16, 1: 3}
-    assert (len(history), len(rare.events), rare.rejected) == (45, 141, {})
-    for order, events in orders(rare.events):
+    assert len(history) == 45
+    assert len(rare.events) == 141
+    assert rare.rejected == {}
+    for order, events in event_orderings(rare.events):
         assert answers(reduce_events(events)) == truth(history), order
 
 
@@ -203,7 +207,8 @@ def test_3_events_of_2_jobs_were_inferred_from_a_snapshot(rare: MappedFile) -> N
 def test_a_job_whose_last_record_is_an_update_still_runs(rare: MappedFile, job: int, updates: int) -> None:
     events = [event for event in rare.events if event.job.endswith(f"/{job}")]
     last = max(events, key=lambda event: int(event.at or 0))
-    assert (last.word, last.phase) == ("UPDATE_RUNNING", "")
+    assert last.word == "UPDATE_RUNNING"
+    assert last.phase == ""
     assert sum(event.word == "UPDATE_RUNNING" for event in events) == updates
     assert reduce_events(events)[events[0].job].phase == "RUNNING"
 
@@ -216,8 +221,10 @@ def test_job_6377830001_without_task_records_is_a_job_like_others(rare: MappedFi
 def test_all_25006_tasks_end_as_the_trace_says_in_any_order(tasks: MappedFile, task_history: History) -> None:
     expected = truth(task_history)
     assert last_codes(task_history) == {4: 14_490, 5: 2_805, 3: 31, 1: 7_635, 0: 45}
-    assert (len(expected), len(tasks.events), tasks.rejected) == (25_006, 77_776, {})
-    for order, events in orders(tasks.events, seeds=(1,)):
+    assert len(expected) == 25_006
+    assert len(tasks.events) == 77_776
+    assert tasks.rejected == {}
+    for order, events in event_orderings(tasks.events, seeds=(1,)):
         assert answers(reduce_events(events)) == expected, order
 
 
@@ -236,7 +243,8 @@ def test_7581_tasks_begin_without_a_submit_and_3684_of_them_with_their_finish(
 ) -> None:
     cut = [name for name, events in task_history.items() if events[0][1] != 0]
     finished = [name for name in cut if task_history[name][0][1] == 4]
-    assert (len(cut), len(finished)) == (7_581, 3_684)
+    assert len(cut) == 7_581
+    assert len(finished) == 3_684
     alone = [task_states[name] for name in finished if len(task_history[name]) == 1]
     assert {(state.phase, state.start, state.created) for state in alone} == {("SUCCEEDED", "", "")}
 
@@ -272,7 +280,8 @@ def test_task_515042969_24_has_196_attempts_195_kills_and_still_runs(
     tasks: MappedFile, task_states: dict[str, State]
 ) -> None:
     key = "default/google-borg/default/task/515042969-24"
-    assert (task_states[key].phase, task_states[key].attempts) == ("RUNNING", 196)
+    assert task_states[key].phase == "RUNNING"
+    assert task_states[key].attempts == 196
     assert sum(event.job == key and event.word == "KILL" for event in tasks.events) == 195
 
 
@@ -286,24 +295,34 @@ def test_the_machine_id_is_only_the_label_node(source: GoogleBorg) -> None:
 def test_one_row_in_full(source: GoogleBorg) -> None:
     (event,) = source.map(b"5611824441,2,6251812952,1,user,3,label,logical", ()).events
     assert event.job == "default/google-borg/default/job/6251812952"
-    assert (event.at, event.start, event.precision) == ("5611824441000", "5611824441000", "us")
-    assert (event.phase, event.word, event.reason) == ("RUNNING", "SCHEDULE missing-info 2", "UNSEEN")
-    assert (event.name, event.labels) == ("label", {"class": "3", "user": "user"})
+    assert event.at == "5611824441000"
+    assert event.start == "5611824441000"
+    assert event.precision == "us"
+    assert event.phase == "RUNNING"
+    assert event.word == "SCHEDULE missing-info 2"
+    assert event.reason == "UNSEEN"
+    assert event.name == "label"
+    assert event.labels == {"class": "3", "user": "user"}
 
 
 def test_a_name_that_is_no_utf_8_costs_no_ending(source: GoogleBorg) -> None:
     (event,) = source.map(b"1,,1,4,u,0,a\xffb,l", ()).events
-    assert (event.phase, event.name) == ("SUCCEEDED", "a\ufffdb")
+    assert event.phase == "SUCCEEDED"
+    assert event.name == "a\ufffdb"
 
 
 def test_the_time_after_the_trace_is_unknown(source: GoogleBorg) -> None:
     (event,) = source.map(b"9223372036854775807,,1,5,0", ()).events
-    assert (event.at, event.precision, event.phase) == ("", "none", "CANCELLED")
+    assert event.at == ""
+    assert event.precision == "none"
+    assert event.phase == "CANCELLED"
 
 
 def test_a_code_that_nobody_knows_is_kept_and_ends_nothing(source: GoogleBorg) -> None:
     mapped = source.map(b"1,,1,9,0", ())
-    assert (mapped.events[0].phase, mapped.events[0].word, mapped.unknown) == ("UNKNOWN", "code 9", ("code 9",))
+    assert mapped.events[0].phase == "UNKNOWN"
+    assert mapped.events[0].word == "code 9"
+    assert mapped.unknown == ("code 9",)
 
 
 LOST = b"910000000,1,5421027443,6,u,2,n,l"

@@ -23,7 +23,7 @@ from finality.sources.registry import build, detect, source_by_name
 from support.histories.fuzz import FUZZ
 from support.records.mapped_files import DATA
 from support.records.source_digest import FILES, digest
-from support.records.sourced import Given, give, hold
+from support.records.sourced import MappingResult, assert_valid_mapping, map_record
 
 NAMES = tuple(FILES)
 SOURCES = {
@@ -54,7 +54,7 @@ SOUND: dict[str, dict[str, Any]] = {
 def code(name: str, value: bytes) -> str:
     """Code of the rejection of some bytes, within a bound that even a busy machine keeps."""
     began = time.process_time()
-    given_: Given = give(SOURCES[name], Reading(value))
+    given_: MappingResult = map_record(SOURCES[name], Reading(value))
     assert time.process_time() - began < 20
     return given_.code
 
@@ -66,7 +66,7 @@ def sound(name: str) -> bytes:
 @pytest.mark.parametrize("name", NAMES)
 def test_the_frame_of_these_tests_is_sound(name: str) -> None:
     assert code(name, sound(name)) == ""
-    assert len(give(SOURCES[name], Reading(sound(name))).events) >= 1
+    assert len(map_record(SOURCES[name], Reading(sound(name))).events) >= 1
 
 
 @pytest.mark.parametrize("name", NAMES)
@@ -138,7 +138,7 @@ def test_a_history_of_many_events_a_list_of_many_objects_and_a_page_of_many_runs
 def test_every_cut_of_a_real_record_is_refused_or_kept_by_the_rules(name: str) -> None:
     for reading in RECORDS[name][:: max(1, len(RECORDS[name]) // 12)]:
         for place in range(0, len(reading.value), max(1, len(reading.value) // 25)):
-            hold(SOURCES[name], reading.value[:place], reading.headers)
+            assert_valid_mapping(SOURCES[name], reading.value[:place], reading.headers)
 
 
 @pytest.mark.parametrize("name", NAMES)
@@ -146,8 +146,8 @@ def test_a_bad_record_loses_no_neighbour(name: str, tmp_path: Path) -> None:
     good = [one.value for one in RECORDS[name][:6]]
     path = tmp_path / "records"
     path.write_bytes(b"\n".join([*good[:3], b'{"cut', b"\xff\xfe\x00", *good[3:]]) + b"\n")
-    found = [give(SOURCES[name], reading) for reading in SOURCES[name].read(path)]
-    expected = [give(SOURCES[name], Reading(value)) for value in good]
+    found = [map_record(SOURCES[name], reading) for reading in SOURCES[name].read(path)]
+    expected = [map_record(SOURCES[name], Reading(value)) for value in good]
     assert [one for one in found if one.code in ("", "NO_ID")] == expected
     assert len(found) == 8
 
@@ -155,8 +155,8 @@ def test_a_bad_record_loses_no_neighbour(name: str, tmp_path: Path) -> None:
 @settings(FUZZ, max_examples=300)
 @given(name=st.sampled_from(NAMES), value=st.binary(max_size=400))
 def test_random_bytes_never_raise_anything_else(name: str, value: bytes) -> None:
-    hold(SOURCES[name], value)
-    hold(SOURCES[name], b"{" + value)
+    assert_valid_mapping(SOURCES[name], value)
+    assert_valid_mapping(SOURCES[name], b"{" + value)
 
 
 JSON_VALUES = st.recursive(
@@ -201,7 +201,7 @@ def test_real_records_with_any_member_changed_never_raise_anything_else(data: st
             box[path[-1]] = data.draw(JSON_VALUES)
         elif isinstance(box, dict):
             del box[path[-1]]
-    hold(SOURCES[name], json.dumps(record).encode())
+    assert_valid_mapping(SOURCES[name], json.dumps(record).encode())
 
 
 @settings(FUZZ, max_examples=300)
@@ -211,7 +211,7 @@ def test_real_records_with_bytes_changed_never_raise_anything_else(data: st.Data
     value = bytearray(data.draw(st.sampled_from(RECORDS[name])).value)
     for _ in range(data.draw(st.integers(1, 6))):
         value[data.draw(st.integers(0, len(value) - 1))] = data.draw(st.integers(0, 255))
-    hold(SOURCES[name], bytes(value))
+    assert_valid_mapping(SOURCES[name], bytes(value))
 
 
 @pytest.mark.slow
@@ -224,14 +224,14 @@ def test_rows_with_any_cell_changed_never_raise_anything_else(data: st.DataObjec
     )
     for _ in range(data.draw(st.integers(1, 4))):
         cells[data.draw(st.integers(0, 25))] = data.draw(words | st.text(max_size=9))
-    hold(SOURCES["slurm"], "|".join(cells).encode())
+    assert_valid_mapping(SOURCES["slurm"], "|".join(cells).encode())
 
 
 @settings(FUZZ, max_examples=200)
 @given(header=st.sampled_from(["X-GitHub-Event", "sacct-columns", "other"]), content=st.none() | st.binary(max_size=60))
 def test_headers_from_outside_never_raise_anything_else(header: str, content: bytes | None) -> None:
     for name in NAMES:
-        hold(SOURCES[name], RECORDS[name][0].value, ((header, content),))
+        assert_valid_mapping(SOURCES[name], RECORDS[name][0].value, ((header, content),))
 
 
 @pytest.mark.parametrize("name", NAMES)

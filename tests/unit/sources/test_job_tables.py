@@ -6,9 +6,9 @@ import pytest
 
 from finality.sources.registry import build, detect, source_by_name
 from support.records.folded import folded
-from support.records.mapped_files import DATA, map_file, orders
+from support.records.mapped_files import DATA, event_orderings, map_file
 from support.records.reduce_events import reduce_events
-from support.records.sourced import table
+from support.records.sourced import read_table
 from support.records.truth_tables import SETS
 
 TABLES = [one for one in SETS if (one.files[0].parent / "jobs.expected.tsv").exists()]
@@ -32,10 +32,10 @@ def test_these_sources_have_a_table():
 
 @pytest.mark.parametrize("name", NAMES)
 def test_every_job_ends_as_its_table_says_in_any_order(name):
-    rows = table(DATA / NAMES[name].files[0].parent.name / "jobs.expected.tsv")
+    rows = read_table(DATA / NAMES[name].files[0].parent.name / "jobs.expected.tsv")
     truth = {f"default/{name}/default/{row['job']}": (row["expected"], row["reason"]) for row in rows}
     assert len(truth) == len(rows) > 10
-    for how, events in orders(events_of_set(NAMES[name])):
+    for how, events in event_orderings(events_of_set(NAMES[name])):
         found = {
             key: (state.phase, "" if state.phase == "CONFLICT" else state.reason)
             for key, state in reduce_events(events).items()

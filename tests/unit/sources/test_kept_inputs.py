@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from finality.sources.registry import source_by_name
-from support.records.sourced import hold
+from support.records.sourced import assert_valid_mapping
 
 KEPT = {
     "an end of a command whose success nobody knows": (
@@ -24,4 +24,4 @@ KEPT = {
 
 @pytest.mark.parametrize(("source", "value"), KEPT.values(), ids=KEPT)
 def test_an_input_that_once_broke_a_rule_breaks_none(source: str, value: bytes) -> None:
-    hold(source_by_name(source), value)
+    assert_valid_mapping(source_by_name(source), value)

@@ -34,7 +34,8 @@ def mapped(spec, labels=LABELS, tenant="default"):
 )
 def test_the_state_machine_keeps_a_named_label(spec):
     kept = describe(None, mapped(spec), (0, 0, 0), 0).whole.labels
-    assert (kept["region"], kept["trigger"]) == ("eu", "manual")
+    assert kept["region"] == "eu"
+    assert kept["trigger"] == "manual"
     assert len(kept) == MAX_LABELS - 1
 
 

@@ -39,7 +39,9 @@ def test_a_prefect_task_has_the_series_of_its_function_and_its_flow_run_as_paren
     }
     sent = json.dumps(record_of(event) if is_relayed else event).encode()
     (found,) = source_in(preset_text("prefect")).map(sent, ()).events
-    assert (found.name, found.series, found.parent) == ("load-390", "etl.load", "default/prefect/default/flow-run/r")
+    assert found.name == "load-390"
+    assert found.series == "etl.load"
+    assert found.parent == "default/prefect/default/flow-run/r"
     assert (b"private" in sent) != is_relayed
 
 
@@ -56,7 +58,8 @@ def test_the_tags_of_a_task_do_not_hide_its_flow_in_prefect_3_4(is_relayed):
     }
     sent = json.dumps(record_of(event) if is_relayed else event).encode()
     (found,) = source_in(preset_text("prefect")).map(sent, ()).events
-    assert (found.series, found.parent) == ("etl.load", "default/prefect/default/flow-run/r")
+    assert found.series == "etl.load"
+    assert found.parent == "default/prefect/default/flow-run/r"
 
 
 def test_dagster_assets_that_share_a_run_id_are_separate_jobs():

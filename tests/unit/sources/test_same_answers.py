@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from support.records.mapped_files import DATA, SHIPPED
-from support.records.source_records import SHAPES
+from support.records.source_records import RECORD_TEMPLATES
 
 DIGEST = """
 import sys
@@ -59,7 +59,7 @@ def digest(made: Path, **surroundings: str) -> str:
 def made(tmp_path_factory: pytest.TempPathFactory) -> Path:
     folder = tmp_path_factory.mktemp("made")
     for name in MADE:
-        shape = SHAPES[name]
+        shape = RECORD_TEMPLATES[name]
         records = [shape.record(number, word) for number, word in enumerate((shape.good, shape.bad, "levitating"))]
         (folder / name).write_bytes(b"\n".join(records))
     return folder

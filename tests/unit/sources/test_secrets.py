@@ -43,7 +43,8 @@ FORMS = [
 
 def ingested(*events, settings=None):
     """The accelerator maps these records if it is installed."""
-    source, place = with_rules(source_by_name("canonical"), settings or RuleSettings()), SourcePartition("raw", "id", 0)
+    source = with_rules(source_by_name("canonical"), settings or RuleSettings())
+    place = SourcePartition("raw", "id", 0)
     values = [json.dumps({"job": "a/b/c/d/e", **fields}, ensure_ascii=False).encode() for fields in events]
     batch = [RawRecord(place, Record(0, offset, None, value, ())) for offset, value in enumerate(values)]
     (out,) = BatchMapper(1, lambda *_: source, {}, 10**6, Counter()).map(batch, {place: Session(0)}, True)
@@ -72,7 +73,8 @@ def test_ordinary_errors_stay(text):
 
 
 def test_labels_urls_and_words_are_masked_but_identities_are_not():
-    text, masked = "https://u:hunter2@h/", "https://u:***@h/"
+    text = "https://u:hunter2@h/"
+    masked = "https://u:***@h/"
     fields = dict.fromkeys(("name", "series", "url", "word"), text) | {"labels": {"db": text, "finality.x": text}}
     expected = fields | {"url": masked, "word": masked, "labels": {"db": masked, "finality.x": text}}
     assert ingested(fields)[0].items() >= expected.items()
@@ -87,7 +89,8 @@ def test_a_secret_is_masked_also_where_the_source_cuts_it(secret, before):
     patterns = ("<.*>",) * secret.startswith("<")
     settings = RuleSettings(RedactOptions(mask_messages=patterns), secrets=("s3cr3t(value)",))
     (event,) = ingested({"message": f"{'.' * before} {secret} {'.' * 50}"}, settings=settings)
-    assert ("s3c" in event["message"], "***" in event["message"]) == (False, True)
+    assert "s3c" not in event["message"]
+    assert "***" in event["message"]
 
 
 def test_one_pass_suspects_the_same_records_as_a_check_of_each():

@@ -34,7 +34,8 @@ def test_endings_conflict_unless_their_records_order_them(tmp_path, cancelled, f
     file = tmp_path / "runs.ndjson"
     file.write_text("\n".join(json.dumps({"workflow_run": one}) for one in runs[::step]))
     found = check_files([file])
-    assert (found["by_phase"], "warnings" in found) == ({phase: 1}, phase == "CONFLICT")
+    assert found["by_phase"] == {phase: 1}
+    assert ("warnings" in found) == (phase == "CONFLICT")
     rehearsal = Rehearsal([contract({"selector": {"job": "ci"}})])
     rehearsal.read(FileRecords([file]), lambda *_: None)
     (result,) = rehearsal.results()

@@ -9,10 +9,11 @@ import pytest
 
 from bench import run
 from bench.bench_copy import copy_ratios
-from bench.bench_ratios import document, ratio_lines, ratio_of
+from bench.bench_ratios import Ratio, document, ratio_lines, ratio_of
 from bench.bench_rounds import BARE, INGEST, MINIMAL, RECONCILER, SAME, TABLE, TOPICS, Rounds
 from bench.bench_rows import Table
 from bench.bench_site import Spent
+from bench.keep_speed import too_slow
 
 EVENTS = 1_000
 
@@ -112,3 +113,12 @@ def test_a_slip_is_told_before_minutes_are_spent(
         run.main(words)
     assert ended.value.code == 2
     assert said in capsys.readouterr().err
+
+
+def test_the_release_check_fails_if_the_median_of_a_stage_is_below_nine_tenths():
+    ratios = [
+        Ratio("borg_ingest_to_release", [0.5, 0.9, 0.9]),
+        Ratio("borg_reconciler_to_release", [0.89, 0.89, 2.0]),
+        Ratio("borg_reconciler_memory_share", [0.5]),
+    ]
+    assert too_slow(ratios) == ["borg_reconciler_to_release is 0.89, but must be at least 0.9"]

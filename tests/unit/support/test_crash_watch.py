@@ -8,7 +8,7 @@ import sys
 import pytest
 
 from support import timing
-from support.runner.groups import Group, Run
+from support.runner.groups import Group, GroupRunner
 from support.tree import ROOT
 
 SERVICE = "import os, subprocess, sys, time\nexec(sys.argv[2])\n"
@@ -67,7 +67,7 @@ def test_only_undeclared_crashes_fail_the_run_although_their_retry_passes(tmp_pa
     for name, text in {"pytest.ini": "[pytest]\n", "bin/finality": SERVICE, "test_a.py": TESTS}.items():
         (tmp_path / name).write_text(text)
     command = [sys.executable, "-m", "pytest", "-pxdist.plugin", "-psupport.runner.results", "-psupport.crashes.plugin"]
-    run = Run(tmp_path, tmp_path)
+    run = GroupRunner(tmp_path, tmp_path)
     assert not run.all([Group("some", command, 10, tests=["test_a.py"])])
     before, _, crashes = capsys.readouterr().out.partition("\nCrashes")
     expected = re.findall(r"def (test_crash\w+)", TESTS)

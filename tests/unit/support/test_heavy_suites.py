@@ -10,7 +10,8 @@ from support.tree import ROOT
 
 def test_a_suite_stays_due_until_a_pass_is_recorded(tmp_path, monkeypatch):
     monkeypatch.delenv(suites.VARIABLE, raising=False)
-    record, code = tmp_path / "suites.json", tmp_path / "services/finality/features/topics/reader.py"
+    record = tmp_path / "suites.json"
+    code = tmp_path / "services/finality/features/topics/reader.py"
     record.write_text("{}")
     code.parent.mkdir(parents=True)
     code.write_text("first")
@@ -20,6 +21,8 @@ def test_a_suite_stays_due_until_a_pass_is_recorded(tmp_path, monkeypatch):
     for name in SUITES:
         assert chosen_suites(tmp_path, record) == {name: "oldest pass"}
         record_pass(name, digest_of(tmp_path, name), record)
+    code.write_text('"""Tidied."""\n\nfirst  # A comment.\n')
+    assert chosen_suites(tmp_path, record) == {"agent": "oldest pass"}
     code.write_text("second")
     record_pass("dbt", digest_of(tmp_path, "dbt"), record)
     record_failure("slurm", record)

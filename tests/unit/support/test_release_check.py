@@ -57,7 +57,8 @@ def chaos_tests(path):
 def test_every_chaos_test_belongs_to_exactly_one_part():
     files = [path for path in python_files() if CHAOS.search(text_of(path)) and "unit/support/" not in name_of(path)]
     assert [name_of(path) for path in files if not path.name.startswith("test_")] == []
-    tests, places = [test for path in files for test in chaos_tests(path)], selected("chaos")
+    tests = [test for path in files for test in chaos_tests(path)]
+    places = selected("chaos")
     holders = {
         test: [one for one in places if test == one or test.startswith((f"{one}/", f"{one}::"))] for test in tests
     }
@@ -81,7 +82,8 @@ def test_the_parts_have_distinct_names_and_end_within_an_hour():
 @pytest.mark.parametrize(("kind", "count"), [("simulator", 5_000), ("promises", 300)])
 def test_the_seeds_are_distinct_and_belong_to_this_version(kind, count):
     ranges = [(int(part.command[-3]), int(part.command[-1])) for part in PARTS if part.name.startswith(f"{kind}-")]
-    seeds, first = [seed for start, size in ranges for seed in range(start, start + size)], first_seed(__version__)
+    seeds = [seed for start, size in ranges for seed in range(start, start + size)]
+    first = first_seed(__version__)
     assert seeds == list(range(first, first + count))
     assert 100_000 < first_seed("1.0.0") + count <= first_seed("1.0.1") < first_seed("1.1.0") < first_seed("2.0.0")
 
@@ -132,10 +134,12 @@ def project(tmp_path, monkeypatch):
 
 @pytest.mark.slow
 def test_a_later_run_skips_the_passes_and_repeats_what_is_named(project):
-    first, scripts = project.commit(), {"a1": "true", "a2": "true", "b": "test -e fixed"}
+    first = project.commit()
+    scripts = {"a1": "true", "a2": "true", "b": "test -e fixed"}
     assert project.run(project.check(**scripts)) == ["a1", "a2", "b"]
     (project.root / "fixed").touch()
-    second, check = project.commit(), project.check(**scripts)
+    second = project.commit()
+    check = project.check(**scripts)
     assert re.search(rf"^b +{first[:8]} +0.0  failed$", check.table(), re.M)
     assert project.run(check) == ["b"]
     assert re.search(rf"^a1 +{first[:8]} +0.0  passed at an older commit$", check.table(), re.M)
@@ -177,7 +181,8 @@ def test_the_result_of_a_suite_is_also_recorded_for_ci(project, monkeypatch, cap
     check = project.check(dbt="echo half done; sleep 0.3", slurm="false")
     project.run(check)
     suites = json.loads((project.root / "suites.json").read_text())
-    assert ("passed" in suites["dbt"], suites["slurm"]) == (True, {"digest": "failed"})
+    assert "passed" in suites["dbt"]
+    assert suites["slurm"] == {"digest": "failed"}
     assert "modified" not in check.table()
     assert "dbt: 0 min, half done" in capsys.readouterr().out
 
@@ -190,7 +195,9 @@ def test_neither_a_retry_nor_a_skip_is_a_pass(project):
     check = project.check_of([Group(name, command, 5, tests=[f"test_{name}.py"]) for name in "ab"])
     project.run(check)
     a, b = (check.results()[name] for name in "ab")
-    assert (a["result"], a["retried"]) == ("needed a retry", ["test_a.py::test_flaky"])
-    assert (b["result"], b["skipped"]) == ("ran no test", ["test_b.py::test_b"])
+    assert a["result"] == "needed a retry"
+    assert a["retried"] == ["test_a.py::test_flaky"]
+    assert b["result"] == "ran no test"
+    assert b["skipped"] == ["test_b.py::test_b"]
     assert "a: retried: test_a.py::test_flaky" in check.table()
     assert len(check.choose([])) == 2

@@ -9,7 +9,7 @@ import pytest
 
 from support import timing
 from support.runner import chaos_slices
-from support.runner.groups import Group, Run
+from support.runner.groups import Group, GroupRunner
 from support.tree import ROOT
 
 PLUGINS = ("runner.ordering", "runner.results", "timing")
@@ -46,7 +46,7 @@ def passes(project: Path, files: dict[str, str], workers: int = 1) -> bool:
         (project / name).write_text(text)
     plugins = ["-pxdist.plugin", *(f"-psupport.{name}" for name in PLUGINS)]
     command = [sys.executable, "-m", "pytest", *plugins, "--dist=loadgroup"]
-    return Run(project, project).all([Group("some", command, 10, tests=["tests"], workers=workers)])
+    return GroupRunner(project, project).all([Group("some", command, 10, tests=["tests"], workers=workers)])
 
 
 @pytest.mark.parametrize(
@@ -71,20 +71,18 @@ def test_only_a_pass_at_the_first_attempt_counts_for_a_suite(tmp_path: Path) -> 
     files = {"a": PASSES, "b": FLAKY.format("assert False"), "c": "import pytest\ndef test_c(): pytest.skip()"}
     for name, text in files.items():
         (tmp_path / f"test_{name}.py").write_text(text)
-    run, command = (
-        Run(tmp_path, tmp_path),
-        [sys.executable, "-m", "pytest", "-pxdist.plugin", "-psupport.runner.results"],
-    )
+    run = GroupRunner(tmp_path, tmp_path)
+    command = [sys.executable, "-m", "pytest", "-pxdist.plugin", "-psupport.runner.results"]
     assert run.all([Group("some", command, 10, tests=["."])])
     assert [run.verdict_of([f"test_{name}.py"]) for name in "abcd"] == [True, False, None, None]
 
 
 def test_groups_run_together_unless_they_conflict_or_exceed_the_limit(tmp_path: Path) -> None:
     alone = [Group(name, ["sh", "-c", "mkdir held && sleep 0.2 && rmdir held"], 1) for name in "ab"]
-    assert Run(tmp_path, tmp_path, 1).all(alone)
-    assert Run(tmp_path, tmp_path, 2).all([group._replace(holds=("it",)) for group in alone])
+    assert GroupRunner(tmp_path, tmp_path, 1).all(alone)
+    assert GroupRunner(tmp_path, tmp_path, 2).all([group._replace(holds=("it",)) for group in alone])
     meet = "touch $0; until [ -e a -a -e b ]; do sleep 0.05; done"
-    assert Run(tmp_path, tmp_path, 2).all([Group(name, ["sh", "-c", meet, name], 1) for name in "ab"])
+    assert GroupRunner(tmp_path, tmp_path, 2).all([Group(name, ["sh", "-c", meet, name], 1) for name in "ab"])
 
 
 def test_a_unit_test_is_never_retried(tmp_path: Path) -> None:
@@ -103,7 +101,7 @@ def test_a_retry_does_not_hide_a_file_that_cannot_be_imported(tmp_path: Path) ->
 
 
 def test_a_group_that_exceeds_its_time_limit_is_killed(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
-    assert not Run(tmp_path, tmp_path).all([Group("endless", ["sleep", "600"], 0.001)])
+    assert not GroupRunner(tmp_path, tmp_path).all([Group("endless", ["sleep", "600"], 0.001)])
     assert "timed out" in capsys.readouterr().out
 
 

@@ -66,7 +66,8 @@ def test_too_few_samples_are_not_a_pass():
 
 
 def test_the_leaks_of_a_real_process_are_found():
-    samples, notes = [], NoteCount()
+    samples = []
+    notes = NoteCount()
     with subprocess.Popen([sys.executable, "-c", LEAKY], stdin=subprocess.PIPE, stdout=subprocess.PIPE) as process:
         for at in range(30):
             process.stdout.readline()

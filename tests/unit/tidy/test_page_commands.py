@@ -17,6 +17,7 @@ from support.tree import ROOT, text_of
 BLOCK = re.compile(r"^```sh\n(.*?)^```$", re.M | re.S)
 INLINE = re.compile(r"`(finality [^`]+)`")
 PLACEHOLDER = re.compile(r"\b(N|P|INDEX)\b")  # stands for a number
+BEFORE_OPERATOR = re.compile(r"(?:'[^']*'|(?! [&|>]).)*")  # An operator between quotes belongs to an argument.
 ACT_AT_ONCE = (["--install-completion"], ["--version"])  # so they are looked up only
 
 
@@ -41,7 +42,7 @@ def commands() -> list[tuple[str, str]]:
 def test_the_command_exists(document: str, line: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """One that is only named, as in 'see `finality replay`', may lack its arguments."""
     monkeypatch.chdir(tmp_path)
-    words = shlex.split(PLACEHOLDER.sub("1", re.split(r" [&|>]", line)[0]), comments=True)[1:]
+    words = shlex.split(PLACEHOLDER.sub("1", BEFORE_OPERATOR.match(line)[0]), comments=True)[1:]
     command = command_tree()
     if words in ACT_AT_ONCE:
         assert words[0] in {name for option in command.params for name in option.opts}

@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import json
 import re
 from pathlib import Path
 
+from manual.website.navigation import navigation
 from support.tree import ROOT, files, name_of
 
 DOCS = ROOT / "docs"
@@ -31,14 +33,23 @@ def occurs_in_prose(term: str, markdown: str) -> bool:
 
 
 def test_every_page_is_in_the_index() -> None:
-    """The index lists a page itself, or lists the README of a folder that contains and lists the page."""
+    """The index lists a page itself, or lists the README of a folder that contains and lists the page.
+
+    The decision records are listed by their folder, which `test_page_decisions.py` checks.
+    """
     listed = linked_pages(INDEX.read_text("utf-8"), DOCS)
     for readme in [page for page in listed if page.name == "README.md"]:
         linked = linked_pages(readme.read_text("utf-8"), readme.parent)
         listed |= {page for page in linked if page.is_relative_to(readme.parent)}
     pages = {path for path in files() if path.is_relative_to(DOCS) and path.suffix == ".md"}
-    missing = sorted(map(name_of, pages - listed - {INDEX}))
+    decisions = set((DOCS / "internals/adr").glob("*.md"))
+    missing = sorted(map(name_of, pages - listed - decisions - {INDEX}))
     assert missing == [], "Link to each of these pages from docs/README.md or from the README.md of its folder."
+
+
+def test_the_navigation_of_the_website_has_every_page_once() -> None:
+    entries = re.findall(r'"([^"]+\.md)"', json.dumps(navigation(ROOT)))
+    assert sorted(entries) == sorted(map(name_of, [ROOT / "README.md", *DOCS.rglob("*.md")]))
 
 
 def test_the_index_fits_on_one_screen() -> None:

@@ -76,7 +76,8 @@ def of_the_broker() -> list[FinalityError]:
 
 def compare(heading: str, known: set[str], there: list[str]) -> None:
     assert len(there) == len(set(there)), f"'{heading}' in docs/PROBLEMS.md names a code twice"
-    missing, gone = known - set(there), set(there) - known
+    missing = known - set(there)
+    gone = set(there) - known
     assert not missing, (
         f"add {', '.join(sorted(missing))} to the table '{heading}' of docs/PROBLEMS.md: a line of its own that says "
         "what it means and what to do, or put it into the first cell of a line that fits"
@@ -100,13 +101,7 @@ def test_every_rejection_has_its_line() -> None:
 
 def test_every_alert_has_its_line() -> None:
     compare("Alerts", first_words("Alert", "_alert") | {*FAILURE_NAMES, *MONITOR_NAMES}, written("Alerts"))
-    causes = {
-        code
-        for node in nodes()
-        if isinstance(node, ast.Assign) and isinstance(node.targets[0], ast.Tuple) and isinstance(node.value, ast.Tuple)
-        if getattr(node.targets[0].elts[0], "id", "") == "cause"
-        for code in codes(node.value.elts[0])
-    }
+    causes = {code for node in nodes() if isinstance(node, ast.Assign) for code in _assigned_cause(node)}
     causes |= {code for node in nodes() if isinstance(node, ast.Call) for code in _of_quarantine(node)}
     alerts = [node for node in nodes() if isinstance(node, ast.Call) and getattr(node.func, "attr", "") == "_alert"]
     causes |= {code for node in alerts if len(node.args) > 1 for code in codes(node.args[1])}
@@ -133,9 +128,19 @@ def _of_quarantine(node: ast.Call) -> Iterator[str]:
         yield from codes(node.args[2])
 
 
+def _assigned_cause(node: ast.Assign) -> Iterator[str]:
+    """`cause = A` or `cause, why = A, …`."""
+    match node.targets[0], node.value:
+        case ast.Name(id="cause"), ast.Constant():
+            yield from codes(node.value)
+        case ast.Tuple(elts=[ast.Name(id="cause"), *_]), ast.Tuple(elts=[first, *_]):
+            yield from codes(first)
+
+
 def _chosen_cause(node: ast.Assign) -> Iterator[str]:
     """`cause, word = (A, …) if … else (B, …)`."""
-    target, value = node.targets[0], node.value
+    target = node.targets[0]
+    value = node.value
     if isinstance(target, ast.Tuple) and getattr(target.elts[0], "id", "") == "cause" and isinstance(value, ast.IfExp):
         yield from codes(value)
 

@@ -72,6 +72,8 @@ THREADS = {
     "settings/local_server.py": "a lock only: the reloader and the API both write the record",
     "kafka/lease.py": "a lock: any thread may ask who holds the lease",
     "features/alerts/try_destination.py": "a lock only: two requests must not both pass the rate limit",
+    "features/summaries/sender.py": "a summary takes seconds to compute, and alerts must not wait for it",
+    "features/summaries/throttle.py": "it only raises the error of a cancelled future",
     "tests/support/web/slack_api.py": "the stand-in responds while the test steps the sender",
     "features/drills/notification_check.py": "the receiver responds while the drill waits for a server",
     "components/failover_readiness.py": "its work waits for other sites, and alerts must not",
@@ -101,6 +103,7 @@ THREADS = {
     "features/run_output/writer.py": "a report must not wait for the store of outputs",
     "api/operations/run_output.py": "a semaphore: a store that hangs must not occupy every thread",
     "tests/unit/features/run_output/test_output_routes.py": "requests wait for a store that hangs",
+    "tests/bench/bench_floors.py": "a new thread has a heap that is not fragmented",
     "tests/bench/bench_pings.py": "the application is a coroutine",
     "api/analysis/pool.py": "requests wait for a free worker process",
     "api/analysis/worker.py": "the connection to a worker process",
@@ -195,6 +198,7 @@ THREADS = {
 }
 TESTS_MAY_THREAD = (
     "tests/bench/bench_release.py",
+    "tests/bench/bench_delays.py",  # Failures are reported while a load runs.
     "tests/bench/bench_index.py",  # Two builds work at once, so that a busy machine slows both alike.
     "tests/containers/",
     "tests/promises/",

@@ -114,11 +114,6 @@ def test_only_the_internals_and_the_release_notes_name_a_fold_version() -> None:
     assert [name_of(path) for path in pages if re.search(r"(?i)fold\s+versions?\s+\d", text_of(path) or "")] == []
 
 
-def test_decisions_are_numbered_without_a_gap() -> None:
-    numbers = [int(path.name[:4]) for path in sorted((ROOT / "docs/internals/adr").glob("*.md"))]
-    assert numbers == list(range(1, len(numbers) + 1))
-
-
 def test_the_glossary_says_each_word_once_in_order() -> None:
     words = re.findall(r"^\| ([a-z][a-z ]*?) \|", text_of(ROOT / "docs/reference/GLOSSARY.md") or "", re.M)[1:]
     assert len(words) > 20

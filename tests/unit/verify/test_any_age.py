@@ -68,12 +68,14 @@ def test_the_log_is_checked_from_wherever_it_starts(history: AgedHistory) -> Non
         verdict = history.verify(start.offset, log_from, snapshots=history.snapshots[-2:])
         first = block_at(history, log_from)["first"]
         assert ranges(verdict) == [("chain", first, start.index), ("recomputed", start.index + 1, history.entries)]
-        assert (verdict["expired"], verdict["ignored"]) == (first - 1, {})
+        assert verdict["expired"] == first - 1
+        assert verdict["ignored"] == {}
 
 
 def test_an_empty_log_is_not_called_checked(history: AgedHistory) -> None:
     verdict = history.verify(len(history.input), len(history.log))
-    assert (ranges(verdict), verdict["expired"]) == ([], history.snapshots[-1].marker.index)
+    assert ranges(verdict) == []
+    assert verdict["expired"] == history.snapshots[-1].marker.index
 
 
 def test_leftovers_at_the_start_of_a_log_are_no_damage(history: AgedHistory) -> None:
@@ -114,7 +116,8 @@ def test_a_changed_old_block_is_found_without_its_input(
 
 def test_a_log_that_ends_before_a_snapshot_has_lost_entries(history: AgedHistory) -> None:
     difference = history.verify(50, log=history.log[:-6])["difference"]
-    assert (difference["class"], difference["index"]) == ("LOG", block_at(history, -6)["first"])
+    assert difference["class"] == "LOG"
+    assert difference["index"] == block_at(history, -6)["first"]
 
 
 def test_changed_input_after_a_snapshot_is_found(history: AgedHistory) -> None:
@@ -129,7 +132,8 @@ def test_a_changed_snapshot_is_found_and_never_used(history: AgedHistory, is_res
     header, *items = [item.replace(b"RUNNING", b"PENDING") for item in sound.items()]
     marker = replace(sound.marker, digest=digest_of([header, *items])[0]) if is_resealed else sound.marker
     verdict = history.verify(50, snapshots=[snapshot_of(marker, items, "this one"), *history.snapshots[3:]])
-    assert (verdict["difference"]["class"], verdict["difference"]["index"]) == ("SNAPSHOT", marker.index)
+    assert verdict["difference"]["class"] == "SNAPSHOT"
+    assert verdict["difference"]["index"] == marker.index
     assert verdict["difference"]["detail"].startswith("this one is damaged")
 
 
@@ -139,7 +143,8 @@ def test_recomputation_resumes_after_a_gap_in_the_input(history: AgedHistory) ->
     (_, _, before), middle, last = ranges(verdict)
     resumed = history.snapshots[3].marker.index
     assert 20 < before <= 31
-    assert (middle, last) == (("chain", before + 1, resumed), ("recomputed", resumed + 1, history.entries))
+    assert middle == ("chain", before + 1, resumed)
+    assert last == ("recomputed", resumed + 1, history.entries)
 
 
 def test_input_that_arrives_after_its_block_is_waited_for(history: AgedHistory) -> None:
@@ -156,7 +161,8 @@ def test_input_that_arrives_after_its_block_is_waited_for(history: AgedHistory) 
 
 
 def parts(snapshot: Snapshot) -> list[tuple[bytes, bytes]]:
-    name, half = sha256(snapshot.data).hexdigest().encode(), len(snapshot.data) // 2
+    name = sha256(snapshot.data).hexdigest().encode()
+    half = len(snapshot.data) // 2
     return [(name + b" 0 2", snapshot.data[:half]), (name + b" 1 2", snapshot.data[half:])]
 
 
@@ -187,7 +193,8 @@ def test_a_comparison_counts_only_what_both_sites_hold(history: AgedHistory) -> 
         assert verdict["ok"]
         return verdict["compared"], verdict["missing"], verdict["behind"]
 
-    early, total = block_at(history, 15)["first"] - 1, history.entries
+    early = block_at(history, 15)["first"] - 1
+    total = history.entries
     assert compare(15, 99, 0) == (total - early, early, 0)
     assert compare(0, 99, 15) == (total, 0, 0)
     assert compare(0, 15, 15) == (0, 0, total - early)

@@ -82,7 +82,8 @@ def test_what_was_done_to_a_copy_is_named_with_its_place(
 def test_copies_that_lie_there_twice_do_no_harm_and_are_counted(history: History, kind: str) -> None:
     records = getattr(history, kind)
     report = check_copy(kind, tail(kind, HOME), tail(kind, DR), records, repeated(copied(kind, records)))
-    assert (report.findings, report.twice) == ([], [7, 8, 9, 10, 11, 12])
+    assert report.findings == []
+    assert report.twice == [7, 8, 9, 10, 11, 12]
 
 
 def compare(history: History, near: Records) -> dict[str, object]:
@@ -119,7 +120,8 @@ def test_what_a_mirror_copied_is_read_as_if_a_copier_had(history: History, kind:
     source = [*records[:5], foreign, *records[5:]]
     mirrored = Mirrored(tail(kind, HOME))
     report = check_copy(kind, tail(kind, HOME), tail(kind, DR), source, map(mirrored.read, source))
-    assert (report.findings, report.places) == ([], (len(records), len(records)))
+    assert report.findings == []
+    assert report.places == (len(records), len(records))
     again = Mirrored(tail(kind, HOME))
     repeated = [again.read(record) for record in [*records[:9], records[8], *records[9:]]]
     report = check_copy(kind, tail(kind, HOME), tail(kind, DR), records, repeated)
@@ -132,7 +134,8 @@ def test_a_copier_names_a_record_that_somebody_else_wrote_into_the_copy(history:
     for offset, out in enumerate(outs[:10]):
         copy.landed(landed(out, offset))
     copy.landed(landed(outs[3], 10))
-    assert (copy.target.place, copy.ignored["target.COPY_REPEAT"]) == (10, 1)
+    assert copy.target.place == 10
+    assert copy.ignored["target.COPY_REPEAT"] == 1
     with pytest.raises(IntegrityFault, match="COPY_DIFFERS: input partition 0 at other: record 11 "):
         copy.landed(landed(replace(outs[10], value=b"{}"), 11))
 
@@ -163,14 +166,17 @@ def test_a_copy_keeps_headers_with_their_order_their_doubles_and_their_nulls(his
     assert copy.read(replace(history.input[1], headers=headers)) is None, "a copy does not count where events are born"
     out = copy.read(replace(history.input[1], headers=headers[:-1], value=None, key=b""))
     assert out is not None
-    assert (out.key, out.value, list(out.headers)) == (b"", None, [*headers[:-1], (COPY, b"2 1")])
+    assert out.key == b""
+    assert out.value is None
+    assert list(out.headers) == [*headers[:-1], (COPY, b"2 1")]
 
 
 @pytest.mark.parametrize("ahead", [False, True])
 @pytest.mark.parametrize("part", ["key", "value", "headers", "offset"])
 def test_a_copier_without_a_chain_sees_every_difference(history: History, part: str, ahead: bool) -> None:
     sound = copied("input", history.input[:6])
-    last, own = sound[5], list(sound[5].headers[:-1])
+    last = sound[5]
+    own = list(sound[5].headers[:-1])
     changed = {
         "key": replace(last, key=b"another"),
         "value": replace(last, value=b"{}"),
@@ -178,8 +184,10 @@ def test_a_copier_without_a_chain_sees_every_difference(history: History, part: 
         "offset": replace(last, headers=[*own, (COPY, b"6 99")]),  # where another source has it: no difference
     }
     copy = Copy("input", InputTail(HOME, chained=False), InputTail(DR, chained=False))
-    reads, lands = map(copy.read, history.input[:6]), map(copy.landed, [*sound[:5], changed[part]])
+    reads = map(copy.read, history.input[:6])
+    lands = map(copy.landed, [*sound[:5], changed[part]])
     list(lands if ahead else reads)
     with nullcontext() if part == "offset" else pytest.raises(IntegrityFault, match=r"COPY_DIFFERS.* record 6 "):
         list(reads if ahead else lands)
-    assert (copy.source.place, copy.target.place) == (6, 6)
+    assert copy.source.place == 6
+    assert copy.target.place == 6

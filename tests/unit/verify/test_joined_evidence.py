@@ -13,7 +13,7 @@ from finality.verify.refold.job_state import Job
 from finality.verify.refold.merge_events import Observation
 from finality.verify.refold.parse_events import ENDED, STEPS, read_event
 from finality.verify.refold.requirements.contracts import built_in
-from support.histories.whole_evidence import WholeDescription, WholeEvidence
+from support.histories.whole_evidence import ReferenceDescription, ReferenceEvidence
 
 JOB = "acme/canonical/prod/run/1"
 
@@ -48,12 +48,12 @@ def drawn(random, spread):
 
 
 def assert_same(job, seen):
-    whole = WholeEvidence(seen)
+    whole = ReferenceEvidence(seen)
     names = [*vars(whole), "ended", "conflict", "attempts", "start", "begun", "earliest"]
     names.remove("rare")
     assert {name: getattr(job.evidence, name) for name in names} == {name: getattr(whole, name) for name in names}
     assert (job.rare or job.evidence.rare) == whole.rare
-    for name, value in vars(WholeDescription(seen)).items():
+    for name, value in vars(ReferenceDescription(seen)).items():
         assert getattr(job.description, name) == value, name
 
 
@@ -66,7 +66,8 @@ def take(job, seen, one, version=3, counts=True):
 def test_one_by_one_gives_the_same_as_all_at_once_also_after_packing(spread):
     random = Random(spread)
     for _ in range(6):
-        job, seen = Job(JOB, built_in("acme", 0)), []
+        job = Job(JOB, built_in("acme", 0))
+        seen = []
         for _ in range(random.choice([10, 100])):
             take(job, seen, drawn(random, spread), random.choice([2, 3, 3]), random.random() < 0.9)
             if random.random() < 0.2:
@@ -76,9 +77,12 @@ def test_one_by_one_gives_the_same_as_all_at_once_also_after_packing(spread):
 
 @pytest.mark.parametrize("is_numbered", [False, True])
 def test_the_bounds_keep_the_same_attempts_and_parts_in_any_order(is_numbered):
-    random, job, seen = Random(1), Job(JOB, built_in("acme", 0)), []
+    random = Random(1)
+    job = Job(JOB, built_in("acme", 0))
+    seen = []
     for step in range(500):
-        number, parts = random.randrange(1, 900), [f"p{random.randrange(9000)}" for _ in range(15)]
+        number = random.randrange(1, 900)
+        parts = [f"p{random.randrange(9000)}" for _ in range(15)]
         take(job, seen, event(start=str(random.randrange(9000)), attempt=number * is_numbered, parts=parts))
         if step % 100 == 99:
             assert_same(job, seen)
@@ -88,7 +92,8 @@ def test_the_bounds_keep_the_same_attempts_and_parts_in_any_order(is_numbered):
 
 def lines_for(attempts, is_v4, is_numbered):
     """How many lines of Python run for a job with this many attempts."""
-    job, count = Job(JOB, built_in("acme", 0)), 0
+    job = Job(JOB, built_in("acme", 0))
+    count = 0
     job.is_v4 = is_v4
     events = [
         event(phase=phase, attempt=number * is_numbered, at=str(number), start=str(number), metrics={"n": str(number)})
@@ -120,7 +125,8 @@ def test_the_work_is_linear_in_the_attempts(attempts, is_v4, is_numbered):
 
 
 def test_successive_digests_equal_those_of_all_items():
-    random, digests = Random(1), Digests()
+    random = Random(1)
+    digests = Digests()
     for _ in range(40):
         items = [b"%d" % random.randrange(60) for _ in range(random.randrange(14))]
         assert digests.of(items) == digest_of(items)

@@ -11,7 +11,8 @@ from finality.core.log.partition_copy import InputTail, LogTail
 from finality.runtime.run_loop import SystemClock
 from finality.workers.copier import Copier, CopierInterfaces, Tails
 
-PRIMARY, DR = Home("primary", 1), Home("dr", 1)
+PRIMARY = Home("primary", 1)
+DR = Home("dr", 1)
 
 
 def copier_to_dr(*epochs):

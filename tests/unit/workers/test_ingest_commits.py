@@ -18,8 +18,11 @@ class Group:
     """A member that holds one partition, in a group that refuses commits while it rebalances."""
 
     def __init__(self):
-        self.is_rebalancing, self.offsets = True, []
-        self.records, self.gained, self.lost = [], [(PLACE, 0)], []
+        self.is_rebalancing = True
+        self.offsets = []
+        self.records = []
+        self.gained = [(PLACE, 0)]
+        self.lost = []
 
     def poll(self, limit, timeout_s):
         records, self.records = self.records, []

@@ -15,7 +15,8 @@ from finality.sources.canonical import Canonical
 from finality.workers.ingest.delays import Delays
 from finality.workers.ingest.map_batch import BatchMapper, Session
 
-NOW, MINUTE = 1_800_000_000_000, 60_000
+NOW = 1_800_000_000_000
+MINUTE = 60_000
 
 
 @pytest.mark.parametrize(
@@ -31,7 +32,8 @@ NOW, MINUTE = 1_800_000_000_000, 60_000
 )
 def test_only_a_prompt_ending_that_waited_is_marked(phase, ended, stored, is_enabled, is_marked):
     event = {"job": "a/s/i/run/1", "at": str((NOW - ended * MINUTE) * 10**6), "phase": phase, "labels": {"team": "x"}}
-    place, source = SourcePartition("ns.raw.canonical", "A" * 22, 0), Canonical(SourceSettings())
+    place = SourcePartition("ns.raw.canonical", "A" * 22, 0)
+    source = Canonical(SourceSettings())
     raw = RawRecord(place, Record(0, 0, None, json.dumps(event).encode(), (), NOW - stored * MINUTE))
     delays = Delays(lambda: NOW * 10**6, lambda: is_enabled)
     mapper = BatchMapper(1, lambda *_: source, {}, 1_000_000, Counter(), None, delays)

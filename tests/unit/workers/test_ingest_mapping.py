@@ -64,7 +64,10 @@ class _Lists:
 class _Broken:
     """A source with a mistake in it."""
 
-    name, takes, order, identity = "broken", "", "", ""
+    name = "broken"
+    takes = ""
+    order = ""
+    identity = ""
 
     def __init__(self, settings: SourceSettings) -> None: ...
 
@@ -81,7 +84,8 @@ class _Broken:
 def _ingested(*records: tuple[bytes | None, Headers]) -> _Lists:
     """What becomes of these records; those that begin with `broken` go to a source that fails."""
     ports = _Lists([RawRecord(PLACE, Record(0, at, None, *record)) for at, record in enumerate(records)])
-    sound, broken = Canonical(SourceSettings()), _Broken(SourceSettings())
+    sound = Canonical(SourceSettings())
+    broken = _Broken(SourceSettings())
     ingest = Ingest(
         ports,
         ports,
@@ -108,7 +112,9 @@ def test_a_rejected_record_keeps_its_headers_under_names_of_their_own() -> None:
     assert value is None
     assert headers[KIND] == b"rejected"
     assert "fn-copy" not in headers
-    assert (headers["fn-raw-ce_type"], headers["fn-raw-fn-kind"], headers["fn-raw-fn-copy"]) == (b"t", b"tick", b"9 9")
+    assert headers["fn-raw-ce_type"] == b"t"
+    assert headers["fn-raw-fn-kind"] == b"tick"
+    assert headers["fn-raw-fn-copy"] == b"9 9"
 
 
 def test_a_rejected_record_says_which_field_is_wrong_what_stood_there_and_what_belongs_there() -> None:

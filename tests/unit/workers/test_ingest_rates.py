@@ -60,7 +60,8 @@ def test_replays_and_admitted_records_do_not_count(header: str) -> None:
 
 
 def test_records_that_are_read_again_do_not_count_twice() -> None:
-    rates, records = RateWindows({"acme": 1}), [raw(offset, 0) for offset in range(10)]
+    rates = RateWindows({"acme": 1})
+    records = [raw(offset, 0) for offset in range(10)]
     assert letters(ingested(rates, records[:8]) + ingested(rates, records)) == []
 
 
@@ -71,7 +72,8 @@ def test_each_record_counts_exactly_once_when_a_restart_decides_differently(firs
     for delivered in product((0, 2, 12), repeat=PARTITIONS):  # how much each input partition got before the crash
         kinds: Counter[str] = Counter()
         for number, count in enumerate(delivered):
-            fold, (before, after) = Partition(), ([out for out in one if out.partition == number] for one in attempts)
+            fold = Partition()
+            (before, after) = ([out for out in one if out.partition == number] for one in attempts)
             for out in before[:count] + after:
                 said = fold.record(dict(out.headers)[KIND] or b"", out.value or b"", out.headers)
                 kinds.update(row["kind"] for row in said)

@@ -170,7 +170,8 @@ class Log:
 
 
 def test_a_leader_of_three_waits_for_one_other_voice_and_not_for_its_own() -> None:
-    desk, log = Desk("p1"), Log()
+    desk = Desk("p1")
+    log = Log()
     seat = Leadership(desk.replica, desk.feeds[1], Identity("p1", "boot", "", ""), log, NoStepHook())  # type: ignore[arg-type]
     seat.role = Role.LEADER
     desk.rows["p1"] = VoterState("p1", "boot", 0)
@@ -187,7 +188,8 @@ def test_a_leader_of_three_waits_for_one_other_voice_and_not_for_its_own() -> No
 
 @pytest.mark.parametrize("voters", [("p1",), NAMES])
 def test_only_a_sole_voter_publishes_without_an_exchange(voters) -> None:
-    desk, log = Desk("p1"), Log()
+    desk = Desk("p1")
+    log = Log()
     replica = desk.replica
     replica.tip = replace(replica.tip, sites=(Voters(quorum=len(voters) // 2 + 1, site="primary", voters=voters),))
     seat = Leadership(replica, desk.feeds[1], Identity("p1", "boot", "", ""), log, NoStepHook())  # type: ignore[arg-type]
@@ -246,7 +248,10 @@ def test_a_stall_is_told_with_its_cause(cause: str, living: tuple[str, ...], vot
     assert desk.alarms.look(desk.view, clocks, True, 0, 19 * SECOND) == []
     assert desk.alarms.look(desk.view, clocks, False, 0, 21 * SECOND) == [], "the leader speaks"
     (alert,) = desk.alarms.look(desk.view, clocks, True, 0, 21 * SECOND)
-    assert (alert.name, alert.cause, alert.index, alert.key) == ("STALLED", cause, 1, "primary/0/STALLED/p1")
+    assert alert.name == "STALLED"
+    assert alert.cause == cause
+    assert alert.index == 1
+    assert alert.key == "primary/0/STALLED/p1"
 
 
 def test_a_ledger_that_is_away_is_told_as_such() -> None:

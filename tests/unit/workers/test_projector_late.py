@@ -14,10 +14,10 @@ from finality.core.records import Out, Record
 from finality.core.results.output_record import INDEX, MARK_TYPE
 from finality.workers.projector import Projector
 from support.cases.workload import Workload, borg_rows
-from support.histories.borg_history import HOME, written
-from support.histories.log_history import MemoryLog, attested_log
+from support.histories.borg_history import HOME, encoded_event
+from support.histories.log_history import MemoryLog, certified_log
 
-GENESIS, LOG = attested_log([written(event) for event in Workload(borg_rows(1_000)).events], digest_every=70)
+GENESIS, LOG = certified_log([encoded_event(event) for event in Workload(borg_rows(1_000)).events], digest_every=70)
 
 
 class Target:
@@ -84,13 +84,17 @@ def half() -> tuple[LogStart, list[CertifiedEntry]]:
 
 def test_blocks_are_found_backwards_and_count_as_they_did() -> None:
     start, before = half()
-    index, chain, found, offsets = start.tip.index, start.tip.chain, [], []
+    index = start.tip.index
+    chain = start.tip.chain
+    found = []
+    offsets = []
     for record in reversed(LOG[: start.offset]):
         rows = leads_to(record, start.tip.stream, index, chain)
         if rows and rows[-1].number > 300:
             found[:0] = rows
             offsets.append(record.offset)
-            index, chain = rows[0].number - 1, rows[0].previous
+            index = rows[0].number - 1
+            chain = rows[0].previous
     assert found == before[-len(found) :]
     view = LogView(GENESIS, 0, HOME, LogStart(start.tip, start.offset, frozenset(offsets)))
     whole = entries(LOG, LogView(GENESIS, 0, HOME))

@@ -12,10 +12,10 @@ from finality.core.results.job_table import Extension, LatestEntry, ReadModelSta
 from finality.lab.simulation.models.job_rows import ModelRows
 from finality.workers.job_table_writer import ReadModelOptions, ReadModelWriter
 from support.cases.workload import Workload, borg_rows
-from support.histories.borg_history import HOME, written
-from support.histories.log_history import MemoryLog, attested_log
+from support.histories.borg_history import HOME, encoded_event
+from support.histories.log_history import MemoryLog, certified_log
 
-GENESIS, LOG = attested_log([written(event) for event in Workload(borg_rows(300)).events])
+GENESIS, LOG = certified_log([encoded_event(event) for event in Workload(borg_rows(300)).events])
 ROWS = 10
 
 
@@ -41,7 +41,10 @@ class Store:
 
 @pytest.mark.parametrize("part", [0, 0.5, 1])
 def test_remembered_jobs_are_asked_for_as_they_are_written(part: float) -> None:
-    store, view, offset, taken = Store(), LogView(GENESIS, 0, HOME), int(len(LOG) * part), 0
+    store = Store()
+    view = LogView(GENESIS, 0, HOME)
+    offset = int(len(LOG) * part)
+    taken = 0
     known: dict[str, LatestEntry] = {}
     for record in LOG[:offset]:
         known |= {job: word for job, word in map(latest_entry_of, view.read(record)) if word is not None}

@@ -17,8 +17,13 @@ from support.histories.long_partition import DAY, SECOND, START, LongPartition, 
 
 class Site:
     def __init__(self, fold=4, contract=None):
-        self.part, self.seen, self.now = LongPartition(contract, fold), Completeness(1), START
-        self.beats, self.late, self.error, self.forced_at = [], [], None, 0
+        self.part = LongPartition(contract, fold)
+        self.seen = Completeness(1)
+        self.now = START
+        self.beats = []
+        self.late = []
+        self.error = None
+        self.forced_at = 0
         self.new_leader()
 
     def new_leader(self):
@@ -133,7 +138,8 @@ def test_a_forced_failover_leaves_a_gap_although_the_standby_had_an_api():
 
 
 def test_a_late_source_holds_log_time_only_before_version_4():
-    old, site = Site(3), Site()
+    old = Site(3)
+    site = Site()
     for one in (old, site):
         one.run(1)
         one.late = [f"beta/s{number}" for number in range(101)]

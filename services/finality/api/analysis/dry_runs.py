@@ -104,7 +104,13 @@ def _rehearse(contracts: Sequence[Contract], asked: RehearsalAsked, rules: RuleS
         selected=len(results),
         rejected=fold.rejected + records.refused.total(),
         results=_rows(results),
-        notes=[*fold.warnings(), *fold.schedules.notes, *doubts, *left_out_of_files(contracts)],
+        notes=[
+            *fold.warnings(),
+            *records.zone_warnings(),
+            *fold.schedules.notes,
+            *doubts,
+            *left_out_of_files(contracts),
+        ],
         objectives=objectives_of(contracts, results),
     )
 

@@ -14,7 +14,9 @@ from finality.core.errors import Retry
 __all__ = ["InProcess", "WorkerPool"]
 
 _WORKERS = 2
-_WAITING, _WAITING_OF_TENANT = 12, 4  # Each waiting request holds a thread of the server.
+# Each waiting request holds a thread of the server.
+_WAITING = 12
+_WAITING_OF_TENANT = 4
 _Tenants = frozenset[str] | None
 _T = TypeVar("_T")
 
@@ -41,7 +43,8 @@ class WorkerPool(InProcess):
     is_isolated = True
 
     def __init__(self, budget: Budget, wait_s: float = 20.0) -> None:
-        self._budget, self._wait_s = budget, wait_s
+        self._budget = budget
+        self._wait_s = wait_s
         self._changed = Condition()
         self._idle: list[Worker] = []
         self._busy: dict[Worker, _Tenants] = {}

@@ -37,7 +37,8 @@ class Worker:
     """A worker process. One thread uses it at a time, but any thread may call `kill`."""
 
     def __init__(self, budget: Budget) -> None:
-        self._budget, self._used_at = budget, time.monotonic()
+        self._budget = budget
+        self._used_at = time.monotonic()
         self._folder = TemporaryDirectory(prefix="finality-worker-")  # A killed process cannot delete its files.
         self._connection, other = Pipe()
         program = [sys.executable, "-P", "-m", "finality.api.analysis.worker_main"]
@@ -89,7 +90,8 @@ class Worker:
         self._folder.cleanup()
 
     def _await_answer(self) -> None:
-        budget, began = self._budget, time.monotonic()
+        budget = self._budget
+        began = time.monotonic()
         while not self._connection.poll(_POLL_S):
             if self._resident_mb() > budget.memory_mb:
                 self.kill()

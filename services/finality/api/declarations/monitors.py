@@ -5,6 +5,7 @@ from typing import Annotated
 import msgspec
 
 from finality.api.declarations.operation import Wait, documented, operation
+from finality.formats.moment import Moment
 
 __all__ = [
     "MAX_LENGTHS",
@@ -29,10 +30,17 @@ _Metrics = Annotated[dict[str, str], documented(maxProperties=MAX_METRICS)]
 
 
 class PastMiss(msgspec.Struct, kw_only=True):
-    """A past run or an empty slot that the contract would have reported. what: the reason, in words."""
+    """A past run or an empty slot that the contract would have reported.
+
+    `what` is the reason in words. It consists of `member`, which has the run's `splitBy` labels, and of the two
+    `wordings` `what` and `detail`, each a list of texts and times.
+    """
 
     time: str
     what: str
+    member: str = ""
+    state: str = ""
+    wordings: dict[str, list[str | Moment]] = {}
 
 
 class OfferedSplit(msgspec.Struct, kw_only=True):

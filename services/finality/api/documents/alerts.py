@@ -6,6 +6,8 @@ from typing import Annotated, Literal
 
 import msgspec
 
+from finality.formats.moment import Moment
+
 __all__ = ["Acknowledged", "AcknowledgementAsked", "AlertedJob", "JobAlert", "SilenceAsked", "SilenceRow"]
 
 
@@ -15,6 +17,9 @@ class AlertedJob(msgspec.Struct, kw_only=True):
     `owed` and `got` have the expected and actual values of the job's first unmet requirements, and `lacks` is the total
     number of unmet requirements. `text` gives further detail, such as a probe's response. `error` is the line of
     `message` that describes the failure, and `miss` describes the value that missed its requirement.
+
+    The texts have their times in UTC. `wordings` has each text with a time as a list of texts and times, by the name of
+    its field. `what_earlier` is `what` in the past tense, if that differs.
     """
 
     job: str
@@ -35,6 +40,8 @@ class AlertedJob(msgspec.Struct, kw_only=True):
     miss: str = ""
     host: str = ""
     instance: str = ""
+    what_earlier: str = ""
+    wordings: dict[str, list[str | Moment]] = {}
 
 
 class Acknowledged(msgspec.Struct, kw_only=True):

@@ -7,6 +7,7 @@ from typing import Annotated, Any, Literal
 import msgspec
 
 from finality.features.series.documents import Excused
+from finality.formats.moment import Moment
 
 __all__ = [
     "ActionRow",
@@ -73,6 +74,7 @@ class Job(msgspec.Struct, kw_only=True):
     - `excuse`: set if the run was excused, except in streams and exports.
     - `error`: the line of `message` that describes the failure.
     - `unmet`: the values that missed, worded as in notifications.
+    - `unmet_wording`: the first of these as a list of texts and times. It is absent if that has no time.
     - `attempt_history`: the latest ten attempts and the one that decides, oldest first. It is absent for a run with one
       attempt, and for jobs from before fold version 5.
 
@@ -115,6 +117,7 @@ class Job(msgspec.Struct, kw_only=True):
     unmet: list[str] = []
     attempt_history: list[Attempt] | msgspec.UnsetType = msgspec.UNSET
     max_duration_s: float | None = None
+    unmet_wording: list[str | Moment] | msgspec.UnsetType = msgspec.UNSET
 
 
 class JobPage(msgspec.Struct, kw_only=True):
@@ -182,6 +185,7 @@ class ContractState(msgspec.Struct, kw_only=True):
     message: str = ""
     error: str = ""
     unmet: list[str] = []
+    unmet_wording: list[str | Moment] | msgspec.UnsetType = msgspec.UNSET
     url: str = ""
     group: str = ""
     state: RunState = ""

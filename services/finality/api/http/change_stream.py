@@ -110,7 +110,9 @@ class Changes:
             self._loop.call_soon_threadsafe(what)
 
     def _begin(self, history: str, numbers: dict[int, int], epoch: int) -> None:
-        self.history, self.numbers, self.epoch = history, numbers, epoch
+        self.history = history
+        self.numbers = numbers
+        self.epoch = epoch
         self._newest.clear()
         self.count += 1
         self._wake()
@@ -214,7 +216,8 @@ async def news_of(
             if changes.epoch > epoch:
                 reached = changes.epoch
                 sent = await asyncio.to_thread(missed.rewind, epoch, sent)
-                epoch, seen = reached, -1
+                epoch = reached
+                seen = -1
             told = changes.behind(seen) if seen >= 0 else None
             if told is None:
                 count = changes.count

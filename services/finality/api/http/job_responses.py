@@ -16,6 +16,7 @@ from finality.core.jobs.entries import AttemptEntry
 from finality.core.log.read_entries import CertifiedEntry
 from finality.features.actions.request_history import Approval, Done
 from finality.features.alerts.run_description import unmet_of
+from finality.features.alerts.time_format import has_time, written
 from finality.features.series.documents import excuse_document
 from finality.features.series.settings_lookup import Registry
 from finality.index.read_index import Row
@@ -116,7 +117,10 @@ def _described(run: Run) -> dict[str, Any]:
     advice = advice_on(run)
     texts = {"message": in_original_order(run.message), "error": error_line(run.message), "advice": advice}
     fields = {name: getattr(run, name) for name in names} | texts
-    fields |= {"unmet": unmet_of(run), "duration_s": seconds_of(_took(run))}
+    unmet = unmet_of(run)
+    fields |= {"unmet": list(map(written, unmet)), "duration_s": seconds_of(_took(run))}
+    if unmet and has_time(unmet[0]):
+        fields["unmet_wording"] = list(unmet[0])
     fields["max_duration_s"] = seconds_of(_max_took(run))
     if run.attempt_history:
         fields["attempt_history"] = list(map(_attempt, run.attempt_history))

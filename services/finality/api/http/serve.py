@@ -60,7 +60,8 @@ class Server:
         self.address = Address(address.host, self._socket.getsockname()[1])
         check_certificate(cert, key)
         said = logging.getLogger("uvicorn")
-        said.handlers, said.propagate = [LibraryLines(SERVICE_LOG, "http_server")], False
+        said.handlers = [LibraryLines(SERVICE_LOG, "http_server")]
+        said.propagate = False
         said.setLevel(logging.WARNING)
         self._server = _CalmServer(
             uvicorn.Config(

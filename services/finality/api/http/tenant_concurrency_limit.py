@@ -19,7 +19,9 @@ class SharedSlots:
     """
 
     def __init__(self, limit: int) -> None:
-        self._limit, self._total, self._used = limit, 0, Counter[str]()
+        self._limit = limit
+        self._total = 0
+        self._used = Counter[str]()
         self._lock = RLock()  # The garbage collector can release the slot of an abandoned download at any point.
 
     def has_room(self, tenants: frozenset[str] | None) -> bool:

@@ -119,7 +119,8 @@ class OpenRuns:
     async def note_ending(self, tenant: str, name: str, has_exit_code: bool) -> None:
         """Record whether an end ping carried an exit code. Most calls neither read nor write the notes topic."""
         await self._catch_up(max_age_ns=10**9)
-        ident, now = f"{tenant}/{name}", time.time_ns()
+        ident = f"{tenant}/{name}"
+        now = time.time_ns()
         use = _ExitCodeUse(now // (86_400 * 10**9)) if has_exit_code else None
         if use != _EXIT_CODES.get(self._notes, ident, now):
             with suppress(CollectionFull):
@@ -189,7 +190,8 @@ class OpenRuns:
         self._writer.end_write(began)
 
     def _fetch(self, offset: int) -> tuple[int, list[Record]]:
-        records, is_resuming = [], offset > 0
+        records = []
+        is_resuming = offset > 0
         try:
             for record in self._read(offset or "beginning"):
                 offset = record.offset + 1

@@ -66,7 +66,8 @@ def records_in(
     carried: Headers = ((_GITHUB_EVENT, event.encode()),) if source.name == "github" and event else ()
     if source.name == "cloudevents":
         carried = cloudevent_headers(media, headers)
-    found, number = [], 0
+    found = []
+    number = 0
     for number, value in enumerate(values_in(media, body, source.name in _WITH_ARRAYS and not carried), 1):
         try:
             events, sent = _map(source, value, carried, sender, others)
@@ -77,7 +78,8 @@ def records_in(
                 raise DependencyError(str(error)) from None
             if sender is not None:
                 raise UsageError(f"event {number}: {error}") from None
-            events, sent = (), carried
+            events = ()
+            sent = carried
         if sender is not None and not all(_is_of(sender, one) for one in events):
             raise Foreign(f"event {number}: {sender.name} does not have permission to send events for this tenant")
         tenants = tuple([one.job.partition("/")[0] for one in events])

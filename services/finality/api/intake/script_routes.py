@@ -29,6 +29,7 @@ from finality.api.http.ping_arrival_time import arrival_of
 from finality.api.http.security_schemes import SENDERS
 from finality.api.intake.admission import Admission, refusals
 from finality.api.intake.bodies import BODY
+from finality.api.intake.ping_names import Contracts, series_of_ping
 from finality.api.intake.ping_pairing import OpenRuns, Started
 from finality.api.intake.request_to_records import Foreign
 from finality.api.intake.retries_by_hand import attempt_numbers
@@ -74,6 +75,7 @@ class _Intake(NamedTuple):
     runs: OpenRuns
     scrub: Scrubber
     outputs: OutputWriter | None
+    contracts: Contracts | None
 
 
 def script_routes(
@@ -82,6 +84,7 @@ def script_routes(
     rules: RuleSettings | None = None,
     index: IndexReader | None = None,
     outputs: OutputWriter | None = None,
+    contracts: Contracts | None = None,
 ) -> Router:
     """Return the routes for script reports and pings, which authenticate their callers themselves."""
     scrub = EventRules("canonical", rules or RuleSettings()).scrub_message
@@ -112,7 +115,7 @@ def script_routes(
         await admission.send("openlineage", [row for one in failed for row in application_records(tenant, one)], sender)
         return ReportsAccepted(len(records), outputs is not None)
 
-    intake = _Intake(admission, runs, scrub, outputs)
+    intake = _Intake(admission, runs, scrub, outputs, contracts)
     output = output_handler(admission, outputs, _tenant_of)
     successes = _ping_handlers(intake, "/ping/{name:str}", "success", "Report that a run has succeeded")
     summary = "Report `start`, `fail`, `log` or an exit code of a run"
@@ -176,7 +179,7 @@ def _message_of(output: str, scrub: Scrubber) -> str:
 
 
 async def _ping(intake: _Intake, request: _Request, rid: str, tenant: str, order: str) -> str:
-    admission, runs, scrub, outputs = intake
+    admission, runs, scrub, outputs, contracts = intake
     name, event = request.path_params["name"], request.path_params.get("event", "")
     if _is_from_a_page(request.headers):
         raise PermissionDeniedException("a web page cannot send pings; use a program such as curl")
@@ -189,7 +192,7 @@ async def _ping(intake: _Intake, request: _Request, rid: str, tenant: str, order
         raise ClientException("order must be empty, or the 32 hex digits of an action request; pass $FINALITY_ORDER")
     rid = rid or order
     with refusals():
-        check_name(name)
+        name = await series_of_ping(contracts, tenant, check_name(name))
         if event == "log":  # It does not change the run's state.
             if (body := await _body_of(request)) and outputs:
                 await _add_log(outputs, runs, tenant, name, rid, arrival_of(request.scope), body)

@@ -27,7 +27,8 @@ from finality.core.errors import DependencyError, NotFound, UsageError
 from finality.core.job_key import parse_job_key
 from finality.core.plurals import counted
 from finality.features.alerts.audience import audience_of
-from finality.features.alerts.run_description import what_happened, what_missed
+from finality.features.alerts.run_description import state_of, what_happened, what_missed
+from finality.features.alerts.time_format import written
 from finality.features.contracts.apply import differences
 from finality.features.contracts.documents import Suggestion
 from finality.features.contracts.given import NONE, Given
@@ -410,9 +411,17 @@ def _history(found: Suggestion) -> str:
 
 
 def _past_miss(run: Run, contract: Contract) -> PastMiss:
-    detail = "" if run.reason == "NEVER_BEGAN" else error_line(run.message) or what_missed(run)
+    what = what_happened(run)
+    error = error_line(run.message)
+    detail = () if run.reason == "NEVER_BEGAN" else (error,) if error else what_missed(run)
     member = ", ".join(f"{label}={run.labels[label]}" for label in contract.split_by if label in run.labels)
-    return PastMiss(time=rfc3339(run.began), what=": ".join(filter(None, (member, what_happened(run), detail))))
+    return PastMiss(
+        time=rfc3339(run.began),
+        what=": ".join(filter(None, (member, written(what), written(detail)))),
+        member=member,
+        state=state_of(run),
+        wordings={"what": list(what), "detail": list(detail)},
+    )
 
 
 def _audience(backend: Backend, routing: Routing) -> list[str]:

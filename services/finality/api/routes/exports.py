@@ -27,7 +27,7 @@ from finality.index.job_query import JobQuery
 __all__ = ["export_routes"]
 
 _Request = Request[Any, Any, Any]
-_COLUMNS = Job.__struct_fields__
+_COLUMNS = tuple(name for name in Job.__struct_fields__ if name != "unmet_wording")
 _CSV = "text/csv; charset=utf-8"
 _LINES = "application/x-ndjson"
 _WAIT = {"Retry-After": "10"}
@@ -96,6 +96,6 @@ def _table(jobs: Iterable[Job]) -> bytes:
 
 def _cells(job: Job) -> Iterable[object]:
     """Return the values of a job's columns. Its attempts are one JSON array."""
-    cells = msgspec.structs.asdict(job)
+    cells = {name: getattr(job, name) for name in _COLUMNS}
     cells["attempt_history"] = msgspec.json.encode(job.attempt_history).decode() if job.attempt_history else ""
     return cells.values()

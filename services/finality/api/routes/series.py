@@ -26,9 +26,11 @@ from finality.api.routes.job import require_current
 from finality.api.routes.jobs import Word
 from finality.core.contracts.descriptive_fields import MAX_OWNER
 from finality.features.series.documents import SharedSeries
+from finality.features.series.overview import Selection
 from finality.features.series.profile import parse_labels
 from finality.features.series.rename_detection import successor_of
-from finality.index.find_series import merged_jobs
+from finality.features.series_metrics.exposition import CONTENT_TYPE, exposition
+from finality.index.find_series import SeriesQuery, merged_jobs
 from finality.index.read_index import SeriesRuns
 
 __all__ = ["Labels", "Name", "NamePart", "Offset", "Owner", "Retired", "Status", "series_routes"]
@@ -120,7 +122,21 @@ def series_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
         """Lists the series that are shared with the caller's tenants, each with only its status."""
         return operations.list_shared_series(caller_of(request), backend)
 
-    return [list_series, series_detail, shared_series]
+    @get(
+        "/series/metrics",
+        summary="Get Prometheus metrics of series",
+        responses=may_answer(),
+        media_type=CONTENT_TYPE,
+        sync_to_thread=True,
+    )
+    def series_metrics(request: Ask, tenant: Word = "", *, owner: Owner = "", label: Labels = None) -> str:
+        """Returns the status, last success, last duration and recent misses of each series, for Prometheus."""
+        require_current(backend.runs.index.catching_up)
+        selection = Selection(owner, parse_labels(filter(None, label or ())))
+        query = SeriesQuery(visitor_of(request).tenants, tenant)
+        return exposition(operations.recent_overview(backend), query, selection)
+
+    return [list_series, series_detail, shared_series, series_metrics]
 
 
 def _zone(name: str) -> ZoneInfo:

@@ -35,7 +35,8 @@ class Layer:
 
     def holds(self, places: list[int]) -> bool:
         """Whether the bits at all of a key's hash positions are set."""
-        content, size = self.content, self.size
+        content = self.content
+        size = self.size
         return all(content[(place % size) >> 3] >> (place % size & 7) & 1 for place in places)
 
     def put(self, places: list[int]) -> None:
@@ -48,7 +49,8 @@ class Layer:
 
 def _places(key: str) -> list[int]:
     digest = sha256(key.encode()).digest()
-    first, step = int.from_bytes(digest[:8], "big"), int.from_bytes(digest[8:16], "big")
+    first = int.from_bytes(digest[:8], "big")
+    step = int.from_bytes(digest[8:16], "big")
     return [(first + number * step) & (2**64 - 1) for number in range(HASHES)]
 
 

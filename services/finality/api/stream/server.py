@@ -48,7 +48,8 @@ _Job = message("Job")
 _PART = 256 * 1024  # bytes of the filter in one message
 _REACHED_S = 120.0  # How long a resumed stream waits for the index to reach its position.
 _job = msgspec.json.Decoder(Job)
-_Update, _FilterPart = message("Update"), message("FilterPart")
+_Update = message("Update")
+_FilterPart = message("FilterPart")
 _FILL_S = 300.0
 _said = msgspec.json.Decoder(Run)
 
@@ -71,7 +72,8 @@ class StreamServer(GrpcServer):
         check_certificate(cert, key)
         self._given = given
         self._access = access
-        one, many = grpc.unary_unary_rpc_method_handler, grpc.unary_stream_rpc_method_handler
+        one = grpc.unary_unary_rpc_method_handler
+        many = grpc.unary_stream_rpc_method_handler
         methods = {
             "Watch": many(self._watch, message("WatchRequest").FromString, _Update.SerializeToString),
             "GetJob": one(self._get_job, message("JobRequest").FromString, message("Job").SerializeToString),

@@ -20,7 +20,8 @@ GROUPS = ("after", "followedBy", "relative")  # the first part of an item's name
 MAX_SIZE = 16_384  # bytes of a canonical contract with such terms; its entries also have to hold the evidence
 _MAX_NAMES = 2_048  # An entry repeats the name of each item four times.
 _WAIT = "10m"
-_LAST, _LEAST = 10, 5
+_LAST = 10
+_LEAST = 5
 _KEPT = frozenset(b"abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_.:/")
 
 

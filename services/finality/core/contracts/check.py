@@ -225,7 +225,8 @@ class Check:
         return self._fault(place, f"{_shown(value)} is not allowed here", hint or f"use one of {', '.join(words)}")
 
     def _int(self, kind: inspect.IntType, value: Any, place: Place) -> Any:
-        low, high = kind.ge or 0, kind.le or 2**53 - 1
+        low = kind.ge or 0
+        high = kind.le or 2**53 - 1
         if isinstance(value, bool) or not isinstance(value, int):
             hint = f"write {value} without quotes" if isinstance(value, str) and value.isdecimal() else ""
             return self._fault(place, f"{_shown(value)} is not a whole number", hint or f"use {low} to {high}")

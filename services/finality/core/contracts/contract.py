@@ -133,6 +133,7 @@ class Contract:
         "newer_fields",
         "objective",
         "owes_times_only",
+        "ping_id",
         "predicates",
         "probe",
         "profile",
@@ -160,9 +161,11 @@ class Contract:
         self.document = _canonical(document)
         self.version = sha256(self.document).hexdigest()[:12]
         self.target_phases = accepted_phases(spec.target_state.phase)
-        self.target_phase, self.lists_phases = self.target_phases[0], not isinstance(spec.target_state.phase, str)
+        self.target_phase = self.target_phases[0]
+        self.lists_phases = not isinstance(spec.target_state.phase, str)
         self.split_by = spec.split_by or ()
         self.is_never_split = spec.split_by == ()
+        self.ping_id = spec.ping_id
         self.run_time = _duration(spec.limits.run_time)
         self.latency = _duration(spec.limits.latency)
         self.retries = spec.limits.retries
@@ -184,7 +187,8 @@ class Contract:
         self.alerts = None if spec.alerts is None else alert_rules(spec.alerts)
         self.terms = terms_of(spec, predicates, self.tenant)
         self.profile: dict[str, str] = {name: text for name in PROFILE_FIELDS if (text := getattr(spec, name))}
-        self.objective, self.agent = spec.objective, spec.agent
+        self.objective = spec.objective
+        self.agent = spec.agent
         newer = {"relative": spec.relative, "after": spec.after, "followedBy": spec.followed_by}
         self.newer_fields = [name for name, rows in {**newer, "objective": spec.objective}.items() if rows is not None]
         self._read_actions(spec)
@@ -200,7 +204,8 @@ class Contract:
         self.is_simple = not self.has_special_rules and not needs_slot
 
     def _read_actions(self, spec: Spec) -> None:
-        lease, probe = spec.job_lease, spec.liveness_probe
+        lease = spec.job_lease
+        probe = spec.liveness_probe
         self.job_lease: JobLease | None = None
         if lease is not None:
             times = (lease.ttl, lease.keep_alive, lease.longest_step)
@@ -290,6 +295,7 @@ def version_faults(contract: Contract, version: int) -> list[Fault]:
     upstream = contract.terms.upstream if contract.terms else ()
     fields = (
         (("spec", "splitBy"), contract.is_never_split or None, 5),
+        (("spec", "pingId"), contract.ping_id, 5),
         *[(("spec", name), text, 4) for name, text in contract.profile.items()],
         *[(("spec", "after", number, "tenant"), term.tenant, 4) for number, term in enumerate(upstream)],
         (("spec", "selector", "instance"), contract.instance, 4),

@@ -30,6 +30,7 @@ class _Spec(msgspec.Struct, frozen=True):
     owner: str | None = None
     predicates: tuple[msgspec.Raw, ...] = ()
     expect: msgspec.Raw = msgspec.Raw()
+    ping_id: str | None = msgspec.field(default=None, name="pingId")
 
 
 class _Document(msgspec.Struct):
@@ -52,6 +53,7 @@ class Outline(NamedTuple):
     owner: str = ""
     has_predicates: bool = False
     has_schedule: bool = False
+    ping_id: str = ""
 
 
 def outline_of(document: bytes) -> Outline:
@@ -68,7 +70,7 @@ def outline_of(document: bytes) -> Outline:
     series = selector.series if selector.series and is_exact(selector.series) else ""
     named = job if selector.series is None else series
     has_schedule = bytes(spec.expect) not in (b"", b"null")
-    return Outline(job, series, named, spec.owner or "", bool(spec.predicates), has_schedule)
+    return Outline(job, series, named, spec.owner or "", bool(spec.predicates), has_schedule, spec.ping_id or "")
 
 
 class ContractSet(Mapping[Place, Contract]):
@@ -117,6 +119,15 @@ class ContractSet(Mapping[Place, Contract]):
     def owners(self) -> frozenset[tuple[str, str]]:
         """The (tenant, owner) pairs that occur in the contracts."""
         return frozenset((place[0], row.owner) for place, row in self._outlines.items() if row.owner)
+
+    @cached_property
+    def series_by_ping_id(self) -> dict[tuple[str, str], str]:
+        """Maps (tenant, `pingId`) to the series that its contract selects, or to "" if contracts disagree."""
+        found: dict[tuple[str, str], str] = {}
+        for (tenant, _), row in self._outlines.items():
+            if row.ping_id and found.setdefault((tenant, row.ping_id), row.series) != row.series:
+                found[tenant, row.ping_id] = ""
+        return found
 
     @cached_property
     def _outlines(self) -> dict[Place, Outline]:

@@ -30,6 +30,7 @@ from finality.core.contracts.field_types import (
     Labels,
     Name,
     Pause,
+    PingId,
     Quantity,
     Series,
     SeriesGlob,
@@ -329,6 +330,7 @@ class Spec(Level, frozen=True):
     description: Description | None = None
     runbook: Runbook | None = None
     severity: Severity | None = None
+    ping_id: PingId | None = None
 
 
 class Document(Level, frozen=True):

@@ -21,6 +21,7 @@ __all__ = [
     "Labels",
     "Name",
     "Pause",
+    "PingId",
     "Quantity",
     "Series",
     "SeriesGlob",
@@ -158,6 +159,15 @@ Zone = Annotated[
     ),
 ]
 
+PingId = Annotated[
+    str,
+    Meta(
+        pattern=r"^([0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}|[0-9a-f]{40})$",
+        max_length=40,
+        description="Pings by this UUID count as runs of the selected series. Needs fold version 5.",
+        extra={"hint": "a UUID in lower case, or the unique_key of a check from healthchecks.io"},
+    ),
+]
 Series = Annotated[str, Meta(min_length=1, max_length=256, description="The exact name of a series.")]
 Quantity = Annotated[
     str,

@@ -66,7 +66,8 @@ def with_on(tree: Any) -> tuple[Any, dict[Place, Place], list[Fault]]:
     spec = tree.get("spec") if isinstance(tree, dict) else None
     if not isinstance(spec, dict) or not isinstance(spec.get("compensations"), list):
         return tree, {}, []
-    rules, faults = list(spec["compensations"]), []
+    rules = list(spec["compensations"])
+    faults = []
     renamed: dict[Place, Place] = {}
     for number, rule in enumerate(rules):
         used = [key for key in _SPELLINGS if isinstance(rule, dict) and key in rule]

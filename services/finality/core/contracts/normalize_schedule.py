@@ -41,7 +41,8 @@ def plain_schedule(tree: Any) -> tuple[Any, list[Fault]]:
     spec = tree.get("spec") if isinstance(tree, dict) else None
     if not isinstance(spec, dict) or not isinstance(spec.get("expect"), dict):
         return tree, []
-    expect, faults = dict(spec["expect"]), []
+    expect = dict(spec["expect"])
+    faults = []
     for field in ("cron", "onCalendar"):
         written = expect.get(field)
         texts = written if isinstance(written, list) else [written]
@@ -64,7 +65,8 @@ def plain_schedule(tree: Any) -> tuple[Any, list[Fault]]:
 
 
 def _lines_and_zones(field: str, text: str) -> tuple[list[str], set[str]]:
-    lines, zones = [], set()
+    lines = []
+    zones = set()
     for written in text.split("\n"):
         line = re.sub(r"[ \t\r]+", " ", written).strip(" ").removeprefix("OnCalendar=")
         if field == "cron" and (prefix := _ZONE_PREFIX.fullmatch(line)):

@@ -35,7 +35,8 @@ def parse_written_duration(text: str) -> int:
     else:
         return parse_duration(text)
     # Integers keep this exact. Importing `fractions` would slow the start of `finality exec`.
-    scale, total = 10 ** len(text), 0
+    scale = 10 ** len(text)
+    total = 0
     for count, size in zip(match.groups("0"), sizes):  # noqa: B905  # Python 3.9 has no `strict`.
         whole, _, decimals = count.replace(",", ".").partition(".")
         total += int(whole + decimals) * parse_duration(size) * scale // 10 ** len(decimals)

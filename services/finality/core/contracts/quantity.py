@@ -148,7 +148,9 @@ def parse_duration(text: str) -> int:
     The numbers are integers, and each unit appears at most once, from largest to smallest. Raises ValueError with the
     reason and the correct syntax.
     """
-    total, at, rank = 0, 0, -1
+    total = 0
+    at = 0
+    rank = -1
     order = list(_DURATION_UNITS)
     while at < len(text):
         step = _STEP.match(text, at)
@@ -160,7 +162,8 @@ def parse_duration(text: str) -> int:
         if place <= rank:
             raise ValueError("is not a valid duration; use each unit once, the largest first, as in '1h30m'")
         total += int(step[1]) * _DURATION_UNITS[step[2]]
-        at, rank = step.end(), place
+        at = step.end()
+        rank = place
     if not text:
         raise ValueError("is empty; write a duration such as '30s'")
     if total > MAX_DURATION:

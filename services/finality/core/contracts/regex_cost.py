@@ -90,7 +90,9 @@ def width_of(pattern: str) -> int:
             total += outer.pop()
         elif part["least"]:
             more = last * (max(1, int(part["most"] or part["least"])) - 1)
-            total, last = total + more, last + more
+            total = total + more
+            last = last + more
         elif not (part["free"] or part["flags"]):
-            total, last = total + (len(part[0]) if part["quoted"] else 1), 1
+            total = total + (len(part[0]) if part["quoted"] else 1)
+            last = 1
     return total + sum(outer)

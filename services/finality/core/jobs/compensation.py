@@ -75,12 +75,14 @@ def request(state: State, job: Job, ident: str, action: str, attempt: int, budge
 
     From fold version 3 on, the entry also describes the job, and the request is recorded in the state.
     """
-    contract, time = (job.contract.name, job.contract.version), state.real_time
+    contract = (job.contract.name, job.contract.version)
+    time = state.real_time
     entry = CommandEntry(action, attempt, budget, contract, state.epoch, str(expires), ident, job.key, str(time))
     if state.fold_version >= 3:
         state.requests.add(job.key, ident, time)
         if job.description is not None:
-            whole, entry.slot = job.description.whole, job.description.slot
+            whole = job.description.whole
+            entry.slot = job.description.slot
             entry.name, entry.series, entry.labels = whole.name, whole.series, whole.labels or None
     return entry
 

@@ -14,7 +14,7 @@ The state is a set of keyed items (`state.py`). Everything else, such as heaps a
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, MutableSequence, Sequence
 from functools import cache, partial
 from hashlib import sha256
 from operator import lt
@@ -64,7 +64,7 @@ from finality.core.jobs.timers import HOLD, SETTLE
 from finality.core.log.arrival_header import Arrival, read_arrivals
 from finality.core.log.cross_run_evidence import decode_evidence
 from finality.core.log.genesis import Genesis
-from finality.core.log.packs import Pack, read_pack
+from finality.core.log.packs import Pack, read_pack, read_usual_pack
 from finality.core.log.ticks import read_tick
 from finality.core.records import (
     CAUSE,
@@ -78,6 +78,7 @@ from finality.core.records import (
     TICK,
     Coordinate,
     Headers,
+    SourceMark,
     decode_place,
 )
 
@@ -90,10 +91,10 @@ class Fold:
     """The fold of one input partition.
 
     `counts` counts ignored records by reason. It is only for metrics and is never hashed. `fast` is set if the
-    accelerator is in use.
+    accelerator is in use. With `keeps_packed`, `step` may return the accelerator's stand-in for a list.
     """
 
-    def __init__(self, genesis: Genesis, state: State | None = None) -> None:
+    def __init__(self, genesis: Genesis, state: State | None = None, keeps_packed: bool = False) -> None:
         self.state = state if state is not None else state_class(genesis)(genesis)
         self.counts: Counter[str] = Counter()
         self.digest: DigestEntry | None = None  # the latest digest entry
@@ -108,15 +109,21 @@ class Fold:
         usual = UsualEvents(self.state, self.reconciler, self._collect, None if self._events_mode else LEAP)
         self.fast = FastEvents(self.state, rules, usual) if isinstance(self.state, FastState) else None
         self._usual = self.fast or usual
+        self._new_entries: Callable[[], MutableSequence[EmittedEntry]] = self.fast.new_entries if self.fast else list
+        self._keeps_packed = keeps_packed
 
     def step(
         self, position: int, kind: bytes, key: bytes | None, value: bytes | None, headers: Headers
-    ) -> list[EmittedEntry]:
+    ) -> Sequence[EmittedEntry]:
         """Fold the accepted record at `position` (genesis, position 1, is folded by the constructor)."""
+        made = self._fold_record(position, kind, value, headers)
+        return made if self._keeps_packed else list(made)
+
+    def _fold_record(self, position: int, kind: bytes, value: bytes | None, headers: Headers) -> Sequence[EmittedEntry]:
         state = self.state
         state.position = position
         wants_digest = False
-        made: list[EmittedEntry] = []
+        made = self._new_entries()
         if kind == EVENT:
             if self._is_new(headers) and not self._usual.fold((value or b"",), 0, made):
                 self._fold_event(position, value or b"")
@@ -143,7 +150,9 @@ class Fold:
             self.counts["unknown_kind"] += 1
         if wants_digest or position % self._digest_every == 0:
             self._digest(position)
-        return [*made, *self._collect(len(made))] if self._out else made
+        if self._out:
+            made += self._collect(len(made))
+        return made
 
     def let_end(self, until: int = 0) -> list[EmittedEntry]:
         """Finish a dry run by firing each job's pending wait for a revision, a settle time or an action.
@@ -163,23 +172,23 @@ class Fold:
                 if due is None:
                     break
                 self.reconciler.fire(due[0], key, due[1])
-        return self._collect()
+        return list(self._collect())
 
-    def _fold_pack(self, position: int, value: bytes | None, headers: Headers) -> list[EmittedEntry]:
+    def _fold_pack(self, position: int, value: bytes | None, headers: Headers) -> Sequence[EmittedEntry]:
         """Fold the events of a pack (one input record that holds many events) in order.
 
         A state digest follows if the position is a multiple of `digest_every`, as for any record, and also if the entry
         index passed such a multiple. Otherwise, hundreds of times as many events could fall between two digests.
         """
-        first, every = self.state.index, self._digest_every
-        made: list[EmittedEntry] = []
+        first = self.state.index
+        every = self._digest_every
+        made = self._new_entries()
         try:
-            pack = read_pack(value, headers)
+            values, new, count = self._new_events(value, headers)
         except Rejected as refusal:
             self._reject(position, value or b"", refusal.code)
         else:
-            new, arrivals = self._new_in(pack), cache(partial(read_arrivals, headers, len(pack.values)))
-            values = pack.values if len(new) == len(pack.values) else [pack.values[number] for number in new]
+            arrivals = cache(partial(read_arrivals, headers, count))
             number = self._usual.fold(values, 0, made)
             while number < len(values):
                 self._fold_event(position, values[number])
@@ -198,14 +207,32 @@ class Fold:
             if type(entry) is OutcomeEntry and entry.kind == "amendment" and (known := arrivals()):
                 entry.arrived, entry.sender = str(known[number][0] * 10**6), known[number][1].decode(errors="replace")
 
+    def _new_events(self, value: bytes | None, headers: Headers) -> tuple[Sequence[bytes], Sequence[int], int]:
+        """Return a pack's new events, their indexes in it, and the number of all its events. Raises `Rejected`."""
+        usual = read_usual_pack(value, headers) if self.fast is not None and self.state.fold_version >= 3 else None
+        if usual is not None and self._is_next(usual.first):
+            self.state.set_mark((usual.first.topic, usual.first.partition), usual.last)
+            return usual.values, range(len(usual.values)), len(usual.values)
+        pack = read_pack(value, headers)
+        new = self._new_in(pack)
+        values = pack.values if len(new) == len(pack.values) else [pack.values[number] for number in new]
+        return values, new, len(pack.values)
+
+    def _is_next(self, first: SourceMark) -> bool:
+        """Whether a pack's first event is neither a duplicate nor after a gap in its source's sequence."""
+        known = self.state.marks.get((first.topic, first.partition))
+        if known is None:
+            return first.before is None
+        return first.at > known and (first.before is None or first.before <= known)
+
     def _new_in(self, pack: Pack) -> Sequence[int]:
         """Return the indexes of the events in a multi-event record that are neither duplicates nor after a gap in their
         source's sequence, and advance the source position.
         """
-        source, before, places = (pack.first.topic, pack.first.partition), pack.first.before, pack.places
-        known = self.state.marks.get(source)
-        is_next = places[0] > known and (before is None or before <= known) if known is not None else before is None
-        if is_next and all(map(lt, places, places[1:])):
+        source = (pack.first.topic, pack.first.partition)
+        before = pack.first.before
+        places = pack.places
+        if self._is_next(pack.first) and all(map(lt, places, places[1:])):
             self.state.set_mark(source, Coordinate(*places[-1]))
             return range(len(places))
         found = []
@@ -354,13 +381,13 @@ class Fold:
         rank = RANKS[entry.kind] if type(entry) is OutcomeEntry else _RANK_OF[type(entry)]
         self._out.append((rank, entry, job))
 
-    def _collect(self, first: int = 0) -> list[EmittedEntry]:
+    def _collect(self, first: int = 0) -> MutableSequence[EmittedEntry]:
         """Sort, number and encode the queued entries. `first` is the ordinal of the first one."""
         out = self._out
         self._out = []
         if len(out) > 1:
             out.sort(key=_rank)
-        made: list[EmittedEntry] = []
+        made = self._new_entries()
         index = self.state.index
         for rank, entry, job in out:
             ordinal = first + len(made)

@@ -120,7 +120,8 @@ class JobRules:
             job = state.revive(event.job)
         assert job is not None
         contract = job.contract
-        before, size = self.outcome(job, contract, "outcome"), size_of(job)
+        before = self.outcome(job, contract, "outcome")
+        size = size_of(job)
         if job.is_v4:
             select_again(state, job, event)
             limits.before_merge(state, job, event, order is not None)
@@ -369,7 +370,8 @@ class JobRules:
     def arm(self, previous: int = 0) -> None:
         """Start the timers that were waiting for this tick. `previous` is the log time before the tick."""
         state = self.state
-        timers, now = state.timers, state.log_time
+        timers = state.timers
+        now = state.log_time
         keys, timers.waiting = timers.waiting, set()
         for key in keys:
             if state.cascades.get(key, 0) < 0:

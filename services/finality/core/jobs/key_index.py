@@ -50,7 +50,8 @@ class KeyIndex:
 
     def add(self, keys: Iterable[str], page: int, first: int) -> None:
         """Index the keys of a new page. `first` is the lowest page number that still exists."""
-        tables, free = self._tables, self._free
+        tables = self._tables
+        free = self._free
         high = page << 32
         for code in map(hash, keys):
             number = code >> _HIGHEST & _WHICH

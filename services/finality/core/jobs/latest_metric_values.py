@@ -82,7 +82,8 @@ def merge_values(job: Job, event: Event, order: OrderKey) -> bool:
         labels = {}
     if not (labels or metrics):
         return False
-    extra, origin = job.more(), _origin(event, order)
+    extra = job.more()
+    origin = _origin(event, order)
     if FINISH_METRIC in metrics:
         metrics = dict(metrics)
         finish = finish_time(metrics.pop(FINISH_METRIC))

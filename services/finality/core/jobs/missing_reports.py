@@ -47,7 +47,8 @@ def is_behind(state: State, job: Job) -> bool:
     if job.flags & AWAITING and VALIDATOR in state.behind:
         return True
     tenant, source, _ = job.key.split("/", 2)
-    wanted, scopes = None if job.flags & AWAITING else source, (one.removeprefix(COLLECTOR) for one in state.behind)
+    wanted = None if job.flags & AWAITING else source
+    scopes = (one.removeprefix(COLLECTOR) for one in state.behind)
     return any(scope == f"*/{source}" or covers(scope, tenant, wanted) for scope in scopes)
 
 
@@ -100,7 +101,9 @@ def _lacks_schedule(job: Job) -> bool:
     """Return whether a possibly healthy scheduled run cannot be evaluated yet, because the validator has not sent its
     `finishBy` time or its scheduled start time.
     """
-    contract, extra, has_ended = job.contract, job.extra, job.phase in ENDED
+    contract = job.contract
+    extra = job.extra
+    has_ended = job.phase in ENDED
     if contract.expect is None or not job.is_v4 or (has_ended and job.phase not in contract.target_phases):
         return False
     if contract.finish_by:
@@ -111,7 +114,8 @@ def _lacks_schedule(job: Job) -> bool:
 
 
 def _began_before_gap_ended(state: State, job: Job) -> bool:
-    contract, since = job.contract, max(job.start, job.created)
+    contract = job.contract
+    since = max(job.start, job.created)
     if since == NO_TIME:
         longest = max(contract.deadline or 0, contract.run_time or 0, contract.latency or 0)
         since = state.log_time - longest - (contract.settle or 0) - _UNDATED_MARGIN

@@ -51,7 +51,9 @@ OUTCOMES = ("SATISFIED", "VIOLATED", "EXPIRED", "CANCELLED", "UNPROVEN")
 
 def evidence_of(job: Job, contract: Contract) -> Evidence:
     """Build the `Evidence` against which a job's contract is evaluated."""
-    start, end, created = job.start, job.end, job.created
+    start = job.start
+    end = job.end
+    created = job.created
     if job.is_v4 and (contract.latency or contract.predicates):
         bound = job.earliest
         if created != NO_TIME or (contract.latency and end != NO_TIME and end - bound > contract.latency):

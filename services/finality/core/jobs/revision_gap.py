@@ -25,7 +25,8 @@ def hold(state: State, job: Job, contract: Contract, event: Event) -> bool | Non
     now over its limit.
     """
     extra = job.more()
-    epoch, revision = int(event.revision_epoch or 0), int(event.revision)
+    epoch = int(event.revision_epoch or 0)
+    revision = int(event.revision)
     known_epoch, greatest = extra.revisions
     if greatest < 0 or epoch != known_epoch or revision <= greatest + 1:
         return None
@@ -46,7 +47,8 @@ def applied(job: Job, event: Event, version: int = 1) -> bool:
     """Record a merged revision, and merge the held events that now follow it. Return True if the phase changed."""
     extra = job.more()
     moved = False
-    epoch, revision = int(event.revision_epoch or 0), int(event.revision)
+    epoch = int(event.revision_epoch or 0)
+    revision = int(event.revision)
     known_epoch, greatest = extra.revisions
     if epoch > known_epoch or greatest < 0:
         if extra.held:  # The source restarted its numbering, so the missing revisions will not arrive.

@@ -39,7 +39,8 @@ def open_job(state: State, event: Event) -> Job:
 
     The caller merges the event afterwards.
     """
-    version, mark = state.fold_version, event.labels.get(ORDER_LABEL)
+    version = state.fold_version
+    mark = event.labels.get(ORDER_LABEL)
     is_rerun = mark is not None and (version == 3 or (version > 3 and _REQUEST_ID.fullmatch(mark)))
     if is_rerun and (version == 3 or event.parent):
         contract = state.default(event.job.partition("/")[0])
@@ -90,7 +91,9 @@ def select_again(state: State, job: Job, event: Event) -> None:
         job.more().slot = int(known.slot)
     if job.key not in state.jobs:
         return
-    job.signature, job.deadline, job.settle = "", 0, 0
+    job.signature = ""
+    job.deadline = 0
+    job.settle = 0
     if job.extra is not None:
         leave_family(state, job.extra.root, job.key)
         job.extra.root = job.extra.parent = ""

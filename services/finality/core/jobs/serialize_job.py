@@ -30,7 +30,8 @@ def _number(value: str) -> int:
 
 def export_job(job: Job) -> list[Any]:
     """The job as one state item, without its key: a list in a fixed order, times and 64-bit numbers as text."""
-    order, starts = job.order, job.starts
+    order = job.order
+    starts = job.starts
     row: list[Any] = [
         job.final,
         job.contract.name,

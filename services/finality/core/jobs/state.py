@@ -289,7 +289,8 @@ class State:
     def digest(self) -> tuple[str, int]:
         """SHA-256 of the sum over all items, as hex, and how many items there are."""
         header = self.header = export_header(self)
-        changed, position = self.changed, self.position
+        changed = self.changed
+        position = self.position
         gone = [old for old in self._old.values() if old is not None]
         come = []
         for key, old in self._old.items():

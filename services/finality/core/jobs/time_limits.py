@@ -72,7 +72,8 @@ def wait_after_pause(job: Job, wait: int, previous: int, now: int) -> int:
 
 def scheduled_end(job: Job) -> int | None:
     """When the job's schedule requires it to have ended, if that is known."""
-    contract, extra = job.contract, job.extra
+    contract = job.contract
+    extra = job.extra
     if contract.finish_by:
         return finish_of(job) or None
     if contract.deadline and extra is not None and extra.slot != NO_TIME and extra.restart is None:
@@ -85,7 +86,8 @@ def follow_schedule(state: State, job: Job, event: Event, before: int | None) ->
 
     `before` is the result of `scheduled_end` before the merge.
     """
-    contract, due = job.contract, scheduled_end(job)
+    contract = job.contract
+    due = scheduled_end(job)
     if due is None:
         return
     if not job.is_v4:
@@ -104,7 +106,8 @@ def overdue_for(state: State, job: Job) -> int:
     """Return how long an open job is overdue in log time (at least 1), or 0. Fold version 1 always returns 0."""
     if state.fold_version == 1 or not 0 < job.deadline <= state.log_time:
         return 0
-    due, limit = job.deadline, job.contract.deadline
+    due = job.deadline
+    limit = job.contract.deadline
     if job.is_v4 and limit and job.begun != NO_TIME and (job.stored or scheduled_end(job) is not None):
         due = min(due, job.begun + limit)
     return max(state.log_time - due, 1)
@@ -119,13 +122,15 @@ def is_next_attempt(job: Job, event: _Timed) -> bool:
 
 def before_merge(state: State, job: Job, event: Event, is_rerun: bool) -> None:
     """Update the flags and the deadline timer that depend on the job's state before an event is merged."""
-    deadline, is_open = job.contract.deadline, job.key in state.jobs
+    deadline = job.contract.deadline
+    is_open = job.key in state.jobs
     if event.history and job.stored:
         job.flags |= IMPORTED
     if deadline and not job.is_v5 and (event.attempt > job.attempts if is_rerun else is_next_attempt(job, event)):
         start = int(event.start or (event.phase not in ENDED and event.at) or NO_TIME)
         if (is_rerun and not is_open) or _counts_from_own_start(job, deadline, start, is_open):
-            job.more().restart, job.deadline = int(event.start or NO_TIME), 0
+            job.more().restart = int(event.start or NO_TIME)
+            job.deadline = 0
             if is_open:
                 job.flags &= ~EXPIRED
                 job.deadline = state.timers.start(state.log_time, job.key, DEADLINE, first_wait(job, deadline, event))
@@ -150,7 +155,8 @@ def _counts_from_own_start(job: Job, deadline: int, start: int, is_open: bool) -
 
 def open_limits(job: Job) -> list[Limit]:
     """Return each `runTime` or `latency` limit that the job can still exceed, and any that an attempt has exceeded."""
-    contract, found = job.contract, []
+    contract = job.contract
+    found = []
     if contract.run_time and job.phase == "RUNNING":
         since = job.running or job.start
         found.append(Limit(max(since + contract.run_time + 1, 1), "runTime", since))

@@ -24,10 +24,12 @@ This module enforces these invariants:
 from __future__ import annotations
 
 from collections.abc import Iterable
+from typing import Any
 
 import msgspec
 from msgspec.structs import replace
 
+from finality.accelerator import ACCELERATOR
 from finality.core.hashing import MAX_INT, ZERO_HASH, chain_next, chain_zero, encode, stream_id
 from finality.core.log.accept_input import Home
 from finality.core.log.check_block_entries import MAX_ENTRY_BYTES, follow_rows
@@ -49,9 +51,12 @@ __all__ = [
     "accept_log",
     "accept_record",
     "apply_control",
+    "block_row",
     "decode_log_record",
     "encode_log_record",
     "first_tip",
+    "packed_rows_of",
+    "read_log_record",
 ]
 
 MAX_BLOCK_BYTES = 900_000
@@ -74,7 +79,10 @@ class BlockRow(msgspec.Struct, frozen=True, array_like=True, forbid_unknown_fiel
 
 
 class Block(msgspec.Struct, frozen=True, forbid_unknown_fields=True, tag="block", tag_field="kind"):
-    """A certified range of entries. Hashes are in hex."""
+    """A certified range of entries. Hashes are in hex.
+
+    In a block from `read_log_record` or from a replica, `entries` may be the accelerator's stand-in for the list.
+    """
 
     chain: str
     entries: list[BlockRow]
@@ -194,6 +202,8 @@ def first_tip(genesis: bytes, document: Genesis, partition: int) -> LogTip:
 
 def encode_log_record(record: LogRecord) -> bytes:
     """Encode a log record canonically. The entries' bytes are included unchanged."""
+    if rows := packed_rows_of(record):
+        record = replace(record, entries=msgspec.Raw(rows.encoded()))
     return encode(record)
 
 
@@ -205,6 +215,32 @@ def decode_log_record(value: bytes | None) -> LogRecord | None:
         return _decoder.decode(value)
     except (msgspec.DecodeError, ValueError, RecursionError):
         return None
+
+
+def read_log_record(value: bytes | None) -> LogRecord | None:
+    """Decode a log record as `decode_log_record` does, but keep the rows of a usual block in the accelerator."""
+    if value and ACCELERATOR.module is not None and (found := ACCELERATOR.module.Rows.read(value, block_row)):
+        rows, rest = found
+        block = decode_log_record(rest)
+        if isinstance(block, Block) and _is_usual_head(block, rest):
+            return replace(block, entries=rows)
+    return decode_log_record(value)
+
+
+def _is_usual_head(head: Block, encoded: bytes) -> bool:
+    """Whether a block without its rows repeats no member, and has values that the accelerator can hash."""
+    is_in_range = 0 < head.first <= MAX_INT and 0 <= head.fold < 2**32 and _is_hash(head.previous)
+    return is_in_range and not head.entries and encode(head) == encoded
+
+
+def packed_rows_of(record: LogRecord) -> Any:
+    """Return the accelerator's `Rows` if a record's entries are held in them, and otherwise None."""
+    return record.entries if isinstance(record, Block) and hasattr(record.entries, "follow") else None
+
+
+def block_row(position: int, ordinal: int, entry: bytes) -> BlockRow:
+    """Return the row of an encoded entry."""
+    return BlockRow(position, ordinal, msgspec.Raw(entry))
 
 
 def accept_log(
@@ -220,7 +256,7 @@ def accept_log(
     Reasons: UNREADABLE, NOT_ACTIVE, TERM, EPOCH, NOT_A_VOTER, NO_PROOF, NOT_ORDERED, BEFORE_COMMAND, FIRST, PREVIOUS,
     EMPTY, QUORUM, FOLD, ORDER, CHAIN, POSITION, CUT, ENTRY_SIZE, SIGNATURE, CONTROL.
     """
-    record = decode_log_record(value)
+    record = read_log_record(value)
     if record is None:
         return "UNREADABLE"
     return accept_decoded(record, tip, home, copied, [], own)
@@ -302,7 +338,8 @@ def _is_ordered(record: Leader, proof: EpochProof, stream: bytes) -> bool:
         return False
     if not all(0 <= number <= MAX_INT for number in numbers):
         return False
-    entry, previous = proof.entry.encode(), bytes.fromhex(proof.previous)
+    entry = proof.entry.encode()
+    previous = bytes.fromhex(proof.previous)
     chain = chain_next(stream, proof.index, previous, proof.position, proof.ordinal, proof.fold, entry)
     if chain.hex() != proof.chain:
         return False
@@ -338,11 +375,12 @@ def _accept_block(block: Block, tip: LogTip, links: list[bytes], own: Iterable[O
     end = follow_rows(block.entries, tip, links, own)
     if isinstance(end, str):
         return end
-    chain, control = links[-1], end
-    index, position, ordinal = tip.index + len(block.entries), block.entries[-1].position, block.entries[-1].ordinal
+    chain = links[-1][-len(ZERO_HASH) :]
+    index = tip.index + len(block.entries)
+    last = block.entries[-1]
     if chain.hex() != block.chain:
         return "CHAIN"
-    if position != block.position or index != block.last:
+    if last.position != block.position or index != block.last:
         return "POSITION"
     voters = tip.voters_of(tip.active.site)
     fact = (block.last, block.chain, block.position, block.input_chain)
@@ -352,11 +390,11 @@ def _accept_block(block: Block, tip: LogTip, links: list[bytes], own: Iterable[O
         tip,
         index=index,
         chain=chain,
-        position=position,
-        ordinal=ordinal,
+        position=last.position,
+        ordinal=last.ordinal,
         input_chain=bytes.fromhex(block.input_chain),
     )
-    return moved if control is None else apply_control(control, moved)
+    return moved if end is None else apply_control(end, moved)
 
 
 def _check_head(block: Block, tip: LogTip) -> str:

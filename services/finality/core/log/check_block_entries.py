@@ -5,9 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterable
 from itertools import chain as joined
 from itertools import islice, repeat
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
-from finality.accelerator import ACCELERATOR
 from finality.core.hashing import MAX_INT, chain_next
 
 if TYPE_CHECKING:
@@ -44,7 +43,8 @@ def _are_own(rows: list[BlockRow], tip: LogTip, own: list[OwnEntry]) -> bool:
     """
     if not own or len(own) != len(rows) or own[-1].position > MAX_INT:
         return False
-    position, ordinal = tip.position, tip.ordinal
+    position = tip.position
+    ordinal = tip.ordinal
     for row, known in zip(rows, own, strict=True):
         ordinal = ordinal + 1 if row.position == position else 0
         if row.position < position or row.position != known.position or not ordinal == row.ordinal == known.ordinal:
@@ -58,23 +58,32 @@ def _are_own(rows: list[BlockRow], tip: LogTip, own: list[OwnEntry]) -> bool:
     return chain == first.chain and _CONTROL_MARK not in b"".join(entries)
 
 
-def follow_rows(rows: list[BlockRow], tip: LogTip, links: list[bytes], own: Iterable[OwnEntry]) -> bytes | str | None:
+def follow_rows(
+    rows: list[BlockRow] | Any, tip: LogTip, links: list[bytes], own: Iterable[OwnEntry]
+) -> bytes | str | None:
     """Validate the order and size of a block's entries, and append the chain hash after each to `links`.
 
     Return the control entry that ends the block, None if there is none, or the reason why the block is invalid. `own`
     has the entries after `tip` that the reader computed itself, whose hashes are reused.
+
+    `rows` may also be the accelerator's `Rows`. Their chain hashes are appended as one joined item.
     """
+    if hasattr(rows, "follow"):
+        first = rows[0]
+        if first.position < tip.position or first.ordinal != (tip.ordinal + 1 if first.position == tip.position else 0):
+            return "ORDER"
+        links.append(rows.follow((tip.stream, tip.fold, tip.index, tip.chain), own))
+        return None
     own = list(islice(own, len(rows)))
     if _are_own(rows, tip, own):
         links += [known.chain for known in own]
         return None
-    if ACCELERATOR.module is not None and 0 <= tip.fold < 2**32:
-        last = (tip.stream, tip.fold, tip.index, tip.chain)
-        if (found := ACCELERATOR.module.follow_rows(last, rows, (tip.position, tip.ordinal))) is not None:
-            links += found
-            return None
-    chain, position, ordinal = tip.chain, tip.position, tip.ordinal
-    index, stream, fold = tip.index, tip.stream, tip.fold
+    chain = tip.chain
+    position = tip.position
+    ordinal = tip.ordinal
+    index = tip.index
+    stream = tip.stream
+    fold = tip.fold
     control: bytes | None = None
     is_ours = False  # true while the chain matches that of `own`
     for row, known in zip(rows, joined(own, repeat(None)), strict=False):
@@ -86,7 +95,8 @@ def follow_rows(rows: list[BlockRow], tip: LogTip, links: list[bytes], own: Iter
             return "ORDER"
         if len(entry) > MAX_ENTRY_BYTES:
             return "ENTRY_SIZE"
-        position, ordinal = row.position, row.ordinal
+        position = row.position
+        ordinal = row.ordinal
         same = known is not None and known.entry == entry and known.position == position and known.ordinal == ordinal
         if is_ours and same and known is not None:
             chain = known.chain

@@ -36,7 +36,9 @@ def tip_of_tail(
     """
     if records and records[0].offset == 0:
         return _follow(first, home, records)[0]
-    best, most, tried = first, -1, 0
+    best = first
+    most = -1
+    tried = 0
     for place, record in enumerate(records):
         block = decode_log_record(record.value)
         if isinstance(block, Block) and block.entries and tried < _TRIED:
@@ -96,5 +98,6 @@ def _follow(tip: LogTip, home: Home, records: Sequence[Record]) -> tuple[LogTip,
     for record in records:
         answer = accept_log(record.value, tip, home, _is_copied(record))
         if not isinstance(answer, str):
-            tip, count = answer, count + 1
+            tip = answer
+            count = count + 1
     return tip, count

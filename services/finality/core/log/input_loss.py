@@ -45,7 +45,8 @@ class InputLoss(NamedTuple):
 
 def loss_in(command: CommandRecord) -> InputLoss | None:
     """The loss that a `gap` command accepts, or None if the gap is in a source topic."""
-    named, reach = _TOPIC.fullmatch(command.topic), _REACH.fullmatch(command.name)
+    named = _TOPIC.fullmatch(command.topic)
+    reach = _REACH.fullmatch(command.name)
     if named is None or reach is None:
         return None
     home = Home(named[1], int(named[2]))

@@ -21,6 +21,7 @@ from typing import NamedTuple
 
 from msgspec.structs import replace
 
+from finality.accelerator import ACCELERATOR
 from finality.core.errors import Rejected
 from finality.core.log.arrival_header import ARRIVALS, arrivals_header, read_arrivals
 from finality.core.records import (
@@ -37,7 +38,20 @@ from finality.core.records import (
     encode_source,
 )
 
-__all__ = ["STEPS", "TRACES", "Pack", "encode_pack", "events_in", "is_packable_trace", "read_pack", "single_records"]
+__all__ = [
+    "STEPS",
+    "TRACES",
+    "Pack",
+    "Place",
+    "UsualPack",
+    "encode_pack",
+    "events_in",
+    "is_packable_trace",
+    "pack_headers",
+    "read_pack",
+    "read_usual_pack",
+    "single_records",
+]
 
 STEPS = "fn-steps"
 TRACES = "fn-traces"
@@ -65,6 +79,14 @@ class Pack(NamedTuple):
     traces: Sequence[bytes] = ()
 
 
+class UsualPack(NamedTuple):
+    """A pack whose events are in the order of their source records. `last` is the last event's source position."""
+
+    first: SourceMark
+    last: Coordinate
+    values: Sequence[bytes]
+
+
 def is_packable_trace(trace: bytes) -> bool:
     """Whether a `traceparent` can be stored in the space-separated `fn-traces` header."""
     return trace != _NO_TRACE and _TRACE.fullmatch(trace) is not None
@@ -72,24 +94,29 @@ def is_packable_trace(trace: bytes) -> bool:
 
 def encode_pack(pack: Pack) -> tuple[bytes, Headers]:
     """Encode a pack, an input record with many events, as a Kafka value and headers."""
-    steps, last = [], pack.places[0][0]
-    for offset, ordinal in pack.places[1:]:
-        step, last = offset - last, offset
-        steps.append(b"%d.%d" % (step, ordinal) if ordinal else _WRITTEN[step] if 0 <= step < 1_000 else b"%d" % step)
-    headers: list[tuple[str, bytes | None]] = [
-        (KIND, PACK),
-        (SOURCE, encode_source(pack.first)),
-        (STEPS, b" ".join(steps)),
-    ]
-    if any(pack.traces):
-        headers.append((TRACES, b" ".join([trace or _NO_TRACE for trace in pack.traces])))
+    headers = [(KIND, PACK), (SOURCE, encode_source(pack.first)), *pack_headers(pack.places, pack.traces)]
     return b"\n".join(pack.values), headers
+
+
+def pack_headers(places: Sequence[Place], traces: Sequence[bytes]) -> list[tuple[str, bytes]]:
+    """Encode the source positions and the traces of a pack's events as headers."""
+    steps = []
+    last = places[0][0]
+    for offset, ordinal in places[1:]:
+        step = offset - last
+        last = offset
+        steps.append(b"%d.%d" % (step, ordinal) if ordinal else _WRITTEN[step] if 0 <= step < 1_000 else b"%d" % step)
+    headers = [(STEPS, b" ".join(steps))]
+    if any(traces):
+        headers.append((TRACES, b" ".join([trace or _NO_TRACE for trace in traces])))
+    return headers
 
 
 def read_pack(value: bytes | None, headers: Headers) -> Pack:
     """Decode a pack record. Raises `Rejected` (BAD_PACK) if it is malformed."""
     known = dict(reversed(headers))  # Of duplicate headers, the first one wins.
-    steps, traces = known.get(STEPS) or b"", known.get(TRACES)
+    steps = known.get(STEPS) or b""
+    traces = known.get(TRACES)
     values = (value or b"").split(b"\n")
     try:
         first = decode_source(known.get(SOURCE) or b"")
@@ -106,6 +133,23 @@ def read_pack(value: bytes | None, headers: Headers) -> Pack:
     if len(parents) != len(values):
         raise Rejected("BAD_PACK", "its traces are not as many as its events")
     return Pack(first, places, values, [b"" if trace == _NO_TRACE else trace for trace in parents])
+
+
+def read_usual_pack(value: bytes | None, headers: Headers) -> UsualPack | None:
+    """Read a pack in the accelerator, which must be in use. Return None if `read_pack` has to read it."""
+    known = dict(reversed(headers))
+    found = ACCELERATOR.module.PackedEvents.read(value or b"", known.get(STEPS) or b"")
+    if found is None:
+        return None
+    values, distance = found
+    if (traces := known.get(TRACES)) is not None and traces.count(b" ") + 1 != len(values):
+        return None
+    try:
+        first = decode_source(known.get(SOURCE) or b"")
+    except Rejected:
+        return None
+    last = Coordinate(first.at.offset + distance, 0)
+    return UsualPack(first, last, values) if last.offset < _MOST else None
 
 
 def _places(first: Coordinate, steps: bytes) -> list[Place] | None:

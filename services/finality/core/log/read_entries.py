@@ -19,12 +19,31 @@ import msgspec
 
 from finality.core.errors import IntegrityFault
 from finality.core.hashing import chain_next
-from finality.core.log.accept_blocks import Block, LogRecord, LogTip, accept_decoded, decode_log_record, first_tip
+from finality.core.log.accept_blocks import (
+    Block,
+    LogRecord,
+    LogTip,
+    accept_decoded,
+    decode_log_record,
+    first_tip,
+    packed_rows_of,
+    read_log_record,
+)
 from finality.core.log.accept_input import Home
 from finality.core.log.genesis import decode_genesis
+from finality.core.log.packed_blocks import RECENT, PackedBlock
 from finality.core.records import COPY, KIND, SEED, Record
 
-__all__ = ["CHECKED", "CertifiedEntry", "CheckedBlocks", "LogStart", "LogView", "entries_of", "leads_to"]
+__all__ = [
+    "CHECKED",
+    "CertifiedEntry",
+    "CheckedBlocks",
+    "LogStart",
+    "LogView",
+    "PackedEntries",
+    "entries_of",
+    "leads_to",
+]
 
 _LINK = 32  # bytes of a chain value
 _FEWEST = 16  # A block with fewer entries is checked about as quickly as it is looked up.
@@ -33,8 +52,9 @@ _FEWEST = 16  # A block with fewer entries is checked about as quickly as it is 
 class CheckedBlocks:
     """A cache of the chain hashes of recently validated blocks, limited to `limit` bytes. Any thread may use it.
 
-    With it, the projector, job table and job index in one process do not each hash the same block. Validation is a pure
-    function, and the key includes the block's digest and the hash-chain position before it.
+    With it, the projector, job table and job index in one process do not each hash the same block, even if one of them
+    is too far behind for `RecentBlocks`. Validation is a pure function, and the key includes the block's digest and
+    the hash-chain position before it.
 
     A race between two threads can lose an update of the size counter. That only shifts the limit, until the cache is
     next found empty.
@@ -54,10 +74,11 @@ class CheckedBlocks:
         """
         if not isinstance(record, Block) or len(record.entries) < _FEWEST:
             return accept_decoded(record, tip, home, copied, links)
-        key = (blake2b(value, digest_size=32).digest(), tip, home, copied)
+        packed = packed_rows_of(record)
+        key = (packed.fingerprint() if packed else blake2b(value, digest_size=32).digest(), tip, home, copied)
         if (known := self._results.get(key)) is not None:
             after, chain = known
-            links += [chain[at : at + _LINK] for at in range(0, len(chain), _LINK)]
+            links += [chain] if packed else [chain[at : at + _LINK] for at in range(0, len(chain), _LINK)]
             return after
         answer = accept_decoded(record, tip, home, copied, links)
         if not isinstance(answer, str):
@@ -98,6 +119,41 @@ class CertifiedEntry(msgspec.Struct, frozen=True, gc=False):
         return document
 
 
+class PackedEntries:
+    """The entries of a `PackedBlock` at `offset`. Each becomes a `CertifiedEntry` only if it is asked for.
+
+    `rows` is the accelerator's `Rows`, and `first` is the index of the first entry.
+    """
+
+    def __init__(self, packed: PackedBlock, offset: int) -> None:
+        block = packed.block
+        self.rows = packed.rows
+        self.first = block.first
+        self.epoch = block.epoch
+        self.offset = offset
+        self._chain = packed.chain
+        self._proof = (offset, block.term, block.epoch, tuple([row.replica for row in block.voters]))
+
+    def __len__(self) -> int:
+        """Return the number of entries."""
+        return len(self.rows)
+
+    def __getitem__(self, place: int) -> CertifiedEntry:
+        """Return the entry at a place in the block, counted from 0."""
+        return self.between(place, place + 1)[0]
+
+    def __iter__(self) -> Iterator[CertifiedEntry]:
+        """Yield all entries."""
+        return iter(self.between(0, len(self)))
+
+    def between(self, start: int, stop: int) -> list[CertifiedEntry]:
+        """Return the entries from the place `start` up to `stop`."""
+        entries: list[CertifiedEntry] = self.rows.certified(
+            CertifiedEntry, start, stop, self.first, self._chain, self._proof
+        )
+        return entries
+
+
 class LogStart(NamedTuple):
     """A starting point for reading in the middle of a certified log.
 
@@ -136,6 +192,10 @@ class LogView:
 
         Raises `IntegrityFault` (RETENTION_OVERTOOK) if a log that was empty turns out not to start at the genesis.
         """
+        return list(self.read_block(record))
+
+    def read_block(self, record: Record) -> list[CertifiedEntry] | PackedEntries:
+        """Do the same as `read`, for a caller that can also work on the accelerator's rows."""
         if record.offset == 0 and (KIND, SEED) in record.headers:
             raise IntegrityFault("RETENTION_OVERTOOK", "this site's log is being initialised from a saved state; retry")
         if self._start is not None:
@@ -143,7 +203,9 @@ class LogView:
                 return self._read_earlier(record, self._start)
             self._start = None
         copied = any(name == COPY for name, _ in record.headers)
-        block = decode_log_record(record.value)
+        if (packed := RECENT.find((self.tip, self.home, copied), record.value)) is not None:
+            return self._advance(packed, record.offset)
+        block = read_log_record(record.value)
         links: list[bytes] = []
         if block is None or record.value is None:
             self.ignored["UNREADABLE"] += 1
@@ -152,12 +214,22 @@ class LogView:
         if isinstance(answer, str):
             self.ignored[answer] += 1
             return []
-        self.tip = answer
         if not isinstance(block, Block):
+            self.tip = answer
             self.leaders += 1
             return []
+        if packed_rows_of(block):
+            packed = PackedBlock(block, record.value, answer, b"".join([self.tip.chain, *links]))
+            RECENT.keep((self.tip, self.home, copied), packed)
+            return self._advance(packed, record.offset)
+        self.tip = answer
         self.blocks += 1
         return _entries(block, links, record.offset)
+
+    def _advance(self, packed: PackedBlock, offset: int) -> PackedEntries:
+        self.tip = packed.tip
+        self.blocks += 1
+        return PackedEntries(packed, offset)
 
     def _read_earlier(self, record: Record, start: LogStart) -> list[CertifiedEntry]:
         block = decode_log_record(record.value) if record.offset in start.earlier else None
@@ -194,8 +266,10 @@ def _links(block: Block, stream: bytes) -> Iterator[bytes]:
 
 def _entries(block: Block, links: Iterable[bytes], offset: int) -> list[CertifiedEntry]:
     voters = tuple([row.replica for row in block.voters])
-    term, epoch = block.term, block.epoch
-    chain, number = bytes.fromhex(block.previous), block.first - 1
+    term = block.term
+    epoch = block.epoch
+    chain = bytes.fromhex(block.previous)
+    number = block.first - 1
     entries = []
     for row, after in zip(block.entries, links, strict=True):
         number += 1

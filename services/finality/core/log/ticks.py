@@ -51,7 +51,8 @@ class _PlainTick(msgspec.Struct, forbid_unknown_fields=True):
     at: str
 
 
-_decoder, _plain_decoder = msgspec.json.Decoder(Tick), msgspec.json.Decoder(_PlainTick)
+_decoder = msgspec.json.Decoder(Tick)
+_plain_decoder = msgspec.json.Decoder(_PlainTick)
 
 
 def read_tick(value: bytes | None, version: int = 4) -> Tick | None:
@@ -107,7 +108,8 @@ class Completeness:
 
     def take(self, partition: int, value: bytes | None) -> None:
         """Read the next tick of a partition."""
-        tick, previous = read_tick(value), self.times[partition]
+        tick = read_tick(value)
+        previous = self.times[partition]
         if tick is None or int(tick.at) <= previous:
             return
         self.times[partition], before = int(tick.at), self._behind.pop(partition, {})

@@ -86,7 +86,9 @@ def find_block(
 
 def _holds(block: Block, tip: LogTip, marker: CommitRecord) -> bool:
     """Whether the block has the commit record's chain hash at its index, and contains its digest up to there."""
-    value, index, digest = tip.chain, tip.index, ""
+    value = tip.chain
+    index = tip.index
+    digest = ""
     for row in block.entries:
         index += 1
         entry = bytes(row.entry)

@@ -78,9 +78,11 @@ class Comparison:
         if [row[2] for row in own] == [row[2] for row in certified]:
             self.counts["EQUAL"] += len(own)
             return
-        ours, theirs = _by_subject(own), _by_subject(certified)
+        ours = _by_subject(own)
+        theirs = _by_subject(certified)
         for subject in sorted(ours.keys() | theirs.keys()):
-            mine, yours = ours.get(subject, []), theirs.get(subject, [])
+            mine = ours.get(subject, [])
+            yours = theirs.get(subject, [])
             for place in range(max(len(mine), len(yours))):
                 one = mine[place][2] if place < len(mine) else b""
                 other = yours[place][2] if place < len(yours) else b""

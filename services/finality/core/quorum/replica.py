@@ -20,12 +20,11 @@ This module enforces these invariants:
 from __future__ import annotations
 
 from collections import Counter, deque
+from collections.abc import Sequence
 from itertools import islice
 from struct import pack, unpack
-from typing import NamedTuple
+from typing import Any, NamedTuple
 from zlib import crc32
-
-import msgspec
 
 from finality.accelerator import ACCELERATOR
 from finality.core.errors import IntegrityFault, UsageError
@@ -41,6 +40,7 @@ from finality.core.log.accept_blocks import (
     VoterRow,
     accept_decoded,
     accept_record,
+    block_row,
     decode_log_record,
     encode_log_record,
     first_tip,
@@ -50,6 +50,7 @@ from finality.core.log.genesis import FOLD_VERSIONS, Genesis, decode_genesis
 from finality.core.quorum.block_boundary import BlockEnd
 from finality.core.quorum.state_topic import CommitRecord
 from finality.core.quorum.votes import HashAtIndex
+from finality.core.quorum.window import Window
 from finality.core.records import COMMAND, COPY, Record
 
 __all__ = ["AcceptedBlock", "OwnEntry", "Quarantine", "Replica", "Start", "accepted_block"]
@@ -101,13 +102,13 @@ class Replica:
         self.partition = partition
         self.home = home
         self.input = InputTip()
-        self.fold = Fold(self.genesis)
+        self.fold = Fold(self.genesis, keeps_packed=True)
         self.tip: LogTip = first_tip(genesis_value, self.genesis, partition)
         self.number = 0
         self.chain = self.tip.chain
-        self.window: deque[OwnEntry] = deque()
+        self._packed_window: Any = None if ACCELERATOR.module is None else ACCELERATOR.module.Window(OwnEntry)
+        self.window: Window = Window() if self._packed_window is None else self._packed_window
         self._block_end = BlockEnd()
-        self._kernels = ACCELERATOR.module
         self.quarantine: Quarantine | None = None
         self.counts: Counter[str] = Counter()
         self.log_records = 0  # accepted log records, the position in a copied log
@@ -126,7 +127,7 @@ class Replica:
         """Create a replica that resumes from a verified state instead of from the genesis record."""
         _require_known(start.block.tip.fold)
         replica = cls(genesis_value, partition, home)
-        replica.fold = Fold(replica.genesis, start.state)
+        replica.fold = Fold(replica.genesis, start.state, keeps_packed=True)
         replica.input = start.input
         replica.tip = start.block.tip
         replica.number = start.state.index
@@ -135,7 +136,8 @@ class Replica:
         replica._version = start.state.fold_version
         replica._inputs_from = start.input.position
         replica._inputs += start.input.chain[:_MARK]
-        block, known = start.block, start.state.index - start.block.before.index
+        block = start.block
+        known = start.state.index - start.block.before.index
         if replica.number < replica.tip.index:
             replica._ahead.append(block._replace(first=block.first + known, marks=block.marks[4 * known :]))
         return replica
@@ -163,7 +165,7 @@ class Replica:
             return 0
         made = self.fold.step(position, answer.kind, record.key, record.value, answer.headers)
         if made:
-            if self._kernels is not None and answer.kind != COMMAND:
+            if self._packed_window is not None and answer.kind != COMMAND:
                 self._extend_fast(made, answer.tip)
             else:
                 self._extend(made, answer.tip)
@@ -173,14 +175,18 @@ class Replica:
             self._compare_ahead()
         return len(made)
 
-    def _extend(self, made: list[EmittedEntry], read: InputTip) -> None:
+    def _extend(self, made: Sequence[EmittedEntry], read: InputTip) -> None:
         """Extend the replica's chain with new entries.
 
         A new fold version applies from the index after its control entry.
         """
-        stream, version, chain, position = self.tip.stream, self._version, self.chain, read.position
+        stream = self.tip.stream
+        version = self._version
+        chain = self.chain
+        position = read.position
         for entry in made:
-            index, ordinal = entry.index, entry.ordinal
+            index = entry.index
+            ordinal = entry.ordinal
             chain = chain_next(stream, index, chain, position, ordinal, version, entry.entry)
             self.window.append(OwnEntry(index, position, ordinal, entry.kind, entry.entry, chain, read.chain))
             if entry.kind == "control":
@@ -188,19 +194,20 @@ class Replica:
         self.chain = chain
         self.number = made[-1].index
 
-    def _extend_fast(self, made: list[EmittedEntry], read: InputTip) -> None:
+    def _extend_fast(self, made: Sequence[EmittedEntry], read: InputTip) -> None:
         """Extend the replica's hash chain with new entries, using the accelerator.
 
         `made` must not contain a control entry.
         """
-        last = (self.tip.stream, self._version, made[0].index - 1, self.chain)
-        rows = self._kernels.extend_chain(last, made, read.position, read.chain, OwnEntry)
-        self.window += rows
-        self.chain, self.number = rows[-1].chain, made[-1].index
+        index = made[0].index - 1
+        end = (self.tip.stream, self._version, index, self.chain)
+        self.chain = self._packed_window.extend_chain(end, made, read.position, read.chain)
+        self.number = index + len(made)
 
     def _mark_digest(self, digest: DigestEntry, offset: int, before: InputTip) -> None:
         """Create the commit record for a new digest. The state can be saved once a block has certified that digest."""
-        header, tip = self.fold.state.header, self.input
+        header = self.fold.state.header
+        tip = self.input
         marker = CommitRecord(
             tip.position, offset, before, tip, self.number, self.chain, digest.digest, digest.items, header
         )
@@ -254,8 +261,7 @@ class Replica:
         own = self._row(tip.index)
         if own is None or own.chain != tip.chain or self._input_mark(tip.position) != tip.input_chain[:_MARK]:
             return False
-        for _ in range(tip.index - self.window[0].number + 1):
-            self.window.popleft()
+        self.window.drop_first(tip.index - self.window[0].number + 1)
         del self._inputs[: (tip.position - self._inputs_from) * _MARK]
         self._inputs_from = tip.position
         while self._uncertified and self._uncertified[0].index <= tip.index:
@@ -331,13 +337,12 @@ class Replica:
         upto = self.certifiable(last)
         if not upto:
             return None
-        rows = list(islice(self.window, upto - self.tip.index))
-        end = rows[-1]
         tip = self.tip
-        entries = [BlockRow(row.position, row.ordinal, msgspec.Raw(row.entry)) for row in rows]
+        count = upto - tip.index
+        end = self.window[count - 1]
         return Block(
             chain=end.chain.hex(),
-            entries=entries,
+            entries=self._first_rows(count),
             epoch=tip.epoch,
             first=tip.index + 1,
             fold=tip.fold,
@@ -348,6 +353,12 @@ class Replica:
             term=tip.term,
             voters=list(voters),
         )
+
+    def _first_rows(self, count: int) -> list[BlockRow]:
+        rows: list[BlockRow] | None = None
+        if self._packed_window is not None:
+            rows = self._packed_window.packed_rows(count, block_row)
+        return rows or [block_row(row.position, row.ordinal, row.entry) for row in islice(self.window, count)]
 
     def offer(self, block: Block) -> bytes:
         """Encode a block for appending, and cache it.

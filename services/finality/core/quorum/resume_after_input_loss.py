@@ -117,7 +117,8 @@ class _Rebuild:
         self._state.control_epoch, self._state.control_number = place
 
     def _job_of(self, entry: dict[str, Any]) -> Job:
-        state, key = self._state, entry["job"]
+        state = self._state
+        key = entry["job"]
         job = state.jobs.get(key)
         if job is None:
             if key in state.tombstones:  # The job was evicted, and its key was used again.
@@ -133,7 +134,8 @@ class _Rebuild:
         return job
 
     def _take_delta(self, job: Job, entry: dict[str, Any]) -> None:
-        state, phase = self._state, entry.get("phase", "")
+        state = self._state
+        phase = entry.get("phase", "")
         if phase and phase != job.phase:
             attempt = job.order[1] if job.order[0] == 0 else 0
             job.merge(Event(job=job.key, phase=phase, attempt=attempt), NO_TIME, version=state.fold_version)
@@ -219,7 +221,8 @@ def _restate(job: Job, entry: dict[str, Any]) -> None:
         start=entry.get("start", ""),
     )
     job.merge(known, NO_TIME)
-    job.order, job.rivals = _HIGHEST, ()
+    job.order = _HIGHEST
+    job.rivals = ()
     job.phase, job.reason, job.word = entry["phase"], entry.get("reason", ""), entry.get("word", "")
     job.end = int(entry.get("end") or NO_TIME)
     job.latest = max(job.latest, job.end, job.created)

@@ -72,7 +72,8 @@ def read_snapshot(data: bytes, origin: str) -> Snapshot | Unreadable:
 
 
 def _lines(data: bytes) -> Iterator[bytes]:
-    unpacker, rest = zlib.decompressobj(_GZIP), b""
+    unpacker = zlib.decompressobj(_GZIP)
+    rest = b""
     for at in range(0, len(data), _CHUNK):
         try:
             *lines, rest = (rest + unpacker.decompress(data[at : at + _CHUNK])).split(b"\n")

@@ -188,10 +188,12 @@ class Contents:
                 continue
             if whole:
                 yield _joined(whole, large)
-            large, whole = {}, b""
+            large = {}
+            whole = b""
             _, _, body = value.partition(b" ")
             if body[:1] == b"+":
-                large[key], whole = body, key
+                large[key] = body
+                whole = key
             else:
                 yield key + b"\0" + body
         if whole:

@@ -85,7 +85,8 @@ class JobFilter:
 
     def takes_origin(self, tenant: str, source: str) -> bool:
         """Whether a job of this tenant and source can match. Both are decoded."""
-        tenants, sources = map(unquote, self._tenants), map(unquote, self._sources)
+        tenants = map(unquote, self._tenants)
+        sources = map(unquote, self._sources)
         return (not self._tenants or tenant in tenants) and (not self._sources or source in sources)
 
     def takes_key(self, key: str) -> bool:

@@ -181,7 +181,8 @@ def is_being_begun(text: bytes, by: str) -> bool:
 def latest_entry_of(attested: CertifiedEntry) -> tuple[str, LatestEntry | None]:
     """Return the key of an entry's job (or ""), and its summary if it is a delta, outcome or amendment."""
     said = _said.decode(attested.entry)
-    job, outcome = said.job, said.outcome
+    job = said.job
+    outcome = said.outcome
     if job.startswith(PROBE_PREFIX):
         return "", None
     if said.kind not in _WORDS:

@@ -53,7 +53,8 @@ def close_batches(keys: Iterable[str]) -> Iterator[str]:
         length = len(encode(key))  # the two quotes take as much room as an escaped line feed
         if size + length > _BATCH_BYTES:
             yield "\n".join(batch)
-            batch, size = [], 0
+            batch = []
+            size = 0
         batch.append(key)
         size += length
     if batch:

@@ -15,10 +15,13 @@ Source: CloudEvents 1.0, Kafka protocol binding 1.0.2, binary content mode.
 
 from __future__ import annotations
 
+from typing import Any, NamedTuple
+
 import msgspec
 
+from finality.accelerator import ACCELERATOR
 from finality.core.heartbeat_probe import PROBE_PREFIX
-from finality.core.log.read_entries import CertifiedEntry
+from finality.core.log.read_entries import CertifiedEntry, PackedEntries
 from finality.core.names import PLAIN_TOPICS
 from finality.core.records import FAULT, PART, RAW, SOURCE, TRACE, Headers, Out, Record
 
@@ -72,6 +75,19 @@ class EntrySummary(msgspec.Struct, gc=False):
 read_said = msgspec.json.Decoder(EntrySummary).decode
 
 
+class SharedHeaders(NamedTuple):
+    """What the accelerator needs to build the records of one kind of entry; see `output.rs`."""
+
+    out_type: type[Out]
+    id_prefix: bytes
+    version: Pair
+    source: Pair
+    kind: Pair
+    content_type: Pair
+    partition: Pair
+    epoch: Pair
+
+
 class PlainRecords:
     """Builds the output records of one partition, with their common headers precomputed."""
 
@@ -84,6 +100,20 @@ class PlainRecords:
         self._partition: Pair = ("fn-partition", b"%d" % partition)
         self._epoch = 0
         self._epoch_pair: Pair = (_EPOCH, b"0")
+
+    def split(self, entries: PackedEntries, start: int) -> tuple[dict[str, Any], int]:
+        """Let the accelerator take a block's deltas and outcomes from the place `start` on.
+
+        Return their records by kind, and the place of the first entry that needs `make`.
+        """
+        kinds = ("delta", "outcome")
+        epoch = (_EPOCH, b"%d" % entries.epoch)
+        shared = [
+            SharedHeaders(Out, self._id, _VERSION, self._source, _TYPES[kind], _JSON, self._partition, epoch)
+            for kind in kinds
+        ]
+        records, stop = ACCELERATOR.module.split_rows(entries.rows, start, entries.first, shared)
+        return dict(zip(kinds, records, strict=True)), stop
 
     def make(self, attested: CertifiedEntry, kind: str, job: str, raw: Record | None = None) -> Out:
         """Build the output record of an entry.

@@ -23,9 +23,11 @@ spec:
     cel: >-
       has(record.after.status)
       ? (record.after.status == 'ABANDONED' && has(record.after.exit_code) && record.after.exit_code == 'FAILED'
-      ? 'FAILED' : record.after.status)
+      ? 'FAILED' : record.after.status == 'COMPLETED' && has(record.after.exit_code) && record.after.exit_code == 'NOOP'
+      ? 'NOOP' : record.after.status)
       : (record.after.STATUS == 'ABANDONED' && has(record.after.EXIT_CODE) && record.after.EXIT_CODE == 'FAILED'
-      ? 'FAILED' : record.after.STATUS)
+      ? 'FAILED' : record.after.STATUS == 'COMPLETED' && has(record.after.EXIT_CODE) && record.after.EXIT_CODE == 'NOOP'
+      ? 'NOOP' : record.after.STATUS)
     map:
       STARTING: PENDING
       STARTED: RUNNING
@@ -33,6 +35,7 @@ spec:
       STOPPED: CANCELLED
       ABANDONED: CANCELLED
       COMPLETED: SUCCEEDED
+      NOOP: SKIPPED  # A job that ran no step is stored as COMPLETED too.
       FAILED: FAILED
       UNKNOWN: INCONCLUSIVE
   message: [after.exit_message, after.EXIT_MESSAGE]

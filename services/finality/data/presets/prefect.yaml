@@ -23,13 +23,15 @@ spec:
       PAUSED/*: PAUSED
       CANCELLING/*: CANCELLING
       CANCELLED/*: CANCELLED
+      COMPLETED/RolledBack: FAILED  # The task ran, but its transaction has undone the work.
+      COMPLETED/Skipped: SKIPPED
       COMPLETED/*: SUCCEEDED
       FAILED/*: FAILED
       CRASHED/*: FAILED
   word: resource["prefect.state-name"]
   reason:
     from: resource["prefect.state-name"]
-    map: {TimedOut: TIMEOUT, Crashed: CRASHED, Failed: ERROR}
+    map: {TimedOut: TIMEOUT, Crashed: CRASHED, Failed: ERROR, RolledBack: ROLLED_BACK}
   message:
     cel: >-
       record.resource['prefect.state-type'] in ['FAILED', 'CRASHED', 'CANCELLED']

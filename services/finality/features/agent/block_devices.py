@@ -22,7 +22,8 @@ def traffic(counts: Mapping[str, int]) -> int:
     used = {device: count for device, count in counts.items() if count}
     passed_down: Counter[str] = Counter()
     for device, count in used.items() if len(used) > 1 else ():
-        waiting, seen = _disks_below(device), set()
+        waiting = _disks_below(device)
+        seen = set()
         while waiting:
             seen.add(lower := waiting.pop())
             if lower in used:
@@ -34,7 +35,8 @@ def traffic(counts: Mapping[str, int]) -> int:
 
 def _disks_below(device: str) -> set[str]:
     """The devices on which this one is built. Cgroups count the traffic of a partition under its whole disk."""
-    found, folder = set(), f"{_DEVICES}/{device}/slaves"
+    found = set()
+    folder = f"{_DEVICES}/{device}/slaves"
     with suppress(OSError):
         for name in os.listdir(folder):
             disk = f"{folder}/{name}/.." if os.path.exists(f"{folder}/{name}/partition") else f"{folder}/{name}"

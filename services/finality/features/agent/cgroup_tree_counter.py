@@ -20,7 +20,8 @@ class NestedCounter:
 
     def __init__(self, path: str, name: bytes, combine: Callable[[int, int], int]) -> None:
         self._top, _, self._file = path.rpartition("/")
-        self._name, self._combine = name, combine
+        self._name = name
+        self._combine = combine
         self._known: dict[str, int] = {}
         self._removed: Counter[str] = Counter()  # the final values of removed cgroups, by their parent
 

@@ -45,7 +45,9 @@ class ExecSocket:
     """
 
     def __init__(self, path: str, group: str, poller: select.epoll, handlers: Mapping[str, Handler]) -> None:
-        self._path, self._poller, self._handlers = path, poller, handlers
+        self._path = path
+        self._poller = poller
+        self._handlers = handlers
         self._callers: dict[int, _Caller] = {}
         self._listener = socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET | socket.SOCK_NONBLOCK)
         try:

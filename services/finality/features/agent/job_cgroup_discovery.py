@@ -34,7 +34,8 @@ class Discovery:
     """Searches for job cgroups below `top`. `parents` has the relative paths of the cgroups that contain jobs."""
 
     def __init__(self, top: Cgroup, pod_logs: Path) -> None:
-        self.top, self._pod_logs = top, pod_logs
+        self.top = top
+        self._pod_logs = pod_logs
         self.parents: dict[str, str] = {}  # The values are the directories that list their children.
 
     def find_parents(self) -> None:

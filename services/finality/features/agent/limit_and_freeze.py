@@ -27,8 +27,11 @@ class Guard:
     """
 
     def __init__(self, tree: OwnTree, settings: AgentSettings, record: Record, can_thaw: Callable[[], bool]) -> None:
-        self._tree, self._record, self._can_thaw = tree, record, can_thaw
-        self._advises, self._max_freeze_s = settings.guard == "advise", settings.max_freeze_s
+        self._tree = tree
+        self._record = record
+        self._can_thaw = can_thaw
+        self._advises = settings.guard == "advise"
+        self._max_freeze_s = settings.max_freeze_s
         self._short_since: float | None = None
         self._runner: WatchedJob | None = None  # The one job that may run although its priority class is frozen.
         self._is_overdue = False  # The runner has been frozen for the longest time allowed.
@@ -55,7 +58,8 @@ class Guard:
         policy = job.entry.policy
         if policy is None or job.is_over:
             return
-        wanted, before = replace(policy, hang_seconds=0), replace(job.applied, hang_seconds=0)
+        wanted = replace(policy, hang_seconds=0)
+        before = replace(job.applied, hang_seconds=0)
         job.applied = policy
         if wanted == before:
             return
@@ -100,13 +104,15 @@ class Guard:
         Frozen jobs keep their memory, so one runs if no more important job does, or if it has been frozen for too long.
         """
         if self._runner not in victims:
-            self._runner, self._is_overdue = None, False
+            self._runner = None
+            self._is_overdue = False
         if self._is_overdue or not victims:
             return self._runner
         if overdue := [
             job for job in victims if job.frozen_at is not None and now - job.frozen_at >= self._max_freeze_s
         ]:
-            self._runner, self._is_overdue = max(overdue, key=_memory_of), True
+            self._runner = max(overdue, key=_memory_of)
+            self._is_overdue = True
         elif sum(not job.is_over for job in jobs) > len(victims):
             self._runner = None
         else:

@@ -15,7 +15,8 @@ __all__ = ["Node"]
 
 _RESOURCES = ("cpu", "memory", "io")
 _DISTURBING = {"cpu": 0.5, "memory": 0.1, "io": 0.4}  # pressure, as the mean of a minute
-_STALLING, _CALM = 0.25, 0.05  # memory pressure, as the mean of two seconds
+_STALLING = 0.25  # memory pressure, as the mean of two seconds
+_CALM = 0.05  # memory pressure, as the mean of two seconds
 _CALM_S = 3.0
 _SAMPLES = 121  # one minute, at two a second
 
@@ -35,7 +36,10 @@ class Node:
     """
 
     def __init__(self, history: History, reserve: float, bounds: Sequence[Cgroup] = (), proc: str = "/proc") -> None:
-        self.history, self._reserve, self._bounds, self._proc = history, reserve, bounds, proc
+        self.history = history
+        self._reserve = reserve
+        self._bounds = bounds
+        self._proc = proc
         self._boot = (read(f"{proc}/sys/kernel/random/boot_id") or b"").decode().strip()
         self._samples: deque[_Sample] = deque(maxlen=_SAMPLES)
         self._memory_bytes: int | None = None
@@ -49,7 +53,8 @@ class Node:
         `now` is in monotonic seconds, and `wall` in Unix seconds.
         """
         content = read(f"{self._proc}/meminfo", 256)
-        total, available = field(content, b"MemTotal:"), field(content, b"MemAvailable:")
+        total = field(content, b"MemTotal:")
+        available = field(content, b"MemAvailable:")
         free = available / total if total and available is not None else None
         self._memory_bytes = total and total * 1024
         ticks = [int(word) for word in (read(f"{self._proc}/stat", 256) or b"").partition(b"\n")[0].split()[1:9]]
@@ -74,7 +79,8 @@ class Node:
 
     def report(self, name: str, wall: int) -> NodeReport:
         """The node's part of a report. CPU use and pressure are the means of the last 30 seconds."""
-        cores, load = os.cpu_count(), (read(f"{self._proc}/loadavg") or b"").split()
+        cores = os.cpu_count()
+        load = (read(f"{self._proc}/loadavg") or b"").split()
         stable_s, mean_s, disturbances = self.history.stability(wall)
         memory = self._samples[-1].memory
         return NodeReport(
@@ -117,7 +123,8 @@ class Node:
         A shortage ends only after three seconds with memory to spare, so that jobs are not frozen again at once.
         """
         shares = [share for share in (free, *map(self._free_in, self._bounds)) if share is not None]
-        least, stalled = min(shares, default=1.0), (self.pressure(4).memory or 0) if len(self._samples) > 4 else 0
+        least = min(shares, default=1.0)
+        stalled = (self.pressure(4).memory or 0) if len(self._samples) > 4 else 0
         if least < self._reserve:
             self.shortage = f"{least:.0%} is available, and the reserve is {self._reserve:.0%}"
         elif stalled >= _STALLING and least < 2 * self._reserve:  # With more, a job is only hitting its own limit.

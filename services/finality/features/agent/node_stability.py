@@ -36,7 +36,8 @@ class History(msgspec.Struct):
             self._end_period("the node restarted")
         elif self.seen and abs(now - self.seen) > _GAP_S:
             self._end_period("the agent was not running")
-        self.seen, self.boot = now, boot
+        self.seen = now
+        self.boot = boot
         if disturbance:
             self._end_period(disturbance)
         elif self.since is None:
@@ -67,4 +68,5 @@ class History(msgspec.Struct):
     def _end_period(self, cause: str) -> None:
         if self.since is not None:
             self.periods = [*self.periods, (self.since, self.seen)][-_MOST_PERIODS:]
-        self.since, self.disturbance = None, cause
+        self.since = None
+        self.disturbance = cause

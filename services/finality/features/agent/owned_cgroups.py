@@ -87,8 +87,10 @@ class OwnTree:
 
     def limit(self, name: str, policy: JobPolicy) -> list[str]:
         """Set the weight, quota and cores, and return what the kernel refused. The default policy removes them."""
-        cgroup, weight = self.cgroup(name), _WEIGHTS[policy.priority]
-        is_v1, quota = "cpu" in cgroup.folders, policy.cpu_percent * _PERIOD_US // 100
+        cgroup = self.cgroup(name)
+        weight = _WEIGHTS[policy.priority]
+        is_v1 = "cpu" in cgroup.folders
+        quota = policy.cpu_percent * _PERIOD_US // 100
         allowed = cores_in(self.top.read("cpuset", "cpuset.cpus", "cpuset.cpus.effective"))
         is_set = {
             "CPU weight": write(

@@ -22,7 +22,9 @@ __all__ = ["MAX_ENDED", "Entry", "Outbox"]
 MAX_ENDED = 1_000  # jobs whose reports are unsent
 _MOST_WITH_DECISIONS = 20  # in one request, because the API stores each one separately
 _MOST_SCRIPTS = 1_000
-_REFRESH_S, _UNKNOWN_S, _KEPT_S = 60.0, 3_600.0, 86_400.0
+_REFRESH_S = 60.0
+_UNKNOWN_S = 3_600.0
+_KEPT_S = 86_400.0
 
 
 class Entry(msgspec.Struct, eq=False):
@@ -54,12 +56,15 @@ class Entry(msgspec.Struct, eq=False):
     def set_metrics(self, metrics: dict[str, str], wall: float) -> None:
         """Replace the job's usage metrics with newer ones, and mark the report as due."""
         self.metrics, self.number = metrics, max(self.number + 1, int(wall * 1000))
-        self.changes, self.due = self.changes + 1, 0.0
+        self.changes = self.changes + 1
+        self.due = 0.0
 
     def add_decision(self, decision: Intervention) -> None:
         """Add an intervention to the job's report, and mark the report as due."""
-        self.decisions, self.has_new_decisions = (*self.decisions, decision)[-MAX_DECISIONS:], True
-        self.changes, self.due = self.changes + 1, 0.0
+        self.decisions = (*self.decisions, decision)[-MAX_DECISIONS:]
+        self.has_new_decisions = True
+        self.changes = self.changes + 1
+        self.due = 0.0
 
 
 class Outbox:
@@ -91,7 +96,8 @@ class Outbox:
         self.watched.discard(entry)
         if entry.changes == entry.sent and (entry.key or not entry.script):
             return
-        entry.gone_at, entry.due = entry.gone_at or wall, 0.0
+        entry.gone_at = entry.gone_at or wall
+        entry.due = 0.0
         self.ended[entry] = None
         if len(self.ended) > MAX_ENDED:
             oldest = next(iter(self.ended))

@@ -35,8 +35,11 @@ from finality.runtime.service_log import SERVICE_LOG
 __all__ = ["Agent"]
 
 _TICK_S = 0.5
-_SAMPLE_TICKS, _SAVE_TICKS = 10, 120
-_REPORT_S, _LONGEST_PAUSE_S, _FAREWELL_S = 30.0, 10.0, 3.0
+_SAMPLE_TICKS = 10
+_SAVE_TICKS = 120
+_REPORT_S = 30.0
+_LONGEST_PAUSE_S = 10.0
+_FAREWELL_S = 3.0
 _UNDONE_BY: dict[Action, Action] = {"freeze": "thaw", "limit": "release"}
 
 
@@ -47,15 +50,19 @@ class Agent:
     """
 
     def __init__(self, settings: AgentSettings) -> None:
-        self._settings, self._link, self._outbox = settings, ApiLink(settings.url, settings.token), Outbox()
+        self._settings = settings
+        self._link = ApiLink(settings.url, settings.token)
+        self._outbox = Outbox()
         self.trouble = "the API has not answered yet"
         self._interventions: Counter[str] = Counter()
-        self._ticks, self._pause_s = 0, 0.0
+        self._ticks = 0
+        self._pause_s = 0.0
         self._tick_at = self._report_at = self._paused_until = 0.0
         self._reported_short = self._has_news = False
         self._guard: Guard | None = None
         self._socket: ExecSocket | None = None
-        root, parts = root_cgroup(settings.cgroup_fs), settings.cgroup.strip("/").split("/")
+        root = root_cgroup(settings.cgroup_fs)
+        parts = settings.cgroup.strip("/").split("/")
         self._root = root
         self._tree = OwnTree(root, settings.cgroup, pins=settings.guard == "on")
         with ExitStack() as self._opened:
@@ -88,7 +95,8 @@ class Agent:
 
     def figures(self) -> list[Figure]:
         """The metrics. Another thread calls this."""
-        jobs, pressure = self._jobs.all(), self._node.pressure(20)
+        jobs = self._jobs.all()
+        pressure = self._node.pressure(20)
         kinds = Counter(job.entry.reference.kind for job in jobs)
         shares = {"cpu": pressure.cpu, "memory": pressure.memory, "io": pressure.io}
         return [
@@ -120,7 +128,8 @@ class Agent:
             if self._guard is not None:
                 for job in self._jobs.own.values():
                     self._guard.release(job, "The agent has stopped.", time.monotonic())
-            self._node.shortage, self._report_at = "", 0.0
+            self._node.shortage = ""
+            self._report_at = 0.0
             deadline = time.monotonic() + _FAREWELL_S
             while time.monotonic() < deadline:
                 self._paused_until = 0.0
@@ -143,7 +152,8 @@ class Agent:
 
     def _take_over(self, state: State) -> None:
         """Undo the limits that an earlier agent left behind, resume watching its jobs, and accept new ones."""
-        settings, tree = self._settings, self._tree
+        settings = self._settings
+        tree = self._tree
         tree.prepare()
         held = lock(tree.top.main)
         for undo in (lambda: os.close(held), tree.clean_up, tree.undo):
@@ -211,7 +221,9 @@ class Agent:
                     self._report_at = 0.0
         if self._link.is_busy or now < self._paused_until:
             return
-        jobs, state, settings = self._outbox.take_due(time.time()), None, self._settings
+        jobs = self._outbox.take_due(time.time())
+        state = None
+        settings = self._settings
         if now >= self._report_at or self._reported_short != bool(self._node.shortage):
             self._report_at, self._reported_short = now + _REPORT_S, bool(self._node.shortage)
             watched = self._jobs.all()
@@ -223,7 +235,8 @@ class Agent:
     def _join(self, name: str, pid: int) -> Mapping[str, object]:
         own = "/" + self._settings.cgroup.strip("/") + "/"
         listing = os.fsdecode(read(f"/proc/{pid}/cgroup") or b"")
-        paths, managed = [line.split(":", 2)[-1] for line in listing.splitlines()], managed_path(listing)
+        paths = [line.split(":", 2)[-1] for line in listing.splitlines()]
+        managed = managed_path(listing)
         if any(path.startswith(own) or is_foreign_job(path) for path in paths) or any(
             job.unit is not None and not job.is_over and pid in job.unit.members(job.cgroup)
             for job in self._jobs.in_unit(managed)

@@ -35,7 +35,8 @@ class State(msgspec.Struct):
 
 def lock(folder: str | Path) -> int:
     """Lock a folder, and return the descriptor. Raises `UsageError` if another agent keeps it locked."""
-    descriptor, deadline = os.open(folder, os.O_RDONLY), time.monotonic() + _WAIT_S
+    descriptor = os.open(folder, os.O_RDONLY)
+    deadline = time.monotonic() + _WAIT_S
     while True:
         try:
             fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)

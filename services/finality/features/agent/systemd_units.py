@@ -63,7 +63,8 @@ def run_in(path: str, cgroup: Cgroup, pid: int) -> UnitRun | None:
     """Return a `UnitRun` for a new command, or None if the unit's cgroup has a process that is not the command's
     ancestor.
     """
-    others, line = {one for one in cgroup.members() if process_of(one)}, []
+    others = {one for one in cgroup.members() if process_of(one)}
+    line = []
     while pid in others and (found := process_of(pid)) is not None:
         others.remove(pid)
         line.append((pid, found.born))

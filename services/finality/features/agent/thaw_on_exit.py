@@ -25,7 +25,8 @@ class ThawOnExit:
 
     def __init__(self, top: Cgroup, lock: int) -> None:
         folders = [top.folders.get(role, "") for role in (V2, "freezer")]
-        self._command, self._lock = ["/bin/sh", "-c", _SCRIPT, "finality-thaw", *folders], lock
+        self._command = ["/bin/sh", "-c", _SCRIPT, "finality-thaw", *folders]
+        self._lock = lock
         self._process: subprocess.Popen[bytes] | None = None
 
     def ensure(self) -> bool:

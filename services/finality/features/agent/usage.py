@@ -16,7 +16,8 @@ _IO = {  # The patterns of version 1 and version 2, which find a device and its 
     "read_bytes": (re.compile(rb"(\d+:\d+) Read (\d+)"), re.compile(rb"(\d+:\d+) rbytes=(\d+)")),
     "written_bytes": (re.compile(rb"(\d+:\d+) Write (\d+)"), re.compile(rb"(\d+:\d+) rbytes=\d+ wbytes=(\d+)")),
 }
-_PEAK, _LEVELS = "peak_memory_bytes", ("memory_limit_bytes", "over_memory_limit")
+_PEAK = "peak_memory_bytes"
+_LEVELS = ("memory_limit_bytes", "over_memory_limit")
 _BUSY = 0.001  # Less than this share of a core is what the timers of a blocked runtime use.
 _MOST_PROCESSES = 64  # whose writes are read from /proc
 
@@ -32,7 +33,8 @@ class Usage:
     __slots__ = ("_cgroup", "_is_own", "_parts", "_written", "before", "values")
 
     def __init__(self, cgroup: Cgroup, is_own: bool) -> None:
-        self._cgroup, self._is_own = cgroup, is_own
+        self._cgroup = cgroup
+        self._is_own = is_own
         self._parts: dict[str, NestedCounter] = {}  # for counters that do not include descendants, by file
         self._written: int | None = None
         self.values: dict[str, float] = {}
@@ -56,7 +58,8 @@ class Usage:
 
         If no CPU time was used, only the CPU file is read.
         """
-        before, now = self.values.get("cpu_seconds"), self.cpu_seconds()
+        before = self.values.get("cpu_seconds")
+        now = self.cpu_seconds()
         if now is not None:
             self.values["cpu_seconds"] = max(now, before or 0)
         if is_final or now != before or now is None:
@@ -125,7 +128,8 @@ class Usage:
         Only anonymous and swapped memory counts, because the page cache fills any limit without harm.
         """
         cgroup = self._cgroup
-        hard, soft = cgroup.memory_limit(), number(cgroup.read("memory", "memory.soft_limit_in_bytes", "memory.high"))
+        hard = cgroup.memory_limit()
+        soft = number(cgroup.read("memory", "memory.soft_limit_in_bytes", "memory.high"))
         limit = min(filter(None, (hard, soft)), default=None)
         if limit is None:
             return

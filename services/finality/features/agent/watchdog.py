@@ -21,7 +21,10 @@ class Watchdog:
     """
 
     def __init__(self, tree: OwnTree, grace_s: float, record: Record, sample: Callable[[WatchedJob], None]) -> None:
-        self._tree, self._grace_s, self._record, self._sample = tree, grace_s, record, sample
+        self._tree = tree
+        self._grace_s = grace_s
+        self._record = record
+        self._sample = sample
 
     def check(self, job: WatchedJob, now: float) -> None:
         """Warn about, terminate or kill an idle job when the next step is due. The caller skips frozen jobs."""
@@ -45,7 +48,8 @@ class Watchdog:
             job.warned_at = now
             self._record(job, "warn", reason, False)
         else:
-            job.terminated_at, job.hung = now, reason
+            job.terminated_at = now
+            job.hung = reason
             self._signal(job, signal.SIGTERM)
             self._signal(job, signal.SIGCONT)  # A stopped process handles SIGTERM only once it continues.
             self._record(job, "terminate", reason, False)

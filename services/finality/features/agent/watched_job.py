@@ -34,7 +34,10 @@ class WatchedJob:
     """
 
     def __init__(self, name: str, cgroup: Cgroup, entry: Entry, is_own: bool, now: float) -> None:
-        self.name, self.cgroup, self.entry, self.is_own = name, cgroup, entry, is_own
+        self.name = name
+        self.cgroup = cgroup
+        self.entry = entry
+        self.is_own = is_own
         self.usage = Usage(cgroup, is_own)
         self.unit: UnitRun | None = None
         self.cgroup_id = 0

@@ -37,7 +37,11 @@ class WatchedJobs:
     def __init__(
         self, tree: OwnTree, discovery: Discovery, outbox: Outbox, probe: WriteProbe | None, poller: select.epoll
     ) -> None:
-        self._tree, self._discovery, self._outbox, self._probe, self._poller = tree, discovery, outbox, probe, poller
+        self._tree = tree
+        self._discovery = discovery
+        self._outbox = outbox
+        self._probe = probe
+        self._poller = poller
         self.own: dict[str, WatchedJob] = {}
         self.foreign: dict[str, WatchedJob] = {}
         self.totals: Counter[str] = Counter(oom_kills=0, write_errors=0)
@@ -89,7 +93,8 @@ class WatchedJobs:
             unit.before = job.usage.before
         job.unit, job.usage.before = unit, unit.before
         if self._probe is not None and (ident := _id_of(cgroup)) and self._probe.watch_one(ident):
-            job.cgroup_id, job.is_probed_fully = ident, is_new
+            job.cgroup_id = ident
+            job.is_probed_fully = is_new
         return job
 
     def in_unit(self, path: str) -> list[WatchedJob]:
@@ -120,7 +125,8 @@ class WatchedJobs:
 
     def sample_all(self) -> None:
         """Sample every job, and notice those that have ended."""
-        counts, now = self._counts(), time.monotonic()
+        counts = self._counts()
+        now = time.monotonic()
         self._rounds += 1
         for job in self.all():
             if not job.is_own:
@@ -241,7 +247,8 @@ class WatchedJobs:
         for job in self.all() if self._probe.is_full else ():
             if job.unit is not None:
                 self._probe.forget_one(job.cgroup_id)
-            job.is_probed_fully, job.cgroup_id = False, 0
+            job.is_probed_fully = False
+            job.cgroup_id = 0
         return counts
 
     def _sample(
@@ -249,7 +256,8 @@ class WatchedJobs:
     ) -> bool:
         if job.is_over or (job.unit is not None and not job.unit.is_running()):
             return False
-        kills, errors = job.usage.values.get("oom_kills", 0), job.write_errors
+        kills = job.usage.values.get("oom_kills", 0)
+        errors = job.write_errors
         has_run = job.sample(now, counts.get(job.cgroup_id, {}), is_final)
         self.totals["oom_kills"] += int(job.usage.values.get("oom_kills", 0) - kills)
         self.totals["write_errors"] += job.write_errors - errors

@@ -15,15 +15,16 @@ from collections import abc
 from collections.abc import Mapping
 from functools import lru_cache
 from hashlib import sha256
-from typing import Literal
+from typing import Any, Literal
 
 import msgspec
 
 from finality.core.error_line import error_line
 from finality.core.note_collections import Collection, Expiry
+from finality.features.alerts import earlier_releases
 from finality.features.alerts.problem import ENDINGS, NOTICES, Problem
 from finality.features.alerts.run_description import excerpt, join_clauses, one_line
-from finality.features.alerts.time_format import readable_times
+from finality.features.alerts.time_format import Wording, written
 from finality.features.alerts.unmet_requirement_text import unmet_in_words
 from finality.features.series.profile import NO_PROFILE, Profile, combined, with_texts_of
 
@@ -54,6 +55,7 @@ _ITEMS = 5  # unmet requirements shown per job
 _LONGEST = 60  # characters shown per value
 _NAME, _TEXT = 120, 300
 _LINK = re.compile(r"https?://[!#-;=?-\[\]-_a-z~]{1,1016}")  # nothing that could end a link in a chat message
+_FOR_PEOPLE = ("zone", "gist", "downstream", "wordings")
 UNFINISHED = "had not finished"  # describes an upstream run that is still open
 ANY_CONTRACT = "*"  # of a summary; no contract can have this name
 
@@ -63,6 +65,11 @@ class BrokenJob(msgspec.Struct, frozen=True, omit_defaults=True):
 
     `owed` and `got` hold the expected and actual values of up to five unmet requirements, and `lacks` counts all of
     them.
+
+    The texts have their times in UTC. `wordings` has the parts of each text with a time, by the name of its field, and
+    `zone` is the zone in which people read it. `gist` is `text` without what a message says elsewhere: the contracts
+    in `downstream`, the lead-in of a probe's response, or the expiry of an approval. Earlier releases stored none of
+    these four fields.
     """
 
     job: str
@@ -82,11 +89,32 @@ class BrokenJob(msgspec.Struct, frozen=True, omit_defaults=True):
     miss: str = ""
     host: str = ""
     instance: str = ""
+    zone: str = ""
+    gist: str = ""
+    downstream: str = ""
+    wordings: dict[str, Wording] = {}
+
+    def in_own_zone(self) -> BrokenJob:
+        """Return the job with the times of its texts in the zone of its schedule."""
+        texts = {field: _cut(written(wording, self.zone), _TEXT) for field, wording in self.wordings.items()}
+        return msgspec.structs.replace(self, **texts) if texts else self
+
+    @property
+    def fields(self) -> dict[str, Any]:
+        """The fields that programs get."""
+        return {name: value for name, value in msgspec.to_builtins(self).items() if name not in _FOR_PEOPLE}
 
     @property
     def is_slot(self) -> bool:
-        """Whether the job is a scheduled run that never started. Records of earlier releases have no `state`."""
-        return self.state == "missed" or self.what.endswith(" UTC")
+        """Whether the job is a scheduled run that never started."""
+        return self.state == "missed" or (not self.zone and earlier_releases.is_missed_slot(self.what))
+
+    @property
+    def gist_and_downstream(self) -> tuple[str, str]:
+        """The two parts of `text` that messages show separately. `gist` is stored only if it differs from `text`."""
+        if not self.zone:
+            return earlier_releases.parts_of_text(self.text)
+        return self.gist or ("" if self.downstream else self.text), self.downstream
 
     @property
     def error(self) -> str:
@@ -425,8 +453,6 @@ def _newest(row: BrokenJob) -> tuple[int, int, str]:
 
 def described(problem: Problem) -> BrokenJob:
     """Convert a problem to a `BrokenJob`, whose texts are shortened for display."""
-    if problem.cause == "NOT_JUDGED":
-        problem = problem._replace(text=readable_times(problem.text), message=readable_times(problem.message))
     kept = sorted(problem.owed, key=lambda name: name not in ("phase", "deadline"))[:_ITEMS]
     names = [name for name in problem.owed if name in kept]
     return BrokenJob(
@@ -447,7 +473,15 @@ def described(problem: Problem) -> BrokenJob:
         _cut(problem.miss, _TEXT),
         _cut(problem.host, _NAME),
         _cut(problem.instance, _NAME),
+        problem.zone,
+        _cut(problem.gist, _TEXT),
+        _cut(problem.downstream, _TEXT),
+        {field: _cut_parts(wording) for field, wording in problem.wordings.items()},
     )
+
+
+def _cut_parts(wording: Wording) -> Wording:
+    return tuple(_cut(part, _TEXT) if isinstance(part, str) else part for part in wording)
 
 
 def _cut(text: str, most: int = _LONGEST) -> str:

@@ -16,14 +16,17 @@ __all__ = ["audience_of"]
 _CAUSE = "VIOLATED"  # Both a failed run and one that never started have this cause.
 
 
-def audience_of(receivers: Mapping[str, ReceiverOptions], routing: Routing) -> list[str]:
+def audience_of(
+    receivers: Mapping[str, ReceiverOptions], routing: Routing, *, follows_routes: bool = True
+) -> list[str]:
     """Return the receivers and the allowed destinations that a failed or missing run would be sent to.
 
     Silences and delivery errors are not considered, because they are temporary and are shown elsewhere.
     """
     tenant, contract, profile, labels, destinations = routing
     name = contract.name if contract else BUILT_IN
-    route = _route(contract, labels, [one for one, options in receivers.items() if not options.has_only_destinations])
+    known = [one for one, options in receivers.items() if not options.has_only_destinations]
+    route = _route(contract, labels, known) if follows_routes else set()
     matching = [
         one for one, options in receivers.items() if not mismatch(one, options, tenant, name, _CAUSE, route, profile)
     ]

@@ -7,11 +7,12 @@ one receiver share its sender, and with it the rate limit and the backoff.
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 
-from finality.features.alerts.alert_state import DeliveryState, StoredAlert
+from finality.features.alerts.alert_state import StoredAlert
 from finality.features.alerts.http_post import Answer
 from finality.features.alerts.outbox.state_machine import Outbox
+from finality.features.alerts.outbox.team_destinations import NO_CHOICES
 from finality.features.alerts.receiver_delivery import Line, ReceiverHealth
 from finality.features.alerts.receivers.slack_bot import TOKEN_ERRORS
 from finality.features.series.destinations import is_destination, receiver_for
@@ -20,18 +21,30 @@ from finality.options import ReceiverOptions
 __all__ = ["DestinationLines"]
 
 _Key = tuple[str, str]  # a tenant and a destination
+_MAX_PROBLEMS = 3  # for each tenant, so that it cannot flood the operators
 
 
 class DestinationLines:
     """Keeps one delivery queue (`Line`) for each team destination, such as a Slack channel or an email address.
 
-    `connect` creates a queue from the names of a receiver, a tenant and a destination.
+    `connect` creates a queue from the names of a receiver, a tenant and a destination. `last_test` returns when a
+    tenant's destination last accepted a test message, in ms UTC, or 0.
+
+    A destination is among the `problems` from its first failure until it accepts an alert or a test, or is not used.
     """
 
-    def __init__(self, receivers: Mapping[str, ReceiverOptions], connect: Callable[[str, str, str], Line]) -> None:
-        self.problems: list[ReceiverHealth] = []  # Each tenant has at most one, so that it cannot flood the operators.
+    def __init__(
+        self,
+        receivers: Mapping[str, ReceiverOptions],
+        connect: Callable[[str, str, str], Line],
+        last_test: Callable[[str, str], int],
+    ) -> None:
+        self.problems: list[ReceiverHealth] = []
         self._receivers = receivers
         self._connect = connect
+        self._last_test = last_test
+        self._choices = NO_CHOICES
+        self._used: set[_Key] = set()  # the destinations of those choices
         self._lines: dict[_Key, Line] = {}
         self._last_success: dict[str, int] = {}  # by receiver, in ms UTC
 
@@ -49,12 +62,19 @@ class DestinationLines:
             wanted = outbox.backlogs.get(ident, ()) if alert.has_misses else outbox.choices.of_condition(alert)
             for name in filter(is_destination, (*wanted, *alert.told)):
                 grouped[alert.tenant, name][ident] = alert
-        for key in [key for key, line in self._lines.items() if key not in grouped and not line.is_sending]:
-            self._lines.pop(key).close()
+        if outbox.choices is not self._choices:
+            self._choices = outbox.choices
+            self._used = {(one.tenant, name) for one in self._choices.choices.values() for name in one.destinations}
+        for key, line in list(self._lines.items()):
+            if line.health.fault and 0 < line.health.failing_since < (tested := self._last_test(*key)):
+                line.health = ReceiverHealth(line.name, tested)
+            if key not in grouped and not line.is_sending and not (line.health.fault and key in self._used):
+                self._lines.pop(key).close()
         for key in sorted(grouped.keys() - self._lines.keys()):
             if receiver := receiver_for(self._receivers, *key):
                 self._lines[key] = self._connect(receiver, *key)
-        self.problems = self._problems(outbox, grouped)
+                self._lines[key].health = _stored_health(key[1], grouped[key].values(), self._last_test(*key))
+        self.problems = self._problems(grouped.keys() - self._lines.keys())
         return [(line, grouped.get(key, {})) for key, line in self._lines.items()]
 
     def count_results(self, own_lines: Mapping[str, Line]) -> None:
@@ -98,27 +118,28 @@ class DestinationLines:
     def _has_lists(self) -> bool:
         return any(receiver.allow for receiver in self._receivers.values())
 
-    def _problems(self, outbox: Outbox, grouped: Mapping[_Key, Mapping[str, StoredAlert]]) -> list[ReceiverHealth]:
-        found: dict[str, ReceiverHealth] = {}
-        for (tenant, name), alerts in grouped.items():
-            line = self._lines.get((tenant, name))
-            for ident, alert in alerts.items():
-                fault = alert.faults.get(name, "") if line else "no receiver allows it for this tenant"
-                has_recovered = line is not None and line.health.last_success and not line.health.fault
-                is_affected = fault and alert.is_open and not has_recovered and tenant not in found
-                if is_affected and name in outbox.destinations_of(ident):
-                    since = _failing_since(line, alert.told.get(name))
-                    found[tenant] = ReceiverHealth(f"{name} of tenant {tenant}", 0, since, fault, tenant=tenant)
-        return list(found.values())
+    def _problems(self, forbidden: set[_Key]) -> list[ReceiverHealth]:
+        """Return each tenant's oldest problems. A newer one must not displace them, or their alerts would end."""
+        failing = {key: line.health for key, line in self._lines.items() if line.health.fault}
+        failing |= {key: ReceiverHealth(key[1], fault="no receiver allows it for this tenant") for key in forbidden}
+        found: dict[str, list[ReceiverHealth]] = defaultdict(list)
+        for tenant, name in sorted(failing.keys() & self._used, key=lambda key: (failing[key].failing_since, key)):
+            found[tenant].append(failing[tenant, name]._replace(name=f"{name} of tenant {tenant}", tenant=tenant))
+        return [health for own in found.values() for health in own[:_MAX_PROBLEMS]]
 
 
 def _affects_all_destinations(failure: Answer) -> bool:
-    """Whether a retried failure is about the server or the login. SMTP retries a code from 500 on only for that."""
-    return failure.status == 0 or failure.status >= 500 or failure.text in TOKEN_ERRORS
+    """Whether a retried failure is about the server or the login. A mail policy may concern only one address."""
+    return failure.status == 0 or (failure.status >= 500 and not failure.deferred) or failure.text in TOKEN_ERRORS
 
 
-def _failing_since(line: Line | None, told: DeliveryState | None) -> int:
-    """Return when delivery to a destination first failed, or 0 if unknown. The alert may be far older than that."""
-    if line is None:
-        return 0
-    return line.health.failing_since or (told.at if told is not None and told.how == "refused" else 0)
+def _stored_health(name: str, alerts: Iterable[StoredAlert], last_test: int) -> ReceiverHealth:
+    """Restore a destination's failure from its alerts. A request that never arrived has left no time in them."""
+    results = [(alert.told.get(name), alert.faults.get(name, ""), alert.broke) for alert in alerts]
+    accepted = max([last_test, *(told.at for told, fault, _ in results if told and told.how == "taken" and not fault)])
+    failures = [
+        (told.at if told else 0, fault)
+        for told, fault, broke in results
+        if fault and (told.at if told else broke) >= accepted
+    ]
+    return ReceiverHealth(name, 0, min(failures)[0], max(failures)[1]) if failures else ReceiverHealth(name)

@@ -30,7 +30,7 @@ _State = Literal[
 class Notification(msgspec.Struct, kw_only=True):
     """The notification state of a miss for one receiver, or for all if `receiver` is empty.
 
-    `alert` and `silence` are IDs.
+    `alert` and `silence` are IDs. `fault` is the receiver's response to the alert's last request, if that has failed.
     """
 
     receiver: str = ""
@@ -39,6 +39,7 @@ class Notification(msgspec.Struct, kw_only=True):
     alert: str = ""
     silence: str = ""
     text: str
+    fault: str = ""
 
 
 class JobNotifications(msgspec.Struct):
@@ -89,10 +90,10 @@ def _unrecorded(run: Run, is_processed: bool, max_age: str) -> Notification:
         reason = f"it was imported as history, or had ended more than {max_age} before it arrived"
         return Notification(state="history", text=f"No one was notified, because {reason}.")
     if not is_processed:
-        text = "The validator has not processed it yet. If that lasts, run 'finality site status'."
+        text = "Finality has not processed it yet. If that lasts, run 'finality site status'."
         return Notification(state="pending", text=text)
     reasons = f"predates the validator, has been over for 7 days, or exceeded the tenant's {MAX_MISSES:,} receipts"
-    return Notification(state="unknown", text=f"No receipt is stored. The miss {reasons}.")
+    return Notification(state="unknown", text=f"No receipt is stored. The run {reasons}.")
 
 
 def _receipt(name: str, receipt: Receipt, miss: Miss, notes: Notes, now: int) -> Notification:
@@ -104,12 +105,13 @@ def _receipt(name: str, receipt: Receipt, miss: Miss, notes: Notes, now: int) ->
         "sent": f"It was notified at {moment(at)}.",
         "merged": f"The miss is part of alert {detail}, which this receiver {knows}.",
         "silenced": f"Silence {detail} held it back" + (f" ({silence.owner}: {silence.reason})." if silence else "."),
-        "below_threshold": f"The contract alerts only after {miss.below} misses in a row.",
+        "below_threshold": f"The contract alerts only after {miss.below} unsuccessful runs in a row.",
         "failed": f"It was not notified: {detail}.",
     }
     text = texts[state] + " The next update will name it." * (state == "merged" and not at)
-    if alert is not None and receipt.reaches and name in alert.faults:
-        text += f" The alert's last request gave: {alert.faults[name]}"
+    fault = alert.faults.get(name, "") if alert is not None and receipt.reaches else ""
+    if fault:
+        text += f" The alert's last request gave: {fault}"
     ident = detail if state in ("sent", "merged") else alert.id if alert else ""
     ids = {"alert": ident, "silence": detail if state == "silenced" else ""}
-    return Notification(receiver=name, state=state, at=iso(at) if at else "", text=text, **ids)
+    return Notification(receiver=name, state=state, at=iso(at) if at else "", text=text, fault=fault, **ids)

@@ -12,14 +12,16 @@ from collections.abc import Callable, Mapping
 from typing import NamedTuple
 from urllib.parse import unquote, urlsplit
 
+from finality.core.errors import UsageError
 from finality.options import AlertOptions
 from finality.outbound.http_messages import PossiblySent, Request, RequestFailed
 from finality.outbound.proxy_and_tls import ENVIRONMENT, Route
 from finality.outbound.request import send
 from finality.plugins.registry import PLUGINS
 
-__all__ = ["Answer", "Post", "http_post", "receiver_route"]
+__all__ = ["APPRISE", "Answer", "Post", "http_post", "receiver_route"]
 
+APPRISE = "apprise:"  # The URL of a request through Apprise. The service's own URL is the request's secret.
 _READ = 500  # bytes of a response to read
 _READ_DOCUMENT = 200_000  # bytes to read of a response that is parsed
 _SHOWN = 120  # characters of a response to show
@@ -48,7 +50,7 @@ class Answer(NamedTuple):
     text: str
     arrived: bool = True
     after_s: float | None = None
-    deferred: tuple[str, ...] = ()  # An accepted email must be sent again for these recipients.
+    deferred: tuple[str, ...] = ()  # An email must be sent again for these recipients.
     rejected: tuple[str, ...] = ()
     posted: tuple[str, str] | None = None  # Slack identifies a message by its channel's ID and its `ts`.
 
@@ -59,8 +61,24 @@ class Answer(NamedTuple):
 
 
 def receiver_route(options: AlertOptions) -> Route:
-    """Return the proxy, CA file and URL allowlist for requests to receivers. Raises `UsageError` for a bad CA file."""
-    return Route(options.proxy, options.ca_file, options.targets or None).checked("alerts")
+    """Return the proxy, CA file and URL allowlist for requests to receivers.
+
+    Raises `UsageError` for a bad CA file, and for an Apprise receiver that cannot be used with them.
+    """
+    route = Route(options.proxy, options.ca_file, options.targets or None).checked("alerts")
+    for name, receiver in options.receivers.items():
+        if receiver.kind == "apprise":
+            _require_apprise(name, receiver.url, route)
+    return route
+
+
+def _require_apprise(name: str, url: str, route: Route) -> None:
+    try:
+        from finality.features.alerts.apprise_post import require_usable  # It needs an extra.
+
+        require_usable(url, route)
+    except UsageError as error:
+        raise UsageError(f"alerts.receivers.{name}: {error}") from None
 
 
 def http_post(post: Post, timeout_s: float, route: Route | None = None) -> Answer:
@@ -70,6 +88,11 @@ def http_post(post: Post, timeout_s: float, route: Route | None = None) -> Answe
         reply = PLUGINS.call(parts.netloc, "receiver", "send", alert=json.loads(post.body))
         text = _clean(f"plugin {parts.netloc}: {reply.text}", "") if reply.text else ""
         return Answer({"ok": 200, "rejected": 400}.get(reply.result, 0), text, reply.result not in ("retry", "skipped"))
+    if post.url == APPRISE:
+        from finality.features.alerts.apprise_post import apprise_post
+
+        result = apprise_post(post.secret, post.body, route or Route(ENVIRONMENT), timeout_s)
+        return Answer(result.status, _clean(result.text, post.secret), result.arrived, result.after_s)
     if parts.scheme in ("smtp", "smtps"):
         from finality.features.alerts.smtp_post import smtp_post  # Most sites send no email.
 

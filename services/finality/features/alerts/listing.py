@@ -22,6 +22,7 @@ from finality.features.alerts.outbox import grouping
 from finality.features.alerts.outbox.miss_records import CLOSINGS, MISSES, Miss
 from finality.features.alerts.outbox.miss_table import MissTable
 from finality.features.alerts.redacted import redacted_alert
+from finality.features.alerts.run_description import in_past_tense
 from finality.features.alerts.silences import SILENCES, Silence, silence_of_alert
 from finality.features.series.profile import Profile
 from finality.features.series.settings_lookup import Registry
@@ -120,7 +121,7 @@ def alert_row(row: Listed) -> dict[str, Any]:
     news = news_of(alert, alert.turn, True, "")._replace(affected=alert.affected, affected_count=alert.affected_count)
     if alert.is_summary and not news.number:  # A summary can stay open after its last series has left.
         news = news._replace(number=alert.affected_count or alert.most)
-    news = news.for_people()
+    news = news.led_by_failing_job()
     root = alert.root or next(iter(alert.worst), None)
     # A notice collects the slots of all contracts, and the one that opened it may have been settled since.
     slot = root.job if root and alert.cause == "NOT_JUDGED" else ""
@@ -159,10 +160,12 @@ def alert_row(row: Listed) -> dict[str, Any]:
 def _job_row(job: BrokenJob) -> dict[str, Any]:
     return {
         "attempts": None,
-        **msgspec.to_builtins(job),
+        **job.fields,
         "since": iso(job.since),
         "error": job.error,
         "miss": next(iter(job.unmet), ""),
+        **({"what_earlier": earlier} if (earlier := in_past_tense(job.what)) != job.what else {}),
+        **({"wordings": msgspec.to_builtins(job.wordings)} if job.wordings else {}),
     }
 
 

@@ -7,7 +7,6 @@ from textwrap import indent
 from finality.features.alerts.alert_state import BrokenJob
 from finality.features.alerts.notification import AlertNotification, brief_of
 from finality.features.alerts.problem import NOTICES
-from finality.features.alerts.time_format import moment
 
 __all__ = ["mail_text"]
 
@@ -16,9 +15,15 @@ def mail_text(news: AlertNotification) -> str:
     """The body of the email."""
     facts = news.change.lines if news.change else _lines([row for row in brief_of(news) if row[0] != "Also"])
     links = _lines([("Runbook", news.runbook), ("Open in Finality", news.link)])
-    runs = () if news.cause in NOTICES or news.mark else news.jobs
+    runs = () if news.cause in NOTICES or news.mark else _newest_first(news.jobs)
     paragraphs = [news.title, "\n".join([*facts, *links]), *(_run(news, job) for job in runs)]
     return "\n\n".join(filter(None, paragraphs))
+
+
+def _newest_first(jobs: tuple[BrokenJob, ...]) -> list[BrokenJob]:
+    """Put the runs of each series together, newest first. The series keep their order."""
+    names = [job.series or job.job for job in jobs]
+    return sorted(jobs, key=lambda job: (names.index(job.series or job.job), -job.since))
 
 
 def _run(news: AlertNotification, job: BrokenJob) -> str:
@@ -27,7 +32,7 @@ def _run(news: AlertNotification, job: BrokenJob) -> str:
     rows = [] if is_subject else [("Error", job.error), *(("Unmet", text) for text in job.unmet), *job.place]
     rows += [
         ("Note", "" if is_subject else job.text),
-        ("Time", moment(job.since)),
+        ("Time", news.time_of(job)),
         ("Attempt", str(job.attempts) if job.attempts and job.attempts > 1 else ""),
         ("Run", job.url),
         ("Key", job.job),

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 from urllib.parse import quote, urlencode
 
@@ -15,16 +15,32 @@ from finality.features.alerts.title import title_of
 from finality.features.series.profile import NO_PROFILE, Profile, with_texts_of
 from finality.site.audit.changes import Change
 
-__all__ = ["AlertNotification", "brief_of", "iso", "moment", "news_of", "text_of", "words_of"]
+__all__ = ["AlertNotification", "Bulletin", "brief_of", "iso", "moment", "news_of", "text_of", "words_of"]
 
 _SHOWN = {
     "DRIFT": {"owing": "true"},
     "AT_RISK": {"outcome": "OPEN"},
     "BUDGET": {"unmet": "true"},
 }  # the filters of the dashboard's job list for each cause
+_WARNINGS = ("UNPROVEN", "DRIFT", "AT_RISK", "BUDGET", "NOT_JUDGED", "APPROVAL")
+_RELAPSED = "The failed jobs are OK again for now. The alert stays open, and further failures may send no message."
 _LONGEST = 700
 _LISTED = 5
 _KEY = "/%-._~:@!$'()*+,;="  # characters of a job key that need no escaping in a URL
+
+
+class Bulletin(NamedTuple):
+    """The content of a message that is no alert, such as a weekly summary.
+
+    People get `title`, whose parts at odd positions are users' text, and up to twelve (label, text) `rows`. Programs
+    get an event of the type `type` with `data`. `path` is the page of the dashboard to link to, or "" for no link.
+    """
+
+    title: Sequence[str]
+    rows: Sequence[tuple[str, str]]
+    type: str
+    data: Mapping[str, object]
+    path: str = ""
 
 
 class AlertNotification(NamedTuple):
@@ -41,6 +57,7 @@ class AlertNotification(NamedTuple):
     - `part`: distinguishes summaries, and alerts that differ only in their route.
     - `top_cause`: see `top_causes.py`.
     - `change`: set if this is an entry of the audit trail instead of an alert.
+    - `bulletin`: set if this is another message that is no alert.
     """
 
     id: str
@@ -78,9 +95,29 @@ class AlertNotification(NamedTuple):
     former_root: str = ""  # The series of that root, once `for_people` has replaced it.
     failing_ms: int | None = None  # The time from the first miss to the last recovering run, if both are known.
     restored: int = 0  # See `StoredAlert`.
+    bulletin: Bulletin | None = None
+    shows_tenant: bool = True
+    is_local: bool = False  # Its times are in the zones of their schedules, and not in UTC.
+    has_recovered: bool = False  # It is open, but its jobs have recovered. Only people are told so.
+    has_relapsed: bool = False  # They had failed again after an earlier recovery, so it is not shown as recovered.
 
-    def for_people(self) -> AlertNotification:
-        """Return the notification for human readers, which leads with a job that is still failing.
+    def for_people(self, only_tenant: str = "") -> AlertNotification:
+        """Return the notification for human readers. `only_tenant` is the site's tenant, if it has no other."""
+        news = self.led_by_failing_job()
+        return news._replace(
+            root=news.root and news.root.in_own_zone(),
+            jobs=tuple(job.in_own_zone() for job in news.jobs),
+            shows_tenant=news.tenant != only_tenant,
+            is_local=True,
+            is_held=news.is_held or (news.has_recovered and not news.has_relapsed),
+        )
+
+    def time_of(self, job: BrokenJob) -> str:
+        """Return the date and time of a job's problem, as this notification's readers get it."""
+        return moment(job.since, job.zone if self.is_local else "")
+
+    def led_by_failing_job(self) -> AlertNotification:
+        """Return the notification with a job that is still failing in the place of a recovered root.
 
         Once the incident's root-cause job has recovered, people need the run that still fails, and its owner. Programs
         still get the root.
@@ -130,6 +167,11 @@ class AlertNotification(NamedTuple):
         return default if is_advisory else self.profile.severity or default
 
     @property
+    def is_severe(self) -> bool:
+        """Whether people should see it as an error, and not as a warning."""
+        return self.severity("warning" if self.cause in _WARNINGS else "error") in ("critical", "error")
+
+    @property
     def runbook(self) -> str:
         """The URL of the series' runbook if the notification describes a failure, and otherwise ""."""
         return self.profile.runbook if self.describes_failure else ""
@@ -157,6 +199,7 @@ class AlertNotification(NamedTuple):
             rows["Error budget"] = _listed(budgets, len(budgets))
             rows |= {"Owner": self.profile.owner, "Severity": self.severity(""), "About": self.profile.description}
         rows["Reason"] = self.dismissal
+        rows["Since then"] = _RELAPSED if self.has_relapsed and self.is_local else ""
         return [(label, text) for label, text in rows.items() if text]
 
     @property
@@ -180,7 +223,7 @@ class AlertNotification(NamedTuple):
 
         Receivers for programs use it, while their other fields still describe the root.
         """
-        return self.for_people().title
+        return self.led_by_failing_job().title
 
     @property
     def title_parts(self) -> list[str]:
@@ -193,6 +236,8 @@ class AlertNotification(NamedTuple):
         """The URL of the dashboard page for this alert, or "" if no dashboard URL is configured."""
         if self.mark:
             return self.base
+        if self.bulletin is not None:
+            return self.base and self.bulletin.path and self.base + self.bulletin.path
         if not self.base or self.cause == "SYSTEM":
             return self.base and f"{self.base}/sites"
         if self.cause == "APPROVAL" and self.root is not None:
@@ -256,6 +301,8 @@ def _listed(names: Sequence[str], count: int) -> str:
 def brief_of(news: AlertNotification) -> list[tuple[str, str]]:
     """Return the short (label, text) rows that follow the title in chat and email. The texts are user-supplied."""
     subject = news.subject
+    if news.bulletin is not None:
+        return list(news.bulletin.rows)
     if news.mark:
         return [("Note", "Someone has checked that alerts arrive here. You do not need to do anything.")]
     if subject is not None and news.cause == "NOT_JUDGED" and news.is_open:
@@ -278,8 +325,8 @@ def brief_of(news: AlertNotification) -> list[tuple[str, str]]:
         return [row for row in (*rows, *news.facts) if row[1]]
     rows += [("Error", subject.error)] if subject.error not in title else []
     rows += [("Unmet", clause) for clause in subject.unmet if clause not in title]
-    note, _, downstream = subject.text.partition("affects downstream: ")
-    rows += [("Note", note.removesuffix("; "))]
+    note, downstream = subject.gist_and_downstream
+    rows += [("Note", note)]
     rows += [("Also", _sentence(job) + _responsible(news, job)) for job in _other_jobs(news, subject)]
     facts = news.facts
     rows += [] if "Affects" in dict(facts) else [("Needed by", downstream)]

@@ -3,16 +3,16 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
+from finality.features.alerts.time_format import Wording, has_time, written
 from finality.features.series.profile import NO_PROFILE, Profile
 
-__all__ = ["CAUSES", "ENDINGS", "NOTICES", "PROBE_SAYS", "Problem"]
+__all__ = ["CAUSES", "ENDINGS", "NOTICES", "Problem"]
 
 ENDINGS = ("VIOLATED", "EXPIRED", "UNPROVEN")  # These outcomes resolve when later runs of the contract succeed.
 CAUSES = (*ENDINGS, "DRIFT", "PROBE", "AT_RISK", "BUDGET")  # The other causes resolve when their condition clears.
 NOTICES = ("SYSTEM", "APPROVAL", "NOT_JUDGED")  # The text of such a problem is its title.
-PROBE_SAYS = "its probe says: "  # The text of a PROBE problem starts with this.
 
 
 class Problem(NamedTuple):
@@ -63,3 +63,13 @@ class Problem(NamedTuple):
     miss: str = ""  # the value that missed, in words
     host: str = ""
     instance: str = ""  # its instance and `splitBy` labels
+    zone: str = "UTC"  # that of the contract's schedule
+    gist: str = ""  # See `BrokenJob` for this and the following fields.
+    downstream: str = ""
+    wordings: Mapping[str, Wording] = {}
+
+    def worded(self, **wordings: Wording) -> Problem:
+        """Return a copy with these text fields set in UTC. Their times are kept for readers in other zones."""
+        texts: dict[str, Any] = {field: written(wording) for field, wording in wordings.items()}
+        timed = {field: wording for field, wording in {**self.wordings, **wordings}.items() if has_time(wording)}
+        return self._replace(**texts, wordings=timed)

@@ -266,7 +266,7 @@ class _Sender:
 
 def _settings_hash(options: ReceiverOptions) -> str:
     """Hash a receiver's settings. Newer settings are left out, so that it matches what earlier releases stored."""
-    newer = ("sender", "recipients", "plugin", "owners", "labels", "allow")
+    newer = ("sender", "recipients", "plugin", "owners", "labels", "allow", "summary", "summary_zone")
     hashed = {name: value for name, value in msgspec.to_builtins(options).items() if name not in newer}
     return sha256(msgspec.json.encode(hashed)).hexdigest()
 

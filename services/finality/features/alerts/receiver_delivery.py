@@ -95,6 +95,7 @@ class Line:
         self.sent: Counter[str] = Counter()
         self.failure: Answer | None = None
         self.renewed = 0
+        self.only_tenant = ""  # Messages for people leave out this tenant, because the site has no other.
         self.channel = channel or (senders or Senders()).channel(name, options, kind, route, clock)
         self._options = options
         self._kind = kind
@@ -170,7 +171,7 @@ class Line:
             with self._failed.guard(alert.title):
                 news = self._news(alert, request.message, has_top_cause=len(batch) < _ANALYSED)
                 news = complete(request.ident, news, request.message)
-                news = news.for_people() if self._kind.rhythm.is_human else news
+                news = news.for_people(self.only_tenant) if self._kind.rhythm.is_human else news
                 batch.append((self._with_stray_request(request), news))
         self._requests = self._render(alerts, batch, now)
         return {one.ident for one in self._requests if self._mark_as_leaving(alerts[one.ident], one)}
@@ -190,7 +191,7 @@ class Line:
             if alert.is_open and told is not None and told.open and ident not in leaving:
                 with self._failed.guard(alert.title):
                     news = complete(ident, self._news(alert, told, has_top_cause=False))
-                    self._threads.follow(news.for_people(), now)
+                    self._threads.follow(news.for_people(self.only_tenant), now)
 
     def dispatch(self) -> None:
         """Send the prepared request, if there is one."""

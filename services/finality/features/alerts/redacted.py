@@ -39,4 +39,5 @@ def redacted_news(news: AlertNotification, notes: Notes, now: int) -> AlertNotif
 def _shown(job: BrokenJob, notes: Notes, now: int) -> BrokenJob:
     if REDACTIONS.get(notes, job.job, now * 10**6) is None:
         return job
-    return replace(job, message=job.message and REDACTED, url="", host="")
+    wordings = {field: wording for field, wording in job.wordings.items() if field != "message"}
+    return replace(job, message=job.message and REDACTED, url="", host="", wordings=wordings)

@@ -19,7 +19,7 @@ __all__ = ["last_rejection", "record_rejection", "rejection_hint"]
 _INTERVAL_NS = 60 * 10**9  # between two writes
 _EARLY_NS = 60 * 10**9  # A run may report this long before its slot.
 _KEY = "latest"
-_HINT = "Finality rejected reports without a valid token while this run was due, so check the job's token"
+_HINT = "Finality has rejected reports without a valid token and cannot tell whose they were, so check this job's token"
 
 
 class _Rejection(msgspec.Struct, frozen=True):
@@ -48,7 +48,10 @@ def record_rejection(notes: Notes, now: int) -> None:
 
 
 def rejection_hint(run: Run, expect: Expect | None, notes: Notes, now: int) -> str:
-    """Return a remark if `run` is a missed slot whose report may have been rejected, or ""."""
+    """Return a remark if `run` is a missed slot whose report may have been rejected, or "".
+
+    Neither the sender nor the exact time of a rejection is known, so the remark claims neither.
+    """
     if run.reason != "NEVER_BEGAN" or not (rejected_at := last_rejection(notes, now)):
         return ""
     # Any run since the previous one would have met a rolling schedule.

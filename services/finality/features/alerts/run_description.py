@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterable
 from contextlib import suppress
 
@@ -13,16 +12,20 @@ from finality.core.contracts.schedule_fields import FINISH_METRIC
 from finality.core.error_excerpt import end_with_error
 from finality.core.error_line import in_original_order, without_colours
 from finality.core.event import MAX_MESSAGE
-from finality.features.alerts.time_format import clock_time
-from finality.features.alerts.unmet_requirement_text import NO_ENDING, unmet_in_words
+from finality.features.alerts import earlier_releases
+from finality.features.alerts.time_format import Wording, to_second
+from finality.features.alerts.unmet_requirement_text import NO_ENDING, not_ended_by, unmet_wordings
+from finality.features.schedules.missed_slot_facts import MissedSlot, missed_slot_in
 from finality.index.runs import Run
 
 __all__ = [
     "as_clause",
     "excerpt",
     "host_of",
+    "in_past_tense",
     "instance_of",
     "join_clauses",
+    "missed_slot_of",
     "one_line",
     "state_of",
     "unmet_of",
@@ -30,10 +33,16 @@ __all__ = [
     "what_missed",
 ]
 
-_MISSED = re.compile(r"no run (\w+) by \d{4}-\d\d-\d\d.(\d\d:\d\d)")
-_INTERVAL = re.compile(r"although one is expected at least every (\w+)\.")
 _STATES = {"failed": "failed", "expired": "timed out", "overdue": "is overdue", "unproven": "is unproven"}
 _PHASES = {"FAILED": "failed", "SKIPPED": "was skipped", "CANCELLED": "was cancelled"}
+_PAST_TENSE = {
+    "is overdue": "was overdue",
+    "is unproven": "was unproven",
+    "is at risk": "was at risk",
+    "is paused and had not run": "was paused and had not run",
+    "is retired and had not run": "was retired and had not run",
+    "is not known to have run": "was not known to have run",
+}
 _HOST_LABELS = ("host", "hostname", "node")
 
 
@@ -46,20 +55,30 @@ def state_of(run: Run) -> str:
     return {"VIOLATED": "failed", "EXPIRED": "expired"}.get(run.miss, "unproven")
 
 
-def what_happened(run: Run) -> str:
+def missed_slot_of(run: Run) -> MissedSlot:
+    """Return what the placeholder of a missed slot has waited for."""
+    return missed_slot_in(run.metrics) or earlier_releases.missed_slot_of(run)
+
+
+def what_happened(run: Run) -> Wording:
     """Return a verb phrase for what happened to a failed or missed run, such as "timed out"."""
     if run.reason == "NEVER_BEGAN":
-        is_timed = run.slot and not _INTERVAL.search(run.message)
-        return f"missed its {clock_time(run.slot_ns, with_seconds=True)} slot" if is_timed else "missed its slot"
-    return _STATES[state_of(run)] if run.miss else _PHASES.get(run.phase, "failed")
+        is_timed = run.slot and not missed_slot_of(run).interval_ns
+        return ("missed its ", to_second("slot", run.slot_ns), " slot") if is_timed else ("missed its slot",)
+    return (_STATES[state_of(run)] if run.miss else _PHASES.get(run.phase, "failed"),)
 
 
-def what_missed(run: Run) -> str:
-    """Describe the run's most important unmet requirement, or return "" if the run has only reported a failure."""
+def in_past_tense(what: str) -> str:
+    """Return the verb phrase for a problem that is over."""
+    return _PAST_TENSE.get(what, what)
+
+
+def what_missed(run: Run) -> Wording:
+    """Describe the run's most important unmet requirement, or return () if the run has only reported a failure."""
     if run.reason == "NEVER_BEGAN":
-        return _missed_slot(run)
+        return _missed_slot(missed_slot_of(run))
     if run.is_repeating and run.miss and run.standing_failure is None and (run.is_overdue or run.attempt_history):
-        return f"a further attempt had not ended by {clock_time(run.ended or 0, with_seconds=True)}, its time limit"
+        return "a further attempt had not ended by ", to_second("limit", run.ended or 0), ", its time limit"
     expected = {item: run.expected.get(item, "") for item in run.delta}
     actual = {item: run.actual.get(item, "unknown") for item in run.delta}
     is_overtaken = bool(run.attempt_history) and run.standing_failure is not None
@@ -67,18 +86,18 @@ def what_missed(run: Run) -> str:
         expected.pop("phase", None)  # The attempt is over, whatever it reported last.
         actual.pop("phase", None)
     deadline_ns = _deadline_ns(run)
-    clause = next(iter(unmet_in_words(expected, actual, deadline_ns)), "")
-    if clause == NO_ENDING and deadline_ns and run.outcome == "EXPIRED":  # `finishBy` has no value before the end.
-        return f"had not ended by its {clock_time(deadline_ns, with_seconds=True)} deadline"
+    clause = next(iter(unmet_wordings(expected, actual, deadline_ns)), ())
+    if clause == (NO_ENDING,) and deadline_ns and run.outcome == "EXPIRED":  # `finishBy` has no value before the end.
+        return not_ended_by(deadline_ns)
     return clause
 
 
-def unmet_of(run: Run) -> list[str]:
+def unmet_of(run: Run) -> list[Wording]:
     """Describe each unmet requirement of a run. Return [] if it never started or its expected values are not loaded."""
     if not (run.delta and run.due and run.expected) or run.reason == "NEVER_BEGAN":
         return []
     expected = {item: run.expected.get(item, "") for item in run.delta}
-    others = unmet_in_words(expected, run.actual)[1:]
+    others = unmet_wordings(expected, run.actual)[1:]
     return [clause for clause in (what_missed(run), *others) if clause]
 
 
@@ -96,25 +115,20 @@ def instance_of(run: Run) -> str:
     return ", ".join([member.instance, *labels] if member.instance not in ("", "default") else labels)
 
 
-def _missed_slot(run: Run) -> str:
-    """Describe a missed slot.
-
-    The stored text has the time only to the minute, so the seconds come from the end time of the slot's placeholder.
-    """
-    found = _MISSED.match(run.word)
-    if found is None:
-        return "no run had started in time"
-    closed = int(run.end or 0)
-    by = clock_time(closed, with_seconds=True) if clock_time(closed).startswith(found[2]) else f"{found[2]} UTC"
-    clause = f"no run had {'started' if found[1] == 'began' else found[1]} by {by}"
-    if interval := _INTERVAL.search(run.message):
-        with suppress(ValueError):
-            return f"{clause}; the contract expects one every {exact_duration(parse_duration(interval[1]))}"
+def _missed_slot(slot: MissedSlot) -> Wording:
+    if not slot.closed_ns:
+        return ("no run had started in time",)
+    clause = (f"no run had {slot.awaited} by ", to_second("limit", slot.closed_ns))
+    if slot.interval_ns:
+        return *clause, f"; the contract expects one every {exact_duration(slot.interval_ns)}"
     return clause
 
 
 def _deadline_ns(run: Run) -> int:
-    """When the run had to end, or 0 if a further attempt has made that uncertain."""
+    """When the run had to end, or 0 if a further attempt has made that uncertain.
+
+    As in the state machine, the deadline of a scheduled run counts from its slot.
+    """
     if run.standing_failure is not None:
         return 0
     with suppress(ValueError, KeyError):
@@ -123,7 +137,7 @@ def _deadline_ns(run: Run) -> int:
         limit = parse_duration(run.expected["deadline"].removeprefix("<= "))
         if run.reported_end_ns is not None:
             return run.reported_end_ns - parse_duration(run.actual["deadline"]) + limit
-        begun = run.created_ns or run.start_ns
+        begun = run.slot_ns or min(filter(None, (run.created_ns, run.start_ns)), default=0)
         return begun + limit if begun and (run.attempts or 1) == 1 else 0
     return 0
 

@@ -45,6 +45,7 @@ from finality.features.alerts.redacted import redacted_news
 from finality.features.alerts.silences import Silence, silences_of
 from finality.features.alerts.slack_message_editor import MessageEditor
 from finality.features.alerts.slack_threads import Threads
+from finality.features.alerts.tenant_receivers import RECEIVER_TESTS
 from finality.features.series.destinations import DESTINATIONS
 from finality.features.series.settings_lookup import Registry
 from finality.runtime.failed_items import SetAside, report_item
@@ -92,6 +93,7 @@ class Alerting:
         Raises `UsageError` for an unusable key or CA file.
         """
         self.lock = RLock()
+        self.only_tenant = ""  # The site's tenant, if it is known to have no other.
         self._options = options
         self._followed = notes
         self._notes = notes.notes
@@ -111,7 +113,7 @@ class Alerting:
         }
         self._kinds = {name: kind_of(name, row) for name, row in self._keyed.items()}
         self._lines = [self._connect(name) for name in options.receivers]
-        self._destinations = DestinationLines(options.receivers, self._connect)
+        self._destinations = DestinationLines(options.receivers, self._connect, self._last_test)
         self._editors = [
             MessageEditor(name, options.receivers[name], kind, self._channel(name), self._notes)
             for name, kind in self._kinds.items()
@@ -282,7 +284,7 @@ class Alerting:
 
     @_locked
     def receivers(self) -> list[ReceiverHealth]:
-        """Return the delivery health of each receiver, and an entry for each tenant that has a failing destination."""
+        """Return the delivery health of each receiver, and entries for the teams' destinations that are failing."""
         own = [self._destinations.health_with(line.health)._replace(is_disabled=line.is_gone) for line in self._lines]
         return [*own, *self._destinations.problems]
 
@@ -385,6 +387,10 @@ class Alerting:
             threads=Threads(name, receiver, kind, self._notes) if isinstance(kind, SlackBot) else None,
         )
 
+    def _last_test(self, tenant: str, destination: str) -> int:
+        test = RECEIVER_TESTS.get(self._notes, f"{tenant}/{destination}", self._clock.wall_ns())
+        return test.at if test is not None and test.accepted else 0
+
     def _prepare(self, line: Line, outbox: Outbox, alerts: Mapping[str, StoredAlert], now: int) -> None:
         def is_dropped(ident: str) -> bool:
             return bool(line.channel.tenant) and line.name not in outbox.destinations_of(ident)
@@ -414,6 +420,7 @@ class Alerting:
             news = news._replace(is_held=outbox.has_recovered_for(ident, line.name))
             return redacted_news(news, self._notes, now)
 
+        line.only_tenant = self.only_tenant
         if self._is_time_to_follow(now):
             line.follow({ident: alert for ident, alert in alerts.items() if ident in outbox.refreshed}, now, current)
         outbox.changed |= line.prepare(alerts, now, backlog, handled, complete)

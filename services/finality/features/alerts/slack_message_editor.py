@@ -15,6 +15,7 @@ from finality.features.alerts.receivers.interface import Verdict
 from finality.features.alerts.receivers.slack_bot import SlackBot
 from finality.features.alerts.slack_threads import MESSAGES, LiveMessage
 from finality.features.redaction.records import REDACTIONS
+from finality.features.series.destinations import receiver_for
 from finality.options import ReceiverOptions
 from finality.runtime.service_log import SERVICE_LOG
 
@@ -76,7 +77,7 @@ class MessageEditor:
 
     def _needed(self, key: str, now: int) -> _Edit | None:
         before = MESSAGES.get(self._notes, key, now * 10**6)
-        if before is None or not self._may_edit(before) or self._failures.get(key, (0, 0))[1] > now:
+        if before is None or before.receiver != self._name or self._failures.get(key, (0, 0))[1] > now:
             return None
         after = replace(before, is_stale=False)
         hidden = [job for job in before.jobs if REDACTIONS.get(self._notes, job, now * 10**6)]
@@ -85,14 +86,16 @@ class MessageEditor:
             after = replace(after, card=before.without[hidden[0]], jobs=others, without={})
         elif hidden and before.redacted:
             after = replace(after, card=before.redacted, redacted=None, jobs=(), without={})
+        if not self._is_allowed(before):  # The channel gets no more news, but redacted text must not stay in it.
+            return None if after.card == before.card else _Edit(key, before, after)
         if before.is_open:
             known = ACKNOWLEDGEMENTS.get(self._notes, before.alert, now * 10**6)
             after = replace(after, acknowledged_by=known.owner if known and known.covers(before.opened) else "")
         return None if after == before else _Edit(key, before, after)
 
-    def _may_edit(self, message: LiveMessage) -> bool:
-        channels = (*self._options.recipients, *self._options.allow.get(message.tenant, ()))
-        return message.receiver == self._name and message.channel in channels
+    def _is_allowed(self, message: LiveMessage) -> bool:
+        is_destination = receiver_for({self._name: self._options}, message.tenant, message.channel)
+        return bool(is_destination) or message.channel in self._options.recipients
 
     def _record(self, edit: _Edit, answer: Answer, now: int) -> None:
         self._edit = None

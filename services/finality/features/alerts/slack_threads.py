@@ -1,5 +1,9 @@
 """Keeps one Slack message for each incident and channel, and posts later notifications in its thread.
 
+Slack notifies the channel of neither a reply nor an edit. Reminders and updates are therefore broadcast, since the
+outbox sends an update only for another series, another cause or a relapse. So is the ending after them, or the
+channel's last message would be a failure.
+
 The notes topic stores where each message is and what it should show, so another validator or site can continue.
 `slack_message_editor.py` edits the messages in Slack to match.
 """
@@ -16,6 +20,7 @@ from finality.core.note_collections import Collection, Expiry
 from finality.core.notes import Notes
 from finality.features.alerts.http_post import Answer, Post
 from finality.features.alerts.notification import AlertNotification
+from finality.features.alerts.receivers.interface import Verdict
 from finality.features.alerts.receivers.slack_bot import THREAD_ERRORS, SlackBot
 from finality.features.alerts.receivers.slack_card import Card, card_of
 from finality.features.alerts.redacted import redacted_news
@@ -49,6 +54,8 @@ class LiveMessage(msgspec.Struct, frozen=True, omit_defaults=True):
     gist: str = ""  # A hash that changes when the open incident needs another card.
     acknowledged_by: str = ""
     is_stale: bool = False  # The message in Slack is out of date.
+    is_ending_rejected: bool = False  # Slack then probably rejected the edit too.
+    has_broadcast: bool = False  # The channel shows one of its replies.
 
 
 MESSAGES = Collection(
@@ -91,9 +98,12 @@ class Threads:
         if known is None or not self._continues(known, news):
             self._outstanding = _Outstanding(key, head, None)
             return self._bot.message(head.card)
-        reply = self._message(news, now, shows_error=not news.is_good)
+        is_broadcast = news.is_open or known.has_broadcast
+        reply = self._message(news, now, shows_error=not news.is_good, is_broadcast=is_broadcast)
         is_shown = head.is_open and head.card == known.card and not known.is_stale
-        head = replace(head, channel_id=known.channel_id, ts=known.ts, is_stale=not is_shown)
+        head = replace(
+            head, channel_id=known.channel_id, ts=known.ts, is_stale=not is_shown, has_broadcast=is_broadcast
+        )
         head = replace(head, acknowledged_by=known.acknowledged_by) if is_shown else head
         self._outstanding = _Outstanding(key, head, reply)
         return self._bot.message(reply.card, known.ts)
@@ -108,6 +118,8 @@ class Threads:
             if reply is not None and answer.text in THREAD_ERRORS:  # The retry starts a new message.
                 MESSAGES.put(self._notes, key, head, now * 10**6)
                 self._retire(key, now)
+            elif reply is not None and not head.is_open and self._bot.verdict(answer) is Verdict.REFUSED:
+                MESSAGES.put(self._notes, key, replace(head, is_ending_rejected=True), now * 10**6)
             return
         channel_id, ts = answer.posted
         if reply is None:
@@ -129,37 +141,50 @@ class Threads:
             head = replace(
                 head, receiver=known.receiver, channel=known.channel, channel_id=known.channel_id, ts=known.ts
             )
-            MESSAGES.put(self._notes, key, replace(head, is_stale=True), now * 10**6)
+            MESSAGES.put(self._notes, key, replace(head, is_stale=True, has_broadcast=known.has_broadcast), now * 10**6)
 
     def _head(self, news: AlertNotification, now: int) -> LiveMessage:
-        message = self._message(news._replace(reminder=0, is_update=False), now)
+        news = news._replace(reminder=0, is_update=False, has_relapsed=False)
+        message = self._message(news, now)
         return replace(message, is_open=news.is_open, gist=_gist(news) if news.is_open else "")
 
     def _continues(self, known: LiveMessage, news: AlertNotification) -> bool:
         """Whether the notification belongs in the thread of `known`.
 
-        So does a repeated ending whose response was lost.
+        So does a repeated ending whose response was lost. A later incident does not, even if the channel has never
+        got the ending of this one.
         """
-        is_here = (known.receiver, known.channel) == (self._receiver, self._bot.channel)
-        return is_here and (known.is_open or (known.turn == news.turn and not news.is_open))
+        if (known.receiver, known.channel) != (self._receiver, self._bot.channel):
+            return False
+        if not known.is_open:
+            return known.turn == news.turn and not news.is_open
+        if news.is_open:
+            return known.turn == news.turn or news.reminder > 0
+        return known.turn == news.turn - 1 or not news.is_late
 
     def _retire(self, key: str, now: int) -> None:
         """Stop using a Slack message as a thread head, but keep its record because it may still need an edit."""
         if (known := MESSAGES.get(self._notes, key, now * 10**6)) is not None:
-            MESSAGES.put(self._notes, f"{key}/{known.ts}", replace(known, is_open=False), now * 10**6)
+            retired = replace(known, is_open=False, is_stale=known.is_stale or known.is_ending_rejected)
+            MESSAGES.put(self._notes, f"{key}/{known.ts}", retired, now * 10**6)
             MESSAGES.delete(self._notes, key, now * 10**6)
 
-    def _message(self, news: AlertNotification, now: int, *, shows_error: bool = True) -> LiveMessage:
+    def _message(
+        self, news: AlertNotification, now: int, *, shows_error: bool = True, is_broadcast: bool = False
+    ) -> LiveMessage:
+        def render(shown: AlertNotification) -> Card:
+            return replace(card_of(shown, shows_error=shows_error), is_broadcast=is_broadcast)
+
         named = {job.job for job in (news.root, *news.jobs) if job is not None}
         jobs = tuple(sorted(job for job in named if REDACTIONS.get(self._notes, job, now * 10**6) is None))
-        card = card_of(news, shows_error=shows_error)
-        redacted = card_of(_as_if_redacted(news, jobs, now), shows_error=shows_error)
+        card = render(news)
+        redacted = render(_as_if_redacted(news, jobs, now))
         message = LiveMessage(
             news.tenant, self._receiver, self._bot.channel, card, alert=news.id, turn=news.turn, opened=news.opened
         )
         if redacted == card:
             return message
-        cards = {job: card_of(_as_if_redacted(news, (job,), now), shows_error=shows_error) for job in jobs}
+        cards = {job: render(_as_if_redacted(news, (job,), now)) for job in jobs}
         without = {job: other for job, other in cards.items() if other != redacted}
         return replace(message, redacted=redacted, jobs=jobs, without=without)
 

@@ -13,6 +13,7 @@ from finality.core.note_collections import Collection, after_days
 from finality.core.notes import Notes
 from finality.features.alerts.alert_state import ALERTS
 from finality.features.alerts.notification import iso
+from finality.features.alerts.receivers.slack_bot import NEEDS_ID
 from finality.features.series.destinations import receiver_for
 from finality.options import AlertOptions, ReceiverOptions
 from finality.site.audit.stored_changes import audited_as
@@ -27,12 +28,14 @@ __all__ = [
     "routable",
 ]
 
-_CODE = re.compile(r"[0-9]{3}\b|[a-z_]+$")
+_CODE = re.compile(r"[0-9]{3}\b|[a-z_]+(?=$| \()")
 _ADVICE = {
     "channel_not_found": "the channel does not exist, or it is private and the bot has not been invited",
     "not_in_channel": "invite the bot to the channel",
     "is_archived": "the channel has been archived",
+    "team_not_found": NEEDS_ID,
     "550": "the mail server does not know the address, or does not deliver to it",
+    "554": "the mail server's policy forbids the message; ask its administrator",
 }
 
 
@@ -76,7 +79,7 @@ def routable(options: AlertOptions, tenants: frozenset[str] | None) -> dict[str,
     """
 
     def serves(receiver: ReceiverOptions, own: frozenset[str]) -> bool:
-        takes_job_alerts = not receiver.causes or not {"SYSTEM", "CHANGE"}.issuperset(receiver.causes)
+        takes_job_alerts = not receiver.causes or not {"SYSTEM", "CHANGE", "SUMMARY"}.issuperset(receiver.causes)
         return takes_job_alerts and not own.isdisjoint(receiver.tenants or own)
 
     own = {name: row for name, row in options.receivers.items() if not row.has_only_destinations}

@@ -10,9 +10,8 @@ from typing import TYPE_CHECKING
 from finality.core.contracts.format_durations import rounded_duration
 from finality.core.plurals import counted
 from finality.features.alerts.alert_state import KNOWN, BrokenJob
-from finality.features.alerts.problem import ENDINGS, NOTICES, PROBE_SAYS
-from finality.features.alerts.run_description import as_clause
-from finality.features.alerts.time_format import moment
+from finality.features.alerts.problem import ENDINGS, NOTICES
+from finality.features.alerts.run_description import as_clause, in_past_tense
 
 if TYPE_CHECKING:
     from finality.features.alerts.notification import AlertNotification
@@ -40,6 +39,8 @@ def title_of(news: AlertNotification) -> list[str]:
     """Return a notification's title as a list of parts, of which those at odd positions are user-supplied text."""
     if news.mark:
         return ["this is a sample alert" if news.is_open else "Resolved: the sample alert has ended"]
+    if news.bulletin is not None:
+        return list(news.bulletin.title)
     if news.change is not None:
         return ["", news.change.summary, ""]
     if news.cause == "NOT_JUDGED" and not news.is_open:
@@ -58,16 +59,16 @@ def _problem(news: AlertNotification) -> list[str]:
         return ["", root.text, ""]
     if news.is_summary:  # It also counts series that have recovered since, so it must not say that they are failing.
         have = "has" if news.number == 1 else "have"
-        return [f"{news.number:,} series of ", news.tenant, f" {have} failed" if news.is_open else " failed"]
+        return _series_count(news, news.number, f" {have} failed" if news.is_open else " failed")
     if news.cause == "BUDGET":
         figures = root.text if root and news.is_open else ""
         return _joined(["", _contract(news), " is using its error budget too fast"], _after(": ", figures))
     if news.cause == "PROBE" and root is not None:
-        return _joined(_count(news), _after(": ", root.text.removeprefix(PROBE_SAYS)))
+        return _joined(_count(news), _after(": ", root.gist_and_downstream[0]))
     if root is not None and news.cause == "DRIFT" and news.number == 1 and root.state == "failed":
         parts = ["", _name(news, root), " failed, and no further attempt has succeeded"]
     elif root is not None and news.former_root:
-        parts = ["", f"{news.former_root} ({news.tenant})", " is OK again, but ", root.series or root.title]
+        parts = ["", _with_tenant(news, news.former_root), " is OK again, but ", root.series or root.title]
         parts += [f" is still failing{_extent(news, root)}"]
     elif root is not None and _is_about_one_job(news, root):
         parts = ["", _name(news, root), f" {root.what}{_extent(news, root)}"]
@@ -77,7 +78,7 @@ def _problem(news: AlertNotification) -> list[str]:
             return parts
         parts = _joined(parts, _after(": ", root.name if news.is_open and not news.series else ""))
     parts = _joined(parts, _after(": ", root.reason if news.describes_failure else ""))
-    return _joined(parts, [f"; this happened at {moment(root.since)}"]) if news.is_late else parts
+    return _joined(parts, [f"; this happened at {news.time_of(root)}"]) if news.is_late else parts
 
 
 def _is_about_one_job(news: AlertNotification, root: BrokenJob) -> bool:
@@ -108,7 +109,7 @@ def _recovery(news: AlertNotification) -> list[str]:
     if news.cause in _OVER and not news.is_summary:
         return [f"{_lead(news, 'Resolved')}: no job of ", _group(news), f" {_OVER[news.cause]}"]
     if news.cause == "APPROVAL" and root is not None:
-        request = root.text.rpartition(" needs approval by ")[0]
+        request = root.gist_and_downstream[0]
         return [f"{_lead(news, 'Resolved')}: ", request or root.title, " no longer waits for approval"]
     lead = _lead(news, "Recovered")
     if news.cause == "SYSTEM" and root is not None:
@@ -118,11 +119,11 @@ def _recovery(news: AlertNotification) -> list[str]:
     parts = _joined([f"{lead}: "], _healthy(news))
     if root is None or news.is_summary or not news.describes_failure:
         return parts
-    what = f"was {root.what[3:]}" if root.what.startswith("is ") else root.what or "missed the contract"
+    what = in_past_tense(root.what) or "missed the contract"
     subject = (
         ["it"] if parts[1] == _name(news, root) and len(news.recovered) == 1 else ["", root.series or root.title, ""]
     )
-    return _joined(parts, [f"; at {moment(root.since)} "], subject, [f" {what}"], _after(": ", root.reason))
+    return _joined(parts, [f"; at {news.time_of(root)} "], subject, [f" {what}"], _after(": ", root.reason))
 
 
 def _healthy(news: AlertNotification) -> list[str]:
@@ -130,14 +131,14 @@ def _healthy(news: AlertNotification) -> list[str]:
     root = news.subject
     count = len(news.recovered)
     if news.is_summary:
-        return [f"{count or news.number:,} series of ", news.tenant, f" {'is' if count == 1 else 'are'} OK again"]
+        return _series_count(news, count or news.number, f" {'is' if count == 1 else 'are'} OK again")
     if root is not None and news.is_incident and not any(map(root.is_of, news.recovered)):
         return ["the jobs that depend on ", _name(news, root), " are OK again"]
     if not count:
         return ["", _group(news), " is OK again" if news.series else " has a successful job again"]
     first = root.series if root is not None and any(map(root.is_of, news.recovered)) else news.recovered[0]
     rest = " is OK again" if count == 1 else f" and {count - 1:,} more series are OK again"
-    return ["", f"{first} ({news.tenant})", rest]
+    return ["", _with_tenant(news, first), rest]
 
 
 def _lead(news: AlertNotification, word: str) -> str:
@@ -157,15 +158,23 @@ def _lasted(news: AlertNotification) -> str:
 
 
 def _name(news: AlertNotification, job: BrokenJob) -> str:
-    return f"{job.series or job.title} ({news.tenant})"
+    return _with_tenant(news, job.series or job.title)
 
 
 def _group(news: AlertNotification) -> str:
-    return f"{news.series or news.contract} ({news.tenant})"
+    return _with_tenant(news, news.series or news.contract)
 
 
 def _contract(news: AlertNotification) -> str:
-    return f"{news.contract} ({news.tenant})"
+    return _with_tenant(news, news.contract)
+
+
+def _with_tenant(news: AlertNotification, name: str) -> str:
+    return f"{name} ({news.tenant})" if news.shows_tenant else name
+
+
+def _series_count(news: AlertNotification, count: int, predicate: str) -> list[str]:
+    return [f"{count:,} series of ", news.tenant, predicate] if news.shows_tenant else [f"{count:,} series{predicate}"]
 
 
 def _after(separator: str, text: str) -> list[str]:

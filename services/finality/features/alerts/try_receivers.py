@@ -17,6 +17,7 @@ from finality.features.alerts.receivers.alertmanager import Alertmanager
 from finality.features.alerts.receivers.factory import kind_of
 from finality.features.alerts.receivers.interface import Verdict
 from finality.features.alerts.tenant_receivers import routable
+from finality.features.series.destinations import parse_destination
 from finality.outbound.proxy_and_tls import Route
 from finality.settings import AlertOptions
 
@@ -110,7 +111,7 @@ def _destination_tests(options: AlertOptions, tenants: frozenset[str] | None) ->
     for name, row in options.receivers.items():
         for tenant, entries in row.allow.items():
             if row.has_only_destinations and entries and (tenants is None or tenant in tenants):
-                destination = f"NAME@{entries[0]}" if row.kind == "email" else entries[0]
+                destination = f"NAME@{entries[0]}" if row.kind == "email" else parse_destination(entries[0])
                 words = [destination] if tenant == "default" else [destination, "--tenant", tenant]
                 commands.setdefault(name, f"finality alerts test {shlex.join(words)}")
     return commands

@@ -14,9 +14,9 @@ from finality.core.contracts.format_durations import exact_duration, rounded_dur
 from finality.core.contracts.quantity import parse_duration
 from finality.core.event import ENDED
 from finality.core.plurals import counted
-from finality.features.alerts.time_format import clock_time
+from finality.features.alerts.time_format import Wording, to_minute, to_second, written
 
-__all__ = ["NO_ENDING", "unmet_in_words"]
+__all__ = ["NO_ENDING", "not_ended_by", "unmet_in_words", "unmet_wordings"]
 
 NO_ENDING = "it has not reported an ending"
 _TIME_LIMITS = ("deadline", "finishBy", "runTime", "latency")
@@ -48,7 +48,7 @@ _UPSTREAM = {
     "VIOLATED": "had failed",
     "FAILED": "had failed",
     "EXPIRED": "had timed out",
-    "UNPROVEN": "is unproven",
+    "UNPROVEN": "has an unknown result",
     "CANCELLED": "was cancelled",
     "its scheduled run never started": "had missed its slot",
     "had not ended when this run started": "had not ended when this run started",
@@ -56,7 +56,17 @@ _UPSTREAM = {
 _PRECISE_NS = 120 * 10**9  # A deadline that was missed by less is shown with its seconds.
 
 
-def unmet_in_words(expected: Mapping[str, str], actual: Mapping[str, str], deadline_ns: int = 0) -> list[str]:
+def unmet_in_words(expected: Mapping[str, str], actual: Mapping[str, str]) -> list[str]:
+    """Return the clauses of `unmet_wordings` for a run whose deadline is not known as a time."""
+    return list(map(written, unmet_wordings(expected, actual)))
+
+
+def not_ended_by(deadline_ns: int) -> Wording:
+    """Describe a run that was still open at its deadline."""
+    return "had not ended by its ", to_second("deadline", deadline_ns), " deadline"
+
+
+def unmet_wordings(expected: Mapping[str, str], actual: Mapping[str, str], deadline_ns: int = 0) -> list[Wording]:
     """Describe each unmet requirement as a readable clause, the most important first.
 
     Requirements that are unmet only as a consequence of another are left out. `deadline_ns` is when the run had to end,
@@ -65,7 +75,7 @@ def unmet_in_words(expected: Mapping[str, str], actual: Mapping[str, str], deadl
     phase = actual.get("phase", "")
     values = {item: actual.get(item, "MISSING") for item in expected}
     clauses = [_clause(item, expected[item], values[item], phase, deadline_ns) for item in _causes(values)]
-    return [clause for clause in clauses if clause]
+    return [(clause,) if isinstance(clause, str) else clause for clause in clauses if clause]
 
 
 def _causes(values: Mapping[str, str]) -> list[str]:
@@ -82,7 +92,7 @@ def _causes(values: Mapping[str, str]) -> list[str]:
     return [*late, *others] or list(values)
 
 
-def _clause(item: str, expected: str, actual: str, phase: str, deadline_ns: int) -> str:
+def _clause(item: str, expected: str, actual: str, phase: str, deadline_ns: int) -> str | Wording:
     group, _, name = item.partition(".")
     if item == "phase":
         return _phase(expected, actual)
@@ -94,8 +104,10 @@ def _clause(item: str, expected: str, actual: str, phase: str, deadline_ns: int)
     if actual in _NO_VALUE:
         subject = f"the metric {name}" if group == "metrics" else _SUBJECTS.get(name or item, name or item)
         return f"{subject} {_NO_VALUE[actual]}; the contract requires {_bound(item, expected)}"
-    with suppress(ValueError):  # A wrong clock can give a negative duration.
-        if item in _TIME_LIMITS:
+    with suppress(ValueError):
+        if item in _TIME_LIMITS and actual.startswith("-"):  # A wrong clock can give a negative duration.
+            actual = "-" + rounded_duration(parse_duration(actual[1:].removesuffix(" late")))
+        elif item in _TIME_LIMITS:
             return _lateness(item, expected, actual, phase, deadline_ns)
         if item == "retries":
             return f"needed {counted(int(actual), 'retry', 'retries')}; the contract allows {_bound(item, expected)}"
@@ -129,7 +141,7 @@ def _neighbour(group: str, series: str, expected: str, actual: str) -> str:
     return f"it depends on {series}, whose success is not known" + ("" if actual in _NO_VALUE else f" ({actual})")
 
 
-def _lateness(item: str, expected: str, actual: str, phase: str, deadline_ns: int) -> str:
+def _lateness(item: str, expected: str, actual: str, phase: str, deadline_ns: int) -> str | Wording:
     if item == "finishBy":
         return _ended_late(parse_duration(actual.removesuffix(" late")), deadline_ns, expected)
     if actual == "late":  # The run waits for an action, and only its outcome will say how late it was.
@@ -141,8 +153,7 @@ def _lateness(item: str, expected: str, actual: str, phase: str, deadline_ns: in
     if item == "deadline" and has_ended and took > limit:
         return _ended_late(took - limit, deadline_ns, allowed)
     if item == "deadline":
-        deadline = clock_time(deadline_ns, with_seconds=True) if deadline_ns else allowed
-        return f"had not ended by its {deadline} deadline"
+        return not_ended_by(deadline_ns) if deadline_ns else f"had not ended by its {allowed} deadline"
     if not has_ended and (item != "runTime" or phase == "RUNNING"):
         state = "running" if item == "runTime" else "open"
         return f"has been {state} for more than the {allowed} that the contract allows"
@@ -152,9 +163,10 @@ def _lateness(item: str, expected: str, actual: str, phase: str, deadline_ns: in
     return f"{verb} {rounded_duration(took)}; the contract allows {allowed}"
 
 
-def _ended_late(late_ns: int, deadline_ns: int, written: str) -> str:
-    deadline = clock_time(deadline_ns, late_ns < _PRECISE_NS) if deadline_ns else written
-    return f"ended {rounded_duration(late_ns)} after its {deadline} deadline"
+def _ended_late(late_ns: int, deadline_ns: int, limit: str) -> Wording:
+    to_time = to_second if late_ns < _PRECISE_NS else to_minute
+    deadline = to_time("deadline", deadline_ns) if deadline_ns else limit
+    return f"ended {rounded_duration(late_ns)} after its ", deadline, " deadline"
 
 
 def _bound(item: str, expected: str) -> str:

@@ -25,8 +25,10 @@ from finality.index.unproven_advice import what_to_send
 __all__ = ["explain"]
 
 _SAYS = ("delta", "outcome", "amendment")
-_USUAL, _LEAST_USUAL = 30, 3  # runs
-_MOST_CHILDREN, _SHOWN = 500, 20
+_USUAL = 30  # runs
+_LEAST_USUAL = 3  # runs
+_MOST_CHILDREN = 500
+_SHOWN = 20
 _QUEUES = ("queue", "task_queue", "partition", "class")  # labels; the first that a run has names its queue
 _MANY = 5  # other runs that wait at the same time
 _LOOKED_AT = 1_000
@@ -35,7 +37,7 @@ _MOST_ATTEMPTS = 20  # the latest ones
 _TEXTS = {"scheduled": "Scheduled", "created": "Created", "eligible": "Eligible to start", "bound": "Bound to a node"}
 _NAMES = {  # by the moment that ends the stretch
     "scheduled": "waiting for the scheduled time",
-    "created": "waiting to be created",
+    "created": "waiting for its scheduler",
     "eligible": "waiting to become eligible",
     "bound": "waiting for a node",
     "started": "waiting to start",
@@ -148,7 +150,8 @@ def explain(jobs: IndexReader, row: Row, history: Sequence[bytes], threshold: in
 
     `history` holds the run's certified entries, oldest first. Only runs of the same tenant are read.
     """
-    run, graph = row.run, _Graph()
+    run = row.run
+    graph = _Graph()
     extras = [msgspec.json.decode(entry, type=_Extra) for entry in history]
     earlier = [decode_run(entry) for entry, extra in zip(history, extras, strict=True) if extra.kind in _SAYS]
     life = life_of(run, earlier)
@@ -248,7 +251,8 @@ def _add_upstream(graph: _Graph, jobs: IndexReader, run: Run, life: list[Moment]
         if row is None:
             continue
         one = row.run
-        times, name = times_of(one), one.group or one.display_name
+        times = times_of(one)
+        name = one.group or one.display_name
         first = None
         if "started" in times:
             first = graph.node(Moment("upstream", f"{name} started", times["started"]), one.job)
@@ -282,7 +286,8 @@ def _summary(graph: _Graph) -> str:
     path = [edge for edge in graph.edges if edge.critical]
     if not path:
         return "The records have too few times to show where the time went."
-    total, longest = sum(edge.seconds for edge in path), max(path, key=lambda edge: edge.seconds)
+    total = sum(edge.seconds for edge in path)
+    longest = max(path, key=lambda edge: edge.seconds)
     text = f'The critical path took {_rounded(total)}, of which {_rounded(longest.seconds)} went to "{longest.text}".'
     excess, place = max(
         (edge.seconds - edge.usual_s if edge.usual_s is not None else 0, n) for n, edge in enumerate(path)

@@ -46,7 +46,7 @@ class Cause(msgspec.Struct, kw_only=True):
 
     - `when`: the condition, with the keys `labels.NAME`, `reason`, `message`, or `since` and `until`.
     - `jobs`, `missed`: the number of runs that match the condition, and of misses among them.
-    - `share`: the matching misses as a share of all misses.
+    - `share`: the matching misses as a share of all misses. For a series, `name` is `text` without the tenant.
     - `miss_rate_without`: the miss rate of the runs that match neither this cause nor a stronger one.
     - `risk_ratio`: `miss_rate` divided by `miss_rate_without`.
     - `adjusted_risk_ratio`: the risk ratio when runs are compared within each series, or null for a reason or message.
@@ -75,6 +75,7 @@ class MissGroup(msgspec.Struct, kw_only=True):
     text: str
     missed: int
     share: float
+    name: str = ""
 
 
 class DriftPattern(msgspec.Struct, kw_only=True):
@@ -143,6 +144,7 @@ class CauseReport(msgspec.Struct, kw_only=True):
     - `labels`: the most frequent label names.
     - `series`, `errors`: the series and the errors with the most misses.
     - `dependants`: the number of misses that followed from another miss. All other figures exclude them.
+    - `top_error`: the most frequent error, if it has repeated and the top cause does not name an error.
     """
 
     jobs: int
@@ -158,6 +160,7 @@ class CauseReport(msgspec.Struct, kw_only=True):
     heat_map: HeatMap | None = None
     write_errors: WriteErrorMap | None = None
     dependants: int = 0
+    top_error: MissGroup | None = None
 
 
 class GraphNode(msgspec.Struct, kw_only=True):

@@ -124,7 +124,9 @@ def _writers(run: Run) -> _Found | None:
 
 
 def _delivery(run: Run) -> _Found | None:
-    start, end, logged = ns_of(run.start), ns_of(run.end), ns_of(run.time)
+    start = ns_of(run.start)
+    end = ns_of(run.end)
+    logged = ns_of(run.time)
     is_amended = run.kind == "amendment" and run.class_ == "outcome" and not (run.reruns or run.evidence)
     is_late_news = is_amended and not is_history(run.stored, run.end, run.reason, run.labels, run.marks, _LATE)
     if is_late_news and end is not None and logged is not None and logged - end > _LATE:

@@ -78,8 +78,11 @@ def report_of(
     patterns = Patterns(threshold)
     write_errors = _WriteErrors()
     left_out: Counter[str] = Counter()
-    table = RunTable(_runs(jobs, patterns, write_errors, left_out), most)
+    names: dict[str, str] = {}
+    table = RunTable(_runs(jobs, patterns, write_errors, left_out, names), most)
     report = report_of_table(table)
+    for group in report.series:
+        group.name = names[group.text]
     if count := left_out["dependants"]:
         further = counted(count, "further miss", "further misses", grouped=True)
         report.dependants = count
@@ -94,8 +97,9 @@ def report_of(
 
 
 def _runs(
-    jobs: Iterable[Run], patterns: Patterns, write_errors: _WriteErrors, left_out: Counter[str]
+    jobs: Iterable[Run], patterns: Patterns, write_errors: _WriteErrors, left_out: Counter[str], names: dict[str, str]
 ) -> Iterator[Observation]:
+    """Yield the runs to compare. `names` gets the name of each series, by its text with the tenant."""
     for run in jobs:
         if (run.outcome != "SATISFIED" and not run.miss) or run.is_rerun:
             continue
@@ -103,12 +107,15 @@ def _runs(
         if is_miss and _is_dependant(run):
             left_out["dependants"] += 1
             continue
-        series = f"{run.group or 'contract ' + run.contract[0]} ({run.job.partition('/')[0]})"
+        name = run.group or f"contract {run.contract[0]}"
+        series = f"{name} ({run.tenant})"
+        names[series] = name
         miss = Miss(run.job, run.reason, message_pattern(run.message), not run.outcome) if is_miss else None
         patterns.add(run, series, is_miss)
         if run.metrics:
             write_errors.add(run, series)
-        labels, ended = run.all_labels, run.late_since or run.ended
+        labels = run.all_labels
+        ended = run.late_since or run.ended
         if DELAYED in labels or ORDER_LABEL in labels:  # Finality's own labels follow from what happened to a run.
             labels = {name: value for name, value in labels.items() if name not in (DELAYED, ORDER_LABEL)}
         yield Observation(NO_TIME if ended is None else ended, series, labels, miss)
@@ -116,7 +123,8 @@ def _runs(
 
 def report_of_table(table: RunTable) -> CauseReport:
     """Build the cause report from a run table. It has no failure patterns, which need fields that the table lacks."""
-    sample, causes = Sample(table), []
+    sample = Sample(table)
+    causes = []
     explained = bytes(len(table))
     for finding in search(sample):
         when, mask = _matching(table, finding)
@@ -141,6 +149,7 @@ def report_of_table(table: RunTable) -> CauseReport:
         errors=_groups(table, (miss.message or miss.reason for miss in table.misses.values())),
         labels=sample.names,
         truncated=table.is_truncated,
+        top_error=_top_error(table, causes),
     )
 
 
@@ -158,7 +167,8 @@ def _cause(table: RunTable, when: dict[str, str], mask: bytes, explained: bytes,
     """Describe a cause. `explained` masks the runs of this and all stronger causes, which are not compared."""
     rows = list(compress(range(len(table)), mask))
     misses = [row for row in table.misses if mask[row]]
-    others, other_misses = explained.count(0), len(table.misses) - where([explained, table.missed]).count(1)
+    others = explained.count(0)
+    other_misses = len(table.misses) - where([explained, table.missed]).count(1)
     rate = len(misses) / len(rows)
     return Cause(
         when=when,
@@ -200,10 +210,15 @@ def _summary(table: RunTable, causes: list[Cause]) -> str:
     if not table.misses:
         return f"{head}."
     sentences = [f"{head}.", _top_cause(causes[0])] if causes else [f"{head}, with no common cause."]
-    errors = _groups(table, (miss.message for miss in table.misses.values()))
-    if errors and errors[0].missed > 1 and not (causes and "message" in causes[0].when):
-        sentences.append(f'The most frequent error is "{errors[0].text}" ({errors[0].missed:,} misses).')
+    if error := _top_error(table, causes):
+        sentences.append(f'The most frequent error is "{error.text}" ({error.missed:,} misses).')
     return " ".join(sentences)
+
+
+def _top_error(table: RunTable, causes: list[Cause]) -> MissGroup | None:
+    errors = _groups(table, (miss.message for miss in table.misses.values()))
+    is_news = errors and errors[0].missed > 1 and not (causes and "message" in causes[0].when)
+    return errors[0] if is_news else None
 
 
 def _top_cause(cause: Cause) -> str:

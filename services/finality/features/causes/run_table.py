@@ -82,7 +82,8 @@ class RunTable:
         self.series = array("I")
         self.misses: dict[int, Miss] = {}
         self._parts: list[bytes] = []  # each but the last with `_AT_ONCE` lines
-        numbers, size = _Numbers(), 0
+        numbers = _Numbers()
+        size = 0
         rest = iter(runs)
         while size < _MOST_BYTES and (part := list(islice(rest, min(_AT_ONCE, most - len(self))))):
             self.misses |= {row: run.miss for row, run in enumerate(part, len(self)) if run.miss is not None}
@@ -103,7 +104,8 @@ class RunTable:
     def labels_of(self, rows: Iterable[int]) -> Iterator[tuple[int, dict[str, str]]]:
         """Yield each of these row numbers with its labels, in ascending order."""
         for part, some in groupby(sorted(rows), lambda row: row // _AT_ONCE):
-            lines, passed = BytesIO(self._parts[part]), part * _AT_ONCE
+            lines = BytesIO(self._parts[part])
+            passed = part * _AT_ONCE
             for row in some:
                 yield row, _decoder.decode(next(islice(lines, row - passed, None)))
                 passed = row + 1

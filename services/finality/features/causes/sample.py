@@ -20,7 +20,8 @@ from finality.features.causes.significance import Cell
 __all__ = ["PERIODS", "Sample", "Strata"]
 
 PERIODS = 32
-_MOST_MISSES, _MOST_MET = 4_000, 16_000
+_MOST_MISSES = 4_000
+_MOST_MET = 16_000
 _SMALL_SERIES = 5  # Series with fewer runs are pooled, because a run needs others to be compared with.
 _MOST_NAMES = 64
 _PLANES = 12
@@ -35,7 +36,8 @@ class Sample:
 
     def __init__(self, table: RunTable) -> None:
         self._table = table
-        misses, met = list(table.misses), _met_rows(table)
+        misses = list(table.misses)
+        met = _met_rows(table)
         dice = Random(0)  # The same runs always give the same report.
         some_misses = dice.sample(misses, _MOST_MISSES) if len(misses) > _MOST_MISSES else misses
         some_met = dice.sample(met, _MOST_MET) if len(met) > _MOST_MET else met
@@ -105,8 +107,10 @@ class Strata:
     """Groups the sampled runs in the bit set `within` by series, for a stratified significance test."""
 
     def __init__(self, sample: Sample, within: int) -> None:
-        self._sample, self._within = sample, within
-        runs, misses = sample.digits(within), sample.digits(within & sample.missed)
+        self._sample = sample
+        self._within = within
+        runs = sample.digits(within)
+        misses = sample.digits(within & sample.missed)
         self._all = [(*span, runs.count("1", *span), misses.count("1", *span)) for span in sample.spans]
         self._mixed = [row for row in self._all if 0 < row[3] < row[2]]
         self._planes: list[int] = []
@@ -114,7 +118,8 @@ class Strata:
     def cells(self, bits: int) -> list[Cell]:
         """Count the runs and misses in `bits` for each series. Series that always or never missed are left out."""
         bits &= self._within
-        runs, misses = self._sample.digits(bits), self._sample.digits(bits & self._sample.missed)
+        runs = self._sample.digits(bits)
+        misses = self._sample.digits(bits & self._sample.missed)
         return [
             Cell(jobs, misses.count("1", first, end), total, missed)
             for first, end, total, missed in self._mixed

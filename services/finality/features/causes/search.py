@@ -23,7 +23,8 @@ from finality.features.causes.significance import risk_ratio, strength, surprise
 __all__ = ["LEAST_MISSES", "LEAST_SHARE", "LEVEL", "Finding", "search"]
 
 LEVEL = 0.008  # of each of the four families here, and of the errors in `report.py`
-LEAST_MISSES, LEAST_SHARE = 3, 0.02
+LEAST_MISSES = 3
+LEAST_SHARE = 0.02
 _LEAST_RATIO = 1.5
 _PART_NEEDED = -log(0.002)  # Each half of a pair must matter among the runs that have the other half.
 _LEAST_GAIN = 1.25  # A pair must miss this much more often than each of its halves.
@@ -93,7 +94,9 @@ def _windows(sample: Sample) -> dict[tuple[int, int], _Candidate]:
 
 
 def _families(sample: Sample, windows: dict[tuple[int, int], _Candidate], least: int) -> list[list[_Candidate]]:
-    total, names, missed = len(sample.rows), len(sample.names), sample.missed
+    total = len(sample.rows)
+    names = len(sample.names)
+    missed = sample.missed
     breadth = {LABEL + name: sample.breadth(name) for name in sample.names}  # Host lists multiply the candidates.
     singles = [
         _Candidate(((LABEL + name, value),), None, bits, names * breadth[LABEL + name] * total / bits.bit_count())
@@ -132,7 +135,9 @@ class _Round:
     """One step of the greedy search for causes, among the runs that no stronger cause has explained."""
 
     def __init__(self, sample: Sample, left: int, least: int) -> None:
-        self._sample, self._left, self._least = sample, left, least
+        self._sample = sample
+        self._left = left
+        self._least = least
         self._missed = left & sample.missed
         self._strata = Strata(sample, left)
 
@@ -174,7 +179,8 @@ class _Round:
 
     def _promising(self, family: list[_Candidate]) -> list[_Candidate]:
         scores = []
-        runs, rate = self._left.bit_count(), self._missed.bit_count() / (self._left.bit_count() or 1)
+        runs = self._left.bit_count()
+        rate = self._missed.bit_count() / (self._left.bit_count() or 1)
         for place, one in enumerate(family):
             missed = (one.bits & self._missed).bit_count()
             if missed >= self._least and 2 * missed > (one.bits & self._sample.missed).bit_count():

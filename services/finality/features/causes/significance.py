@@ -60,7 +60,8 @@ def surprise(cells: Sequence[Cell], needed: float) -> float:
     spans = [(max(0, cell.jobs + cell.all_missed - cell.all_jobs), min(cell.jobs, cell.all_missed)) for cell in cells]
     if sum(most - least for least, most in spans) > _EXACT:
         return bound
-    chances, observed = [1.0], 0
+    chances = [1.0]
+    observed = 0
     for cell, (least, most) in zip(cells, spans, strict=True):
         if most > least:
             observed += cell.missed - least
@@ -94,22 +95,28 @@ def risk_ratio(cells: Sequence[Cell], met_weight: float) -> float:
     above = below = matching = everything = 0.0
     for jobs, missed, total, misses in cells:
         if 0 < jobs < total:
-            inside, whole = missed + (jobs - missed) * met_weight, misses + (total - misses) * met_weight
+            inside = missed + (jobs - missed) * met_weight
+            whole = misses + (total - misses) * met_weight
             above += missed * (whole - inside) / whole
             below += (misses - missed) * inside / whole
-            matching, everything = matching + inside, everything + whole
+            matching = matching + inside
+            everything = everything + whole
     return above / (below or 0.5 * matching / everything) if above else 0.0
 
 
 def change_point(missed: Sequence[int]) -> int:
     """The position in a sequence of 0 and 1 from which the misses are clearly more frequent, or 0 if there is none."""
-    total, misses = len(missed), sum(missed)
-    best, found, before = _CHANGE + _likelihood(misses, total), 0, 0
+    total = len(missed)
+    misses = sum(missed)
+    best = _CHANGE + _likelihood(misses, total)
+    found = 0
+    before = 0
     for place, flag in enumerate(missed):
         if flag and place and before * total < misses * place:
             fit = _likelihood(before, place) + _likelihood(misses - before, total - place)
             if fit > best:
-                best, found = fit, place
+                best = fit
+                found = place
         before += flag
     return found
 

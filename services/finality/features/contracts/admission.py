@@ -29,8 +29,7 @@ from finality.features.contracts.known_names import name_warnings
 from finality.features.contracts.spark_warning import spark_warnings
 from finality.features.schedules.example_job import example_job, example_series
 from finality.features.schedules.validation_and_slots import SHORT_SETTLE, fault_of, schedule_warnings
-
-__all__ = []
+from finality.features.scripts.reported_run import NAME
 
 if TYPE_CHECKING:
     from finality.site.open_site import OpenSite
@@ -74,6 +73,9 @@ def faults_alone(contract: Contract) -> list[Fault]:
                 "scheduled time"
             )
             found.append(Fault((_SPEC, "expect", "grace"), reason, "make the deadline longer than the grace"))
+    if contract.ping_id and not (contract.series and re.fullmatch(NAME, contract.series.pattern)):
+        advice = "set selector.series to one name of letters, digits, '_', '.' and '-'"
+        found.append(Fault((_SPEC, "pingId"), "needs the series under which its pings appear", advice))
     found += term_faults_alone(contract)
     found += spark_warnings(contract)
     if contract.deadline is not None:

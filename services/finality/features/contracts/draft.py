@@ -13,7 +13,7 @@ from finality.core.contracts.document import API_VERSION, BUILT_IN, KIND
 from finality.core.contracts.read_yaml import load_contract
 from finality.features.contracts.admission import faults_alone
 from finality.features.contracts.sentences import Sentences, sentences_of
-from finality.features.contracts.spark_warning import hidden_spark_failure
+from finality.features.contracts.spark_warning import HIDDEN_SPARK_FAILURE
 
 __all__ = ["Draft", "free_name"]
 
@@ -55,7 +55,7 @@ class Draft:
         contract = self.load()
         if isinstance(contract, str):
             return Sentences([], [])
-        hidden_failure = hidden_spark_failure(contract) if self.rests_on_spark else self.hidden_failure
+        hidden_failure = HIDDEN_SPARK_FAILURE if self.rests_on_spark else self.hidden_failure
         return sentences_of(contract, self.has_starts, hidden_failure)
 
     def text(self, *first: str) -> str:

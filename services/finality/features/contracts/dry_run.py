@@ -26,7 +26,7 @@ from finality.core.plurals import counted
 from finality.core.records import COMMAND, EVENT, EVIDENCE
 from finality.features.across_runs.dry_run_terms import RecordedTerms
 from finality.features.schedules.dry_run_schedules import RecordedSchedules
-from finality.sources.files import FileRecords
+from finality.sources.files import FileRecords, lacks_times
 from finality.sources.lookalike_names import spelled_out, visible
 from finality.sources.unordered_endings import UnorderedEndings
 
@@ -42,7 +42,8 @@ _MAX_WARNINGS = 10
 class Rehearsal:
     """A dry run of some contracts.
 
-    `said` has the latest entry of every job. `rejected` counts the events that the fold rejected.
+    `said` has the latest entry of every job. `rejected` counts the events that the fold rejected. A run with
+    a time that its source left out cannot satisfy a contract that depends on times, so its result is UNPROVEN.
     """
 
     def __init__(self, contracts: Sequence[Contract]) -> None:
@@ -55,6 +56,12 @@ class Rehearsal:
         self.schedules = RecordedSchedules(contracts)
         self.terms = RecordedTerms(contracts)
         self._endings = UnorderedEndings()
+        self._lacking_times: set[str] = set()
+        self._timed = {
+            (one.tenant, one.name)
+            for one in contracts
+            if one.deadline or one.expect or one.run_time or one.latency or one.terms
+        }
         self.said: dict[str, dict[str, Any]] = {}
         self.rejected = 0
         for number, contract in enumerate(contracts, 1):
@@ -68,6 +75,8 @@ class Rehearsal:
         """
         records.map_for(self._contracts)
         for _, mapped in records:
+            if mapped.unknown and lacks_times(mapped):
+                self._lacking_times.update(event.job for event in mapped.events)
             for event in mapped.events:
                 self.fold(event)
                 self._endings.take(event)
@@ -86,7 +95,19 @@ class Rehearsal:
             if tenants and contract.tenant not in tenants
         ]
         unselected = (said for said in self.said.values() if not said["contract"][1])
-        return [*elsewhere, *_near_misses(self._contracts, unselected), *self._endings.warnings()]
+        untimed = [
+            f"{name}: its time limits and schedule could not be checked for {counted(count, 'run')} with unknown "
+            "times; name the zone with --zone, or export the times in UTC"
+            for name, count in self.untimed().items()
+        ]
+        return [*elsewhere, *untimed, *_near_misses(self._contracts, unselected), *self._endings.warnings()]
+
+    def untimed(self) -> Counter[str]:
+        """Count, by contract, the runs that lack a time although their contract depends on times."""
+        return Counter(self.said[job]["contract"][0] for job in self.said if self._is_untimed(job))
+
+    def _is_untimed(self, job: str) -> bool:
+        return job in self._lacking_times and (job.partition("/")[0], self.said[job]["contract"][0]) in self._timed
 
     def fold(self, event: Event) -> None:
         """Fold one event. `finish` adds what the validator would send."""
@@ -134,6 +155,8 @@ class Rehearsal:
     def result_of(self, job: str) -> dict[str, Any]:
         """One row of `results`, for any job in `said`."""
         said = self.said[job]
+        if said.get("outcome") == "SATISFIED" and self._is_untimed(job):
+            said = said | {"outcome": "UNPROVEN", "reason": "TIME_UNKNOWN"}
         return {
             "job": job,
             "contract": said["contract"][0],

@@ -164,14 +164,14 @@ def _members(spec: Spec) -> Iterator[str]:
         if per == "series":
             yield f"Each {member} that has run must run every time, until it is retired or has been silent for a week."
         elif spec.expect is not None:
-            yield f"One run fills a slot for every {member}, so the others may stop unnoticed."
+            yield f"One run counts as the scheduled run for every {member}, so the others may stop unnoticed."
         return
     if spec.split_by is not None:
         yield "Hosts are not tracked separately, so a success on one host recovers a failure on another."
     if per == "series":
         yield "Each selected series that has run must run every time, until it is retired."
     elif per == "contract":
-        yield "Any one of the selected runs fills a slot."
+        yield "Any one of the selected runs counts as the scheduled run."
 
 
 def _requirements(spec: Spec) -> Iterator[str]:
@@ -236,7 +236,7 @@ def _alerts(alerts: Alerts) -> Iterator[str]:
     if alerts.group_by == "series":
         yield "Each series gets its own alert."
     if alerts.failure_threshold > 1:
-        yield f"It alerts only after {alerts.failure_threshold} runs in a row have missed."
+        yield f"It alerts only after {alerts.failure_threshold} runs in a row have had a problem."
     if alerts.remind_every:
         yield f"It sends a reminder every {alerts.remind_every} while an alert is open."
     if alerts.at_risk:
@@ -257,6 +257,8 @@ def _agent(agent: AgentRules) -> Iterator[str]:
 
 
 def _events(spec: Spec) -> Iterator[str]:
+    if spec.ping_id:
+        yield f"Pings by the UUID of the check {spec.ping_id} count as runs of this series."
     if spec.settle == "none":
         yield "An outcome is final as soon as the run ends."
     elif spec.settle != _DEFAULTS.settle:

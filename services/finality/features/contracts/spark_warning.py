@@ -1,4 +1,7 @@
-"""Warns when a contract would rely on Spark's `COMPLETE` alone, which Spark also sends after many failures."""
+"""Warns when a contract would rely on Spark's `COMPLETE` alone, which Spark also sends after many failures.
+
+Row counts are no remedy: a failed write reports the rows of the tasks that ended before the failure.
+"""
 
 from __future__ import annotations
 
@@ -12,10 +15,11 @@ from finality.core.contracts.contract import Contract, Fault
 from finality.index.launched_spark_runs import is_launched
 from finality.index.runs import Run
 
-__all__ = ["hidden_spark_failure", "reports_only_complete", "spark_notes", "spark_runs_in", "spark_warnings"]
+__all__ = ["HIDDEN_SPARK_FAILURE", "reports_only_complete", "spark_notes", "spark_runs_in", "spark_warnings"]
 
 _REASON = "rests on Spark's COMPLETE alone, which Spark also sends after many failures"
 _ADVICE = "run Spark as 'finality exec --name NAME -- spark-submit …', and select that name"
+HIDDEN_SPARK_FAILURE = f"It may not notice a run that fails, because it {_REASON}. Instead, {_ADVICE}."
 _TYPES = ("APPLICATION", "SQL_JOB", "RDD_JOB")
 # A namespace with the word spark, or a plan node after which the listener names its queries.
 _NAME = re.compile(r"[^.]*(?<![a-z])(?:py)?spark(?![a-z])[^.]*\.|.*\.(?:adaptive_spark_plan|execute_\w+_command)", re.I)
@@ -29,7 +33,7 @@ def spark_warnings(contract: Contract) -> list[Fault]:
         is_for_spark = labels["integration"] == "SPARK"
     else:
         is_for_spark = labels.get("type") in _TYPES or any(map(_NAME.match, patterns))
-    if not is_for_spark or contract.source not in (None, "openlineage") or _needs_row_counts(contract):
+    if not is_for_spark or contract.source not in (None, "openlineage"):
         return []
     return [Fault(("spec", "selector"), _REASON, _ADVICE, warning=True)]
 
@@ -43,15 +47,8 @@ def spark_runs_in(entries: Iterable[Mapping[str, Any]]) -> list[tuple[str, Run]]
 def spark_notes(contracts: Sequence[Contract], runs: Iterable[tuple[str, Run]]) -> list[str]:
     """Return a dry run's warnings about Spark. `runs` pairs each run with the name of the contract that selects it."""
     doubtful = {(run.tenant, name) for name, run in runs if reports_only_complete(run)}
-    found = [one for one in contracts if (one.tenant, one.name) in doubtful and not _needs_row_counts(one)]
+    found = [one for one in contracts if (one.tenant, one.name) in doubtful]
     return [f"{one.name}: the contract {_REASON}; {_ADVICE}" for one in found]
-
-
-def hidden_spark_failure(contract: Contract) -> str:
-    """The sentence for a suggested contract whose runs report only `COMPLETE`, or "" if it notices their failures."""
-    if _needs_row_counts(contract):
-        return ""
-    return f"It may not notice a run that fails, because it {_REASON}. Instead, {_ADVICE}."
 
 
 def reports_only_complete(run: Run) -> bool:
@@ -59,9 +56,3 @@ def reports_only_complete(run: Run) -> bool:
     if run.labels.get("integration") != "SPARK" or run.origin[1] != "openlineage":
         return False
     return not (run.labels.get("type") == "APPLICATION" and is_launched(run))
-
-
-def _needs_row_counts(contract: Contract) -> bool:
-    """Whether the contract requires output statistics. A failed write reports none, so it cannot meet it."""
-    texts = (*contract.bounds, *(predicate.source for predicate in contract.predicates.values()))
-    return any("rows_out" in text or "bytes_out" in text for text in texts)

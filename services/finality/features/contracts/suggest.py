@@ -37,7 +37,7 @@ from finality.features.contracts.series_draft import (
     reports_starts,
     successful,
 )
-from finality.features.contracts.spark_warning import hidden_spark_failure, reports_only_complete
+from finality.features.contracts.spark_warning import HIDDEN_SPARK_FAILURE, reports_only_complete
 from finality.features.contracts.stored_runs import Effort, Period, StoredRuns, is_placeholder
 from finality.features.contracts.written_form import written_form
 from finality.index.find_runs import RunQuery
@@ -155,7 +155,7 @@ def propose_edit(
 def sentences_for(contract: Contract, runs: Sequence[Run], with_profile: bool = True) -> Sentences:
     """Describe an applied contract, including what it would overlook because of how these runs are reported."""
     rests_on_spark = bool(runs) and reports_only_complete(max(runs, key=lambda run: run.began))
-    hidden_failure = hidden_spark_failure(contract) if rests_on_spark else ""
+    hidden_failure = HIDDEN_SPARK_FAILURE if rests_on_spark else ""
     return sentences_of(contract, reports_starts(runs), hidden_failure, with_profile)
 
 

@@ -21,10 +21,13 @@ from finality.site.open_site import OpenSite
 
 __all__ = ["SOURCE", "TENANT", "Load"]
 
-SOURCE, TENANT = "google-borg", "drill"
+SOURCE = "google-borg"
+TENANT = "drill"
 _ROUND = 10**12  # the difference in job numbers between two passes through the sample
 _AT_ONCE = 5_000
-_BATCH, _BATCH_S = 10, 0.05  # Events are sent in batches of ten, or at a low rate every 50 ms.
+# Events are sent in batches of ten, or at a low rate every 50 ms.
+_BATCH = 10
+_BATCH_S = 0.05
 _TIMEOUT_S = 10.0
 _OUTCOMES = {"SUCCEEDED": "SATISFIED", "CANCELLED": "CANCELLED", "FAILED": "VIOLATED", "INCONCLUSIVE": "VIOLATED"}
 

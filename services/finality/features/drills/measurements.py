@@ -147,7 +147,8 @@ def figures_of(
     sources = {site: _sources(raw, site, ids.get(site, {})) for site in raw.sites()}
     faults = [int(row["at"]) for row in journal if row.get("fault")]
     lead = orders[-1].new if orders else Home(first.site, first.generation)
-    leader, inputs = sites.logs(lead), sites.inputs(lead)
+    leader = sites.logs(lead)
+    inputs = sites.inputs(lead)
     held = {source for history in inputs for row in history.rows for source in row.sources}
     places = [place for rows in sources.values() for place in rows]
     before = [0, *(order.at for order in orders)]
@@ -233,7 +234,8 @@ def _takeover(
 
 def _missed(order: Ordered, sites: _Sites) -> tuple[int | None, int | None]:
     """Return how much was never replicated from the old site to the new one, in records and in ms."""
-    old, new = sites.inputs(order.old), sites.inputs(order.new)
+    old = sites.inputs(order.old)
+    new = sites.inputs(order.new)
     if not old or not new:
         return None, None
     count = longest = 0
@@ -271,7 +273,8 @@ def _partitions(
     newest = sites.generations(others[0])[-1:] if others else []
     other = sites.logs(newest[0]) if newest else []
     is_archive = any(order.is_forced and order.old in newest for order in orders)
-    rows, alike = [], []
+    rows = []
+    alike = []
     for partition, log in enumerate(sites.logs(lead)):
         there = other[partition].chain if other else None
         shared = log.chain.shared(there) if there is not None else None

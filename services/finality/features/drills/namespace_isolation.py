@@ -27,7 +27,8 @@ from finality.site.open_site import open_site, redis_options, vote_store_names
 
 __all__ = ["Around", "new_namespace", "remove_dead", "remove_drill", "remove_votes"]
 
-_INFIX, _TIME = "-drill-", "%y%m%d%H%M%S%f"
+_INFIX = "-drill-"
+_TIME = "%y%m%d%H%M%S%f"
 _SURELY = timedelta(hours=1)
 _VOTERS = tuple(f"r{number}" for number in range(1, 6))  # the most voters that a scenario can have
 _LOOKED_AT = 100_000  # the newest records of an input partition that are checked
@@ -82,7 +83,8 @@ def remove_votes(context: Context, name: str) -> list[str]:
         site = open_site(context, name)
     except FinalityError as error:
         return [str(error)]
-    newest, options = vote_store_names(site), redis_options(context, name)
+    newest = vote_store_names(site)
+    options = redis_options(context, name)
     return [
         key
         for names in (newest._replace(generation=number + 1) for number in range(newest.generation))

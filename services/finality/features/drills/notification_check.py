@@ -82,11 +82,14 @@ class Witness:
     """The drill's test receiver, action and jobs. `truth` has the expected phase and outcome of each test job."""
 
     def __init__(self, place: Place, journal: Journal) -> None:
-        self._place, self._journal, self._site = place, journal, place.first
+        self._place = place
+        self._journal = journal
+        self._site = place.first
         self._server: _Server | None = None
         self._unsent: list[dict[str, Any]] = []
         self._awaited: set[str] = set()
-        self._number, self._retry_at = 0, 0.0
+        self._number = 0
+        self._retry_at = 0.0
         self.truth: dict[str, tuple[str, str]] = {}
 
     @property
@@ -106,7 +109,8 @@ class Witness:
         receiver = ReceiverOptions(
             "webhook", f"{url}alerts", key, contracts=(_NAME,), causes=("VIOLATED", "EXPIRED", "UNPROVEN")
         )
-        alerts, actions = AlertOptions(receivers={_NAME: receiver}, proxy="none"), ActionOptions(targets=(url,))
+        alerts = AlertOptions(receivers={_NAME: receiver}, proxy="none")
+        actions = ActionOptions(targets=(url,))
         for path in map(self._place.config_at, self._place.context.sites):
             path.write_text(config_text(replace(load_context(str(path)), alerts=alerts, actions=actions)), "utf-8")
         request = {"url": f"{url}actions", "json": {"job": "${job}", "order": "${order}"}}
@@ -125,7 +129,8 @@ class Witness:
 
         `lost_at` is when the old site was lost, in ms.
         """
-        self._site, self._retry_at = site, 0.0
+        self._site = site
+        self._retry_at = 0.0
         failing, healthy = (f"{_PREFIX}{kind}-{self._number}" for kind in ("failing", "healthy"))
         self._journal.note("trial", failing=failing, healthy=healthy, since=lost_at)
         self._awaited.add(failing)
@@ -138,7 +143,8 @@ class Witness:
         if not self._unsent or time.monotonic() < self._retry_at:
             return
         context = self._place.context
-        kafka, topic = KafkaSettings.of(context.site(self._site).kafka), Names.of(context.namespace).raw("canonical")
+        kafka = KafkaSettings.of(context.site(self._site).kafka)
+        topic = Names.of(context.namespace).raw("canonical")
         with suppress(DependencyError), closing(EventWriter.to_kafka(kafka, topic, _SEND_S)) as writer:
             for event in self._unsent:
                 writer.write(event["job"].encode(), json.dumps(event).encode())
@@ -187,7 +193,8 @@ class Witness:
 
     def _report(self, job: str, phase: str, outcome: str, **more: Any) -> None:
         self.truth[job] = (phase if outcome else "", outcome)
-        name, now = job.removeprefix(_PREFIX), datetime.now(UTC).isoformat()
+        name = job.removeprefix(_PREFIX)
+        now = datetime.now(UTC).isoformat()
         self._unsent.append({"job": job, "name": name, "series": name, "phase": phase, "at": now, **more})
 
     def _write(self, name: str, kind: str, spec: dict[str, Any]) -> Path:

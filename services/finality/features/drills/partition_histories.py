@@ -115,7 +115,8 @@ class LogHistory:
         view = LogView(genesis, partition, home, LogStart(since.log, 0) if since is not None else None)
         self.chain = Chain(view.tip.index, view.tip.chain)
         for record in records:
-            leaders, blocks = view.leaders, view.blocks
+            leaders = view.leaders
+            blocks = view.blocks
             entries = view.read(record)
             is_copy = any(name == COPY for name, _ in record.headers)
             if not is_copy and view.leaders > leaders:
@@ -137,7 +138,8 @@ class LogHistory:
 
     def _hear(self, entry: dict[str, Any]) -> None:
         if entry["kind"] in ("delta", "outcome", "amendment"):
-            job, outcome = str(entry["job"]), str(entry.get("outcome", ""))
+            job = str(entry["job"])
+            outcome = str(entry.get("outcome", ""))
             self.said[job] = (str(entry.get("phase", "")) if outcome else "", outcome)
             if entry["kind"] == "outcome":
                 self.outcomes[job] = self.outcomes.get(job, 0) + 1

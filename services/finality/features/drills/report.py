@@ -69,7 +69,8 @@ def report_of(
     `ground` describes the servers that the drill ran on. `truth` has the expected outcomes, or is None if they are
     unknown.
     """
-    began, ended = int(journal[0]["at"]), int(journal[-1]["at"])
+    began = int(journal[0]["at"])
+    ended = int(journal[-1]["at"])
     trouble = str(journal[-1].get("trouble", ""))
     figures = figures_of(Raw(folder), journal, truth, (began, ended))
     document: dict[str, Any] = {

@@ -31,11 +31,13 @@ def state_rows(snapshots: Sequence[Snapshot]) -> Iterator[Any]:
 
 def replicas_from(rows: Iterable[Any], genesis: bytes, home: Home, since: Sequence[Mapping[str, Any]]) -> list[Replica]:
     """Restore one replica per partition from the saved checkpoint. `since` has the start positions from the journal."""
-    replicas, places = [], since_of(since, genesis)
+    replicas = []
+    places = since_of(since, genesis)
     for partition, group in groupby(rows, itemgetter(0)):
         (_, index, chain), *items = group
         state = State.restore(decode_genesis(genesis), (row[1].encode() for row in items), index)
-        place, log_records = places[partition], since[partition]["log"]["records"]
+        place = places[partition]
+        log_records = since[partition]["log"]["records"]
         block = AcceptedBlock(-1, place.log, place.log, log_records - 1, place.log.index + 1)
         replicas.append(
             Replica.restore(genesis, partition, home, Start(state, bytes.fromhex(chain), place.input, block))

@@ -89,7 +89,8 @@ class Drill:
         self._witness.close()
         for site in self._ground.place.context.sites:
             trouble = self._keep(site) or trouble
-        jobs, logs = self._folder / "raw" / "jobs.ndjson.gz", self._folder / "logs"
+        jobs = self._folder / "raw" / "jobs.ndjson.gz"
+        logs = self._folder / "logs"
         try:
             self.truth = self._load.truth() | self._witness.truth
             write_rows(jobs, ([job, *words] for job, words in self.truth.items()))
@@ -105,7 +106,8 @@ class Drill:
         return trouble
 
     def _begin(self) -> None:
-        place, scenario = self._ground.place, self._told.scenario
+        place = self._ground.place
+        scenario = self._told.scenario
         self._journal.tell(
             f"two sites in namespace {place.context.namespace}, {counted(scenario.partitions, 'partition')}"
         )
@@ -179,7 +181,8 @@ class Drill:
 
         A site that was killed is restarted for this, because its records are evidence.
         """
-        context, folder = self._ground.place.context, self._folder / "raw" / site
+        context = self._ground.place.context
+        folder = self._folder / "raw" / site
         try:
             if self._services.is_down(site):
                 self._ground.start(site)

@@ -75,7 +75,8 @@ class DrillServers:
 def config_text(context: Context) -> str:
     """Serialize a configuration as TOML."""
     rows = msgspec.to_builtins(context)
-    sites, sources = rows.pop("sites"), rows.pop("sources")
+    sites = rows.pop("sites")
+    sources = rows.pop("sources")
     rows.pop("path")
     lines = [f"{name} = {_toml(value)}" for name, value in rows.items()]
     for table, entries in (("sites", sites), ("sources", sources)):

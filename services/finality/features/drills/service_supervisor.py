@@ -17,7 +17,9 @@ from finality.lab.stack.server_process import ServerProcess
 
 __all__ = ["Command", "Services"]
 
-_AGAIN_S, _LONGEST_S = 3.0, 60.0  # between two starts of a service that fails
+# The delays between two starts of a service that fails.
+_AGAIN_S = 3.0
+_LONGEST_S = 60.0
 
 
 def _environment() -> dict[str, str]:
@@ -120,7 +122,8 @@ class Services:
         return site in self._down
 
     def _launch(self, kept: _Kept) -> None:
-        kept.due, kept.again = 0.0, False
+        kept.due = 0.0
+        kept.again = False
         site = kept.process.name.partition(".")[0]
         command = [sys.executable, "-m", "finality", "--config", str(self._place.config_at(site)), *kept.words]
         kept.process.launch(command, _environment(), Path.cwd())

@@ -104,7 +104,9 @@ class Forecast:
     """A forecast for the open jobs at the time `now`, in ns."""
 
     def __init__(self, jobs: IndexReader, now: int) -> None:
-        self._jobs, self._now, self._history = jobs, now, IndexedRuns(jobs)
+        self._jobs = jobs
+        self._now = now
+        self._history = IndexedRuns(jobs)
         self._by_tenant: defaultdict[str, dict[str, Contract]] = defaultdict(dict)
         self._selectors: dict[str, SelectorIndex] = {}
         self._has_scheduled: dict[tuple[Contract, str], bool] = {}
@@ -146,7 +148,8 @@ class Forecast:
         if run.phase in ENDED:
             return None
         is_waiting = run.phase in _WAITING and not run.start
-        upstream, durations = self._upstream(run, contract, is_waiting), self._of(run.tenant, run.group)
+        upstream = self._upstream(run, contract, is_waiting)
+        durations = self._of(run.tenant, run.group)
         start = max(self._now, upstream.ready or 0) if is_waiting else run.began
         elapsed = max(0, self._now - start)
         due, item = min(_due_times(run, contract, start, self._fills_slot(run, contract)), default=(None, ""))
@@ -156,7 +159,8 @@ class Forecast:
         finish = None if expected is None or (is_waiting and upstream.ready is None) else start + int(expected)
         reason: _Reason
         if upstream.ready is None:
-            reason, item = "upstream failed" if upstream.has_failed else "upstream late", upstream.item
+            reason = "upstream failed" if upstream.has_failed else "upstream late"
+            item = upstream.item
         elif due is None:
             return None
         elif len(durations) < LEAST:
@@ -235,7 +239,8 @@ def _has_time_limit(contract: Contract) -> bool:
 
 def _due_times(run: Run, contract: Contract, start: int, fills_slot: bool) -> Iterator[tuple[int, str]]:
     """Yield the time at which each of a run's time limits expires, with the name of the requirement."""
-    slot, expect = 0, contract.expect
+    slot = 0
+    expect = contract.expect
     if expect is not None and fills_slot:
         grace = parse_duration(expect.grace)
         near = [time for time in next_slots(expect, run.appeared - grace - 1, 1) if time <= run.appeared + grace]

@@ -25,7 +25,8 @@ def dependencies_of(
     """
     judged = contracts_by_series(contracts, series)
     edges = [edge for later, contract in judged.items() for edge in _edges(later, contract)]
-    columns, is_truncated = {name: 0}, False
+    columns = {name: 0}
+    is_truncated = False
     for step in (-1, 1):
         reached = {name}
         for distance in range(1, _DEPTH + 2):

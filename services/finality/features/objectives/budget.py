@@ -71,7 +71,8 @@ def status_of(jobs: IndexReader, contract: Contract, now: int, ignored: Sequence
     `ignored` has the times of misses that the burn rates leave out.
     """
     assert contract.objective is not None
-    target, over = target_of(contract.objective), parse_duration(contract.objective.over)
+    target = target_of(contract.objective)
+    over = parse_duration(contract.objective.over)
     lengths = [over // parts // _SECOND * _SECOND for parts, _ in _WINDOWS]
     starts = [now - length for length in (over, *lengths, *(length // _SHORT for length in lengths))]
     whole, *recent = map(Tally.of, jobs.outcomes_since((contract.tenant, contract.name), starts, now + 1))

@@ -51,7 +51,8 @@ def compliance_report(
 
     `complete_since` overrides the time before which retention has removed runs from the index.
     """
-    scope, changes = inputs.scope, inputs.contracts.changes
+    scope = inputs.scope
+    changes = inputs.contracts.changes
     lost = jobs.complete_since() // 10**9 * 10**9 if complete_since is None else complete_since
     places = sorted(place for place in changes.keys() | jobs.contracts() if scope.covers(*place))
     named = (place for place in places if place[1] != BUILT_IN)

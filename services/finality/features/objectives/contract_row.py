@@ -37,7 +37,9 @@ MAX_AMENDMENTS = 1_000  # This many are listed for one contract. All are counted
 class _Counts:
     def __init__(self, terms: Terms) -> None:
         self._terms = terms
-        self.categories, self.outcomes, self.first_outcomes = Counter[str](), Counter[str](), Counter[str]()
+        self.categories = Counter[str]()
+        self.outcomes = Counter[str]()
+        self.first_outcomes = Counter[str]()
         self.days: dict[int, Counter[str]] = defaultdict(Counter)
         self.parts: dict[Term, Counter[str]] = {part: Counter() for part in terms.parts}
         self.amended = 0
@@ -90,9 +92,11 @@ def contract_row(
     if not counts.categories and not any(contract.objective for contract in terms.contracts):
         return None
     series = jobs.series(place) if any(contract.expect for contract in terms.contracts) else set()
-    expected, total = terms.expected_runs(len(series)), sum(counts.parts.values(), Counter())
+    expected = terms.expected_runs(len(series))
+    total = sum(counts.parts.values(), Counter())
     judged = [(part.target, found) for part, found in counts.parts.items() if part.target is not None]
-    target, tally = judged[-1][0] if judged else None, Tally(total["met"], total["missed"])
+    target = judged[-1][0] if judged else None
+    tally = Tally(total["met"], total["missed"])
     decided = sum(found["met"] + found["missed"] for _, found in judged)
     # Slots that were due but hold no counted run, as in a pause, leave the budget.
     outstanding = (expected or 0) - terms.due_runs(len(series), inputs.now) + counts.categories["open"]
@@ -170,7 +174,9 @@ def _percent(target: Fraction | None) -> float | None:
 
 
 def _objective_period(part: Term, found: Counter[str]) -> ObjectivePeriod:
-    since, until, target = rfc3339(part.since), rfc3339(part.until), _percent(part.target)
+    since = rfc3339(part.since)
+    until = rfc3339(part.until)
+    target = _percent(part.target)
     return ObjectivePeriod(since=since, until=until, target=target, met=found["met"], missed=found["missed"])
 
 

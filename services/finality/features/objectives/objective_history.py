@@ -54,7 +54,8 @@ class Terms:
         self.parts: list[Term] = []
         self._versions: list[tuple[Span, Contract]] = []
         first = next((at for at, row in enumerate(changes) if _target(row.document) is not None), 0)
-        since, document = span[0], b""
+        since = span[0]
+        document = b""
         for number, change in enumerate(changes[first:], first + 1):
             until = min(span[1], changes[number].at) if number < len(changes) else span[1]
             document = change.document or document

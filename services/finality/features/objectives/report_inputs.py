@@ -41,8 +41,11 @@ class NotedFacts:
     """
 
     def __init__(self, notes: Notes, now: int, notices: Mapping[str, Notice]) -> None:
-        self.notices, self._notes, self._now = notices, notes, now
-        self._registry, self._unjudged = Registry(notes, lambda: now), unjudged_slots(notes, now)
+        self.notices = notices
+        self._notes = notes
+        self._now = now
+        self._registry = Registry(notes, lambda: now)
+        self._unjudged = unjudged_slots(notes, now)
 
     def excuse(self, run: Run) -> ExcusedRun | None:
         """The excuse that covers a run's latest attempt."""
@@ -76,7 +79,8 @@ class NotedFacts:
             return found
         note = TIMETABLES.get(self._notes, timetable_id(*place), self._now)
         checked = max(since - 1, terms.last_changed, note.upto * 10**6 if note else 0)
-        timetable, schedule = Timetable(contract, checked), schedule_of(contract.expect)
+        timetable = Timetable(contract, checked)
+        schedule = schedule_of(contract.expect)
         interval = schedule.interval if schedule.is_rolling else 0
         due = range(checked + interval, until, interval) if interval else slots(contract.expect, checked)
         for slot in takewhile(lambda slot: slot < until and timetable.closes_at(slot) + _NOTE_LAG < self._now, due):

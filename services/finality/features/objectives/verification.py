@@ -170,7 +170,8 @@ def _certified(report: ComplianceReport) -> dict[str, Any]:
 
 def _differences(path: str, stated: Any, computed: Any) -> Iterator[str]:
     if isinstance(stated, list) and isinstance(computed, list):
-        stated, computed = dict(enumerate(stated)), dict(enumerate(computed))
+        stated = dict(enumerate(stated))
+        computed = dict(enumerate(computed))
     if isinstance(stated, dict) and isinstance(computed, dict):
         for key in stated | computed:
             yield from _differences(f"{path}.{key}" if path else key, stated.get(key), computed.get(key))
@@ -190,7 +191,8 @@ def _contradictions(report: ComplianceReport, notes: Notes) -> Iterator[str]:
 
 
 def _changed(part: str, report: ComplianceReport, today: ComplianceReport) -> list[str]:
-    stated, current = _by_name(report.contracts), _by_name(today.contracts)
+    stated = _by_name(report.contracts)
+    current = _by_name(today.contracts)
     names = sorted(stated | current)
     return [name for name in names if getattr(stated.get(name), part, []) != getattr(current.get(name), part, [])]
 

@@ -30,7 +30,8 @@ _TURNS = 3  # changes of direction within the time below
 _TURNING_S = 600.0
 _ROOM = (0.8, 3.0)  # the bounds of the headroom factor
 # The headroom is multiplied by the first after misses, and by the second while contracts are met.
-_MORE, _LESS = 1.3, 0.97
+_MORE = 1.3
+_LESS = 0.97
 
 
 class Limits(NamedTuple):
@@ -104,7 +105,8 @@ class Governor:
 
         `now` is in seconds. `seen` is None if the state of the jobs is unknown.
         """
-        before, load = self.mode, self._load(now, seen)
+        before = self.mode
+        load = self._load(now, seen)
         self.mode = next_mode(before, load)
         if seen is None or load is None:
             return None if before is self.mode else self._told(now, self.size, [Rule("known", "no", "nothing is seen")])
@@ -181,7 +183,8 @@ class Governor:
 
     def _shrinking(self, now: float) -> Iterator[Rule]:
         limits = self.limits
-        is_good, is_quiet = self._good_s >= limits.in_for_s, now - self._quiet_since >= limits.in_for_s
+        is_good = self._good_s >= limits.in_for_s
+        is_quiet = now - self._quiet_since >= limits.in_for_s
         yield Rule("contracts", "yes" if is_good else "-", self._said())
         yield Rule("quiet", "yes" if is_quiet else "-", "no job for long" if is_quiet else "there were jobs")
         if self.mode in (Mode.DISTURB_DETECTED, Mode.RECOVERING):

@@ -24,9 +24,13 @@ __all__ = ["KedaServer", "message"]
 _PACKAGE = "externalscaler"
 _LOOK_S = 0.2  # the polling interval of a stream
 message = messages_of("externalscaler", _PACKAGE)
-_IsActive, _Spec, _Specs = message("IsActiveResponse"), message("MetricSpec"), message("GetMetricSpecResponse")
-_Value, _Values = message("MetricValue"), message("GetMetricsResponse")
-_Object, _Asked = message("ScaledObjectRef"), message("GetMetricsRequest")
+_IsActive = message("IsActiveResponse")
+_Spec = message("MetricSpec")
+_Specs = message("GetMetricSpecResponse")
+_Value = message("MetricValue")
+_Values = message("GetMetricsResponse")
+_Object = message("ScaledObjectRef")
+_Asked = message("GetMetricsRequest")
 
 
 class KedaServer(GrpcServer):
@@ -42,7 +46,8 @@ class KedaServer(GrpcServer):
         check_certificate(cert, key)
         self._size = size
         self._known = known
-        one, many = grpc.unary_unary_rpc_method_handler, grpc.unary_stream_rpc_method_handler
+        one = grpc.unary_unary_rpc_method_handler
+        many = grpc.unary_stream_rpc_method_handler
         methods = {
             "IsActive": one(self._is_active, _Object.FromString, _IsActive.SerializeToString),
             "StreamIsActive": many(self._stream, _Object.FromString, _IsActive.SerializeToString),

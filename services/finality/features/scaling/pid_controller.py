@@ -73,13 +73,15 @@ class Controller:
         `wanted` is the number needed, `there` the number observed, and `seconds` the time since the last step.
         """
         self._foresee(seconds)
-        gains, share = self._gains, lowered(self.delay_s)
+        gains = self._gains
+        share = lowered(self.delay_s)
         error = wanted - (there + self._come - self._seen)
         slope = (error - self._error) / seconds * self._lag_s
         if self.delay_s >= _FILTERED_S:
             smooth = seconds / (seconds + self.delay_s)
             slope = self._slope + (slope - self._slope) * smooth
-        self._error, self._slope = error, slope
+        self._error = error
+        self._slope = slope
         integral = self._integral + gains.integral * share * error * seconds / self._lag_s
         asked = gains.now * share * error + integral + gains.derivative * share * slope
         least, most = self._bounds

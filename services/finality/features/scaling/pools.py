@@ -28,7 +28,9 @@ class Pools:
     def __init__(
         self, options: PlacementOptions, fleets: Mapping[str, FleetOptions], governors: Mapping[str, Governor]
     ) -> None:
-        self._options, self._governors, self._sampled = options, governors, -inf
+        self._options = options
+        self._governors = governors
+        self._sampled = -inf
         self._sample_s = options.seconds("sample")
         self._quotas = {
             name: Quotas({fleet: _class_of(fleets[fleet], options) for fleet in pool.fleets})
@@ -48,7 +50,8 @@ class Pools:
                 quotas.sample(self._options.pools[name].workers, self.sizes, met)
         before, self.sizes, found = self.sizes, self._divide(), dict(decisions)
         for fleet, pool in self._pool_of.items():
-            governor, size = self._governors[fleet], self.sizes[fleet]
+            governor = self._governors[fleet]
+            size = self.sizes[fleet]
             if found[fleet] is not None or size != before[fleet]:
                 decision = found[fleet] or Decision(mode=governor.mode.value, before=0, after=0, rules=())
                 quota = self._quotas[pool].shares[fleet] * self._options.pools[pool].workers

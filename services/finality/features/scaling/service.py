@@ -210,7 +210,8 @@ class ScalingService:
 
     def _backlog(self, context: Context, site: str, service: str) -> Callable[[], int]:
         """Return a function that computes the consumer lag of one of Finality's services."""
-        settings, names = KafkaSettings.of(context.site(site).kafka), Names.of(context.namespace)
+        settings = KafkaSettings.of(context.site(site).kafka)
+        names = Names.of(context.namespace)
 
         def unread() -> int:
             prefix = self._index.opened().names.topic("commands") if service == "executor" else names.raw("")
@@ -235,7 +236,8 @@ class ScalingService:
         now = self._clock.monotonic_ns() / 1e9
         asked = {n: row.governor.step(now, self._seen(n) if trouble == "" else None) for n, row in self._fleets.items()}
         for name, decision in self._pools.apply(now, asked).items():
-            fleet, size = self._fleets[name], self._pools.sizes[name]
+            fleet = self._fleets[name]
+            size = self._pools.sizes[name]
             if decision is not None:
                 decision = msgspec.structs.replace(decision, advised=fleet.options.advise)
                 if self._memory.keep(name, decision):

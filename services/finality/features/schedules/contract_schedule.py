@@ -25,6 +25,7 @@ from finality.features.schedules.known_runs import (
     with_stored_start,
 )
 from finality.features.schedules.missed_run_events import is_selected, missed_run, out_of_step, under_version
+from finality.features.schedules.missed_slot_facts import HAD_OTHER_RUN, OTHER_RUN_REMARK
 from finality.features.schedules.outage_slots import (
     NotJudged,
     SlotRecord,
@@ -49,7 +50,6 @@ __all__ = ["ContractSchedule", "Surroundings"]
 _MS = 10**6
 _HOUR = 3_600 * 10**9
 _MAX_UNSCHEDULED = 16
-_NOT_SCHEDULED = "There was another run at that time, but the schedule did not start it."
 
 
 @dataclass
@@ -360,7 +360,8 @@ class ContractSchedule:
         event = missed_run(timetable, slot, self._selectors, owner)
         others = [run for run in self._unscheduled if owner is None or run.owner.suffix == owner.suffix]
         if any(slot <= run.at <= timetable.closes_at(slot) for run in others):
-            event["message"] += f" {_NOT_SCHEDULED}"
+            event["message"] += f" {OTHER_RUN_REMARK}"
+            event["metrics"][HAD_OTHER_RUN] = "1"
         if contract is not timetable.contract:
             event = under_version(event, contract, self._selectors)
         series = event.get("series") or event["name"]

@@ -84,7 +84,9 @@ class RecordedSchedules:
             yield from filter(None, (evidence_for(timetable, one, timetable.contract) for one in placed))
             counted_runs = [one for one in placed if timetable.expect.success_every or not one.run.is_unscheduled]
             if not counted_runs:
-                self.notes.append(f"{place[1]}: 'expect' was not checked, because the recording has no scheduled run")
+                self.notes.append(
+                    f"{place[1]}: 'expect' was not checked, because no scheduled run with a known time was recorded"
+                )
                 continue
             timetable.start_at(min(one.slot if one.slot and not one.is_overdue else one.run.at for one in counted_runs))
             slots = list(islice(self._missed_slots(place), MOST_MISSED + 1))

@@ -9,6 +9,7 @@ from finality.core.contracts.schedule_fields import FINISH_METRIC
 from finality.core.contracts.selector_index import SelectorIndex
 from finality.features.schedules.example_job import example_job, example_series
 from finality.features.schedules.expected_runs import moment
+from finality.features.schedules.missed_slot_facts import NO_START_ADVICE, Awaited, MissedSlot
 from finality.features.schedules.timetable import Owner, Timetable
 from finality.index.series_members import EXPECTED
 from finality.index.slot_keys import SILENT_SINCE, slot_key
@@ -24,7 +25,6 @@ __all__ = [
     "with_seconds",
 ]
 
-NO_START_ADVICE = "set 'expect.reports: end' and a deadline, so that an ending fills the slot that it follows"
 _PHASES = ("FAILED", "SKIPPED")  # A placeholder takes the first that its contract does not allow.
 
 
@@ -61,21 +61,23 @@ def missed_run(timetable: Timetable, slot: int, others: SelectorIndex, owner: Ow
     scheduled = with_seconds(slot)
     limit = with_seconds(over)
     message = f"The run scheduled for {scheduled} had not started by {limit}."
+    facts = MissedSlot(closed_ns=over)
     if timetable.schedule.is_rolling:
-        verb = "succeeded" if timetable.expect.success_every else "started"
+        verb: Awaited = "succeeded" if timetable.expect.success_every else "started"
+        facts = MissedSlot(verb, over, timetable.schedule.interval)
         interval = timetable.expect.success_every or timetable.expect.every
         message = f"No run had {verb} by {limit}, although one is expected at least every {interval}."
         event["word"] = f"no run {verb} by {moment(over)}"
     elif timetable.expect.reports == "end":
+        facts = MissedSlot("ended", over)
         message = f"The run scheduled for {scheduled} had not reported its end by {limit}."
         event["word"] = f"no run ended by {moment(over)}"
     elif needs_start(timetable):
-        message = (
-            f"The run scheduled for {scheduled} had not reported by {limit}. "
-            f"The last run had no start time; {NO_START_ADVICE}."
-        )
+        facts = facts._replace(lacks_start=True)
+        message = f"The run scheduled for {scheduled} had not reported by {limit}. {facts.remarks}"
+    event["metrics"] = facts.metrics
     if contract.finish_by:  # A make-up run is an attempt of this job, and has the same finish time.
-        event["metrics"] = {FINISH_METRIC: str(timetable.schedule.finish_time(slot, slot) // 10**9)}
+        event["metrics"][FINISH_METRIC] = str(timetable.schedule.finish_time(slot, slot) // 10**9)
     return event | ({"series": series} if series else {}) | {"message": message}
 
 
@@ -107,7 +109,7 @@ def under_version(event: dict[str, Any], contract: Contract, others: SelectorInd
         event.pop("series", None)
         event |= {"name": own["name"]} | ({"series": series} if (series := example_series(contract)) else {})
     if contract.finish_by:
-        event.setdefault("metrics", {FINISH_METRIC: "0"})
+        event["metrics"] = {FINISH_METRIC: "0"} | event.get("metrics", {})
     return event
 
 

@@ -18,18 +18,19 @@ if TYPE_CHECKING:
     from finality.features.scripts.delivery import Delivery
     from finality.features.scripts.output_delivery import OutputDelivery
 
-__all__ = ["MAX_METRICS", "MAX_TAIL", "RUN_ID", "Run", "check_labels", "check_name"]
+__all__ = ["MAX_METRICS", "MAX_TAIL", "NAME", "RUN_ID", "Run", "check_labels", "check_name"]
 
 RUN_ID = r"^[A-Za-z0-9_-]{1,64}$"
 MAX_METRICS = 50
 _MAX_LABELS = 20
 MAX_TAIL = 8_000  # characters. The API keeps fewer, but it needs their context to recognize secrets.
+NAME = r"[A-Za-z0-9_][A-Za-z0-9_.-]{0,127}"
 WAIT_S = 3.0  # for Finality, after the script has ended
 
 
 def check_name(name: str) -> str:
     """Validate and return a script's name, which must also be usable in a ping URL. Raises `UsageError`."""
-    if not re.fullmatch(r"[A-Za-z0-9_][A-Za-z0-9_.-]{0,127}", name):
+    if not re.fullmatch(NAME, name):
         raise UsageError(
             f"{name[:40]!r} is not a valid name; use at most 128 letters, digits, '_', '.' and '-', "
             "such as nightly-backup"

@@ -92,12 +92,14 @@ def _options_in(arguments: Sequence[str]) -> tuple[list[tuple[str, str]], str]:
 
 
 def _settings_of(options: list[tuple[str, str]], program: str, variables: Mapping[str, str]) -> dict[str, str]:
-    """Merge the settings. Options override `--conf`, which overrides the properties file, and then the environment."""
+    """Merge the settings. In rising precedence, they come from the environment, the files, `--conf` and options."""
     named = dict(options)
     settings = {setting: variables[name] for name, setting in _SETTING_OF_VARIABLE.items() if name in variables}
     if "--properties-file" not in named or "--load-spark-defaults" in named:
         settings |= _properties_in(_defaults_file(program, variables))
     settings |= _properties_in(named.get("--properties-file", ""))
+    for path in (value for name, value in options if name == "--extra-properties-file"):
+        settings |= _properties_in(path)
     settings |= dict(value.partition("=")[::2] for name, value in options if name in ("--conf", "-c"))
     return settings | {setting: named[name] for name, setting in _SETTING_OF_OPTION.items() if name in named}
 

@@ -15,9 +15,12 @@ MAX_AGE_S = 7 * 86_400
 
 
 def default_folder() -> Path:
-    """FINALITY_SPOOL, or a folder in the user's state directory."""
-    state = os.environ.get("XDG_STATE_HOME") or os.path.expanduser("~/.local/state")
-    return Path(os.environ.get("FINALITY_SPOOL") or Path(state, "finality", "spool"))
+    """FINALITY_SPOOL, or a folder in the user's state directory. It starts with `~` if the user has no home."""
+    state = os.environ.get("XDG_STATE_HOME", "")
+    if not os.path.isabs(state):  # The XDG specification calls a relative path invalid.
+        state = os.path.expanduser("~/.local/state")
+    chosen = os.environ.get("FINALITY_SPOOL")  # Cron and systemd do not expand `~` in their settings.
+    return Path(os.path.expanduser(chosen) if chosen else Path(state, "finality", "spool"))
 
 
 def has_key(report: Path, keys: Iterable[str]) -> bool:
@@ -41,6 +44,8 @@ class Spool:
 
     def add(self, report: bytes) -> Path:
         """Store a report. Raises `OSError`."""
+        if str(self.folder).startswith("~"):
+            raise FileNotFoundError(0, "there is no such home folder; set FINALITY_SPOOL to an absolute path")
         self.folder.mkdir(0o700, parents=True, exist_ok=True)
         self._check()
         path = self.folder / f"{time.time_ns():020}.{os.urandom(4).hex()}.{'.'.join(self.keys)}.{self._kind}"

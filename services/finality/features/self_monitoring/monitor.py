@@ -87,19 +87,25 @@ class Monitor:
     """
 
     def __init__(self, shared: Shared, component: str, clock: Clock) -> None:
-        self._shared, self._clock, self._ident = shared, clock, token_hex(6)
-        self._active, self._index = shared.active_site(), shared.index()
+        self._shared = shared
+        self._clock = clock
+        self._ident = token_hex(6)
+        self._active = shared.active_site()
+        self._index = shared.index()
         self._notes = shared.notes((PRESENCES, SYSTEM_ALERTS, POSITIONS, UNWANTED))
         self._presence = Presence(
             shared.site, component, self._now(), 0, has_receivers=bool(shared.context.alerts.receivers)
         )
-        self._outbox, self._probe = _Outbox(), Probe()
+        self._outbox = _Outbox()
+        self._probe = Probe()
         self._presence_clock = PresenceClock()
         self._notifier: Notifier | None = None
         self._is_chosen = False  # Whether the last check chose this monitor as the sender.
         self._published: dict[tuple[str, str], Finding] = {}
         self._check_at_s = self._seconds() + _CHECK_S
-        self._beat_at, self._beat_fault, self._error = 0, "", ""
+        self._beat_at = 0
+        self._beat_fault = ""
+        self._error = ""
         self._lock = threading.Lock()
         if shared.context.alerts.heartbeat_url and component == "validator":
             self._index.subscribe(self._probe)
@@ -165,7 +171,8 @@ class Monitor:
         self._check_at_s = self._seconds() + _CHECK_S
         found = [*failure_findings(FAILURES.current()), *self._delivery_findings()]
         try:
-            site, is_active = self._site(), self._active.is_here()
+            site = self._site()
+            is_active = self._active.is_here()
             end_offsets(site.kafka, site.names.notes, (0,))
             if self._notes.trouble:
                 raise DependencyError(self._notes.trouble)
@@ -193,7 +200,7 @@ class Monitor:
             elif row.fault:
                 state = f"has been failing since {moment(row.failing_since)}" if row.failing_since else "is failing"
                 text = f"the receiver {row.name} {state}: {row.fault}"
-                yield Finding("RECEIVER_FAILING", row.name, text)
+                yield Finding("RECEIVER_FAILING", row.name, text, since=row.failing_since if row.tenant else None)
         if self._probe.is_lost:
             text = "the heartbeat's probe was not processed within a minute; check ingest, the voters and the validator"
             yield Finding("PROBE_LOST", "", text)
@@ -201,7 +208,9 @@ class Monitor:
             yield Finding("HEARTBEAT_FAILING", "", f"the heartbeat is not being sent: {self._beat_fault}")
 
     def _decide(self, found: list[Finding]) -> None:
-        context, site, now = self._shared.context, self._shared.site, self._now()
+        context = self._shared.context
+        site = self._shared.site
+        now = self._now()
         found = [self._without_secrets(row) for row in group_findings(found).values()]
         has_kafka = all(row.name != "KAFKA_UNREACHABLE" for row in found)
         if has_kafka and not self._presence.is_alive(now):  # Another monitor may have taken over meanwhile.
@@ -367,7 +376,8 @@ def check_processes(site: OpenSite, expects_executor: bool, now: int) -> Iterato
     """
     for told in read_alerts(site.kafka, site.names).values():
         if told.open:
-            yield Finding(told.alert.name, told.alert.replica, told.alert.text.removeprefix(f"{told.alert.name}: "))
+            alert = told.alert
+            yield Finding(alert.name, alert.replica, alert.text.removeprefix(f"{alert.name}: "), alert.cause)
     start = offsets_at(site.kafka, site.names.processes, (0,), now - _RECENT_MS)[0]
     values = (row.value for row in read_to_end(site.kafka, site.names.processes, 0, start))
     reports = [row for row in current_reports(values, now) if row.site == site.name]

@@ -42,9 +42,11 @@ class Probe(Subscriber):
         """Send a probe if one is due. A lost probe is repeated on the same partitions. Raises `DependencyError`."""
         if 0 <= now - self._sent_at < _EVERY_MS:
             return
-        partitions, has_ticks = site.genesis.partitions, site.genesis.parameters.log_time == "ticks"
+        partitions = site.genesis.partitions
+        has_ticks = site.genesis.parameters.log_time == "ticks"
         chosen = range(self._first_partition, self._first_partition + ceil(partitions / _ROUNDS))
-        self.is_lost, self._sent_at = bool(self._jobs), now
+        self.is_lost = bool(self._jobs)
+        self._sent_at = now
         self._timer_ns = (now - _EVERY_MS) * 10**6 if has_ticks else 0
         self._jobs = {_key_in(one % partitions, partitions, site.name, now): None for one in chosen}
         times = {"at": iso(now)} if has_ticks else {}  # Where events move log time, the probe must not do so.
@@ -86,7 +88,8 @@ class Probe(Subscriber):
 
     def cancel(self) -> None:
         """Stop waiting for the probe that is under way."""
-        self._jobs, self.is_lost = {}, False
+        self._jobs = {}
+        self.is_lost = False
 
 
 def _key_in(partition: int, partitions: int, site: str, now: int) -> str:

@@ -38,11 +38,15 @@ class Finding(msgspec.Struct, frozen=True):
     """A problem that a monitor found.
 
     `name` is the name of the system alert, `subject` is the affected part, and `text` says what to do.
+    `cause` is the code of what a stalled partition waits for, such as REDIS.
+    `since` is set only for a team's destination, and is when it began to fail in ms UTC, or 0.
     """
 
     name: str
     subject: str
     text: str
+    cause: str = ""
+    since: int | None = None
 
     @property
     def wait_s(self) -> int:
@@ -79,7 +83,7 @@ def _without_explained(findings: list[Finding]) -> list[Finding]:
         findings = [row for row in findings if row.name != "PROBE_LOST"]
     names = {row.name for row in findings}
     explained = {"copier"} if "SITE_SILENT" in names else set()
-    if any(row.name == "STALLED" and row.text.endswith("(REDIS)") for row in findings):
+    if any((row.name, row.cause) == ("STALLED", "REDIS") for row in findings):
         explained.add("projector")  # Its job table waits for the same Redis as the voters.
     if "KAFKA_UNREACHABLE" in names:
         explained |= {row.subject for row in findings}
@@ -87,17 +91,21 @@ def _without_explained(findings: list[Finding]) -> list[Finding]:
 
 
 def group_findings(findings: Iterable[Finding]) -> dict[str, Finding]:
-    """Group problems by the system alert that they share, and return the problem that best explains each group."""
+    """Group problems by the system alert that they share, and return the problem that best explains each group.
+
+    Destinations are limited apart from receivers, oldest first, so that a new failure ends no other alert.
+    """
     groups: dict[str, Finding] = {}
-    counts: Counter[str] = Counter()
+    counts: Counter[tuple[str, bool]] = Counter()
     for row in sorted(
         _without_explained(list(findings)),
-        key=lambda row: (_OUTAGE.index(row.name) if row.name in _OUTAGE else 0, row.subject),
+        key=lambda row: (_OUTAGE.index(row.name) if row.name in _OUTAGE else 0, row.since or 0, row.subject),
     ):
         if row.group in groups:
             continue
-        counts[row.name] += 1
-        if counts[row.name] <= _MAX_EACH:
+        kind = (row.name, row.since is None)
+        counts[kind] += 1
+        if counts[kind] <= _MAX_EACH:
             groups[row.group] = row
         else:
             text = f"more than {_MAX_EACH} parts have this problem. For example, {row.text}"

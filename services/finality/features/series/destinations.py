@@ -77,16 +77,25 @@ def is_destination(name: str) -> bool:
 
 
 def parse_destination(text: str) -> str:
-    """Return the destination with its mail domain in lower case. Raises `UsageError`."""
+    """Return the destination, with a `#` before a channel ID and a mail domain in lower case. Raises `UsageError`."""
     if SLACK_CHANNEL.fullmatch(text):
-        return text
+        return _prefixed(text)
     if not MAIL_ADDRESS.fullmatch(text):
         raise UsageError(
-            f"{text[:80]!r} is not a destination; give a Slack channel such as '#data-oncall', or one plain mail "
-            "address such as data@example.com"
+            f"{text[:80]!r} is not a destination; give a Slack channel such as '#data-oncall' or its ID, or one plain "
+            "mail address such as data@example.com"
         )
     mailbox, _, domain = text.partition("@")
     return f"{mailbox}@{domain.lower()}"
+
+
+def _prefixed(channel: str) -> str:
+    return f"#{channel.removeprefix('#')}"
+
+
+def _entries(receiver: ReceiverOptions, tenant: str) -> Iterable[str]:
+    entries = receiver.allow.get(tenant, ())
+    return map(_prefixed, entries) if receiver.kind == "slack" else entries
 
 
 def parse_destinations(texts: Sequence[str]) -> tuple[str, ...]:
@@ -98,21 +107,19 @@ def parse_destinations(texts: Sequence[str]) -> tuple[str, ...]:
 
 def allowed(receivers: Mapping[str, ReceiverOptions], tenant: str, kind: str) -> list[str]:
     """Return the tenant's channels for the kind `slack`, and its mail domains for the kind `email`."""
-    return sorted({entry for row in receivers.values() if row.kind == kind for entry in row.allow.get(tenant, ())})
+    return sorted({entry for row in receivers.values() if row.kind == kind for entry in _entries(row, tenant)})
 
 
 def receiver_for(receivers: Mapping[str, ReceiverOptions], tenant: str, destination: str) -> str:
     """Return the name of the first receiver that lets the tenant use the destination, or "" if none does."""
     if SLACK_CHANNEL.fullmatch(destination):
-        wanted = ("slack", destination)
+        wanted = ("slack", _prefixed(destination))
     elif MAIL_ADDRESS.fullmatch(destination):
         wanted = ("email", destination.partition("@")[2])
     else:
         return ""
     kind, entry = wanted
-    return next(
-        (name for name, row in receivers.items() if row.kind == kind and entry in row.allow.get(tenant, ())), ""
-    )
+    return next((name for name, row in receivers.items() if row.kind == kind and entry in _entries(row, tenant)), "")
 
 
 def require_room(notes: Notes, subject: Subject, destinations: Iterable[str], now: int) -> None:

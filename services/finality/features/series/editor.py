@@ -211,7 +211,8 @@ class Editor:
             raise UsageError("this run is an attempt of another job; excuse the original job instead")
         if not run.miss and run.state not in ("failed", "overdue"):
             raise UsageError("this run has not missed its contract, so there is nothing to excuse")
-        tenant, began = parse_job_key(run.job).tenant, min(run.began // 10**6, self._now)
+        tenant = parse_job_key(run.job).tenant
+        began = min(run.began // 10**6, self._now)
         excuse = Excuse(tenant, run.group, run.member.key, began, run.attempts or 1, actor(), self._reason, self._now)
         self._store_excuse(run.job, excuse)
         return excuse
@@ -254,7 +255,8 @@ class Editor:
         return change_of(*shown, id=token_hex(8), at=self._now, by=actor(), comment=self._reason, **subject)
 
     def _store(self, kind: Collection[_T], ident: str, new: _T | None, change: Change) -> None:
-        notes, now = self._registry.notes, self._registry.now()
+        notes = self._registry.notes
+        now = self._registry.now()
         try:
             if new is None:
                 kind.delete(notes, ident, now, via=self._via)

@@ -61,15 +61,22 @@ class Overview:
         """Return one page of series, the number of series in each state, and the number of matching retired series."""
         if not any(selection) and not self.registry.dismissals:
             return *self.jobs.series(query, limit, offset), 0
-        heads = self.jobs.ask(series_heads, query._replace(status=""), bool(selection.labels))
-        heads = [head for head in heads if head[:2] not in self._deleted and self._is_selected(head, selection)]
-        retired = sum(head[:2] in self._retired for head in heads)
-        heads = [self._judged(head) for head in heads if (head[:2] in self._retired) == selection.retired]
+        heads, retired = self._heads(query, selection)
         shown = sorted(
             (head for head in heads if query.status in ("", STATUS_OF[head.state])), key=lambda head: head.rank
         )
         rows = [self.find(head.tenant, head.name) for head in shown[offset : offset + limit]]
         return list(filter(None, rows)), Counter(head.state for head in heads), retired
+
+    def heads(self, query: SeriesQuery, selection: Selection) -> list[SeriesHead]:
+        """Return all matching series of any status, each in the state that `page` gives it."""
+        return self._heads(query, selection)[0]
+
+    def _heads(self, query: SeriesQuery, selection: Selection) -> tuple[list[SeriesHead], int]:
+        heads = self.jobs.ask(series_heads, query._replace(status=""), bool(selection.labels))
+        heads = [head for head in heads if head[:2] not in self._deleted and self._is_selected(head, selection)]
+        retired = sum(head[:2] in self._retired for head in heads)
+        return [self._judged(head) for head in heads if (head[:2] in self._retired) == selection.retired], retired
 
     def find(self, tenant: str, name: str) -> SeriesRuns | None:
         """Return one series, even if it is retired, or None if it is unknown or deleted."""
@@ -144,7 +151,8 @@ class Overview:
     def managed_fields(self, tenant: str, name: str, row: SeriesRuns | None) -> dict[str, Any]:
         """The fields that `Series` and `SeriesSettings` have in common."""
         routing = self.routing(tenant, name, row)
-        settings, period = self.registry.settings(tenant, name), self.registry.current_break(tenant, name, self.jobs)
+        settings = self.registry.settings(tenant, name)
+        period = self.registry.current_break(tenant, name, self.jobs)
         return {
             **routing.profile.fields,
             **({period.kind: break_document(period)} if period else {}),
@@ -176,7 +184,8 @@ class Overview:
 
     def tenants_of(self, name: str) -> set[str]:
         """Return the tenants in which a series of this name has runs, a contract, stored settings or a former name."""
-        notes, now = self.registry.notes, self.registry.now()
+        notes = self.registry.notes
+        now = self.registry.now()
         noted = [(row.tenant, row.name) for kind in (SETTINGS, BREAKS, SHARES) for row in kind.all(notes, now).values()]
         noted += [(tenant, period.renamed_to) for (tenant, _), period in self.registry.open_retirements.items()]
         indexed = {head.tenant for head in self.jobs.ask(series_heads, SeriesQuery(name=name))}
@@ -257,7 +266,8 @@ class Overview:
 
     @cached_property
     def _with_dismissals(self) -> set[tuple[str, str]]:
-        notes, now = self.registry.notes, self.registry.now()
+        notes = self.registry.notes
+        now = self.registry.now()
         excused = {(one.tenant, one.series) for one in EXCUSES.all(notes, now).values()}
         return excused | {(one.tenant, one.name) for one in BREAKS.all(notes, now).values()}
 

@@ -59,7 +59,8 @@ def _days(text: str | None) -> frozenset[int] | None:
         ends = [_day(name) for name in part.split("-")]
         if None in ends or len(ends) > 2:
             return None
-        first, last = ends[0] or 0, ends[-1] or 0
+        first = ends[0] or 0
+        last = ends[-1] or 0
         days |= {(first + more) % 7 for more in range((last - first) % 7 + 1)}
     return frozenset(days)
 

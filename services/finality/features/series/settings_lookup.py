@@ -41,7 +41,8 @@ class Registry:
     """
 
     def __init__(self, notes: Notes, now: Callable[[], int]) -> None:
-        self.notes, self.now = notes, now
+        self.notes = notes
+        self.now = now
         self._excused = Derived(_excuses_by_series, EXCUSES)
         self._retired = Derived(_open_retirements, BREAKS)
 

@@ -211,7 +211,9 @@ class KafkaAppender:
         def note_next(error: KafkaError | None, message: Message) -> None:
             take((0, error, message))
 
-        self._notes, self._note, self._next = notes, note, note_next
+        self._notes = notes
+        self._note = note
+        self._next = note_next
         self._failure = ""  # the fatal error's name, until every ticket has been reported
         self._unanswered: dict[int, int] = {}  # ticket -> partition
         self._in_order: defaultdict[int, deque[int]] = defaultdict(deque)  # partition -> tickets of the shared callback

@@ -21,7 +21,8 @@ __all__ = ["delete_before"]
 def delete_before(settings: KafkaSettings, topic: str, partition: int, offset: int, timeout_s: float = 60.0) -> None:
     """Delete the records below `offset`. Raises `Retry` if the partition has no leader for `timeout_s`."""
     where = f"topic {topic} at {settings.servers}, partition {partition}"
-    admin, deadline = open_admin(settings, "delete", keep_metadata=True), monotonic() + timeout_s
+    admin = open_admin(settings, "delete", keep_metadata=True)
+    deadline = monotonic() + timeout_s
     while not _knows_leader(admin, topic, partition, where, timeout_s):
         describe_patiently(admin, topic, where, timeout_s)  # This raises if the topic is absent or forbidden.
         if monotonic() > deadline:

@@ -139,7 +139,9 @@ class KafkaGroupReader:
         records: list[RawRecord] = []
         repositioned: set[SourcePartition] = set()
         for message in messages:
-            topic, partition, offset = message.topic(), message.partition(), message.offset()
+            topic = message.topic()
+            partition = message.partition()
+            offset = message.offset()
             problem = message.error()
             place = self._held.get((topic or "", -1 if partition is None else partition))
             if repositioned and place in repositioned:
@@ -199,7 +201,8 @@ class KafkaGroupReader:
                 self._note_ends()
             finally:
                 self._polling.release()
-        ends, held = self._ends, dict(self._held)
+        ends = self._ends
+        held = dict(self._held)
         return {place: max(ends[place] - self._next.get(key, 0), 0) for key, place in held.items() if place in ends}
 
     def topic_ids(self) -> Mapping[str, str]:

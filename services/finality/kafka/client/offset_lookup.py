@@ -24,7 +24,9 @@ from confluent_kafka import Consumer, KafkaError, KafkaException, TopicPartition
 
 __all__ = ["EARLIEST", "LATEST", "Leaders", "OffsetLookup"]
 
-LATEST, EARLIEST = -1, -2  # Kafka's protocol reserves these timestamps.
+# Kafka's protocol reserves these timestamps.
+LATEST = -1
+EARLIEST = -2
 _TIMEOUTS = (KafkaError._TIMED_OUT, KafkaError._TIMED_OUT_QUEUE)
 _UNREACHABLE = (KafkaError._TRANSPORT, KafkaError._ALL_BROKERS_DOWN)
 _BUSY_S = 0.25  # A thread waits this long for a consumer before it opens another one.
@@ -66,7 +68,8 @@ class _Consumers:
 
     def __init__(self, open_consumer: _Open, isolation: str, keeps_leaders: bool) -> None:
         self.keeps_leaders = keeps_leaders
-        self._open, self._isolation = open_consumer, isolation
+        self._open = open_consumer
+        self._isolation = isolation
         self._returned = threading.Condition()
         self._idle: list[Consumer] = []
         self._slow_at = -_SPARE_S

@@ -28,7 +28,8 @@ def shared_admin(settings: KafkaSettings) -> AdminClient:
 
     Two racing threads may get one client each, which is harmless.
     """
-    key, now = tuple(sorted(settings.options.items())), monotonic()
+    key = tuple(sorted(settings.options.items()))
+    now = monotonic()
     for known, (used_at, _) in list(_recent.items()):
         if now - used_at > _KEEP_S:
             _recent.pop(known, None)

@@ -151,7 +151,8 @@ class KafkaTransactionSink:
         """Write a batch within one transaction. The sink's thread consumes the iterable."""
         assert self.ready
         if self._is_resting:
-            self._is_resting, self.last_error = False, ""
+            self._is_resting = False
+            self.last_error = ""
             self._begin(0.0)
             return
         assert self._attempt is not None
@@ -241,7 +242,10 @@ class KafkaTransactionSink:
     def _commit(self, producer: Producer, records: Iterable[Out]) -> int:
         """Write the records in one transaction, and return the position of the last one."""
         producer.begin_transaction()
-        produce, topic, partition, place = producer.produce, self._topic, self._partition, -1
+        produce = producer.produce
+        topic = self._topic
+        partition = self._partition
+        place = -1
         for record in records:
             headers = record.headers if type(record.headers) is list else list(record.headers)
             while True:

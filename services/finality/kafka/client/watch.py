@@ -379,7 +379,8 @@ class TopicWatch:
         if self._asked_ends is None or not all(future.done() for future in self._asked_ends[2].values()):
             return None
         asked_at, positions, futures = self._asked_ends
-        self._asked_ends, self.trouble = None, ""
+        self._asked_ends = None
+        self.trouble = ""
         is_shared_error = any(future.exception() for future in futures.values()) and self._ask_alone()
         for partition, future in futures.items():
             error = future.exception()
@@ -415,7 +416,8 @@ class TopicWatch:
             accused = found if self._is_another(found) else ""
             fault = self._recreated(found) if accused else None
         elif isinstance(error, KafkaException) and error_of(error).code() in GONE:
-            accused, fault = "gone", self._gone()
+            accused = "gone"
+            fault = self._gone()
         else:
             return self._serious(error)
         confirmed = accused != "" and accused == self._strange

@@ -78,7 +78,8 @@ class Stranded(NamedTuple):
                 return
             if isinstance(block := decode_log_record(record.value), Block):
                 yield AcceptedBlock(record.offset, tip, answer, count, block.first), block
-            tip, count = answer, count + 1
+            tip = answer
+            count = count + 1
 
     def _last_block(self, last: int | None) -> AcceptedBlock:
         """Return the last valid block up to index `last`, or an empty placeholder if nothing was ever certified."""

@@ -26,7 +26,8 @@ __all__ = ["Cluster", "RetentionWatch", "copy_warnings", "reader_warnings"]
 
 _DEFAULT_MS = 7 * 86_400_000  # assumed where this user may not read a topic's configuration
 _TIMEOUT_S = 15.0
-_FIRST_S, _EVERY_S = 60.0, 600.0
+_FIRST_S = 60.0
+_EVERY_S = 600.0
 
 
 class Cluster(NamedTuple):

@@ -23,7 +23,8 @@ _LIMITS = {  # option -> (lowest, highest) acceptable value
 }
 
 # Brokers report no version, so it is inferred from which of these options they have.
-_UNTIL_3, _SINCE_36 = "inter.broker.protocol.version", "log.message.timestamp.before.max.ms"
+_UNTIL_3 = "inter.broker.protocol.version"
+_SINCE_36 = "log.message.timestamp.before.max.ms"
 
 
 def broker_limits(settings: KafkaSettings, admin: AdminClient | None = None) -> list[Difference]:

@@ -193,7 +193,8 @@ class Seeder:
         Raises `IntegrityFault` with RETENTION_OVERTOOK if the source's state does not cover the deleted records, and
         with SITE_IN_USE if another process writes to the target. Raises `DependencyError` if it must be retried.
         """
-        source, target = self._source.home.site, self._target.home.site
+        source = self._source.home.site
+        target = self._target.home.site
         for partition in self.needed(partitions):
             position = self._seed(partition)
             if position:
@@ -206,7 +207,8 @@ class Seeder:
     def needed(self, partitions: Iterable[int]) -> list[int]:
         """Return the partitions whose source has lost its start, and whose target is empty or only partly seeded."""
         wanted = list(partitions)
-        source, target = self._source, self._target
+        source = self._source
+        target = self._target
         starts = [start_offsets(source.settings, source.names.topic(kind), wanted) for kind in _KINDS]
         cut = [partition for partition in wanted if any(first[partition] for first in starts)]
         if not cut:
@@ -220,7 +222,8 @@ class Seeder:
 
     def _seed(self, partition: int) -> int:
         """Seed one partition, and return its starting position, or 0 if another process has already seeded it."""
-        source, probe = self._source, self._probe
+        source = self._source
+        probe = self._probe
         found = verified_state(source.settings, source.names, self._genesis, source.home, partition)
         if isinstance(found, str):
             raise IntegrityFault(
@@ -229,7 +232,8 @@ class Seeder:
                 f"{source.names.topic('state')} does not cover them ({found}), so a new site cannot start from it; "
                 "let a reconciler there save its state",
             )
-        marker, block = found.marker, found.block
+        marker = found.marker
+        block = found.block
         if marker.offset < start_offsets(source.settings, source.names.topic("input"), (partition,))[partition]:
             raise DependencyError(
                 f"partition {partition} of {source.home.site} has not saved its state since retention emptied its "
@@ -252,7 +256,8 @@ class Seeder:
 
     def _require_peace(self, partition: int) -> None:
         """Raise `Retry` if another process is writing the state, because two seeders would fence each other."""
-        settings, topic = self._target.settings, self._target.names.topic("state")
+        settings = self._target.settings
+        topic = self._target.names.topic("state")
         end = end_offsets(settings, topic, (partition,))
         if end[partition]:
             sleep(_LOOK_S)
@@ -263,7 +268,8 @@ class Seeder:
 
     def _plant(self, kind: str, partition: int, offset: int, place: int) -> int:
         """Copy the record with which the target partition starts, and return its offset there."""
-        source, target = self._source, self._target
+        source = self._source
+        target = self._target
         record = next(read_to_end(source.settings, source.names.topic(kind), partition, offset, upto=offset + 1))
         headers = [*carried(record.headers), (COPY, encode_copy(CopyMark(place, offset)))]
         topic = target.names.topic(kind)
@@ -281,7 +287,8 @@ class Seeder:
 
     def _copy_log(self, partition: int, block: AcceptedBlock) -> int:
         """Copy the retained log up to a block, and return the block's offset at the target."""
-        source, target = self._source, self._target
+        source = self._source
+        target = self._target
         topic = target.names.topic("log")
         head = log_head(source.settings, source.names, self._genesis, source.home, partition)
         end = end_offsets(target.settings, topic, (partition,))[partition]

@@ -15,7 +15,8 @@ from finality.kafka.setup.cluster_topics import KafkaSite, describe_topics, opti
 
 __all__ = ["busy_groups", "group_names", "namespaces", "remove_namespace", "settings_of", "topic_names"]
 
-_TIMEOUT_S, _GONE_S = 30.0, 15.0
+_TIMEOUT_S = 30.0
+_GONE_S = 15.0
 
 
 def _all_topics(client: AdminClient, settings: KafkaSettings) -> list[str]:
@@ -74,7 +75,8 @@ def settings_of(settings: KafkaSettings, names: Names) -> dict[str, str]:
 def remove_namespace(settings: KafkaSettings, namespace: str) -> list[str]:
     """Delete all topics and groups of a namespace, with its control topic last. Return the names that remain."""
     client = open_admin(settings, "namespace")
-    prefix, control = f"{namespace}.", f"{namespace}.control"
+    prefix = f"{namespace}."
+    control = f"{namespace}.control"
     groups = [name for name in _all_groups(client, settings) if name.startswith(prefix)]
     if groups:
         for future in client.delete_consumer_groups(groups, request_timeout=_TIMEOUT_S).values():

@@ -103,7 +103,8 @@ def judge(site: SimulatedSite, work: Work) -> list[Finding]:
     findings: list[Finding] = []
     said: dict[str, tuple[str, str]] = {}
     for partition in range(PARTITIONS):
-        inputs, log = topics["input"][partition].records, topics["log"][partition].records
+        inputs = topics["input"][partition].records
+        log = topics["log"][partition].records
         report = check_log(site.genesis, partition, leading.home, inputs, log)
         findings += report.findings
         _count(site, report)
@@ -219,7 +220,8 @@ def _check_copy(site: SimulatedSite, partition: int, original: LogReport) -> lis
     """Check that the second site has the same entries and hash chain, and that its input reproduces them (I10)."""
     if site.second is None:
         return []
-    home, cluster = site.second.home, site.second.cluster
+    home = site.second.home
+    cluster = site.second.cluster
     inputs, log = (cluster.topics[topic][partition].records for topic in ("input", "log"))
     report = check_log(site.genesis, partition, home, inputs, log)
     site.world.steps["copy.repeat"] = report.input_ignored["COPY_REPEAT"]

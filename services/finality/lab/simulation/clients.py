@@ -64,7 +64,8 @@ def copier_of(
     process: Process, genesis: bytes, source: tuple[Home, ModelCluster], target: tuple[Home, ModelCluster]
 ) -> Copier:
     """Build a copier that resumes after the last accepted record at the target."""
-    (here, near), (there, far) = source, target
+    (here, near) = source
+    (there, far) = target
     tails: dict[int, Tails] = {}
     starts: dict[str, dict[int, int]] = {"input": {}, "log": {}}
     ends: dict[str, dict[int, int]] = {"input": {}, "log": {}}

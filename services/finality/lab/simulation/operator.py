@@ -37,7 +37,8 @@ def close_gaps(group: ModelGroup) -> list[Gap]:
     """Declare the offsets that ingest can no longer read, as `finality sources close-gap` does for each partition."""
     gaps = []
     for place in group.places:
-        since, upto = group.resume(place), group.cluster.topics[place.topic][place.partition].first
+        since = group.resume(place)
+        upto = group.cluster.topics[place.topic][place.partition].first
         if since < upto:
             names = {"topic": place.topic_id, "partition": place.partition}
             command(group.cluster, op="gap", since=since, upto=upto, **names)

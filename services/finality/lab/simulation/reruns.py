@@ -40,7 +40,8 @@ class Chains:
     """
 
     def __init__(self, site: SimulatedSite, work: Work, load: int) -> None:
-        self._site, self._work = site, work
+        self._site = site
+        self._work = work
         self._dice = site.world.dice("reruns")
         self._failures = {f"default/sim/x/again/{number}": number % (_BUDGET + 1) for number in range(_CHAINS)}
         self._started: dict[str, set[str]] = {job: set() for job in self._failures}
@@ -88,7 +89,8 @@ class Chains:
             self._report(int(self._dice.random() * SECOND), event)
 
     def _report(self, delay: int, event: Event) -> None:
-        world, topic = self._site.world, self._dice.choice(tuple(RAW))
+        world = self._site.world
+        topic = self._dice.choice(tuple(RAW))
         partition = self._dice.randrange(RAW[topic])
         value = encode_event(msgspec.structs.replace(event, at=str(WALL + world.now + delay)))
         world.after(delay, lambda: self._append(topic, partition, value))

@@ -62,7 +62,8 @@ def take_over(site: SimulatedSite, kind: str) -> None:
         return
     site.takeover = kind
     site.world.note(f"takeover.{kind}")
-    first, second = site.cluster, site.second.cluster
+    first = site.cluster
+    second = site.second.cluster
     order = encode(CommandRecord(epoch=2, number=0, op="epoch", site="dr", generation=1))
     if kind == "planned":
         first.append("control", 0, None, order, ((KIND, COMMAND),))
@@ -166,7 +167,8 @@ def _tell_old_site(site: SimulatedSite) -> None:
 
 def accepted_input(place: Place, partition: int) -> list[Record]:
     """Return the input records that a site accepts, as if each had been written there rather than copied."""
-    tip, found = InputTip(), []
+    tip = InputTip()
+    found = []
     for record in place.cluster.topics["input"][partition].records:
         answer = accept_input(record.key, record.value, record.headers, tip, place.home)
         if not isinstance(answer, str):

@@ -15,7 +15,8 @@ __all__ = ["plain_registry"]
 
 class _Figures(Collector):
     def __init__(self, who: Mapping[str, str], figures: Callable[[], Iterable[Figure]]) -> None:
-        self._who, self._figures = who, figures
+        self._who = who
+        self._figures = figures
 
     def collect(self) -> Iterator[Metric]:
         """Yield one metric family for each name."""

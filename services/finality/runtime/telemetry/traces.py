@@ -50,7 +50,8 @@ def open_traces(bound: Mapping[str, str], log: Log) -> Traces | None:
         return None
 
     said = logging.getLogger("opentelemetry")
-    said.handlers, said.propagate = [LibraryLines(log, "traces_not_taken")], False
+    said.handlers = [LibraryLines(log, "traces_not_taken")]
+    said.propagate = False
     name = os.environ.get("OTEL_SERVICE_NAME") or f"finality-{bound['service']}"
     who = {f"finality.{key}": value for key, value in bound.items()}
     provider = TracerProvider(resource=Resource.create({**who, "service.name": name}))
@@ -186,7 +187,8 @@ class TracedInput:
         self._read.clear()
 
     def _land(self, partition: int) -> None:
-        waiting, tip = self._waiting[partition], self._replicas[partition].tip
+        waiting = self._waiting[partition]
+        tip = self._replicas[partition].tip
         landed = []
         while waiting and waiting[0].upto <= tip.position:
             landed.append(waiting.popleft())

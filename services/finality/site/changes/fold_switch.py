@@ -27,7 +27,8 @@ class FoldSwitch:
         version: int = 3,
         pause_ns: int = _ASK_NS,
     ) -> None:
-        self._version, self._pause_ns = version, pause_ns
+        self._version = version
+        self._pause_ns = pause_ns
         self._site = site
         self._now = monotonic_ns
         self._asked_at: int | None = None

@@ -61,7 +61,8 @@ def control_at(settings: KafkaSettings, names: Names) -> ControlLog:
 
 def active_site(context: Context) -> tuple[OpenSite, ControlLog]:
     """The active site and its commands. Other sites may be empty or unreachable."""
-    names, found = Names.of(context.namespace), {}
+    names = Names.of(context.namespace)
+    found = {}
     troubles: dict[str, FinalityError] = {}
     for name, row in context.sites.items():
         try:

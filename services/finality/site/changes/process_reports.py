@@ -77,7 +77,8 @@ def settings_status(reports: Sequence[ProcessReport], now_ms: int) -> tuple[dict
     for report in reports:
         for section, fingerprint in report.sections.items():
             groups.setdefault(section, {}).setdefault(fingerprint, []).append(report)
-    drift, problems = [], []
+    drift = []
+    problems = []
     for section, variants in sorted(groups.items()):
         if len(variants) < 2:
             continue

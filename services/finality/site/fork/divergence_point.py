@@ -102,14 +102,18 @@ def _until_command(
     """
     tail = InputTail(sides.new, since)
     last: CopyMark | None = None
-    at, since_offset = -1, -1
+    at = -1
+    since_offset = -1
     has_since = not since.position
     start, patience = stretch
     for record in inputs.read(start, inputs.end):
         before = tail.tip
         mark = _mark_of(record)
         if mark is not None and mark.position == since.position:
-            last, at, since_offset, has_since = mark, record.timestamp, mark.offset, True
+            last = mark
+            at = record.timestamp
+            since_offset = mark.offset
+            has_since = True
         elif mark is None and not has_since:
             has_since = _begins(record, sides.before)  # The old site became active here, and has the copy.
         if tail.take(record):
@@ -124,7 +128,9 @@ def _until_command(
             return None
         is_planned = mark is not None
         if mark is not None:
-            last, at, before = mark, record.timestamp, tail.tip
+            last = mark
+            at = record.timestamp
+            before = tail.tip
         shared = Certified(before.position, before.chain)
         copied = last.offset if last is not None else -1
         return NewSide(shared, copied, at, since, since_offset, record.offset + 1, tail.tip, is_planned)
@@ -174,7 +180,8 @@ def _behind_copy(inputs: Partition, position: int) -> int:
 
 def _near(inputs: Partition, position: int) -> int:
     """Estimate the offset of a position from the copy headers of nearby records."""
-    low, high = inputs.start, inputs.end - 1
+    low = inputs.start
+    high = inputs.end - 1
     if low > high:
         return low
     guess = min(max(position - 1, low), high)

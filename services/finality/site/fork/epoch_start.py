@@ -72,7 +72,8 @@ def find_opening(log: Partition, stream: bytes, epoch: int) -> Opening | None:
     middle = first_offset(log, lambda record: None if record is None else record.epoch, epoch)
     found = None
     for reach in _REACHES:
-        first, upto = max(log.start, middle - reach), min(log.end, middle + reach)
+        first = max(log.start, middle - reach)
+        upto = min(log.end, middle + reach)
         found = _opening_in(log.read(first, upto), stream, epoch)
         if found is not None and (found.since is not None or first == log.start):
             break
@@ -134,11 +135,13 @@ def _entries(block: Block, stream: bytes, offset: int) -> list[CertifiedEntry]:
 
 def _before(links: dict[int, _Link], block: Block, epoch: int) -> Certified | None:
     """Return the last position that was certified before an epoch, by following the blocks' hash chain backwards."""
-    first, previous = block.first, block.previous
+    first = block.first
+    previous = block.previous
     while (link := links.get(first - 1)) is not None and link.chain == previous:
         if link.epoch < epoch:
             return link.place
-        first, previous = link.first, link.previous
+        first = link.first
+        previous = link.previous
     return None
 
 

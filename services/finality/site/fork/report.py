@@ -77,7 +77,8 @@ class _Part(NamedTuple):
 def takeover_of(genesis: bytes, commands: Sequence[Numbered], epoch: int = 0) -> Takeover:
     """Find the takeover of an epoch (0 for the latest) in a control topic's commands. Raises `UsageError` for none."""
     first = decode_genesis(genesis)
-    before, led = Home(first.site, first.generation), 1
+    before = Home(first.site, first.generation)
+    led = 1
     found: Takeover | None = None
     for place, row in enumerate(commands):
         command = decode_command(row.value)
@@ -86,7 +87,8 @@ def takeover_of(genesis: bytes, commands: Sequence[Numbered], epoch: int = 0) ->
         now = Home(command.site, command.generation)
         if epoch in (0, command.epoch):
             found = Takeover(command.epoch, Sides(before, led, now), commands[place:])
-        before, led = now, command.epoch
+        before = now
+        led = command.epoch
     if found is None:
         wanted = f"epoch {epoch} did not start with a takeover" if epoch else "no site has taken over yet"
         raise UsageError(f"{wanted}: {before.site} is active in epoch {led}")
@@ -116,7 +118,8 @@ def report_of(
     parts = list(each(compare, range(total)))
     beyond = [part.beyond for part in parts if part.beyond is not None]
     unread = histories.unread() if histories.old is not None else []
-    old, new = takeover.sides.old, takeover.sides.new
+    old = takeover.sides.old
+    new = takeover.sides.new
     forced = dict(histories.order.headers).get(FORCED)
     planned = all(part.row["planned"] for part in parts)
     fates = sum([row.fates for row in beyond], Counter[str]())
@@ -159,8 +162,10 @@ def opening_of(log: Partition, stream: bytes, takeover: Takeover, partition: int
 
 
 def _part_of(takeover: Takeover, histories: Histories, partition: int, keep: Keep) -> _Part:
-    sides, stream = takeover.sides, stream_id(histories.genesis, partition)
-    log, inputs = histories.new("log", partition), histories.new("input", partition)
+    sides = takeover.sides
+    stream = stream_id(histories.genesis, partition)
+    log = histories.new("log", partition)
+    inputs = histories.new("input", partition)
     opening = opening_of(log, stream, takeover, partition)
     found = follow_new(inputs, opening, sides)
     row = {

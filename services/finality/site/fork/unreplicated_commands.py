@@ -50,7 +50,8 @@ def find_commands(orphans: Iterable[Orphan], before: Sequence[Numbered], given: 
     started.
     """
     for orphan in orphans:
-        command, placed = bare(orphan.value), decode_command(orphan.value)
+        command = bare(orphan.value)
+        placed = decode_command(orphan.value)
         if command is None or placed is None:
             continue
         matter = matter_of(command)

@@ -51,7 +51,9 @@ __all__ = ["FATES", "Beyond", "Orphan", "find_earlier", "orphans_of"]
 FATES = ("OFFERED", "REPEAT", "OPEN", "TICK", "COMMAND")
 
 _NOWHERE = Coordinate(-1, -1)
-_CHUNK, _CHUNKS = 10_000, 10  # These limit how far back an earlier copy is searched for.
+# These limit how far back an earlier copy is searched for.
+_CHUNK = 10_000
+_CHUNKS = 10
 
 Source = tuple[tuple[str, int], Coordinate]
 

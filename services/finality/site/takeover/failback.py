@@ -124,7 +124,8 @@ def missing(view: View) -> list[str]:
 
     The standbys come after the copier, because the copy may start with a saved state.
     """
-    old, new = view.leads.site, view.target.site
+    old = view.leads.site
+    new = view.target.site
     step = step_of(view)
     found = []
     if step is Step.FOLLOW and not view.copy_is_near:
@@ -138,7 +139,8 @@ def missing(view: View) -> list[str]:
 
 def told(view: View) -> str:
     """Describe the next step in one line."""
-    old, new = view.leads.site, view.target.site
+    old = view.leads.site
+    new = view.target.site
     step = step_of(view)
     if step is Step.STOP:
         return f"the old topics of {new} are still used by {', '.join(view.running)}; stop all services there first"
@@ -176,7 +178,8 @@ def fail_back(
     moved = False
     while True:
         view = way.look()
-        step, line = step_of(view), told(view)
+        step = step_of(view)
+        line = told(view)
         if step is Step.STOP:
             raise Failed(line)
         if known != (step, missing(view)):

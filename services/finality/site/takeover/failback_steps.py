@@ -60,7 +60,8 @@ class FailbackSteps:
         """Query the state of both sites. Raises `DependencyError` if one of them is unreachable."""
         known, control = newest_control(self._context, self._sites)
         left = left_by(known.genesis_value, control.commands, self._site)
-        leads, old = control.active, left.sides.old
+        leads = control.active
+        old = left.sides.old
         assert leads is not None
         target = self._sites.open(self._site)
         if leads.site == self._site:

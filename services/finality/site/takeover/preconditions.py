@@ -161,7 +161,8 @@ def _check_target(move: Move, target: ObservedSite) -> None:
 
 
 def _check_planned(wanted: TakeoverRequest, move: Move, seen: Mapping[str, ObservedSite]) -> None:
-    old, target = seen[move.old], seen[move.target.site]
+    old = seen[move.old]
+    target = seen[move.target.site]
     if old.trouble:
         raise DependencyError(
             f"the active site {move.old} is unreachable ({old.trouble}); if it is lost, use 'finality site failover'"

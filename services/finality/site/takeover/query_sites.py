@@ -65,17 +65,20 @@ def _seen_or_trouble(site: OpenSite) -> ObservedSite:
 
 
 def _seen(site: OpenSite) -> ObservedSite:
-    control, written = ControlLog(), {}
+    control = ControlLog()
+    written = {}
     for record in read_to_end(site.kafka, site.names.control, 0):
         control.read(record)
         written[record.offset] = record.timestamp
     age_s = time() - written[control.order.offset] / 1000 if control.order is not None else 0.0
     tips = tips_of(site).values()
     last = min(tips, key=lambda tip: tip.epoch)
-    rule, leads = last.voters_of(site.name), control.leads
+    rule = last.voters_of(site.name)
+    leads = control.leads
     has_missed_takeover = last.epoch > control.last[0] and last.active.site != site.name
     if has_missed_takeover:
-        leads, age_s = ActiveSite(last.epoch, *last.active), inf
+        leads = ActiveSite(last.epoch, *last.active)
+        age_s = inf
     earlier = sorted(control.homes)[-2:-1]
     seen = ObservedSite(
         leads=leads,

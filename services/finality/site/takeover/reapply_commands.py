@@ -113,7 +113,9 @@ class _Sender:
     """
 
     def __init__(self, site: OpenSite, epoch: int, wanted: list[CommandRecord]) -> None:
-        self._site, self._epoch, self._wanted = site, epoch, wanted
+        self._site = site
+        self._epoch = epoch
+        self._wanted = wanted
         self._tail = ControlTail()
         self._newer: dict[object, CommandRecord] = {}
 

@@ -38,7 +38,9 @@ __all__ = ["PHASES", "FollowedLog", "Reached", "Tell", "take_over"]
 
 Tell = Callable[[str], None]
 _POLL_S = 0.1
-_PLANNED_S, _FORCED_S = 8.0, 3.0  # The timeouts for a site's response in a switchover and in a failover.
+# The timeouts for a site's response in a switchover and in a failover.
+_PLANNED_S = 8.0
+_FORCED_S = 3.0
 PHASES = ("certified", "copied", "led", "serving")
 _BATCH = 2_000
 

@@ -15,7 +15,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Mapping
-from datetime import tzinfo
+from datetime import UTC, tzinfo
 from decimal import Decimal
 from math import isfinite
 from typing import Any
@@ -24,7 +24,7 @@ from finality.core.errors import Rejected
 from finality.core.event import MAX_TIME, is_time
 from finality.sources.canonical_parsing.key import shown
 from finality.sources.reading.payload import clip
-from finality.sources.reading.times import is_iso, iso
+from finality.sources.reading.times import NO_ZONE, is_iso, iso
 
 __all__ = ["NANOSECONDS", "TIMES", "Times"]
 
@@ -66,7 +66,8 @@ class Times:
         if is_iso(text):
             stamp, precision = iso(text, self._zone)
             if not stamp:
-                self.unknown.append(f"{field} {clip(text, 40)}")
+                lacks_zone = self._zone is None and iso(text, UTC)[0]
+                self.unknown.append(f"{field} {NO_ZONE if lacks_zone else clip(text, 40)}")
             return stamp, precision if stamp else ""
         if text and is_time(text) and (told == "ns" or _is_nanoseconds(text, bool(told))):
             return text, ""

@@ -13,14 +13,20 @@ The setting `zone` therefore has no effect here.
 
 | line | becomes |
 | --- | --- |
-| MainReportVersion | invocation RUNNING, start |
+| MainReportVersion | invocation RUNNING, start, and no series |
+| MainReportArgs of a command that runs nodes, the first LogStartLine | the invocation's series |
+| NothingToDo | invocation SKIPPED, with a revision |
 | CommandCompleted; EndOfRunSummary | invocation SUCCEEDED or FAILED by `success`; by the number of errors |
 | MainEncounteredError | invocation FAILED |
 | MainKeyboardInterrupt, an interrupted EndOfRunSummary | invocation CANCELLED |
-| NodeStart, NodeCompiling, NodeExecuting, LogStartLine, LogHookStartLine | node RUNNING |
+| LogStartLine, LogHookStartLine | node RUNNING |
 | NodeFinished, Log…Result, LogHookEndLine, SkippingDetails | node according to its status, see `_STATUSES` |
 | RunResultError | the node's message, and no phase |
 | an ending with an unknown status | INCONCLUSIVE |
+
+A node that dbt has only compiled is not a run (see `idle_commands.py`). Such a node also has `NodeStart`,
+`NodeCompiling` and `NodeExecuting`, so those lines start no run. An idle command that succeeds has a series of its own,
+so that it neither fills a slot of the other commands nor recovers their failure. Its failures count as usual.
 
 `run_results.json` and `sources.json` are read too; see `artifacts.py`.
 
@@ -38,10 +44,13 @@ from datetime import UTC
 from pathlib import Path
 from typing import Any
 
+from msgspec.structs import replace
+
 from finality.core.errors import Rejected
 from finality.core.event import Event
-from finality.sources.base import NOTHING, Headers, Keys, Mapped, Reading, SourceSettings
+from finality.sources.base import NOT_COUNTED, NOTHING, Headers, Keys, Mapped, Reading, SourceSettings
 from finality.sources.dbt.artifacts import is_artifact, results_of
+from finality.sources.dbt.idle_commands import idle_command, is_only_compiled, with_idle_commands
 from finality.sources.reading.descriptions import message_of, series_of
 from finality.sources.reading.payload import clip, decimal_text, json_object, object_at, text_at
 from finality.sources.reading.rerun_marks import dbt_mark, marked
@@ -52,7 +61,8 @@ from finality.sources.reading.unsupported_formats import OtherForm
 
 __all__ = ["Dbt"]
 
-_OPEN_LINES = frozenset(("NodeStart", "NodeCompiling", "NodeExecuting", "LogStartLine", "LogHookStartLine"))
+_COMPILER_LINES = frozenset(("NodeStart", "NodeCompiling", "NodeExecuting"))
+_OPEN_LINES = _COMPILER_LINES | {"LogStartLine", "LogHookStartLine"}
 _RESULT_LINES = frozenset(
     (
         *("Log" + kind + "Result" for kind in ("Model", "Test", "Snapshot", "Seed", "Freshness", "Function", "Node")),
@@ -98,7 +108,8 @@ class Dbt:
     def __init__(self, settings: SourceSettings) -> None:
         self._keys = Keys(settings, self.name, ("invocation", "node"))
         # The log does not name the project, so only the instance tells the commands of two projects apart.
-        self._commands = series_of("dbt", "" if settings.instance == "default" else settings.instance)
+        self._project = "" if settings.instance == "default" else settings.instance
+        self._commands = series_of("dbt", self._project)
 
     def looks_like(self, value: bytes, headers: Headers) -> bool:
         """Recognise a log line, whose `info` has `invocation_id` and `ts`, or an artifact."""
@@ -110,12 +121,53 @@ class Dbt:
     def map(self, value: bytes, headers: Headers) -> Mapped:
         """Return the events of an artifact or of a line that reports a state, and otherwise none. Raises `Rejected`."""
         line = json_object(value)
-        found = self._error(line) if text_at(line, "info", "name") == "RunResultError" else self._state(line)
+        name = text_at(line, "info", "name")
+        found = self._error(line) if name == "RunResultError" else self._work(name, line, headers)
         return marked(found, dbt_mark(line)) if found.events else found
 
     def map_before_3(self, value: bytes, headers: Headers) -> Mapped:
-        """Like `map`, without the events that only carry an error text."""
+        """Like `map`, without the events that only carry an error text, and with the nodes of idle commands."""
         return self._state(json_object(value))
+
+    def _work(self, name: str, line: dict[str, Any], headers: Headers) -> Mapped:
+        """Return the events of a line or an artifact, without those of work that dbt has not done."""
+        if name in _COMPILER_LINES:
+            return NOTHING
+        found = self._state(line)
+        if not found.events and is_artifact(line):
+            return Mapped((), (f"artifacts without nodes {NOT_COUNTED}",))
+        if not (found.events or name in ("MainReportArgs", "NothingToDo")):
+            return found
+        if name == "MainReportVersion":  # The first series selects the contract, and the command is not known yet.
+            return Mapped((replace(found.events[0], series=""),))
+        if command := idle_command(line, headers):
+            return self._of_idle_command(command, name, found)
+        if name == "NodeFinished" and is_only_compiled(line):
+            return NOTHING
+        if name == "NothingToDo":
+            return Mapped(self._about_command(line, phase="SKIPPED", reason="NOTHING_TO_DO", revision="1", word=name))
+        if name == "MainReportArgs" or (name == "LogStartLine" and object_at(line, "data").get("index") == 1):
+            return Mapped(found.events + self._about_command(line))
+        return found
+
+    def _of_idle_command(self, command: str, name: str, found: Mapped) -> Mapped:
+        """Keep the failures and the ending of an idle command, and move its success to the command's own series."""
+        if name not in _COMMAND_LINES:
+            failures = tuple(event for event in found.events if event.phase == "FAILED")
+            has_success = any(event.phase == "SUCCEEDED" for event in found.events)
+            return Mapped(failures, (f"nodes of dbt {command} were not run, and {NOT_COUNTED}",) if has_success else ())
+        if found.events[0].phase != "SUCCEEDED":
+            return found
+        return Mapped((replace(found.events[0], series=series_of(f"dbt {command}", self._project)),))
+
+    def _about_command(self, line: dict[str, Any], **fields: Any) -> tuple[Event, ...]:
+        """Return an event with these fields that puts a line's invocation into the series of the working commands."""
+        invocation = text_at(line, "info", "invocation_id")
+        if not invocation:
+            return ()
+        at, precision = iso(text_at(line, "info", "ts"), UTC)
+        job = self._keys.of("invocation", invocation)
+        return (Event(at=at, attempt=1, job=job, precision=precision, series=self._commands, **fields),)
 
     def _error(self, line: dict[str, Any]) -> Mapped:
         """Return an event with a node's error text, which a log at level info has only in this line, after
@@ -155,7 +207,7 @@ class Dbt:
 
     def read(self, path: Path) -> Iterator[Reading]:
         """Read JSON lines, or an artifact, which is split into its results."""
-        return read_json(path, lists=("results",))
+        return with_idle_commands(read_json(path, lists=("results",)))
 
     def _invocation(self, name: str, info: dict[str, Any], data: dict[str, Any]) -> Mapped:
         invocation = text_at(info, "invocation_id")

@@ -64,13 +64,15 @@ class Table:
     def read(self, path: Path) -> Iterator[Reading]:
         """The rows of a file. Raises `UsageError` if it has no title line or a line that is too long."""
         lines = (_bounded(reading, path) for reading in read_lines(path, skip_blank=False))
-        titles, delimiter = b"", self._options.delimiter or ","
+        titles = b""
+        delimiter = self._options.delimiter or ","
         if not self._options.columns:
             head = list(islice(lines, _PREAMBLE))
             at = self._title_line([reading.value.decode("latin-1") for reading in head])
             if at < 0:
                 raise UsageError(f"{shown_path(path)}: it is neither JSON nor CSV with a title line; add the titles")
-            titles, lines = head[at].value, (reading for reading in chain(head[at + 1 :], lines))
+            titles = head[at].value
+            lines = (reading for reading in chain(head[at + 1 :], lines))
             delimiter = self._delimiter(titles.decode("latin-1"))
         for parts in _rows(lines, delimiter):
             row = b"\n".join(part.value for part in parts)

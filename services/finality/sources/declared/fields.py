@@ -63,7 +63,8 @@ _WHOLE = {
 }
 _FLAGS = {"deleted": "deleted", "snapshot": "snapshot", "endsChildren": "ends_children"}
 _BOXES = ("labels", "metrics", "conditions")
-_TIME_OPTIONS, _NUMBER_OPTIONS = ("format", "unit", "zone"), ("scale", "add")
+_TIME_OPTIONS = ("format", "unit", "zone")
+_NUMBER_OPTIONS = ("scale", "add")
 _TARGETS = (*PHASES[1:], IGNORE)
 _NO_STATUS = "status is missing"
 _MAX_COPIED = 64  # Entries that labelsFrom or metricsFrom copies.
@@ -76,8 +77,11 @@ class EventCompiler:
     """
 
     def __init__(self, spec: Spec, keys: Keys, problems: Problems, layers: list[tuple[Place, Fields]]) -> None:
-        self._zone, self._decimal = spec.zone or "", spec.csv.decimal or "."
-        self._keys, self._problems, self._place = keys, problems, layers[-1][0]
+        self._zone = spec.zone or ""
+        self._decimal = spec.csv.decimal or "."
+        self._keys = keys
+        self._problems = problems
+        self._place = layers[-1][0]
         self._starts_on = [scalar_text(word) or "" for word in spec.starts_on]
         self._has_types = bool(spec.types)
         self._given: dict[str, tuple[Place, Any]] = {}
@@ -103,7 +107,9 @@ class EventCompiler:
             with self._problems.at(place):
                 self._field(name, value)
         starts_on = self._start_statuses()
-        phase_of, plain, steps = self._phase(), self._plain, self._steps
+        phase_of = self._phase()
+        plain = self._plain
+        steps = self._steps
 
         def build(item: Any, context: Context, unknown: list[str]) -> tuple[Event, ...]:
             fields = phase_of(item, context, unknown)
@@ -177,7 +183,8 @@ class EventCompiler:
         self._plain.append((name, get, convert))
 
     def _time(self, name: str, take: Take) -> None:
-        get, read = _getter(take, name, _TIME_OPTIONS), time_reader(take, name, self._zone)
+        get = _getter(take, name, _TIME_OPTIONS)
+        read = time_reader(take, name, self._zone)
         if name not in ("at", "revision"):
             self._plain.append((_TIMES[name], get, lambda value, unknown: read(value, unknown)[0]))
             return
@@ -193,7 +200,8 @@ class EventCompiler:
                 return
             stamp, precision = read(value, unknown)
             if stamp and name == "at":
-                fields["at"], fields["precision"] = stamp, precision
+                fields["at"] = stamp
+                fields["precision"] = precision
             elif stamp:  # Within one microsecond, the later phase of a job's life wins.
                 fields[name] = str(int(stamp) // 1000 * 16 + phase_rank(fields.get("phase", "")))
 
@@ -210,7 +218,8 @@ class EventCompiler:
         if name in self._given:
             with self._problems.at(self._given[name][0]):
                 get = _getter(self._given[name][1], name)
-        of, fixed = self._keys.of, kind if isinstance(kind, str) else ""
+        of = self._keys.of
+        fixed = kind if isinstance(kind, str) else ""
 
         def key_of(item: Any, context: Context) -> str | None:
             value = get(item, context)
@@ -228,7 +237,8 @@ class EventCompiler:
         """
         if "phase" not in self._given:
             return lambda item, context, unknown: {}
-        place, take = self._given["phase"][0], as_take(self._given["phase"][1])
+        place = self._given["phase"][0]
+        take = as_take(self._given["phase"][1])
         get: Getter = _nothing
         with self._problems.at(place):
             _check_options(take, ())
@@ -240,7 +250,8 @@ class EventCompiler:
                 near = get_close_matches(str(target).upper(), _TARGETS, 1)
                 hint = f"did you mean {near[0]!r}?" if near else f"use one of {', '.join(_TARGETS)}"
                 self._problems.add((*place, *inner), f"{str(target)[:40]!r} is not a phase", hint)
-        find, default = lookup(take.map) if take.map else _own_phase, take.default
+        find = lookup(take.map) if take.map else _own_phase
+        default = take.default
 
         def phase_of(item: Any, context: Context, unknown: list[str]) -> dict[str, Any] | None:
             word = get(item, context)

@@ -60,7 +60,8 @@ class Declared:
     ) -> None:
         self.document = document
         self.name = document.metadata.name
-        self._mapper, self._table = mapper, table
+        self._mapper = mapper
+        self._table = table
         self._is_csv = document.spec.format == "csv"
         self._builtin = self._ruled_builtin = builtin
         self._rules: EventRules | None = None
@@ -69,7 +70,8 @@ class Declared:
     def for_fold_version(self, fold: int, rules: RuleSettings | None = None) -> Declared:
         """This source as ingest uses it: with redaction, the URL template and size limits, and without the fields that
         this fold version does not know. It replaces `with_rules`. Raises `UsageError` for invalid rules."""
-        ruled, settings = copy(self), rules or RuleSettings()
+        ruled = copy(self)
+        settings = rules or RuleSettings()
         ruled._fold, ruled._rules = fold, EventRules(self.name, settings, has_urls=fold >= 3)
         if self._builtin is not None:
             ruled._ruled_builtin = with_rules(self._builtin, settings, fold)
@@ -174,7 +176,8 @@ def _encoded(record: Any) -> bytes:
 
 def compile_source(document: SourceDocument) -> Declared:
     """The source that a document declares. Raises `SourceError` with every problem of the document."""
-    problems, spec = Problems(), document.spec
+    problems = Problems()
+    spec = document.spec
     if any(kind.name == document.metadata.name for kind in SOURCES):
         problems.add(("metadata", "name"), "is the name of a built-in source", "choose another name")
     if spec.start not in ("earliest", "latest") and not iso(spec.start)[0]:

@@ -103,7 +103,8 @@ def compile_path(path: str) -> Getter:
         name = re.split(r"[.\[]", path, maxsplit=1)[0]
         if name not in _ROOTS:
             raise ValueError(f"starts with the unknown name {name[:40]!r}; use one of {', '.join(_ROOTS)}")
-        root, rest = _ROOTS[name], path[len(name) :]
+        root = _ROOTS[name]
+        rest = path[len(name) :]
         steps = _steps(rest, path)
         if not steps:
             return root

@@ -49,13 +49,16 @@ def duration_reader(take: Take, decimal: str) -> Convert:
 
 def apply_duration(fields: dict[str, Any], length: int, unknown: list[str]) -> None:
     """Add the start or the end that an ending lacks. Reported times take precedence."""
-    start, end = fields.get("start"), fields.get("end")
+    start = fields.get("start")
+    end = fields.get("end")
     if start and end:
         return
     if start:
-        name, time = "end", int(start) + length
+        name = "end"
+        time = int(start) + length
     elif end := end or fields.get("at"):
-        name, time = "start", int(end) - length
+        name = "start"
+        time = int(end) - length
     else:
         return
     if not 0 < time <= MAX_TIME:

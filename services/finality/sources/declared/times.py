@@ -97,7 +97,8 @@ def time_reader(take: Take, field: str, default_zone: str) -> TimeReader:
     """The function that reads one field's times. Raises ValueError or `UsageError` for invalid options."""
     if take.unit and take.format:
         raise ValueError("has both format and unit; use unit for numbers and format for text")
-    zone, unit = zone_of(take.zone or default_zone), take.unit or ""
+    zone = zone_of(take.zone or default_zone)
+    unit = take.unit or ""
     take = replace(take, format="") if take.format == "auto" else take
     rewritten = compile_pattern(take.format) if take.format not in ("", "rfc3339") else None
     wanted = f"it does not match the format {take.format}" if take.format else "set its format or unit in the mapping"
@@ -144,7 +145,7 @@ def _is_valid(written: str) -> bool:
 
 def _uncertain(field: str, text: str, zone: tzinfo | None) -> str:
     if zone is None:
-        return f"{field} has no time zone; set zone in the mapping"
+        return f"{field} has no time zone; set zone in the mapping, or name it with --zone"
     return f"{field} {clip(text, 40)} falls into a clock change"
 
 
@@ -153,7 +154,8 @@ def _count(text: str, unit: str) -> tuple[str, str]:
     match = _COUNT.fullmatch(text)
     if match is None:
         return UNKNOWN_TIME
-    whole, fraction = match[1], match[2] or ""
+    whole = match[1]
+    fraction = match[2] or ""
     unit = unit or _BY_LENGTH.get(len(whole), "")
     if not unit:
         return UNKNOWN_TIME

@@ -49,7 +49,8 @@ def as_take(value: Value) -> Take:
 
 def compile_value(take: Take, field: str) -> Getter:
     """Compile a value into a getter that applies `map` and `default`. Raises ValueError (`reason; suggestion`)."""
-    get, default = compile_origin(take, field), take.default
+    get = compile_origin(take, field)
+    default = take.default
     if not take.map and default is None:
         return get
     find = lookup(take.map) if take.map else None
@@ -142,7 +143,8 @@ def _joined(getters: list[Getter], field: str) -> Getter:
 
 def _filled(template: str, field: str) -> Getter:
     pieces = _PLACEHOLDER.split(template)
-    texts, getters = pieces[::2], [compile_path(path) for path in pieces[1::2]]
+    texts = pieces[::2]
+    getters = [compile_path(path) for path in pieces[1::2]]
     if any("{" in text or "}" in text for text in texts):
         raise ValueError("has an unmatched brace; write each path in braces, such as 'run {job.id}'")
     if len(getters) > 16:

@@ -130,7 +130,8 @@ class GitHub:
         body = as_answer(record) if is_from_cli(record) else record
         named, payload = _unwrapped(record)
         if named:
-            kind, body = kind or named, payload
+            kind = kind or named
+            body = payload
         if not kind:
             pages = [(item_kind, body[name]) for name, item_kind in _PAGES.items() if type(body.get(name)) is list]
             if pages:
@@ -200,7 +201,9 @@ class GitHub:
         begun = max(created, start, key=lambda time: int(time or 0))
         # A job that never ran may have a completion time days before its creation time.
         if not end or int(end) < int(begun or 0):
-            end, at, precision = "", begun, "s" if begun else "none"
+            end = ""
+            at = begun
+            precision = "s" if begun else "none"
         else:
             at = end
         event = Event(
@@ -268,7 +271,8 @@ class GitHub:
     def _status(self, status: dict[str, Any], body: dict[str, Any]) -> tuple[Event, State]:
         """Map a commit status. Each report has a new ID, so the job key uses the repository, commit and context."""
         repository = number_text(object_at(body, "repository").get("id")) or text_at(status, "name")
-        sha, context = text_at(status, "sha") or text_at(body, "sha"), text_at(status, "context")
+        sha = text_at(status, "sha") or text_at(body, "sha")
+        context = text_at(status, "context")
         if not (repository and sha and context):
             raise Rejected("NO_ID", "a commit status needs repository, sha and context")
         state = by_state(status, COMMIT_STATES)

@@ -76,7 +76,8 @@ class State(NamedTuple):
 
 def by_status(box: dict[str, Any]) -> State:
     """Return the state of an object that has `status` and `conclusion` fields."""
-    status, conclusion = text_at(box, "status").lower(), text_at(box, "conclusion").lower()
+    status = text_at(box, "status").lower()
+    conclusion = text_at(box, "conclusion").lower()
     if not status:
         raise Rejected("NO_STATE", "the object has no status")
     word = clip(f"{status}/{conclusion}" if status == "completed" else status, 64)

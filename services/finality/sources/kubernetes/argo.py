@@ -9,8 +9,9 @@ A controller that reprocesses an old pod writes a start time later than the fini
 
 A stopped workflow has `spec.shutdown` set. Nodes that were ended by the stop show this only in their message.
 
-Large workflows store their nodes in `compressedNodes`, which is unpacked here within limits, or in Argo's database
-(`offloadNodeStatusVersion`). Offloaded nodes are not in the object, and are reported as unreadable.
+Large workflows store their nodes in `compressedNodes` or in Argo's database (`offloadNodeStatusVersion`). gzip and zstd
+are unpacked here within limits. Other nodes, such as those compressed with Brotli, are reported as unreadable. The
+workflow's own state is always plain text, so it is never lost with them.
 
 Source: Argo Workflows `pkg/apis/workflow/v1alpha1/workflow_types.go`.
 """
@@ -18,7 +19,7 @@ Source: Argo Workflows `pkg/apis/workflow/v1alpha1/workflow_types.go`.
 from __future__ import annotations
 
 import base64
-import binascii
+import sys
 import zlib
 from collections.abc import Iterator
 
@@ -31,6 +32,7 @@ __all__ = ["Node", "nodes_of", "workflow"]
 _WAITS = ("Suspend",)
 # message prefixes of nodes ended by a workflow stop
 _STOPPED = ("Stopped with strategy ", "workflow shutdown with strategy")
+_ZSTD = b"\x28\xb5\x2f\xfd"
 _MOST_NODES = 16_384  # This is more than the number of real nodes, at about 300 bytes each, that fit into a payload.
 
 
@@ -81,12 +83,15 @@ def _state(box: Box) -> State:
 
 
 def nodes_of(box: Box) -> tuple[list[Node], list[str]]:
-    """Return the nodes and notes on what was unreadable. Raises `Rejected` (BAD_NODES) if decompression fails."""
+    """Return the nodes and notes on what was unreadable."""
     status = object_at(box, "status")
     rows = object_at(status, "nodes")
     unknown: list[str] = []
     if not rows and text_at(status, "compressedNodes"):
-        rows = _unpacked(text_at(status, "compressedNodes"))
+        try:
+            rows = json_object(_unpacked(base64.b64decode(text_at(status, "compressedNodes"), validate=True)))
+        except (Rejected, ValueError, zlib.error):
+            unknown.append("nodes:unreadable")
     elif not rows and text_at(status, "offloadNodeStatusVersion"):
         unknown.append("nodes:offloaded")
     # Each node becomes an event with the workflow's labels, so many tiny nodes could expand to gigabytes.
@@ -128,14 +133,18 @@ def _retry(state: State, children: list[Box]) -> State:
     return state._replace(attempt=max(len(children), 1))
 
 
-def _unpacked(text: str) -> Box:
-    """Decode base64-encoded, gzipped nodes.
-
-    Decompression stops at the payload limit, and larger content is rejected.
-    """
+def _unpacked(packed: bytes) -> bytes:
+    """Decompress gzip or zstd, and stop just beyond the payload limit. Raises `ValueError` or `zlib.error`."""
+    if not packed.startswith(_ZSTD):
+        return zlib.decompressobj(wbits=31).decompress(packed, MAX_BYTES + 1)
     try:
-        unpacker = zlib.decompressobj(wbits=31)
-        content = unpacker.decompress(base64.b64decode(text, validate=True), MAX_BYTES + 1)
-    except (binascii.Error, ValueError, zlib.error):
-        raise Rejected("BAD_NODES", "status.compressedNodes does not unpack") from None
-    return json_object(content)
+        if sys.version_info >= (3, 14):
+            from compression import zstd
+        else:
+            from backports import zstd
+    except ImportError as error:  # Python 3.14 can be built without it.
+        raise ValueError(error) from None
+    try:
+        return zstd.ZstdDecompressor().decompress(packed, MAX_BYTES + 1)
+    except zstd.ZstdError as error:
+        raise ValueError(error) from None

@@ -13,10 +13,11 @@ timestamp gets none, because using the start time would report a false duration 
 the condition `deleting`, because the object keeps reporting its state until it is gone.
 
 The per-kind readers are in `states.py`, `operators.py` and `custom_resources.py`, and those for workflows and their
-nodes in `argo.py`. Deployments and other long-running resources are ignored.
+nodes in `argo.py`. Deployments and other long-running resources are ignored. So is an object with `spec.dryRun: true`,
+which only tries its work.
 
 Rejection codes: those of `payload` and of job keys; NO_KIND (the kind is missing and cannot be inferred); NO_ID;
-NOT_AN_OBJECT; BAD_NODES.
+NOT_AN_OBJECT.
 
 Source: Kubernetes API conventions ("Resource Versions", "Efficient detection of changes"), KEP-5504.
 """
@@ -145,6 +146,8 @@ class Kubernetes:
         group = text_at(box, "apiVersion").rpartition("/")[0]
         if not kind:
             raise Rejected("NO_KIND", "the object has no kind, and its shape does not tell it")
+        if self._is_version_3 and object_at(box, "spec").get("dryRun") is True:
+            return NOTHING
         if kind == "Workflow" and (not group or group == "argoproj.io"):
             return self._workflow(box, frame)
         _, reader = KINDS.get(kind, ("", None))

@@ -30,7 +30,8 @@ __all__ = ["InputFile", "fetch", "open_input"]
 
 _CHUNK = 1 << 20
 _LOOK = 1 << 16  # leading bytes inspected to detect the line ending
-_GZIP, _ZSTD = b"\x1f\x8b", b"\x28\xb5\x2f\xfd"
+_GZIP = b"\x1f\x8b"
+_ZSTD = b"\x28\xb5\x2f\xfd"
 _MARKS = (  # UTF-32 comes first, because its byte order mark starts with that of UTF-16.
     (codecs.BOM_UTF32_LE, "utf-32-le"),
     (codecs.BOM_UTF32_BE, "utf-32-be"),

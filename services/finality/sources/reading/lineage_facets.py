@@ -28,7 +28,8 @@ def _only(*names: str, **inner: dict[str, Any]) -> dict[str, Any]:
     return {**dict.fromkeys(names), **inner}
 
 
-_RUN, _TAGS = _only("runId"), _only(tags=_only("key", "value"))
+_RUN = _only("runId")
+_TAGS = _only(tags=_only("key", "value"))
 _PARENT = _only(run=_RUN, job=_only("name"), root=_only(run=_RUN, job=_only("namespace", "name")))
 _DAG_RUN = _only("dag_id", "run_type", "data_interval_end", "start_date", *DATE_FIELDS)
 _RUN_FACETS = _only(

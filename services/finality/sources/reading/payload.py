@@ -90,15 +90,16 @@ class PartReader:
 
     `wanted` maps a member's name to None for all of its value, or to what is wanted of that object or of each object in
     that list. An object that had members is never empty. With the name `*`, it keeps the names of all its members.
+    `parts` is the accelerator's reader, or None.
     """
 
     def __init__(self, wanted: dict[str, Any]) -> None:
         parts = getattr(ACCELERATOR.module, "Parts", None)
-        self._parts = None if parts is None else parts(wanted, MAX_DEPTH)
+        self.parts = None if parts is None else parts(wanted, MAX_DEPTH, MAX_PARTS)
 
     def read(self, value: bytes) -> dict[str, Any]:
         """Parse one JSON object. Raises `Rejected`."""
-        found = self._parts.read(value) if self._parts is not None and len(value) <= MAX_PARTS else None
+        found = None if self.parts is None else self.parts.read(value)
         return json_object(value) if found is None else found
 
 

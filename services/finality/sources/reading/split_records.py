@@ -17,6 +17,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator, Sequence
 from io import BufferedIOBase
+from itertools import accumulate
 from json import JSONDecodeError, JSONDecoder
 from pathlib import Path
 from typing import Any
@@ -90,9 +91,11 @@ def _lines(file: InputFile, content: BufferedIOBase, limit: int) -> Iterator[tup
     number = 0
     while line := fetch(file, lambda: content.readline(limit + 2)):
         number += 1
-        size, end = len(line), line[-1:]
+        size = len(line)
+        end = line[-1:]
         while size > limit and end != b"\n" and (more := fetch(file, lambda: content.readline(1 << 20))):
-            size, end = size + len(more), more[-1:]
+            size = size + len(more)
+            end = more[-1:]
         yield number, line, size
 
 
@@ -173,7 +176,8 @@ def _unframed(lines: Iterator[tuple[int, bytes, int]]) -> Iterator[tuple[int, by
     begun = b""
     for number, line, size in lines:
         if begun or line[0] == 0:
-            whole, begun = begun + line, b""
+            whole = begun + line
+            begun = b""
             if whole.startswith(b"\0\0") and len(whole) <= 5:
                 begun = whole
                 continue
@@ -248,6 +252,23 @@ def _split(whole: bytes, name: str, line: int) -> Iterator[Reading]:
         place = end
 
 
+def _shortened(field: msgspec.Raw, most: int) -> msgspec.Raw | None:
+    """Return a field if it has at most this many bytes. A longer object keeps its shortest members, and any other value
+    gives None.
+    """
+    if len(memoryview(field)) <= most:
+        return field
+    try:
+        members = _object.decode(field)
+    except (msgspec.DecodeError, RecursionError, UnicodeDecodeError):
+        return None
+    sizes = {name: len(name) + len(memoryview(value)) for name, value in members.items()}
+    names = sorted(sizes, key=sizes.__getitem__)
+    totals = accumulate(sizes[name] + len('"":,') for name in names)
+    kept = {name: members[name] for name, total in zip(names, totals, strict=True) if total <= most}
+    return msgspec.Raw(msgspec.json.encode(kept)) if kept else None
+
+
 def _entries(reading: Reading, pages: Sequence[str], lists: Sequence[str]) -> Iterator[Reading]:
     """Yield one record per entry of the document's list, or the document itself if there is nothing to split."""
     try:
@@ -260,7 +281,7 @@ def _entries(reading: Reading, pages: Sequence[str], lists: Sequence[str]) -> It
         yield reading
         return
     most = max(_KEPT, _REPEATED // len(entries))
-    around = {other: part for other, part in box.items() if len(memoryview(part)) <= most}
+    around = {other: kept for other, part in box.items() if (kept := _shortened(part, most)) is not None}
     for place, part in enumerate(entries):
         value = bytes(part) if name in pages else msgspec.json.encode({**around, name: [part]})
         yield Reading(value, (), f"{reading.where}#{place}")

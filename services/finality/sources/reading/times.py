@@ -19,9 +19,10 @@ from zoneinfo import ZoneInfo, ZoneInfoNotFoundError
 from finality.core.errors import UsageError
 from finality.core.event import MAX_TIME
 
-__all__ = ["UNKNOWN_TIME", "epoch", "is_iso", "iso", "zone_of"]
+__all__ = ["NO_ZONE", "UNKNOWN_TIME", "epoch", "is_iso", "iso", "zone_of"]
 
 UNKNOWN_TIME = ("", "none")
+NO_ZONE = "without a zone: name it with --zone, or in the setting zone"
 
 _ISO = re.compile(
     r"(\d{4})-(\d\d)-(\d\d)[Tt ](\d\d):(\d\d):(\d\d)(?:[.,](\d{1,9}))?"
@@ -66,7 +67,9 @@ def iso(text: str, zone: tzinfo | None = None) -> tuple[str, str]:
     if match is None:
         return UNKNOWN_TIME
     year, month, day, hour, minute, second, fraction, utc, sign, off_hour, off_minute = match.groups()
-    hours, minutes, seconds = int(hour), int(minute), int(second)
+    hours = int(hour)
+    minutes = int(minute)
+    seconds = int(second)
     if hours > 23 or minutes > 59 or seconds > (60 if minutes == 59 else 59):
         return UNKNOWN_TIME
     try:

@@ -96,7 +96,8 @@ def _documents(text: str) -> Iterator[tuple[int, Any]]:
             raise _Unread(f"line {event.start_mark.line + 1}: an alias, *{event.anchor[:40]}")
         else:
             if kind is yaml.DocumentStartEvent:
-                line, whole = event.start_mark.line + 1, None
+                line = event.start_mark.line + 1
+                whole = None
             elif kind is yaml.DocumentEndEvent:
                 yield line, whole
             continue

@@ -14,6 +14,7 @@ from finality.sources.declared.conversions import has_thousands_commas
 from finality.sources.declared.csv_tables import plain_name
 from finality.sources.declared.paths import MEMBER_NAME
 from finality.sources.suggesting.columns import Column, columns_of, is_null, quoted
+from finality.sources.suggesting.rival_results import checked_against_rivals
 from finality.sources.suggesting.statuses import Status, find_status
 from finality.sources.suggesting.time_columns import Clock, find_clocks
 from finality.sources.suggesting.time_roles import assign_roles
@@ -49,7 +50,8 @@ _DURATION_UNITS = {
     **dict.fromkeys(("min", "mins", "minutes"), "scale: 60"),
     **{"us": "unit: us", "ns": "unit: ns", "hours": "scale: 3600"},
 }
-_MAX_METRICS, _MAX_LABELS = 16, 8
+_MAX_METRICS = 16
+_MAX_LABELS = 8
 _MAX_TRIED = 4  # columns of each sort that are tried as part of an id
 _QUALIFIER = re.compile("(id|key|num|number|no|index|seq|date|day|partition|shard|env|environment|region)$")
 _KINDS = ("job", "task", "pipeline", "workflow", "dag", "flow", "process", "package", "script", "statemachine")
@@ -84,9 +86,9 @@ class Guess:
         self._roles = assign_roles(clocks)
         self._clocks = self._roles.clocks
         self._take(*(clock.column for clock in clocks))
-        self._ended = self._ended_rows()
+        self.ended = self._ended_rows()
         if self.status is not None:
-            self.status = self.status.with_endings(self._ended)
+            self.status = checked_against_rivals(self.status.with_endings(self.ended), self._free)
         self._trigger = find_trigger(self._free)
         self._ids = sorted((one for one in self._free if self._id_rank(one)), key=self._id_rank, reverse=True)
         self.id = self._ids[0] if self._ids else None
@@ -108,9 +110,17 @@ class Guess:
         parts = [column.text(row) for column in self._subjects]
         return "\n".join(parts) if all(parts) else ""
 
-    def has_unread_ending(self, row: int) -> bool:
-        """Return whether a sample has ended although no status can be mapped, as with numeric status codes."""
-        return row in self._ended and (self.status is None or "  # map:" in self.status.lines)
+    def has_unread_ending(self, row: int, phase: str) -> bool:
+        """Return whether a sample has ended although the draft gives it this phase, which is not a result."""
+        is_unread = phase == "UNKNOWN" and not (self.status and self.status.is_blank(row))
+        return phase == "INCONCLUSIVE" or (row in self.ended and (self.status is None or is_unread))
+
+    def status_lines(self) -> list[str]:
+        """Return the YAML lines that map only the ID and the status."""
+        if self.status is None:
+            return [f"id: {_joined(self._key)}"]
+        phase = self.status.open_without_status() if self._has_slices() else self.status.lines
+        return [f"id: {_joined(self._key)}", *phase]
 
     def alternatives(self) -> tuple[list[str], ...]:
         """Paths to try if the id is not unique: other ids, names of jobs, other qualifiers, and times of a run."""
@@ -200,7 +210,9 @@ class Guess:
         return False
 
     def _names(self) -> list[str]:
-        name, series = name_column(self._free), series_columns(self._free, self._key)
+        free = [one for one in self._free if self.status is None or one not in self.status.unused]
+        name = name_column(free)
+        series = series_columns(free, self._key)
         self._take(*series, *([name] if name else []))
         lines = [f"name: {_joined([name] if name else series)}"] if name or series else []
         if not series:
@@ -309,7 +321,8 @@ class Guess:
         clock: Clock | None = self._clocks.get("at")
         if clock is None or self.status is None or self.id is None or len(clock.formats) > 1:
             return []
-        times, phases = clock.times(), self.status.phases
+        times = clock.times()
+        phases = self.status.phases
         runs = {row: tuple(column.text(row) for column in self._key) for row in times}
         rows = sorted({(runs[row], time, phases.get(row, "")) for row, time in times.items()})
         steps = {(one[2], following[2]) for one, following in pairwise(rows) if one[0] == following[0]}

@@ -36,7 +36,8 @@ class RunIdentity:
 
     def take(self, event: Event) -> None:
         """Record one event."""
-        facts, has_ended = self._facts.setdefault(event.job, set()), event.phase in ENDED
+        facts = self._facts.setdefault(event.job, set())
+        has_ended = event.phase in ENDED
         if (has_ended or event.phase == "RUNNING") and len(facts) < (2 if has_ended else 1) * _MOST_FACTS:
             at = 0 if event.snapshot or event.deleted else _time(event.at)
             start = _time(event.start) or (0 if has_ended else at)
@@ -47,10 +48,6 @@ class RunIdentity:
     def jobs(self) -> int:
         """The number of job keys."""
         return len(self._facts)
-
-    def unfinished(self) -> int:
-        """Count the jobs that never ended. The count grows if the chosen ID splits the records of one run."""
-        return sum(not any(fact.phase in ENDED for fact in facts) for facts in self._facts.values())
 
     def merged(self) -> dict[str, str]:
         """Return each key that probably covers several runs, with the evidence."""

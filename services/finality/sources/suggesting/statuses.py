@@ -6,10 +6,23 @@ import re
 from collections import defaultdict
 from typing import NamedTuple
 
+from finality.core.event import ENDED
 from finality.sources.declared.csv_tables import plain_name
 from finality.sources.suggesting.columns import Column, is_null, quoted
 
-__all__ = ["Status", "find_status"]
+__all__ = [
+    "ERROR",
+    "NO_ERROR",
+    "STATUS_NAMES",
+    "Status",
+    "distance",
+    "find_status",
+    "has_results",
+    "is_of_other_run",
+    "keyword_of",
+    "phase_of",
+    "truths_of",
+]
 
 _WORDS = {
     "PENDING": "pending queued waiting created scheduled submitted accepted new enqueued received runnable",
@@ -26,12 +39,16 @@ _PHASES = {word: phase for phase, words in _WORDS.items() for word in words.spli
 _DOUBTFUL = ("done", "complete", "completed", "finished", "stopped", "terminated")  # They may only mean "ended".
 _STATES = ("status", "state", "phase")
 _RESULTS = ("result", "outcome", "conclusion", "resultstate", "resultstatus", "finalstatus", "finalstate")
+STATUS_NAMES = (*_STATES, *_RESULTS)
 _NO_RESULT = ("", "none", "null", "undefined", "unknown")
+_UNDER_WAY = ("PENDING", "RUNNING")
+_OTHER_RUN = re.compile("(?<![a-z])(last|prev|parent|upstream|expected)")
 _OWN_STEP = re.compile("status|state|result|outcome|conditions")
-_ERROR = re.compile("(error|exception|failure)(result|info|details?)?(message|msg|text|reason|type)?$")
-_NO_ERROR = ("none", "-", "n/a", "false")
+ERROR = re.compile("(error|exception|failure)(result|info|details?)?(message|msg|text|reason|type)?$")
+NO_ERROR = ("none", "-", "n/a", "false")
 _PREFIX = re.compile("job|task|run|build|workflow|pipeline|execution|condition|status|state")
 _MAX_WORDS = 100
+_MOST_NAMED = 4
 _EXIT_CODES = ("exitcode", "returncode", "rc", "retcode", "exitvalue")
 _FLAG = re.compile("(?:is|was|has)?(?:(success|successful|succeeded|ok|passed)|failed|failure|error|errored)(?:flag)?")
 _TRUTHS = (("true", "false"), ("t", "f"), ("yes", "no"), ("y", "n"), ("1", "0"))
@@ -46,26 +63,33 @@ class _Proof(NamedTuple):
 
 
 class Status(NamedTuple):
-    """The columns of the status, the phase of each sample ("" if unknown), and the YAML lines."""
+    """The columns of the status, the phase of each sample ("" if unknown), and the YAML lines.
+
+    `unused` are the other columns whose values look like results. `proof` is the exit code, flag or error that
+    decides beside the status. `has_unread_failure` is true if a sample shows a failure that the lines do not read.
+    """
 
     columns: tuple[Column, ...]
     phases: dict[int, str]
     lines: list[str]
+    unused: tuple[Column, ...] = ()
+    proof: Column | None = None
+    has_unread_failure: bool = False
 
     def is_blank(self, row: int) -> bool:
         """Whether a sample has no status."""
         return all(is_null(column.text(row)) for column in self.columns)
 
     def with_endings(self, ended: set[int]) -> Status:
-        """A copy that proposes FAILED for each unknown status whose samples have all ended."""
+        """If samples show endings, propose FAILED for an unknown status whose samples all ended, and else RUNNING."""
         rows: defaultdict[str, set[int]] = defaultdict(set)
         for row in self.phases:
             if not self.is_blank(row):
                 rows["/".join(column.text(row) for column in self.columns)].add(row)
         proposals = {
-            f"    {_undecided(text, 'RUNNING')}": f"    {_undecided(text, 'FAILED')}"
+            f"    {_undecided(text)}": f"    {_undecided(text, 'FAILED' if own <= ended else 'RUNNING')}"
             for text, own in rows.items()
-            if own <= ended
+            if ended
         }
         return self._replace(lines=[proposals.get(line, line) for line in self.lines])
 
@@ -80,7 +104,7 @@ class Status(NamedTuple):
         return [*lines, *(f"    {quoted(text)}: RUNNING" for text in blanks), "  default: RUNNING"]
 
 
-def _word(text: str) -> str:
+def keyword_of(text: str) -> str:
     """Return the known keyword in a status such as `in-progress`, `job.completed` or `JOB_STATE_DONE`, or ""."""
     word = plain_name(text[:100])
     while word not in _PHASES:
@@ -92,14 +116,14 @@ def _word(text: str) -> str:
 
 
 def _score(column: Column, count: int) -> float:
-    known = sum(bool(_word(column.text(row))) for row in column.values) / count
-    is_named = column.name.endswith((*_STATES, *_RESULTS)) or (known >= 0.5 and column.name.startswith(_STATES))
+    known = sum(bool(keyword_of(column.text(row))) for row in column.values) / count
+    is_named = column.name.endswith(STATUS_NAMES) or (known >= 0.5 and column.name.startswith(_STATES))
     if not is_named and known < 0.5:
         return 0
     return known + is_named * len(column.values) / count + 0.1 * (column.name in _STATES)
 
 
-def _distance(column: Column) -> int:
+def distance(column: Column) -> int:
     """Count the unrelated objects that the column is nested in. An object such as `project` has its own status."""
     steps = re.sub(r"\[.*?\]", "", column.path).split(".")[:-1]
     return sum(not _OWN_STEP.search(step.lower()) for step in steps)
@@ -108,27 +132,75 @@ def _distance(column: Column) -> int:
 def find_status(columns: list[Column], count: int) -> Status | None:
     """The status of `count` samples, or None if no column looks like one."""
     ranked = [column for column in columns if _score(column, count)]
-    ranked.sort(key=lambda one: _distance(one) / 2 - _score(one, count))
+    ranked.sort(key=lambda one: distance(one) / 2 - _score(one, count))
     if not ranked:
         return _by_exit_code(columns)
-    near = [one for one in ranked if _distance(one) <= _distance(ranked[0]) + 1 and any(map(_word, one.texts))]
-    results = [one for one in near if one.name in _RESULTS]
-    states = [one for one in near if one.name not in _RESULTS and _distance(one) <= _distance(ranked[0])]
-    chosen = (states[0], results[0]) if states and results else (ranked[0],)
+    near = [one for one in ranked if distance(one) <= distance(ranked[0]) and any(map(keyword_of, one.texts))]
+    results = sorted(filter(has_results, columns), key=lambda one: (not _is_named_result(one), distance(one)))
+    state = next((one for one in near if not _is_named_result(one)), ranked[0]) if results else ranked[0]
+    results = [one for one in results if one is not state]
+    result = _result_of(state, results, count)
+    status = _status_of((state, result) if result else (state,), columns, count)
+    if "INCONCLUSIVE" in status.phases.values():
+        results += [one for one in columns if one.name in _RESULTS and one not in results]
+    unused = tuple(one for one in results if one not in status.columns)
+    if not unused:
+        return status
+    paths = ", ".join(one.path for one in unused[:_MOST_NAMED])
+    hint = f"# CHECK: {paths} may give a run's result. If so, map phase from there."
+    return status._replace(lines=[hint, *status.lines], unused=unused)
+
+
+def has_results(column: Column) -> bool:
+    """Whether a column's values look like the results of runs."""
+    texts = [text for text in column.texts if not is_null(text) and text.lower() not in _NO_RESULT]
+    words = [word for word in map(keyword_of, texts) if word]
+    has_result = any(_PHASES[word] in ENDED and not _only_ends(word) for word in words)
+    return bool(words) if column.name in _RESULTS else has_result and 2 * len(words) >= len(texts)
+
+
+def _is_named_result(column: Column) -> bool:
+    return any(plain_name(step) in _RESULTS for step in column.path.split("."))
+
+
+def is_of_other_run(column: Column) -> bool:
+    """Whether a column describes an earlier, related or expected run."""
+    return _OTHER_RUN.search(column.path.lower()) is not None
+
+
+def _result_of(state: Column, candidates: list[Column], count: int) -> Column | None:
+    """Choose the column that gives the result of a run whose progress `state` reports, or None.
+
+    A column qualifies by its name, or because it alone shows failures among the runs that have merely ended.
+    """
+    ended = [row for row in range(count) if keyword_of(state.text(row)) in _DOUBTFUL]
+    own = [one for one in candidates if is_of_other_run(one) <= is_of_other_run(state)]
+    for column in filter(_is_named_result, own):
+        if ended or distance(column) <= distance(state) + 1:
+            return column
+    running = [row for row in range(count) if phase_of(keyword_of(state.text(row))) in _UNDER_WAY]
+    telling = [
+        column
+        for column in own
+        if any(phase_of(keyword_of(column.text(row))) == "FAILED" for row in ended)
+        and not any(phase_of(keyword_of(column.text(row))) in ENDED for row in running)
+    ]
+    return telling[0] if len(telling) == 1 else None
+
+
+def _status_of(chosen: tuple[Column, ...], columns: list[Column], count: int) -> Status:
+    """Build the status mapping for one column, or for a state and a result."""
     meanings: dict[str, str] = {}
     phases = {}
     for row in range(count):
         parts = [column.text(row) for column in chosen]
-        has_result = parts[-1].lower() not in _NO_RESULT
-        word = _word(parts[-1] if has_result else parts[0])
-        if len(parts) == 2 and not has_result and word in _DOUBTFUL:
-            word = ""
-        phases[row] = _PHASES.get(word, "")
+        word = _joint_word(*parts) if len(parts) == 2 else keyword_of(parts[0])
+        phases[row] = phase_of(word)
         if any(parts):
             meanings.setdefault("/".join(parts), word)
     meanings = {text: word for text, word in meanings.items() if text.isprintable() and len(text) <= 100}
-    only_ends = len(chosen) == 1 and "FAILED" not in phases.values() and any(map(_only_ends, meanings.values()))
-    if only_ends and (proof := _proof_of_success(columns)):
+    ended = [row for row, phase in phases.items() if phase == "INCONCLUSIVE"]
+    if len(chosen) == 1 and ended and (proof := _proof_of_success(columns, ended)):
         return _with_proof(chosen[0], meanings, phases, proof)
     paths = ", ".join(quoted(column.path) for column in chosen)
     lines = ["phase:", f"  join: [{paths}]" if len(chosen) == 2 else f"  from: {paths}"]
@@ -139,13 +211,30 @@ def find_status(columns: list[Column], count: int) -> Status | None:
     return Status(chosen, phases, lines)
 
 
+def _joint_word(state: str, result: str) -> str:
+    """Return the keyword that decides for a state and a result. A success cannot overrule an open or failed state."""
+    state_word = keyword_of(state)
+    if is_null(result) or result.lower() in _NO_RESULT:
+        return "" if state_word in _DOUBTFUL else state_word
+    is_overruled = _PHASES.get(keyword_of(result)) == "SUCCEEDED" and phase_of(state_word) in (*_UNDER_WAY, "FAILED")
+    return state_word if is_overruled else keyword_of(result)
+
+
+def phase_of(word: str) -> str:
+    """Return the phase that a keyword proves, or "" for none."""
+    return "INCONCLUSIVE" if _only_ends(word) else _PHASES.get(word, "")
+
+
 def _only_ends(word: str) -> bool:
     return word in _DOUBTFUL and _PHASES[word] == "SUCCEEDED"
 
 
-def _proof_of_success(columns: list[Column]) -> _Proof | None:
-    """Find an exit code, flag or error column that separates successes from failures with the same final status."""
-    for column in columns:
+def _proof_of_success(columns: list[Column], ended: list[int]) -> _Proof | None:
+    """Find an exit code, flag or error column that separates successes from failures among the samples `ended`.
+
+    A missing error proves a success only if another of these samples has one.
+    """
+    for column in sorted(columns, key=distance):
         if column.name in _EXIT_CODES:
             return _Proof(column, ["0"])
         if flag := _by_flag(column):
@@ -153,8 +242,10 @@ def _proof_of_success(columns: list[Column]) -> _Proof | None:
             return _Proof(column, sorted(good))
     for column in columns:
         is_text = not any(text.isdigit() for text in column.texts)
-        if is_text and _ERROR.search(plain_name(column.path)):
-            return _Proof(column, ["", *(text for text in column.texts if text.lower() in _NO_ERROR or is_null(text))])
+        if is_text and ERROR.search(plain_name(column.path)):
+            successes = ["", *(text for text in column.texts if text.lower() in NO_ERROR or is_null(text))]
+            if any(column.text(row) not in successes for row in ended):
+                return _Proof(column, successes)
     return None
 
 
@@ -163,33 +254,37 @@ def _with_proof(state: Column, meanings: dict[str, str], phases: dict[int, str],
     entries = []
     for text, word in list(meanings.items())[:_MAX_WORDS]:
         if "*" in text or not word:
-            entries.append(_undecided(f"{text}/*", "RUNNING"))
+            entries.append(_undecided(f"{text}/*"))
         elif _only_ends(word):
             entries += [f"{quoted(f'{text}/{good}')}: SUCCEEDED" for good in proof.successes]
             entries += [] if "" in proof.successes else [f"{quoted(f'{text}/')}: INCONCLUSIVE"]
             entries.append(f"{quoted(f'{text}/*')}: FAILED  # CHECK: {proof.column.path} tells whether a run failed.")
         else:
             entries.append(f"{quoted(f'{text}/*')}: {_PHASES[word]}")
-    ended = [row for row in phases if _only_ends(_word(state.text(row)))]
-    failed = [row for row in ended if proof.column.text(row) not in proof.successes]
+    ended = [row for row in phases if _only_ends(keyword_of(state.text(row)))]
+    results = {row: "SUCCEEDED" if proof.column.text(row) in proof.successes else "FAILED" for row in ended}
     lines = [f"word: {quoted(state.path)}", "phase:", f"  join: [{quoted(state.path)}, {quoted(proof.column.path)}]"]
     lines += [_OTHER_STATUSES, "  map:", *(f"    {entry}" for entry in entries)]
-    return Status((state,), phases | dict.fromkeys(failed, "FAILED"), lines)
+    return Status((state,), phases | results, lines, proof=proof.column)
 
 
 def _entry(text: str, word: str) -> str:
     if not word or "*" in text:
-        return _undecided(text, "RUNNING")
+        return _undecided(text)
+    if _only_ends(word):
+        return (
+            f"{quoted(text)}: INCONCLUSIVE  # CHECK: this may only mean ended. Write SUCCEEDED if no failed run has it."
+        )
     doubt = "  # CHECK: does your system also use this status for runs that failed?" if word in _DOUBTFUL else ""
     return f"{quoted(text)}: {_PHASES[word]}{doubt}"
 
 
-def _undecided(text: str, phase: str) -> str:
+def _undecided(text: str, phase: str = "PHASE") -> str:
     return f"# {quoted(text)}: {phase}  # CHECK: choose the phase for this status, and uncomment the line."
 
 
 def _by_exit_code(columns: list[Column]) -> Status | None:
-    for column in columns:
+    for column in sorted(columns, key=distance):
         if column.name in _EXIT_CODES:
             table = '{"0": SUCCEEDED, "*": FAILED}'
             return Status((column,), {}, [f"phase: {{from: {quoted(column.path)}, map: {table}}}"])
@@ -198,11 +293,17 @@ def _by_exit_code(columns: list[Column]) -> Status | None:
     return None
 
 
+def truths_of(column: Column) -> tuple[str, str] | None:
+    """Return a boolean column's words for true and false in lower case, or None for any other column."""
+    texts = {text.lower() for text in column.texts if not is_null(text)}
+    return next((pair for pair in _TRUTHS if texts <= set(pair)), None)
+
+
 def _by_flag(column: Column) -> Status | None:
     """The status for a boolean column such as `success` or `is_failed`, in the spelling of the samples."""
     flag = _FLAG.fullmatch(column.name)
     texts = [text for text in column.texts if not is_null(text)]
-    pair = next((pair for pair in _TRUTHS if {text.lower() for text in texts} <= set(pair)), None)
+    pair = truths_of(column)
     if flag is None or pair is None:
         return None
     spell = str.upper if texts[0].isupper() else str.title if texts[0].istitle() else str.lower

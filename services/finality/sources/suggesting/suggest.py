@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from collections import Counter
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Iterable, Sequence
 from itertools import islice
 from pathlib import Path
 from typing import Any, NamedTuple
@@ -28,6 +28,8 @@ from finality.sources.suggesting.columns import columns_of, keyed_in, lists_in, 
 from finality.sources.suggesting.guess_fields import Guess
 from finality.sources.suggesting.id_uniqueness import RunIdentity
 from finality.sources.suggesting.matching_preset import preset_for
+from finality.sources.suggesting.split_runs import SplitRuns
+from finality.sources.suggesting.status_table import status_table
 
 __all__ = ["MAX_SAMPLES", "name_from", "suggest_for_file", "suggest_source"]
 
@@ -84,6 +86,13 @@ class NoSuggestion(UsageError):
     """The samples do not look like job events."""
 
 
+class _Draft(NamedTuple):
+    """The YAML lines of a spec, and the comments that show its statuses."""
+
+    lines: list[str]
+    table: list[str]
+
+
 def suggest_source(
     records: Iterable[object],
     name: str = "my-jobs",
@@ -108,11 +117,17 @@ def suggest_source(
     if preset := preset_for(samples):
         text = re.sub(r"(?m)^metadata: .*$", lambda _: identity, preset_text(preset))
         text = re.sub(r"(?m)^  topics: .*$", lambda _: "\n".join(f"  {line}" for line in reading), text)
-        text = f"# The samples match the preset {preset}.\n{text}"
+        table = status_table(compile_source(load_source_documents(text, "the suggested document")[0]), samples)
+        text = "\n".join([f"# The samples match the preset {preset}.", *table, text])
     else:
-        lines = reading + (_builtin_for(samples) or _inferred(samples, record_format == "csv"))
-        head = ["# Inferred from samples. Review the lines marked CHECK.", "apiVersion: finality.dev/v1alpha1"]
-        text = "\n".join([*head, "kind: Source", identity, "spec:", *(f"  {line}" for line in lines), ""])
+        builtin = _builtin_for(samples)
+        if builtin:
+            draft = _Draft(builtin, status_table(_compiled(builtin, tenant), samples))
+        else:
+            draft = _inferred(samples, record_format == "csv")
+        head = ["# Inferred from samples. Review the lines marked CHECK.", *draft.table]
+        head += ["apiVersion: finality.dev/v1alpha1", "kind: Source", identity, "spec:"]
+        text = "\n".join([*head, *(f"  {line}" for line in (*reading, *draft.lines)), ""])
     load_source_documents(text, "the suggested document")
     return text
 
@@ -129,7 +144,8 @@ def _objects(records: Iterable[object]) -> list[dict[str, Any]]:
 
 
 def _builtin_for(samples: list[dict[str, Any]]) -> list[str]:
-    sources, known = build().values(), Counter[str]()
+    sources = build().values()
+    known = Counter[str]()
     for sample in samples:
         try:
             source = detect(orjson.dumps(sample), (), sources)
@@ -139,7 +155,7 @@ def _builtin_for(samples: list[dict[str, Any]]) -> list[str]:
     return [f"builtin: {name}" for name, count in known.most_common(1) if count * 2 > len(samples)]
 
 
-def _inferred(samples: list[dict[str, Any]], is_csv: bool) -> list[str]:
+def _inferred(samples: list[dict[str, Any]], is_csv: bool) -> _Draft:
     lines = []
     if all(one.keys() == {"schema", "payload"} for one in samples):
         samples = [one["payload"] for one in samples if type(one["payload"]) is dict] or samples
@@ -158,7 +174,7 @@ def _inferred(samples: list[dict[str, Any]], is_csv: bool) -> list[str]:
         guesses = {path: Guess(items) for path, items in lists.items()}
         for path, inner in sorted(guesses.items(), key=lambda pair: pair[1].status is None):
             if inner.id is not None and (inner.status is not None or guess.id is None):
-                return [*lines, f"each: {quoted(path)}", *_tested_lines(inner, lists[path], is_csv, _compiled)]
+                return _draft([*lines, f"each: {quoted(path)}"], inner, lists[path], is_csv)
     if guess.id is None:
         names = ", ".join(column.path[:30] for column in columns_of(samples)[:4]) or "none"
         raise NoSuggestion(f"no field looks like a run's id (found: {names}); see docs/sources/MAPPING.md to write one")
@@ -168,7 +184,16 @@ def _inferred(samples: list[dict[str, Any]], is_csv: bool) -> list[str]:
             lines.append(f'where: {{{quoted(guess.id.path)}: "*"}}  # CHECK: records without this field are skipped.')
             samples = [sample for row, sample in enumerate(samples) if row not in others]
             guess = Guess(samples)
-    return lines + _tested_lines(guess, samples, is_csv, _compiled)
+    return _draft(lines, guess, samples, is_csv)
+
+
+def _draft(envelope: list[str], guess: Guess, samples: Sequence[dict[str, Any]], is_csv: bool) -> _Draft:
+    """Complete the lines that lead to the samples with those of the fields."""
+    best = _best_id(guess, samples, is_csv)
+    chosen = guess.with_id(best.paths)
+    source = _compiled(chosen.status_lines())  # An ambiguous time cannot reject a sample here.
+    table = status_table(source, samples, bool(guess.status and guess.status.has_unread_failure))
+    return _Draft(envelope + chosen.lines(is_csv, best.merged), table)
 
 
 def _are_ids(members: list[dict[str, Any]], samples: list[dict[str, Any]]) -> bool:
@@ -184,8 +209,9 @@ def _are_ids(members: list[dict[str, Any]], samples: list[dict[str, Any]]) -> bo
     )
 
 
-def _compiled(lines: list[str]) -> Declared:
-    head = ["apiVersion: finality.dev/v1alpha1", "kind: Source", "metadata: {name: draft}", "spec:"]
+def _compiled(lines: list[str], tenant: str = "default") -> Declared:
+    identity = f"metadata: {{name: draft, tenant: {quoted(tenant)}}}"
+    head = ["apiVersion: finality.dev/v1alpha1", "kind: Source", identity, "spec:"]
     text = "\n".join([*head, *(f"  {line}" for line in lines), ""])
     return compile_source(load_source_documents(text, "the suggested document")[0])
 
@@ -194,41 +220,38 @@ class _Trial(NamedTuple):
     paths: tuple[str, ...]
     merged: int
     jobs: int
-    unfinished: int
+    split: int
     rejected: int
 
 
-def _tested_lines(
-    guess: Guess, samples: Sequence[dict[str, Any]], is_csv: bool, compiled: Callable[[list[str]], Declared]
-) -> list[str]:
-    """Return the spec's YAML lines with the best ID. `compiled` compiles such lines into a source for the trials.
-
-    Drafts of the mapping are run on the samples, to find the ID that gives one job for each run.
-    """
+def _best_id(guess: Guess, samples: Sequence[dict[str, Any]], is_csv: bool) -> _Trial:
+    """Run drafts of the mapping on the samples, to find the ID that gives one job for each run."""
+    first_id = guess.id
+    assert first_id is not None
 
     def tried(paths: tuple[str, ...]) -> _Trial:
-        source = compiled(guess.with_id(paths).lines(is_csv))
+        source = _compiled(guess.with_id(paths).lines(is_csv))
         identity = RunIdentity()
+        splits = SplitRuns()
         rejected = 0
         for row, sample in enumerate(samples):
             try:
                 for event in source.map_decoded(sample, (), None, -1).events:
-                    phase = "SUCCEEDED" if guess.has_unread_ending(row) else event.phase
-                    identity.take(replace(event, phase=phase, series=guess.subject_of(row)))
+                    phase = "SUCCEEDED" if guess.has_unread_ending(row, event.phase) else event.phase
+                    assumed = replace(event, phase=phase, series=guess.subject_of(row))
+                    identity.take(assumed)
+                    splits.take(first_id.text(row), assumed, row in guess.ended)
             except Rejected:
                 rejected += 1
-        return _Trial(paths, len(identity.merged()), identity.jobs, identity.unfinished(), rejected)
+        return _Trial(paths, len(identity.merged()), identity.jobs, splits.count(), rejected)
 
-    assert guess.id is not None
-    best = first = tried((guess.id.path,))
+    best = first = tried((first_id.path,))
 
     def best_of(options: list[tuple[str, ...]]) -> _Trial | None:
-        """Pick the best finer ID. It must separate runs, but not one run's records, which leaves many jobs
-        unfinished.
-        """
+        """Pick the best finer ID. It must separate runs, but not one run's records."""
         found = []
         for trial in map(tried, options):
-            is_whole = trial.unfinished - first.unfinished <= max(1, (trial.jobs - first.jobs) // 4)
+            is_whole = trial.split <= max(1, (trial.jobs - first.jobs) // 4)
             if is_whole and trial.rejected <= first.rejected and trial.jobs > best.jobs:
                 if not trial.merged:
                     return trial
@@ -245,4 +268,4 @@ def _tested_lines(
         if better is None or (better.merged and better.paths[-1] in qualifiers):
             break
         best = better
-    return guess.with_id(best.paths).lines(is_csv, best.merged)
+    return best

@@ -72,7 +72,8 @@ def _name_of(column: Column) -> str:
 
 def _fit(column: Column, pattern: str) -> tuple[bool, bool]:
     """Whether all values are times in this format, and whether any lacks a zone."""
-    read, unknown = time_reader(Take(format=pattern), "at", ""), list[str]()
+    read = time_reader(Take(format=pattern), "at", "")
+    unknown = list[str]()
     try:
         stamps = [read(value, unknown)[0] for value in column.values.values()]
     except Rejected:

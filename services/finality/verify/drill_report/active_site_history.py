@@ -50,16 +50,19 @@ class Commands:
                 command = epoch_command(record.value) if kind == b"command" else None
                 if command is None or command["epoch"] < 2:
                     continue
-                epoch, home = command["epoch"], (command["site"], command["generation"])
+                epoch = command["epoch"]
+                home = (command["site"], command["generation"])
                 if epoch not in found or record.timestamp < found[epoch][0]:
                     found[epoch] = (record.timestamp, home)
                 if any(title == "fn-forced" for title, _ in record.headers):
                     forced.add(epoch)
         self.takeovers: list[Takeover] = []
-        old, since = self.first, 0
+        old = self.first
+        since = 0
         for epoch, (at, home) in sorted(found.items()):
             self.takeovers.append(Takeover(epoch, old, home, at, since, epoch in forced))
-            old, since = home, at
+            old = home
+            since = at
         self.leads = old
         self.others = [site for site in self.sites if site != self.leads[0]]
 

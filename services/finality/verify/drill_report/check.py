@@ -76,7 +76,8 @@ def _read(path: Path, packed: bytes) -> dict[str, Any]:
     if report.keys() != _STATED | _COMPUTED:
         names = ", ".join(sorted(map(repr, report.keys() ^ (_STATED | _COMPUTED)))[:5])
         raise UsageError(f"{path} is not a drill report: these keys are missing or unexpected: {names:.200}")
-    goals, files = report["goals"], report["files"]
+    goals = report["goals"]
+    files = report["files"]
     sound = {
         "id": isinstance(report["id"], str),
         "key": isinstance(report["key"], str),

@@ -40,7 +40,8 @@ class Jobs:
         kind = document.get("kind") if isinstance(document, dict) else None
         if kind not in _SAYS:
             return
-        job, outcome = str(document.get("job")), str(document.get("outcome", ""))
+        job = str(document.get("job"))
+        outcome = str(document.get("outcome", ""))
         word = (str(document.get("phase", "")), outcome) if outcome else _OPEN
         self._said[job] = self._words.setdefault(word, word)
         if kind == "outcome":
@@ -54,7 +55,8 @@ class Jobs:
         for number, row in enumerate(folder.rows(JOBS), 1):
             if not (isinstance(row, list) and len(row) == 3 and all(isinstance(part, str) for part in row)):
                 raise Failed(f"{JOBS}, line {number}: is not a row [job, phase, outcome]")
-            job, wanted = row[0], (row[1], row[2])
+            job = row[0]
+            wanted = (row[1], row[2])
             self.known += 1
             found = self._said.pop(job, None)
             if found != wanted:

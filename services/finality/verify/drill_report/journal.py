@@ -54,7 +54,8 @@ class Journal:
             raise Failed(f"{JOURNAL}: the drill lasted longer than the limit of {LONGEST} seconds")
 
     def _read(self, line: dict[str, Any]) -> None:
-        at, what = _whole(line["at"]), line["do"]
+        at = _whole(line["at"])
+        what = line["do"]
         self.witnessed.read(line)
         is_fault = line.get("fault") is True
         if is_fault:

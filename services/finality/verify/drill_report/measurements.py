@@ -70,7 +70,8 @@ def compute(folder: Folder, goals: Sequence[Mapping[str, Any]]) -> dict[str, Any
 
 
 def _takeover(order: Takeover, journal: Journal, sites: Mapping[Home, Site], sources: Sources) -> dict[str, Any]:
-    old, new = sites.get(order.old), sites.get(order.new)
+    old = sites.get(order.old)
+    new = sites.get(order.new)
     faults = [at for at in journal.faults if order.since < at <= order.at]
     rows = []
     for number, partition in enumerate(new.partitions if new is not None and new.has_log else ()):
@@ -117,7 +118,8 @@ def _compare(commands: Commands, sites: Mapping[Home, Site]) -> tuple[list[dict[
         logs = [home for home, site in sites.items() if home[0] == name and site.has_log]
         others.append(sites[max(logs)] if logs else None)
     archives = {row.old for row in commands.takeovers if row.is_forced}  # Their logs may have forked.
-    rows, is_equal = [], True
+    rows = []
+    is_equal = True
     for number, own in enumerate(leads.partitions):
         shared = []
         for other in filter(None, others):

@@ -131,7 +131,8 @@ class Partition:
             try:
                 rows = self._refold.feed_input(record.key, record.value, record.headers)
             except ValueError:  # The input starts with a different genesis.
-                self.is_equal, rows = False, []
+                self.is_equal = False
+                rows = []
             for row in rows:
                 if row["entry"].startswith(b'{"digest":'):
                     self._site.count_digest(row["entry"])
@@ -160,7 +161,8 @@ class Partition:
         answer = accept_log(record.value, self.log, self._site.home, bool(copies))
         if isinstance(answer, str):
             return
-        before, (self.log, rows) = self.log, answer
+        before = self.log
+        (self.log, rows) = answer
         self._log_records += 1
         for row in rows:
             self._log_chain.add(row.chain)

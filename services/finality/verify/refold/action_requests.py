@@ -35,7 +35,8 @@ class Orders:
             return False
         job.rare = True
         waited, job.command = job.command == "+", ""
-        contract, world = job.contract, self.world
+        contract = job.contract
+        world = self.world
         if outcome == "UNPROVEN" and "GAP_IN_REPORTS" in job.marks:
             return False
         for rule in contract.compensations:
@@ -65,7 +66,8 @@ class Orders:
 
     def request(self, job: Job, ident: str, action: str, terms: dict[str, Any]) -> None:
         """Emit an action request. Version 3 describes the job in it, and adds it to the job's requests."""
-        world, contract = self.world, [job.contract.name, job.contract.version]
+        world = self.world
+        contract = [job.contract.name, job.contract.version]
         time = str(world.log_time - world.ahead)
         entry = {"action": action, "contract": contract, "epoch": world.epoch, "id": ident, "job": job.key}
         if world.fold_version >= 3:

@@ -27,12 +27,14 @@ def events_of(value: bytes, headers: Headers) -> list[tuple[bytes, bytes]] | Non
     if traces is not None and traces.count(b" ") + 1 != len(lines):
         return None
     found = [(lines[0], mark)]
-    offset, ordinal = int(match["offset"]), int(match["ordinal"])
+    offset = int(match["offset"])
+    ordinal = int(match["ordinal"])
     for line, step in zip(lines[1:], steps, strict=True):
         moved = _STEP.fullmatch(step)
         if moved is None:
             return None
         before = b"%d.%d" % (offset, ordinal)
-        offset, ordinal = offset + int(moved[1]), int(moved[2] or 0)
+        offset = offset + int(moved[1])
+        ordinal = int(moved[2] or 0)
         found.append((line, b"%b %d.%d <%b" % (match["source"], offset, ordinal, before)))
     return found if offset < 10**18 else None

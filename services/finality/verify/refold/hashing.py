@@ -18,7 +18,8 @@ ZERO = b"\0" * 32
 _ENCODER = json.JSONEncoder(
     ensure_ascii=False, sort_keys=True, separators=(",", ":"), allow_nan=False, check_circular=False
 )
-_INDEX, _PLACE = struct.Struct(">Q").pack, struct.Struct(">QII").pack
+_INDEX = struct.Struct(">Q").pack
+_PLACE = struct.Struct(">QII").pack
 
 
 def canonical(value: Any) -> bytes:
@@ -44,7 +45,8 @@ def extend_chain(
     stream: bytes, index: int, before: bytes, position: int, ordinal: int, version: int, entry: bytes
 ) -> bytes:
     """Chain value at `index`."""
-    place, hashed = _PLACE(position, ordinal, version), sha256(b"finality/entry/1" + entry).digest()
+    place = _PLACE(position, ordinal, version)
+    hashed = sha256(b"finality/entry/1" + entry).digest()
     return sha256(b"".join((b"finality/chain/1", stream, _INDEX(index), before, place, hashed))).digest()
 
 

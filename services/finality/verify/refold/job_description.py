@@ -14,7 +14,9 @@ from finality.verify.refold.merge_events import Evidence, Observation, Order
 __all__ = ["LABELS", "TEXTS", "Description", "fitted"]
 
 TEXTS = ("name", "series", "parent", "url")
-LABELS, LONGEST, LARGEST_ENTRY = 32, 256, 65_536
+LABELS = 32
+LONGEST = 256
+LARGEST_ENTRY = 65_536
 _PLAIN = re.compile(r"[ -~]{1,128}")
 _EXPENDABLE = ("labels", "metrics", "message", "url", "parent", "series", "name", "slot")
 
@@ -41,7 +43,10 @@ class Description:
 
     def add(self, one: Observation) -> None:
         """Merge one more observation. The caller must also add it to the evidence."""
-        says, order, texts, count = one.says, one.order, self.texts, len(self.texts)
+        says = one.says
+        order = one.order
+        texts = self.texts
+        count = len(self.texts)
         for field in TEXTS:
             if text := says.get(field):
                 offer = (order, text[:LONGEST] if field == "name" else text)

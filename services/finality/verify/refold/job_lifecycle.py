@@ -60,7 +60,9 @@ class JobLifecycle:
     def first(self, event: dict[str, Any]) -> str:
         """Open a job with its first event. Return a rejection code or ""."""
         key = event["job"]
-        tenant, version, mark = key.split("/")[0], self.world.fold_version, event["labels"].get("finality.dev/order")
+        tenant = key.split("/")[0]
+        version = self.world.fold_version
+        mark = event["labels"].get("finality.dev/order")
         is_rerun = version >= 3 and mark is not None and (version < 4 or re.fullmatch("[0-9a-f]{32}", mark))
         is_exempt = is_rerun and (version < 4 or event["parent"])
         choice = None if is_exempt else self.world.contracts_of(tenant).chosen(key, event)
@@ -108,7 +110,8 @@ class JobLifecycle:
 
     def late(self, job: Job, event: dict[str, Any]) -> None:
         """Merge a late event into a finished job, and emit an amendment if its entry changes."""
-        before, size = outcome_entry(self.world, job), job.description.size
+        before = outcome_entry(self.world, job)
+        size = job.description.size
         if job.is_v4:
             self._select_again(job, event)
             time_limits.prepare(self.world, job, event)
@@ -210,7 +213,8 @@ class JobLifecycle:
 
     def _is_held(self, job: Job, event: dict[str, Any]) -> bool:
         job.rare = True
-        epoch, revision = int(event["revision_epoch"] or 0), int(event["revision"])
+        epoch = int(event["revision_epoch"] or 0)
+        revision = int(event["revision"])
         known_epoch, last = job.revisions
         if last < 0 or epoch != known_epoch or revision <= last + 1:
             return False
@@ -222,7 +226,8 @@ class JobLifecycle:
 
     def _follow_on(self, job: Job, event: dict[str, Any]) -> bool:
         moved = False
-        epoch, revision = int(event["revision_epoch"] or 0), int(event["revision"])
+        epoch = int(event["revision_epoch"] or 0)
+        revision = int(event["revision"])
         known_epoch, last = job.revisions
         if epoch > known_epoch or last < 0:
             if job.held:
@@ -288,7 +293,8 @@ class JobLifecycle:
 
     def decide(self, job: Job, moved: bool) -> None:
         """Re-evaluate an open job, and emit its delta or conclude it."""
-        contract, seen = job.contract, job.evidence
+        contract = job.contract
+        seen = job.evidence
         outdate(job, moved)
         if job.is_v4:
             time_limits.watch(self.world, job)
@@ -296,7 +302,8 @@ class JobLifecycle:
             say_delta(self.world, job)
             return
         if (moved or job.is_decided) and job.command:
-            job.command, job.timers["command"] = "", 0
+            job.command = ""
+            job.timers["command"] = 0
         if contract.strict and seen.rivals:
             self._finish(job)
         elif job.command:
@@ -355,7 +362,10 @@ class JobLifecycle:
             job.flags.add(PASSED_GAP)
             self._release(job, len(job.held))
         self._leave_family(job)
-        job.signature, job.silent_since, job.due, job.running = "", 0, 0, 0
+        job.signature = ""
+        job.silent_since = 0
+        job.due = 0
+        job.running = 0
         time = str(self.world.log_time - self.world.ahead)
         del self.world.open_jobs[job.key]
         self.world.finished[job.key] = job

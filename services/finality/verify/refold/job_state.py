@@ -42,9 +42,22 @@ __all__ = [
     "Job",
 ]
 
-EXPIRED, CASCADED, PASSED_GAP, LEASE_LOST, DELETED, MANY, DISPUTED = 1, 2, 4, 8, 16, 32, 64
-CLOSED, STALE, RERUN, AWAITING, CANARY, ON_TRIAL = 128, 256, 512, 1024, 2048, 4096
-BEYOND_LIMIT, IMPORTED, OPEN_IN_GAP = 8192, 16384, 32768
+EXPIRED = 1
+CASCADED = 2
+PASSED_GAP = 4
+LEASE_LOST = 8
+DELETED = 16
+MANY = 32
+DISPUTED = 64
+CLOSED = 128
+STALE = 256
+RERUN = 512
+AWAITING = 1024
+CANARY = 2048
+ON_TRIAL = 4096
+BEYOND_LIMIT = 8192
+IMPORTED = 16384
+OPEN_IN_GAP = 32768
 JUDGES_ATTEMPTS = 65536  # The job was first seen under fold version 5.
 _TIMERS = {"deadline": 0, "settle": 0, "hold": 0, "lease": 0, "command": 0}
 
@@ -69,7 +82,8 @@ class Job:
         self.command = ""  # the pending request's ID; "-" during a backoff, and "+" after it
         self.breaker = ""
         self.silent_since = 0
-        self.evidence_number, self.basis = 0, ""  # of the validator's evidence
+        self.evidence_number = 0  # of the validator's evidence
+        self.basis = ""  # of the validator's evidence
         self.findings: dict[str, dict[str, str]] = {}
         self.has_findings = False  # Its state item includes these three fields.
         self.requests: list[list[Any]] = []  # the rows of its item `r`
@@ -138,7 +152,8 @@ class Job:
 
         None if it is unknown.
         """
-        seen, limit = self.evidence, self.contract.deadline
+        seen = self.evidence
+        limit = self.contract.deadline
         if "finishBy" in self.contract.expected:
             return finish_at(seen.metrics[FINISH][1]) or None if FINISH in seen.metrics else None
         return seen.slot + limit if limit and seen.slot is not None and self.restart is None else None
@@ -148,7 +163,8 @@ class Job:
         """Whether the job cannot be evaluated yet, because the validator has not sent its `finishBy` time or its
         scheduled start time.
         """
-        seen, contract = self.evidence, self.contract
+        seen = self.evidence
+        contract = self.contract
         if not self.is_v4 or "expect" not in contract.spec or (seen.ended and seen.phase not in contract.targets):
             return False
         if "finishBy" in contract.expected:
@@ -162,7 +178,8 @@ class Job:
 
     def is_late_at(self, time: int | None) -> bool:
         """Whether a time is known to be after `deadline` or `finishBy`."""
-        limit, begun = self.contract.deadline, self.begun
+        limit = self.contract.deadline
+        begun = self.begun
         due = begun + limit if limit and begun is not None else self.scheduled_end
         return time is not None and due is not None and time > due
 
@@ -235,9 +252,11 @@ class Job:
         if event["attempt"] > max(1, before.attempts):
             self.running = 0
         if self.slot_counts(event, 4) and (self.slot is None or int(event["slot"]) > self.slot):
-            self.slot, self.rare = int(event["slot"]), True
+            self.slot = int(event["slot"])
+            self.rare = True
         if labels or metrics:
-            self.tables, self.rare = self.tables or (Table([]), Table([])), True
+            self.tables = self.tables or (Table([]), Table([]))
+            self.rare = True
             self.tables[0].take(event, metrics, are_metrics=True, is_split=self.is_v5)
             self.tables[1].take(event, labels, are_metrics=False)
 
@@ -245,7 +264,8 @@ class Job:
         """Switch the job to another contract, and re-evaluate whether its deadline counts from its scheduled start
         time.
         """
-        known, self.contract = self.description, contract
+        known = self.description
+        self.contract = contract
         self.flags.discard(CANARY)
         labels = event["labels"] | {name: row[1] for name, row in known.labels.items()}
         counts = self.slot_counts({"labels": labels, "slot": known.slot is not None}, 4)
@@ -274,7 +294,8 @@ class Job:
 
     def continue_from(self, item: bytes) -> None:
         """Load the job's evidence and description from its state item. The caller has set all other fields."""
-        self._stone, self._facts = item, None
+        self._stone = item
+        self._facts = None
         if not self.final:
             self._unpack()
 
@@ -303,7 +324,8 @@ class Job:
         """Whether an event of the job may be missing: it has not ended, or it succeeded without a start time that its
         contract needs.
         """
-        seen, contract = self.evidence, self.contract
+        seen = self.evidence
+        contract = self.contract
         is_undated = self.is_v4 and (seen.phase, seen.earliest) == ("SUCCEEDED", None)
         return not seen.ended or (is_undated and any((contract.latency, contract.run_time, contract.terms)))
 

@@ -14,7 +14,8 @@ from finality.verify.refold.requirements.schedules import FINISH, finish_at
 __all__ = ["OWN_PREFIX", "Table"]
 
 OWN_PREFIX = "finality."  # of the metrics that belong to the job and not to one attempt
-_NAMES, _LAST_TIME = 64, 2**63 - 1
+_NAMES = 64
+_LAST_TIME = 2**63 - 1
 
 
 class _Report(NamedTuple):
@@ -74,7 +75,8 @@ class Table:
         top = max(map(_place, rivals))
         rivals = [one for one in rivals if _place(one) == top]
         time = max([one.time for one in rivals if one.time is not None], default=None)
-        text, attempt = max(one.text for one in rivals), max(one.attempt for one in rivals)
+        text = max(one.text for one in rivals)
+        attempt = max(one.attempt for one in rivals)
         kept = _Report(top[1], text, _disagree(rivals), attempt, time)
         self._reports[name] = sorted([kept, *[one for one in known if _kind(one) != _kind(new)]], key=_kind)
 
@@ -110,7 +112,8 @@ class Table:
 
 
 def _report(event: dict[str, Any], text: str) -> _Report:
-    phase, attempt = event["phase"], event["attempt"]
+    phase = event["phase"]
+    attempt = event["attempt"]
     fields = ("at", "end") if phase in ENDED else ("at", "end", "start")
     moment = time = next((int(event[field]) for field in fields if event[field]), None)
     if moment is None and phase in ("", *ENDED):

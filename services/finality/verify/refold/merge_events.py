@@ -14,7 +14,11 @@ from finality.verify.refold.parse_events import ENDED, key_of_order, step_of
 
 __all__ = ["CONDITIONS", "Claim", "Evidence", "Observation", "Order", "loudest"]
 
-ATTEMPTS, METRICS, CONDITIONS, PARTS, RIVALS = 256, 64, 64, 4096, 8
+ATTEMPTS = 256
+METRICS = 64
+CONDITIONS = 64
+PARTS = 4096
+RIVALS = 8
 Order = tuple[int, int, int]
 Claim = tuple[int, str, str, str]  # step, phase, reason, word
 
@@ -27,9 +31,13 @@ class Observation:
     """
 
     def __init__(self, event: dict[str, Any], phase_counts: bool, version: int, slot_counts: bool = True) -> None:
-        at, start, end, created = event["at"], event["start"], event["end"], event["created"]
+        at = event["at"]
+        start = event["start"]
+        end = event["end"]
+        created = event["created"]
         self.at = int(at) if at else None
-        self.start, self.end = int(start) if start else None, int(end) if end else None
+        self.start = int(start) if start else None
+        self.end = int(end) if end else None
         is_bound = version >= 4 and (not event["phase"] or event["phase"] in ENDED)
         self.created = int(created) if created else None if is_bound else self.at
         self.attempt: int = event["attempt"]
@@ -44,9 +52,11 @@ class Observation:
             a, b, c = map(int, event["repairs"].split())
             self.order = (a, b, c)
         self.claim: Claim | None = None
-        phase, reason = event["phase"], event["reason"]
+        phase = event["phase"]
+        reason = event["reason"]
         if self.deleted and not phase:
-            phase, reason = "CANCELLED", reason or "DELETED"
+            phase = "CANCELLED"
+            reason = reason or "DELETED"
         if phase and phase_counts:
             self.claim = (step_of(phase), phase, reason, event["word"])
 
@@ -102,7 +112,10 @@ class Evidence:
 
     def _claim(self, one: Observation, claim: Claim) -> None:
         if self._shown is None or one.order > self.order:
-            self.order, self.rivals, self.conflict, self.end = one.order, [], False, None
+            self.order = one.order
+            self.rivals = []
+            self.conflict = False
+            self.end = None
             self._shown = claim
         elif claim != self._shown:
             self.rivals = loudest({claim, self._shown, *self.rivals})

@@ -29,7 +29,8 @@ class Silence:
     def __init__(self, row: list[Any] | None = None) -> None:
         scopes, since, until = row or ([], 0, 0)
         self._scopes: list[str] = scopes
-        self._since, self._until = int(since), int(until)
+        self._since = int(since)
+        self._until = int(until)
 
     def row(self) -> list[Any]:
         """Serialise the lagging sources and the last outage for the state item `g`, or return [] if there are none."""
@@ -42,10 +43,12 @@ class Silence:
             tick = shaped(document_of(value), {"at": is_text}, optional)
         except BadJson:
             return None
-        scopes, texts = tick.get("behind", []), tick.get("gaps", [])
+        scopes = tick.get("behind", [])
+        texts = tick.get("gaps", [])
         if not all(is_long(time) for times in ([tick["at"]], *texts) for time in times):
             return None
-        at, gaps = int(tick["at"]), [(int(first), int(last)) for first, last in texts]
+        at = int(tick["at"])
+        gaps = [(int(first), int(last)) for first, last in texts]
         if at <= log_time or any(first < 1 or last < first or last > at for first, last in gaps):
             return None
         if scopes[100:] or not all(re.fullmatch("[ -~]{0,512}", scope) for scope in scopes):
@@ -53,7 +56,8 @@ class Silence:
         self._scopes = scopes
         for first, last in gaps:
             if last > self._until:
-                self._since, self._until = first, last
+                self._since = first
+                self._until = last
         return at
 
     def holds(self, job: Job, timer: str = "") -> bool:
@@ -82,7 +86,8 @@ class Silence:
 
     def _overlaps(self, job: Job, log_time: int) -> bool:
         """Return whether the job had started, or may have, by the end of the last ingest outage."""
-        seen, contract = job.evidence, job.contract
+        seen = job.evidence
+        contract = job.contract
         limit = max(filter(None, (contract.deadline, contract.latency, contract.run_time)), default=0)
         known = [time for time in (seen.created, seen.start) if time is not None]
         return self._until > 0 and self._until >= max(known, default=log_time - limit - contract.settle - 60 * 10**9)

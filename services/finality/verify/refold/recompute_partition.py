@@ -113,7 +113,8 @@ class Refold:
                     "GENESIS_DIFFERS: the input log begins with another genesis than the one that was given"
                 )
             return []
-        rows, input_chain = [], self._input_chains[position]
+        rows = []
+        input_chain = self._input_chains[position]
         version = self._fold.control.fold_version
         for ordinal, entry in enumerate(self._fold.fold(position, kind, value or b"", carried)):
             self.index += 1
@@ -149,7 +150,8 @@ class Refold:
 
     def take(self, rows: Sequence[LogRow]) -> None:
         """Compare the entries of the most recently validated block with the recomputed ones."""
-        log, input_chain = self.log, self.log.input_chain.hex()
+        log = self.log
+        input_chain = self.log.input_chain.hex()
         for row in rows:
             if row.index >= self.first:
                 self._certified[row.index] = (row, log.index, log.position, input_chain)

@@ -22,7 +22,8 @@ def repair(life: JobLifecycle, event: dict[str, Any]) -> Job | None:
 
     Return that job if it was already final, and otherwise None.
     """
-    world, rerun = life.world, event["job"]
+    world = life.world
+    rerun = event["job"]
     key = world.requesters.get(event["repairs"], "")
     job = world.open_jobs.get(key) or world.finished.get(key)
     if job is None or key == rerun or key.split("/")[0] != rerun.split("/")[0]:

@@ -29,7 +29,9 @@ def restored(genesis: dict[str, Any], items: Iterable[bytes], index: int) -> Fol
     fold = Folding(genesis)
     fold.index = index
     try:
-        jobs, contracts, requests = [], [], {}
+        jobs = []
+        contracts = []
+        requests = {}
         for item in items:
             key, _, body = item.partition(b"\0")
             if key.startswith(b"j/"):
@@ -117,7 +119,8 @@ def _reopen(fold: Folding, job: Job) -> None:
 
 def _load_job(fold: Folding, item: bytes) -> Job:
     key, _, body = item.decode().partition("\0")
-    row, tenant = json.loads(body), key.split("/")[1]
+    row = json.loads(body)
+    tenant = key.split("/")[1]
     contract = fold.control.versions.get((tenant, row[1], row[2])) or fold.default_of(tenant)
     job = Job(key[2:], contract)
     job.final, job.latest = row[0], time_of(row[11])

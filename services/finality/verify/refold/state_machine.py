@@ -189,7 +189,8 @@ class Folding:
         """Fold each event of a pack (a multi-event input record) in order, and return their entries, followed by a
         state digest if one is due.
         """
-        before, made = self.index, []
+        before = self.index
+        made = []
         events = events_of(value, headers)
         if events is None:
             self._reject(value, "BAD_PACK")
@@ -246,14 +247,16 @@ class Folding:
         if at is not None and self.fold_version < 3:
             if not self.ticks and at > self.log_time:
                 self._advance(at)
-            source, counted = source_of(event["job"]), min(at, self.log_time + AHEAD) if self.ticks else at
+            source = source_of(event["job"])
+            counted = min(at, self.log_time + AHEAD) if self.ticks else at
             self.source_times[source] = max(counted, self.source_times.get(source, counted))
         elif at is not None and not self.ticks and self._stays_ahead(event["job"], at):
             real = self.log_time
             self._run_ahead(event["job"], at)
         self._to_job(event, at, value)
         if real is not None:
-            self.log_time, self.ahead = real, 0
+            self.log_time = real
+            self.ahead = 0
 
     def _stays_ahead(self, key: str, at: int) -> bool:
         """Advance log time for an event in events mode (fold version 3).

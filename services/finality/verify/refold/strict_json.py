@@ -100,7 +100,8 @@ def last_of_equals(tree: Any) -> Any:
 
 def depth(tree: Any) -> int:
     """Return the maximum nesting depth of lists and objects."""
-    level, deepest = [tree], 0
+    level = [tree]
+    deepest = 0
     while level := [item for item in level if isinstance(item, list)]:
         deepest += 1
         level = [part[1] if isinstance(item, Pairs) else part for item in level for part in item]
@@ -210,10 +211,12 @@ def entry_rows(value: bytes) -> tuple[bytes, list[tuple[int, int, bytes]]] | Non
         text = value.decode("utf-8")
         if (start := _BLOCK_START.match(text)) is None:
             return None
-        rows, at = [], start.end()
+        rows = []
+        at = start.end()
         while (row := _ROW_START.match(text, at)) is not None:
             _, end = _ENTRIES.raw_decode(text, row.end())
-            entry, after = text[row.end() : end], text[end : end + 2]
+            entry = text[row.end() : end]
+            after = text[end : end + 2]
             if "\\u" in entry:
                 document_of(entry.encode())
             rows.append((int(row[1]), int(row[2]), entry.encode()))

@@ -56,7 +56,9 @@ def prepare(world: World, job: Job, event: dict[str, Any]) -> None:
     if job.stored and event["history"]:
         job.flags.add(IMPORTED)
     if not job.is_v5 and job.contract.deadline and _is_new_attempt(job, event) and _restarts(job, event, is_open):
-        job.restart, job.rare, job.timers["deadline"] = event["start"], True, 0
+        job.restart = event["start"]
+        job.rare = True
+        job.timers["deadline"] = 0
         if is_open:
             job.flags.discard(EXPIRED)
             start_deadline(world, job, event)
@@ -74,7 +76,8 @@ def _is_new_attempt(job: Job, event: dict[str, Any]) -> bool:
 
 
 def _restarts(job: Job, event: dict[str, Any], is_open: bool) -> bool:
-    seen, contract = job.evidence, job.contract
+    seen = job.evidence
+    contract = job.contract
     if is_open and job.budgets:
         return "EXPIRED" in [rule["on"] for rule in contract.compensations if rule["action"] in job.budgets]
     if event["repairs"] and not is_open:
@@ -89,7 +92,8 @@ def limits_of(job: Job) -> list[Limit]:
     """Return the `runTime` and `latency` limits that the job can still exceed and its overrun, the earliest first."""
     if job.is_over:
         return []
-    seen, contract = job.evidence, job.contract
+    seen = job.evidence
+    contract = job.contract
     rows = []
     if contract.latency:
         since = (job.stored or None) if seen.earliest is None else seen.earliest
@@ -104,7 +108,9 @@ def limits_of(job: Job) -> list[Limit]:
 
 def watch(world: World, job: Job) -> None:
     """Set an open job's settle timer to expire at its next `runTime` or `latency` limit."""
-    seen, now, before = job.evidence, max(world.log_time, job.stored), job.due
+    seen = job.evidence
+    now = max(world.log_time, job.stored)
+    before = job.due
     is_timed = seen.phase == "RUNNING" and job.contract.run_time and not job.is_decided
     if is_timed and seen.start is None and DISPUTED not in job.flags:
         job.running = job.running or max(1, now if seen.latest is None else seen.latest)

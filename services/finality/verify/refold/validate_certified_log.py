@@ -51,7 +51,8 @@ class LogWalk:
         answer = self._accept(value, bool(places))
         if isinstance(answer, str):
             return self._refuse(value, answer)
-        before, (self.log, rows) = self.log, answer
+        before = self.log
+        (self.log, rows) = answer
         if self.log.sites != before.sites:
             self.alternatives = [(self.log.sites, active) for _, active in self.alternatives]
         if self.log.epoch != before.epoch:
@@ -145,7 +146,8 @@ def _reach(documents: Sequence[dict[str, Any]], blocks: Sequence[int], start: in
 
 def _log_before(block: dict[str, Any], stream: bytes, sites: tuple[Rule, ...], active: Home) -> Log:
     position, ordinal, _ = block["entries"][0]
-    chain, index = bytes.fromhex(block["previous"]), block["first"] - 1
+    chain = bytes.fromhex(block["previous"])
+    index = block["first"] - 1
     return Log(stream, sites, active, chain, block["fold"], block["term"], block["epoch"], index, position, ordinal - 1)
 
 

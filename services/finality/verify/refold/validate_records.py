@@ -76,7 +76,8 @@ def accept_record(
         return "COPY_MALFORMED"
     carried = [pair for pair in headers if pair[0] != "fn-copy"]
     position = before.position + 1
-    epoch, active = before.epoch, before.active
+    epoch = before.epoch
+    active = before.active
     if before.position == 0:
         first = _first(kind, value)
         if first is None:
@@ -87,13 +88,15 @@ def accept_record(
             return "LOCAL_INTO_STANDBY"
         if copied is not None and first == home:
             return "COPIED_INTO_ACTIVE"
-        epoch, active = 1, first
+        epoch = 1
+        active = first
     else:
         if kind == b"genesis":
             return "SECOND_GENESIS" if copied is None else "COPY_REPEAT"
         change = epoch_command(value) if kind == b"command" else None
         if change is not None and change["epoch"] > epoch and (change["site"], change["generation"]) != active:
-            epoch, active = change["epoch"], (change["site"], change["generation"])
+            epoch = change["epoch"]
+            active = (change["site"], change["generation"])
         if copied is not None:
             if before.active == home:
                 return "COPIED_INTO_ACTIVE"
@@ -207,7 +210,8 @@ def accept_log(value: bytes | None, before: Log, home: Home, copied: bool) -> tu
         rest, entries = entry_rows(value or b"") or (value or b"", None)
         tree = document_of(rest)
         if entries is not None and [key for key, _ in tree].count("entries") > 1:
-            tree, entries = document_of(value or b""), None
+            tree = document_of(value or b"")
+            entries = None
         kinds = [item for key, item in tree if key == "kind"] if isinstance(tree, Pairs) else []
         if kinds and all(kind == "leader" for kind in kinds):
             return _leader(shaped(tree, _LEADER, None), before, home, copied)
@@ -264,9 +268,12 @@ def _leader(record: dict[str, Any], before: Log, home: Home, copied: bool) -> tu
 
 def _names_its_order(proof: dict[str, Any], record: dict[str, Any], stream: bytes) -> bool:
     """Whether the proof contains this epoch's control entry, and the attested chain hash follows from it."""
-    entry, previous = proof.get("entry", ""), proof.get("previous", "")
-    index, position = proof.get("index", 0), proof["position"]
-    ordinal, fold = proof.get("ordinal", 0), proof.get("fold", 0)
+    entry = proof.get("entry", "")
+    previous = proof.get("previous", "")
+    index = proof.get("index", 0)
+    position = proof["position"]
+    ordinal = proof.get("ordinal", 0)
+    fold = proof.get("fold", 0)
     fits = all(0 <= one <= LARGEST for one in (index, position)) and all(0 <= one < 1 << 32 for one in (ordinal, fold))
     if not fits or not _HASH.fullmatch(previous):
         return False
@@ -320,7 +327,9 @@ def _head(block: dict[str, Any], before: Log) -> str:
 
 def _body(block: dict[str, Any], before: Log) -> tuple[Log, list[LogRow]] | str:
     rows: list[LogRow] = []
-    chain, place, control = before.chain, (before.position, before.ordinal), b""
+    chain = before.chain
+    place = (before.position, before.ordinal)
+    control = b""
     for position, ordinal, entry in block["entries"]:
         follows = (position, ordinal) == (place[0], place[1] + 1)
         begins = position > place[0] and ordinal == 0
@@ -328,7 +337,8 @@ def _body(block: dict[str, Any], before: Log) -> tuple[Log, list[LogRow]] | str:
             return "ORDER"
         if len(entry) > 65_536:
             return "ENTRY_SIZE"
-        place, index = (position, ordinal), before.index + len(rows) + 1
+        place = (position, ordinal)
+        index = before.index + len(rows) + 1
         chain = extend_chain(before.stream, index, chain, position, ordinal, before.fold, entry)
         rows.append(LogRow(index, position, ordinal, entry, chain))
         if b'"kind":"control"' in entry and not re.search(rb'"kind":"(?!control")', entry):

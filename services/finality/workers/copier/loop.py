@@ -101,7 +101,8 @@ class _Flow:
 
     def serve(self, clock: Clock, probe: StepHook) -> None:
         """Process the sink's reports, and submit the waiting records."""
-        link, partition = self.link, self._partition
+        link = self.link
+        partition = self._partition
         self.has_news = False
         if link.poll():
             probe.at("copy.landed", partition)
@@ -118,7 +119,8 @@ class _Flow:
 
     def look(self) -> None:
         """Update the measurement of the replication lag."""
-        copy, at = self.copy, self._partition
+        copy = self.copy
+        at = self._partition
         self.fresh.look(self._source.end(at), self._source.position(at), copy.source.place, copy.target.place)
 
     def lacks(self) -> int | None:
@@ -172,7 +174,8 @@ class _Lane:
     @property
     def is_busy(self) -> bool:
         """Whether records have arrived or are not yet confirmed at the target."""
-        input_flow, log_flow = self.input, self.log
+        input_flow = self.input
+        log_flow = self.log
         return bool(input_flow.has_news or log_flow.has_news or self.held or len(input_flow.link) or len(log_flow.link))
 
     def hold(self, position: int, record: Out) -> None:
@@ -206,7 +209,8 @@ class Copier:
         self._left_in = inf  # the earliest epoch in which it stopped copying a partition
 
     def _lane(self, partition: int, source: Home, tails: Tails) -> _Lane:
-        where, batch = f"partition {partition} at {tails.input.home.site}", self._options.batch
+        where = f"partition {partition} at {tails.input.home.site}"
+        batch = self._options.batch
         now = self._ports.clock.monotonic_ns()
         copied_input = Copy(f"input {where}", InputTail(source, tails.input.tip, tails.input.chained), tails.input)
         copied_log = Copy(f"log {where}", LogTail(source, tails.log.tip, tails.log.place), tails.log)
@@ -268,7 +272,8 @@ class Copier:
 
     def figures(self) -> list[Figure]:
         """Return the service's metrics."""
-        now, found = self._ports.clock.monotonic_ns(), []
+        now = self._ports.clock.monotonic_ns()
+        found = []
         for partition, lane in dict(self._lanes).items():
             place = str(partition)
             for topic, flow in (("input", lane.input), ("log", lane.log)):
@@ -301,7 +306,8 @@ class Copier:
             lane = self._lanes.get(partition)
             if lane is not None:
                 lane.input.has_news = True
-                read, put = lane.input.copy.read, lane.input.link.put
+                read = lane.input.copy.read
+                put = lane.input.link.put
                 for record in rows:
                     if (out := read(record)) is not None:
                         put(out)

@@ -160,7 +160,9 @@ class StreamSink:
         return [SinkReport(self._place, True)]
 
     def _push(self) -> None:
-        append, partition, rest = self._stream.appender.append, self._partition, self._rest
+        append = self._stream.appender.append
+        partition = self._partition
+        rest = self._rest
         before = len(rest)
         try:
             while rest:

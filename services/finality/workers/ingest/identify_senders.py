@@ -2,8 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Sequence
-from itertools import repeat
+from collections.abc import Callable, Sequence
 from operator import attrgetter
 
 from msgspec.structs import replace
@@ -15,7 +14,7 @@ from finality.core.records import SENDER
 __all__ = ["CheckSenders", "Senders"]
 
 CheckSenders = Callable[[Sequence[RawRecord]], list[bytes]]
-_HEADERS, _TIME = attrgetter("record.headers"), attrgetter("record.timestamp")
+_HEADERS = attrgetter("record.headers")
 
 
 class Senders:
@@ -26,9 +25,11 @@ class Senders:
     """
 
     def __init__(self, check: CheckSenders | None = None, now_ns: Callable[[], int] | None = None) -> None:
-        self._check, self._now_ns = check, now_ns
+        self._check = check
+        self._now_ns = now_ns
         self._names: dict[int, bytes] = {}
-        self._topic, self._read_ms = b"", 0
+        self._topic = b""
+        self._read_ms = 0
 
     def begin(self, run: list[RawRecord], is_recorded: bool) -> None:
         """Verify the senders of a batch of one partition's records, and remove their signature headers so that no dead
@@ -45,11 +46,15 @@ class Senders:
         for number, raw in signed.items():
             run[number] = RawRecord(raw.place, replace(raw.record, headers=raw.record.headers[:-1]), raw.is_unreadable)
 
-    def arrivals(self, records: Iterable[RawRecord]) -> list[Arrival]:
-        """Return (arrival time, sender) for records of the batch last passed to `begin`, or an empty list before fold
-        version 4.
+    def arrival(self, raw: RawRecord) -> Arrival | None:
+        """Return the arrival time and the sender of a record of the batch last passed to `begin`.
+
+        Return None before fold version 4.
         """
-        topic, name_of, now = self._topic, self._names.get, self._read_ms
-        if topic and not (now or self._names):  # This is the accelerator's usual case.
-            return list(zip(map(_TIME, records), repeat(topic)))
-        return [(now or raw.record.timestamp, name_of(raw.record.offset, topic)) for raw in records] if topic else []
+        if not self._topic:
+            return None
+        return self._read_ms or raw.record.timestamp, self._names.get(raw.record.offset, self._topic)
+
+    def known(self) -> tuple[int, dict[int, bytes], bytes]:
+        """Return what the accelerator needs to do the same as `arrival`."""
+        return self._read_ms, self._names, self._topic

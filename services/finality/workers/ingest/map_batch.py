@@ -27,16 +27,16 @@ from msgspec.structs import replace
 
 from finality.accelerator import ACCELERATOR
 from finality.core.errors import Rejected
-from finality.core.event import MAX_EVENT_BYTES, Event, check_event, decode_event, encode_event
+from finality.core.event import MAX_EVENT_BYTES, Event, check_event, encode_event
 from finality.core.interfaces import RawRecord, SourcePartition
 from finality.core.job_key import partition_of
-from finality.core.log.arrival_header import Arrival, arrivals_header
-from finality.core.log.packs import Pack, encode_pack, is_packable_trace
+from finality.core.log.packs import is_packable_trace
 from finality.core.records import (
     CAUSE,
     EVENT,
     FAULT,
     KIND,
+    PACK,
     PART,
     RAW,
     REJECTED,
@@ -50,8 +50,8 @@ from finality.core.records import (
 from finality.sources.base import Mapped, Source
 from finality.workers.ingest.delays import Delays
 from finality.workers.ingest.identify_senders import Senders
+from finality.workers.ingest.pending_pack import PendingPack
 from finality.workers.ingest.rate_windows import RateWindows
-from finality.workers.ingest.split_into_packs import cuts
 from finality.workers.ingest.stamp_arrival_time import before_version_4, with_arrival
 
 __all__ = ["BatchMapper", "Out", "PartitionKey", "RecordMapper", "Session", "by_job", "by_root"]
@@ -102,31 +102,6 @@ class Out(NamedTuple):
     headers: Headers
 
 
-class _Waiting:
-    """The events buffered for one input partition's next pack (multi-event record).
-
-    `key` is the first event's partition key.
-    """
-
-    __slots__ = ("arrivals", "key", "leader_epoch", "places", "size", "traces", "values")
-
-    def __init__(self, key: bytes, leader_epoch: int) -> None:
-        self.key = key
-        self.leader_epoch = leader_epoch
-        self.places: list[tuple[int, int]] = []
-        self.values: list[bytes] = []
-        self.traces: list[bytes] = []
-        self.arrivals: list[Arrival] = []
-        self.size = 0
-
-    def extend(self, places: list[tuple[int, int]], values: list[bytes], size: int) -> None:
-        """Buffer several events that have no trace header. `size` is their total size in bytes."""
-        self.places += places
-        self.values += values
-        self.traces += [b""] * len(values)
-        self.size += size
-
-
 class Session:
     """Ingest's state for a source partition while the consumer group assigns it to this process.
 
@@ -139,7 +114,7 @@ class Session:
         self.base = base
         self.next_offset = base
         self.before: dict[int, Coordinate] = {}
-        self.waiting: dict[int, _Waiting] = {}
+        self.waiting: dict[int, PendingPack] = {}
 
 
 class BatchMapper:
@@ -167,9 +142,11 @@ class BatchMapper:
         senders: Senders | None = None,
     ) -> None:
         self._senders = senders or Senders()
-        self._has_version_4, self._stamps = has_version_4, False
+        self._has_version_4 = has_version_4
+        self._stamps = False
         self._records = records
         self._kernels = ACCELERATOR.module
+        self._new_pack: type[PendingPack] = PendingPack if self._kernels is None else self._kernels.PendingPack
         self._rates = rates if rates is not None and rates.rates else None
         self._delays = delays
         self._partitions = partitions
@@ -216,23 +193,15 @@ class BatchMapper:
         Python for the rest.
         """
         place = run[0].place
-        key_of, number = self._keys.get(place.topic, by_job), 0
+        key_of = self._keys.get(place.topic, by_job)
+        number = 0
         while kernel is not None and key_of in (by_job, by_root) and number < len(run):
-            limits = (session.next_offset, (self._delays.waited_before() if self._delays else 0, self._stamps))
-            end, groups = self._kernels.map_records(kernel, run, number, *limits, self._partitions, key_of is by_root)
-            for target, (numbers, places, values) in groups:
-                into, start = session.waiting.get(target), 0
-                arrivals = self._senders.arrivals(map(run.__getitem__, numbers))
-                held = (len(into.values), into.size) if into else (0, 0)
-                for stop, size, is_full in cuts(values, *held, most, _PACK_BYTES):
-                    if target not in session.waiting:
-                        key, epoch = key_of(decode_event(values[start])), run[numbers[start]].record.leader_epoch
-                        session.waiting[target] = _Waiting(key.encode(), epoch)
-                    session.waiting[target].extend(places[start:stop], values[start:stop], size)
-                    session.waiting[target].arrivals += arrivals[start:stop]
-                    start = stop
-                    if is_full:
-                        yield _release(place, session, target)
+            waited_before = self._delays.waited_before() if self._delays else 0
+            batch = (run, session.next_offset, waited_before, self._stamps, self._senders.known())
+            packing = (session.waiting, self._partitions, key_of is by_root, most, _PACK_BYTES)
+            end, full = self._kernels.map_records(kernel, batch, number, packing)
+            for target, held in full:
+                yield _record_of(place, session, target, held)
             if end > number:
                 session.next_offset = run[end - 1].record.offset + 1
                 self._counts.update(records=end - number, events=end - number, accelerated=end - number)
@@ -276,7 +245,8 @@ class BatchMapper:
             raise Rejected("UNREADABLE")
         value = record.value if record.value is not None else b""
         events = []
-        whole, source = self._records, None
+        whole = self._records
+        source = None
         try:
             if whole is not None:
                 mapped = whole.map(raw)
@@ -308,11 +278,14 @@ class BatchMapper:
         self, raw: RawRecord, session: Session, events: Sequence[tuple[Event, bytes]], most: int, key_of: PartitionKey
     ) -> list[Out]:
         """Add a record's events to the buffered packs, and return the input records that are now complete."""
-        place, record = raw.place, raw.record
+        place = raw.place
+        record = raw.record
         trace = _trace_of(record.headers) if record.headers else b""
         is_alone = most == 1 or (trace and not is_packable_trace(trace))
-        waiting, offset = session.waiting, record.offset
-        full, arrival = [], self._senders.arrivals((raw,))
+        waiting = session.waiting
+        offset = record.offset
+        full = []
+        arrival = self._senders.arrival(raw)
         for ordinal, (event, value) in enumerate(events):
             key = key_of(event)
             home = self._targets.get(key)
@@ -326,13 +299,9 @@ class BatchMapper:
                     full.append(_release(place, session, target))
                     into = None
                 if into is None:
-                    into = waiting[target] = _Waiting(key.encode(), record.leader_epoch)
-                into.places.append((offset, ordinal))
-                into.values.append(value)
-                into.traces.append(trace)
-                into.arrivals += arrival
-                into.size += len(value)
-                if is_alone or len(into.values) == most or into.size > _PACK_BYTES:
+                    into = waiting[target] = self._new_pack(key.encode(), record.leader_epoch)
+                into.add((offset, ordinal), value, trace, arrival)
+                if is_alone or into.count == most or into.size > _PACK_BYTES:
                     full.append(_release(place, session, target))
         return full
 
@@ -355,7 +324,8 @@ class BatchMapper:
         letter or the events. In any other partition, it could drop the dead letter as a duplicate although the events
         never arrived.
         """
-        place, record = raw.place, raw.record
+        place = raw.place
+        record = raw.record
         refusal = Rejected("RATE_LIMITED", f"tenant {tenant} exceeded events_per_second")
         headers = _refusal_headers(refusal, record.headers)
         keys = [key_of(event) for event, _ in events]
@@ -370,13 +340,15 @@ class BatchMapper:
 
     def _refuse(self, raw: RawRecord, session: Session, refusal: Rejected) -> Iterator[Out]:
         """Yield a rejected record with its original bytes and headers, split into parts if it is too large."""
-        place, record = raw.place, raw.record
+        place = raw.place
+        record = raw.record
         key = f"{place.topic}/{place.partition}".encode()
         target = partition_of(key, self._partitions)
         if target in session.waiting:
             yield _release(place, session, target)
         headers = _refusal_headers(refusal, record.headers)
-        value, size = record.value, self._part
+        value = record.value
+        size = self._part
         parts = [value] if value is None or len(value) <= size else _cut(value, size)
         for ordinal, part in enumerate(parts):
             at = Coordinate(record.offset, ordinal)
@@ -396,16 +368,16 @@ def _refusal_headers(refusal: Rejected, carried: Headers) -> Headers:
 
 def _release(place: SourcePartition, session: Session, target: int) -> Out:
     """Turn the events buffered for an input partition into one record."""
-    held = session.waiting.pop(target)
-    places = held.places
-    mark = _mark(place, session, target, Coordinate(*places[0]), held.leader_epoch)
-    session.before[target] = Coordinate(*places[-1])
-    arrivals = [arrivals_header(held.arrivals)] if held.arrivals else []
-    if len(places) == 1:
-        trace = ((TRACE, held.traces[0]),) if held.traces[0] else ()
-        return Out(target, held.key, held.values[0], ((KIND, EVENT), (SOURCE, encode_source(mark)), *trace, *arrivals))
-    value, headers = encode_pack(Pack(mark, places, held.values, held.traces))
-    return Out(target, None, value, [*headers, *arrivals])
+    return _record_of(place, session, target, session.waiting.pop(target))
+
+
+def _record_of(place: SourcePartition, session: Session, target: int, held: PendingPack) -> Out:
+    source = (SOURCE, encode_source(_mark(place, session, target, Coordinate(*held.first), held.leader_epoch)))
+    session.before[target] = Coordinate(*held.last)
+    value, headers = held.contents()
+    if held.count == 1:
+        return Out(target, held.key, value, ((KIND, EVENT), source, *headers))
+    return Out(target, None, value, [(KIND, PACK), source, *headers])
 
 
 def _mark(place: SourcePartition, session: Session, target: int, at: Coordinate, leader_epoch: int) -> SourceMark:

@@ -59,7 +59,8 @@ class CatchUps:
         folded = max(replica.input.position - origin.position, 0)
         self.rows.append(CatchUp(replica.partition, origin, folded, (now - self._began_at) / 1e9))
         if not self._missing:
-            seconds, folded = max(row.seconds for row in self.rows), sum(row.folded for row in self.rows)
+            seconds = max(row.seconds for row in self.rows)
+            folded = sum(row.folded for row in self.rows)
             values = {"partitions": len(self.rows), "seconds": round(seconds, 1), "folded": folded}
             self._log.event("recovered", self.line(), "info", **values)
 

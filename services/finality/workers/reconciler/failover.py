@@ -49,7 +49,8 @@ class Succession:
     @property
     def entry(self) -> OwnEntry | None:
         """The epoch command's entry, which needs a quorum to start the epoch. None if no epoch is waiting for votes."""
-        replica, order = self._replica, self._control.order
+        replica = self._replica
+        order = self._control.order
         if order is None or self._control.active != replica.home or replica.input.active != replica.home:
             return None
         if order.place[0] != replica.input.epoch or order.place[0] <= replica.tip.epoch or replica.tip.fold < 2:
@@ -71,7 +72,8 @@ class Succession:
         """Build the proof that starts the new epoch from a quorum's votes for the epoch command's entry, or return None
         if it is not ready.
         """
-        row, replica = self.entry, self._replica
+        row = self.entry
+        replica = self._replica
         previous = replica.chain_at(row.number - 1) if row is not None else None
         if row is None or previous is None or not votes:
             return None

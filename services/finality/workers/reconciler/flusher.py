@@ -98,7 +98,10 @@ class Flusher:
         if self._sink is not None:
             self._sink.close()
         self._sink = self._marker = self._rest = None
-        self._told, self._held, self._batch, self._gone = [], {}, {}, []
+        self._told = []
+        self._held = {}
+        self._batch = {}
+        self._gone = []
         self._submitted = False
         self._replica.fold.state.changed = None
 
@@ -108,7 +111,9 @@ class Flusher:
         state = self._replica.fold.state
         self._held = held
         self._rest = state.keys()
-        self._marker, self._batch, self._submitted = None, {}, False
+        self._marker = None
+        self._batch = {}
+        self._submitted = False
 
     def _compare(self, rest: Iterator[str]) -> None:
         state = self._replica.fold.state
@@ -120,10 +125,12 @@ class Flusher:
         for key, item in state.touched():  # This includes items that changed during the comparison.
             self._hold_against(key, item)
         self._gone = list(self._held)
-        self._held, self._rest = {}, None
+        self._held = {}
+        self._rest = None
 
     def _hold_against(self, key: str, item: bytes | None) -> None:
-        changed, marker = self._replica.fold.state.changed, self._replica.marker
+        changed = self._replica.fold.state.changed
+        marker = self._replica.marker
         assert changed is not None
         assert marker is not None
         if item is None or key in changed:
@@ -136,7 +143,8 @@ class Flusher:
 
     def _take(self, now: int) -> None:
         """Turn the changes up to the latest digest into a batch, which waits until that digest is certified."""
-        state, marker = self._replica.fold.state, self._replica.marker
+        state = self._replica.fold.state
+        marker = self._replica.marker
         if marker is None or marker.position <= self.flushed or state.changed is None:
             return
         self._marker, self._batch, state.changed = marker, state.changed, {}
@@ -152,7 +160,9 @@ class Flusher:
     def _done(self) -> None:
         assert self._marker is not None
         self.flushed = self._marker.position
-        self._marker, self._batch, self._gone = None, {}, []
+        self._marker = None
+        self._batch = {}
+        self._gone = []
         self._submitted = False
         self._probe.at("state.committed", self._replica.partition)
 

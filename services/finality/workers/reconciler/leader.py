@@ -174,7 +174,8 @@ class Leadership:
     @property
     def has_more(self) -> bool:
         """Whether some entries are neither in the log nor in the in-flight block."""
-        replica, flight = self.replica, self._flight
+        replica = self.replica
+        flight = self._flight
         return bool(replica.window) and (flight is None or flight.last < replica.number)
 
     def stand(self, now: int, epoch: int, proof: EpochProof | None = None) -> None:
@@ -228,12 +229,14 @@ class Leadership:
         return self._vote_at(min(replica.number, proposal.index))
 
     def _vote_at(self, index: int) -> Vote | None:
-        row, me = self.replica.row_at(index), self._me
+        row = self.replica.row_at(index)
+        me = self._me
         return None if row is None else Vote(me.replica, me.boot, index, row.chain, row.position, row.input_chain)
 
     def standing(self) -> Vote | None:
         """Return a vote for this replica's last entry, which shows peers its progress, or None if it cannot vote."""
-        replica, me = self.replica, self._me
+        replica = self.replica
+        me = self._me
         if replica.quarantine is not None or not replica.number or not (replica.window or replica.agrees):
             return None
         at = replica.window[-1] if replica.window else replica.tip
@@ -277,7 +280,8 @@ class Leadership:
         """Return the vote store's data with this leader's vote for its own proposal added, or None unless it is the
         site's only voter.
         """
-        replica, row = self.replica, view.rows.get(self._me.replica)
+        replica = self.replica
+        row = view.rows.get(self._me.replica)
         voters = replica.tip.voters_of(replica.home.site)
         if row is None or voters is None or voters.voters != (row.replica,) or replica.tip.active != replica.home:
             return None

@@ -111,7 +111,8 @@ class LeaseHolder:
 
         `lost` means that another process has become the leader.
         """
-        partition, lease_ms = self._replica.partition, self._lease_ns // 1_000_000
+        partition = self._replica.partition
+        lease_ms = self._lease_ns // 1_000_000
         if lost:
             self._out_until = now + self._lease_ns
         if self.holds(view):

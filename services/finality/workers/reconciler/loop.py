@@ -271,11 +271,13 @@ class Reconciler:
         """Return the input poll timeout in seconds: until the next vote exchange or, if idle, until the next periodic
         check of all partitions.
         """
-        options, now = self._options, self._ports.clock.monotonic_ns()
+        options = self._options
+        now = self._ports.clock.monotonic_ns()
         due = self._round_at
         most_ms = options.calm_exchange_ms // 2  # A command does not end the wait.
         if any(place.is_awake for place in self._places.values()):
-            due, most_ms = self._voting.due_at, options.poll_ms
+            due = self._voting.due_at
+            most_ms = options.poll_ms
         left_ms = -((now - due) // 1_000_000)  # rounded up, because the client uses whole milliseconds
         return min(left_ms if left_ms > 0 else options.poll_ms, most_ms) / 1000
 
@@ -331,7 +333,8 @@ class Reconciler:
             opened += {row.key: row for row in self._writer.alerts(place, self._me.replica, now) + found}.values()
         first = self._places.get(0)  # The leader of this partition raises the site-wide alerts.
         if first is not None and first.seat.role is Role.LEADER and (lines := self._ports.retention()):
-            cause, text = "READER", lines[0]
+            cause = "READER"
+            text = lines[0]
             opened.append(Alert("RETENTION", first.seat.replica.home.site, self._me.replica, 0, cause, text))
         sure = [partition for partition, place in self._places.items() if place.claim.is_sure(now)]
         self._open_alerts = Counter([alert.name for alert in opened])

@@ -51,7 +51,8 @@ class PartitionContext:
 
         Waiting for a block to be read back does not count, unless the leader already has entries for the next one.
         """
-        seat, flusher = self.seat, self.flusher
+        seat = self.seat
+        flusher = self.flusher
         return (
             self.has_news
             or (seat.role is Role.LEADER and seat.has_more)

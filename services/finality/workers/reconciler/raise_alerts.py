@@ -74,7 +74,8 @@ class Alarms:
         if replica.quarantine is not None:
             return [self._quarantined()]
         if not replica.window or replica.tip.index != self._index or not replica.agrees:
-            self._index, self._since = replica.tip.index, now
+            self._index = replica.tip.index
+            self._since = now
         found = self._duplicate(now)
         if voters is None or replica.tip.active != replica.home:
             return found
@@ -91,7 +92,8 @@ class Alarms:
         return now - self._since if self._replica.window and self._since else 0
 
     def _alert(self, name: str, cause: str, text: str, index: int = 0, position: int = 0) -> Alert:
-        site, partition = self._replica.home.site, self._replica.partition
+        site = self._replica.home.site
+        partition = self._replica.partition
         line = f"{name}: {site} partition {partition}, {self._name}: {text}"
         return Alert(name, site, self._name, partition, cause, line, index, position)
 
@@ -130,22 +132,23 @@ class Alarms:
         alive = [voter for voter in voters.voters if voter in clocks]
         silent = ", ".join(voter for voter in voters.voters if voter not in clocks)
         if view is None:
-            cause, why = "REDIS", self._redis_trouble() or "Redis has given no answer"
+            cause = "REDIS"
+            why = self._redis_trouble() or "Redis has given no answer"
         elif len(alive) < voters.quorum:
-            cause, why = (
-                "VOTERS",
-                f"{counted(len(alive), 'voter')} running, but the quorum is {voters.quorum}; start {silent}",
-            )
+            cause = "VOTERS"
+            why = f"{counted(len(alive), 'voter')} running, but the quorum is {voters.quorum}; start {silent}"
         elif _is_split(view, voters):
-            cause, why = (
-                "SPLIT",
+            cause = "SPLIT"
+            why = (
                 "the voters computed different results and no quorum agrees; keep them running, and compare their "
-                "releases",
+                "releases"
             )
         elif view.lease is None:
-            cause, why = "LEADER", "no voter can become leader; check the other system alerts"
+            cause = "LEADER"
+            why = "no voter can become leader; check the other system alerts"
         else:
-            cause, why = "LOG", "written blocks cannot be read back from the certified log; check the brokers"
+            cause = "LOG"
+            why = "written blocks cannot be read back from the certified log; check the brokers"
         first = self._replica.window[0]
         text = (
             f"{counted(len(self._replica.window), 'entry', 'entries')} waiting since index {first.number}: {why} "

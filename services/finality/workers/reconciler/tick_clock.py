@@ -56,7 +56,8 @@ class TickClock:
         at, error, text = self._choose(voters, reference, now)
         if at is not None and at < log_time - _AGREE_NS:
             if at == voters:
-                error, text = at - log_time, f"{_differs(at - log_time)} log time, which is held until then; correct it"
+                error = at - log_time
+                text = f"{_differs(at - log_time)} log time, which is held until then; correct it"
             at = None
         if at is not None and (wait := self._wait_for(at, log_time, now)):
             error = at - (log_time if self._offset is None else now + self._offset)

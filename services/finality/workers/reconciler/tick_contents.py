@@ -37,9 +37,13 @@ class TickContents:
         is_stalled: Callable[[], bool] = bool,
         collectors: Callable[[], Iterable[str]] = tuple,
     ) -> None:
-        self._lag, self._intake, self._validator, self._is_stalled = lag, intake, validator, is_stalled
+        self._lag = lag
+        self._intake = intake
+        self._validator = validator
+        self._is_stalled = is_stalled
         self._collectors = collectors
-        self._contracts, self._has_schedules = 0, False
+        self._contracts = 0
+        self._has_schedules = False
         self._behind_at: dict[str, int] = {}  # for each tenant with terms across runs, when a source was last behind
         self._down_since = self._noticed_at = 0
         self._last_tick_at = 0
@@ -111,7 +115,8 @@ class TickContents:
 
     def _awaits_senders(self, down_since: int, gap_end: int, at: int) -> bool:
         if down_since != self._down_since:
-            self._down_since, self._noticed_at = down_since, at
+            self._down_since = down_since
+            self._noticed_at = at
         return at < (self._noticed_at + _LONGEST_HOLD if down_since else gap_end + _RETRIES)
 
 

@@ -124,7 +124,8 @@ class Voting:
         it also votes for its own last entry, which usually gives a quorum without waiting for a proposal. Both votes
         are written together, so that many of one kind cannot evict the other.
         """
-        seat, row = place.seat, place.view.rows.get(self._me.replica) if place.view is not None else None
+        seat = place.seat
+        row = place.view.rows.get(self._me.replica) if place.view is not None else None
         is_due = now - place.clock_at >= self._options.clock_ms * 1_000_000
         is_open = bool(seat.replica.window) and seat.replica.home in (
             seat.replica.tip.active,
@@ -158,10 +159,12 @@ class Voting:
 
     def _succeed(self, place: PartitionContext, view: PartitionView, now: int) -> None:
         """Take the next failover step, if this site is to become active."""
-        seat, succession = place.seat, place.succession
+        seat = place.seat
+        succession = place.succession
         if seat.role is Role.LEADER:
             seat.step_down()  # The log has been transferred to another site.
-        order, entry = succession.lacks, succession.entry
+        order = succession.lacks
+        entry = succession.entry
         if order is not None:
             with suppress(Retry):
                 self._writer.append(place, order, now)

@@ -22,7 +22,9 @@ __all__ = ["InputWriter"]
 _TICK_NS = 1_000_000_000
 _ALERT_AFTER_NS = 3_000_000_000  # a single late reading of the clocks is not worth an alert
 _INJECT_AGAIN_NS = 2_000_000_000
-_BATCH, _BATCH_BYTES = 250, 500_000  # Events wait while a batch of contracts is compiled.
+# Events wait while a batch of contracts is compiled.
+_BATCH = 250
+_BATCH_BYTES = 500_000
 
 
 class _Interfaces(Protocol):
@@ -97,10 +99,12 @@ class InputWriter:
 
     def alerts(self, place: PartitionContext, name: str, now: int) -> list[Alert]:
         """Return a CLOCK alert if this voter leads the partition and its time is suspect. `name` is the voter's ID."""
-        replica, doubt = place.seat.replica, place.clocks.checked.doubt
+        replica = place.seat.replica
+        doubt = place.clocks.checked.doubt
         if doubt is None or place.seat.role is not Role.LEADER or now - doubt.since < _ALERT_AFTER_NS:
             return []
-        site, partition = replica.home.site, replica.partition
+        site = replica.home.site
+        partition = replica.partition
         text = f"CLOCK: {site} partition {partition}, {name}: {doubt.text}"
         return [Alert("CLOCK", site, name, partition, doubt.cause, text)]
 

@@ -50,7 +50,8 @@ def cgroup_of(pid: str) -> str:
 class GuestNode:
     def __init__(self) -> None:
         assert (CGROUPS / "cgroup.controllers").exists(), "the guest must use cgroup v2"
-        self.api, self.has_agent = StandInApi(), False
+        self.api = StandInApi()
+        self.has_agent = False
         self._units: list[str] = []
         SETTINGS.parent.mkdir()
         SETTINGS.write_text(f"FINALITY_URL={self.api.url}\nFINALITY_TOKEN=token\nOPTIONS=--guard on --grace 3s\n")
@@ -60,7 +61,10 @@ class GuestNode:
 
     def begin(self, has_agent: bool) -> None:
         """Prepare for a check."""
-        self.api.runs, self.api.jobs, self.api.policies, self.has_agent = [], [], {}, has_agent
+        self.api.runs = []
+        self.api.jobs = []
+        self.api.policies = {}
+        self.has_agent = has_agent
         self.agent("start" if has_agent else "stop")
 
     def clean_up(self) -> None:

@@ -40,11 +40,14 @@ class _Handler(BaseHTTPRequestHandler):
         sent = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
         if self.path == "/api/v1/script-runs":
             self.server.runs += sent
-            status, answer = 202, []
+            status = 202
+            answer = []
         else:
             self.server.jobs += (jobs := sent.get("jobs", []))
-            ids, policies = [job["reference"]["id"] for job in jobs], self.server.policies
-            status, answer = 200, [{"key": one, "policy": policies.get(one.partition("@")[0], {})} for one in ids]
+            ids = [job["reference"]["id"] for job in jobs]
+            policies = self.server.policies
+            status = 200
+            answer = [{"key": one, "policy": policies.get(one.partition("@")[0], {})} for one in ids]
         body = json.dumps(answer).encode()
         self.send_response(status)
         self.send_header("Content-Length", str(len(body)))

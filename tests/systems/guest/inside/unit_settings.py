@@ -8,7 +8,8 @@ from guest_node import FINALITY, MB, SETTINGS, GuestNode, run, sleeper, until
 
 
 def check_a_timer_starts_a_job_that_logs_to_its_unit(node: GuestNode) -> None:
-    name, folder = f"nightly{int(node.has_agent)}", Path("/etc/systemd/system")
+    name = f"nightly{int(node.has_agent)}"
+    folder = Path("/etc/systemd/system")
     command = f"{FINALITY} exec --name {name} -- sh -c 'cat /proc/self/cgroup; echo on-stderr >&2; sleep 3'"
     service = ["[Service]", "Type=oneshot", "User=backup", f"EnvironmentFile={SETTINGS}", f"ExecStart={command}"]
     (folder / f"{name}.service").write_text("\n".join(service))
@@ -32,7 +33,8 @@ def check_stop_kills_a_job_that_ignores_sigterm(node: GuestNode) -> None:
     until(lambda: sleeper(702) and sleeper(703), "the job")
     assert not node.has_agent or until(lambda: node.api.reports("stubborn"), "the agent's report")
     run("systemctl", "stop", "stubborn")
-    assert (sleeper(702), sleeper(703)) == ("", "")
+    assert sleeper(702) == ""
+    assert sleeper(703) == ""
 
 
 def check_memory_max_ends_a_job_with_the_reason_oom(node: GuestNode) -> None:
@@ -41,13 +43,16 @@ def check_memory_max_ends_a_job_with_the_reason_oom(node: GuestNode) -> None:
     assert node.result("greedy") == "oom-kill"
     if node.has_agent:
         used = node.usage("greedy")
-        assert (used["oom_kills"], used["memory_limit_bytes"], used["over_memory_limit"]) == (1, 64 * MB, 1)
+        assert used["oom_kills"] == 1
+        assert used["memory_limit_bytes"] == 64 * MB
+        assert used["over_memory_limit"] == 1
 
 
 def check_device_policy_keeps_a_job_from_a_disk(node: GuestNode) -> None:
     for policy in ("auto", "closed"):
         node.start_job(policy, "head -c 512 /dev/nvme0n2 > /dev/null", f"DevicePolicy={policy}")
-    assert (node.outcome("auto"), node.outcome("closed")) == (("SUCCEEDED", ""), ("FAILED", "ERROR"))
+    assert node.outcome("auto") == ("SUCCEEDED", "")
+    assert node.outcome("closed") == ("FAILED", "ERROR")
     assert "Operation not permitted" in node.ending("closed")["message"]
 
 

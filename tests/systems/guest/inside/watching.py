@@ -39,11 +39,13 @@ def check_a_nested_job_stays_with_the_outer_one(node: GuestNode) -> None:
 def check_each_job_of_a_unit_gets_only_its_own_usage(node: GuestNode) -> None:
     first = "dd if=/dev/zero of=/dev/nvme0n2 bs=48M count=1 oflag=direct; echo > /dev/full; timeout 5 yes > /dev/null"
     node.start("steps", in_shell(wrapped("first", first), wrapped("second", "true")))
-    heavy, light = node.usage("first"), node.usage("second")
+    heavy = node.usage("first")
+    light = node.usage("second")
     assert heavy["peak_memory_bytes"] > 48 * MB > light["peak_memory_bytes"]
     assert heavy["written_bytes"] >= 48 * MB > 10 * light["written_bytes"]
     assert heavy["cpu_seconds"] > 3 > light["cpu_seconds"]
-    assert (heavy["write_errors"], light["write_errors"]) == (1, 0)
+    assert heavy["write_errors"] == 1
+    assert light["write_errors"] == 0
 
 
 def check_the_guard_changes_nothing_in_a_unit(node: GuestNode) -> None:
@@ -63,7 +65,9 @@ def check_the_watchdog_stops_only_the_command(node: GuestNode) -> None:
         assert node.outcome(name) == ("FAILED", "HUNG")
         until(lambda name=name: node.api.actions(name) == ["warn", "terminate", "kill"], f"the end of {name}")
     until(lambda: sleeper(716), "the script's next line")
-    assert (sleeper(715), sleeper(717), sleeper(718)) == ("", "", "")
+    assert sleeper(715) == ""
+    assert sleeper(717) == ""
+    assert sleeper(718) == ""
 
 
 def check_the_next_agent_goes_on_watching_a_unit(node: GuestNode) -> None:
@@ -72,4 +76,5 @@ def check_the_next_agent_goes_on_watching_a_unit(node: GuestNode) -> None:
     node.agent("restart")
     run("kill", pid)
     used = node.usage("long")
-    assert (8 * MB <= used["written_bytes"] < 9 * MB, "write_errors" in used) == (True, False)
+    assert 8 * MB <= used["written_bytes"] < 9 * MB
+    assert "write_errors" not in used

@@ -106,7 +106,9 @@ def test_after_the_first_token_nothing_is_listed_or_offered(site):
     admin = {"authorization": f"Bearer {site.access.add('admin', ['beta']).text}"}
     assert site.client.get(TOKENS, headers=admin).json()["anonymous_series"] is None
     answer = site.client.post(TOKENS, json={**FIRST, "tenants": ["beta"], "with_job_token": True}, headers=admin)
-    assert (answer.status_code, "already ended" in answer.text, len(site.tokens())) == (400, True, 1)
+    assert answer.status_code == 400
+    assert "already ended" in answer.text
+    assert len(site.tokens()) == 1
 
 
 def test_an_ordinary_request_has_no_field_that_an_earlier_api_rejects():
@@ -132,12 +134,13 @@ def test_the_json_of_the_command_lists_the_series(url, tmp_path):
 def test_on_a_terminal_the_command_asks_before_anonymous_access_ends(site, url, tmp_path, keys, count):
     with closing(Terminal([sys.executable, "-m", "finality", *ADD, "--api", url], tmp_path)) as terminal:
         terminal.until("[Y/n]")
-        assert ("(tenant acme)" in terminal.said, site.tokens()) == (True, [])
+        assert "(tenant acme)" in terminal.output
+        assert site.tokens() == []
         terminal.type(keys)
         assert (terminal.end() == 0) == bool(count)
-    assert len(re.findall(SECRET, terminal.said)) == len(site.tokens()) == count
+    assert len(re.findall(SECRET, terminal.output)) == len(site.tokens()) == count
     assert (("jobs", "producer", None) in site.tokens()) == (count == 2)
-    assert "Traceback" not in terminal.said
+    assert "Traceback" not in terminal.output
 
 
 def test_a_script_that_captures_the_token_is_not_asked_on_a_terminal(site, url, tmp_path):
@@ -145,5 +148,5 @@ def test_a_script_that_captures_the_token_is_not_asked_on_a_terminal(site, url, 
     with closing(Terminal(words, tmp_path)) as terminal:
         terminal.type("y\n")
         assert terminal.end() == 0
-    assert "[Y/n]" not in terminal.said
+    assert "[Y/n]" not in terminal.output
     assert re.fullmatch(f"{SECRET}\n", (tmp_path / "token").read_text())

@@ -23,7 +23,8 @@ from support.api.api_case import CONTRACT, ApiCase
 from support.api.gate_case import GateCase
 
 DEPTH = 20_000
-ARRAYS, OBJECTS = "[" * DEPTH + "]" * DEPTH, '{"a":' * DEPTH + "1" + "}" * DEPTH
+ARRAYS = "[" * DEPTH + "]" * DEPTH
+OBJECTS = '{"a":' * DEPTH + "1" + "}" * DEPTH
 JSON = {"content-type": "application/json"}
 ENDLESS = "/api/v1/events/stream"
 

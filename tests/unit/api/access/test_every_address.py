@@ -123,7 +123,8 @@ def test_a_producer_sees_nothing(door: Door) -> None:
 
 
 def test_a_reader_changes_nothing(door: Door) -> None:
-    reader, operator = door.gate.add("reader", None).text, door.gate.add("operator", None).text
+    reader = door.gate.add("reader", None).text
+    operator = door.gate.add("operator", None).text
     assert set(door.operations) >= FOR_OPERATORS
     for method, path in FOR_OPERATORS:
         assert refused(door.ask(method, path, reader), 403), (method, path)
@@ -134,7 +135,8 @@ def test_a_reader_changes_nothing(door: Door) -> None:
 
 def test_another_tenants_jobs_leave_no_trace(door: Door) -> None:
     """Neither in text nor by a count: the API says the same as one that has no jobs at all."""
-    own, foreign = door.gate.add("admin", ("acme",)).text, door.gate.add("admin", ("other",)).text
+    own = door.gate.add("admin", ("acme",)).text
+    foreign = door.gate.add("admin", ("other",)).text
     assert door.job.startswith("acme/")
     seen = 0
     for method, path in door.operations:
@@ -148,7 +150,10 @@ def test_another_tenants_jobs_leave_no_trace(door: Door) -> None:
             absent = door.client.get(
                 path.replace("{key}", "acme/canonical/x/y/none"), headers={"authorization": f"Bearer {foreign}"}
             )
-            assert (answer.status_code, answer.content) == (404, absent.content), "as if it had never been"
+            assert answer.status_code == 404, "as if it had never been"
+            assert answer.content == absent.content, "as if it had never been"
     assert seen >= 6, "the owner sees them"
     summary = door.ask("get", "/api/v1/summary", foreign).json()
-    assert (sum(summary["outcomes"].values()), summary["open"], summary["broken"]) == (0, 0, [])
+    assert sum(summary["outcomes"].values()) == 0
+    assert summary["open"] == 0
+    assert summary["broken"] == []

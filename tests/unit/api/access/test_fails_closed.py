@@ -77,7 +77,8 @@ def test_a_token_that_an_earlier_release_removed_still_ends_anonymous_access() -
 def test_a_site_stays_closed_until_it_has_read_the_other_sites_notes(
     there: str, opens: bool, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    other, answers = GateCase(), []
+    other = GateCase()
+    answers = []
     if there == "token":
         other.add("admin")
 
@@ -145,7 +146,8 @@ def test_a_proxy_without_forwarding_headers_gets_no_anonymous_access_and_secure_
     browser = "Origin: https://finality.example.com\r\nSec-Fetch-Site: same-origin\r\n"
     assert served.ask("1.1", token, browser).count("; secure") == 2
     direct = served.ask("1.1", token)
-    assert (direct.count("set-cookie"), direct.count("; secure")) == (2, 0)
+    assert direct.count("set-cookie") == 2
+    assert direct.count("; secure") == 0
 
 
 def test_one_socket_is_looked_up_without_the_table_and_with_its_result(monkeypatch: pytest.MonkeyPatch) -> None:

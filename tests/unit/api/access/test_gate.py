@@ -35,7 +35,8 @@ def test_a_token_is_its_role_and_tenants_until_it_is_removed(case: GateCase, rol
         assert found is None, "it sends events and sees nothing"
     else:
         assert found is not None
-        assert (found.role, found.tenants) == (role, frozenset({"acme"}))
+        assert found.role == role
+        assert found.tenants == frozenset({"acme"})
         assert (found.sees("acme"), found.sees("other")) == (True, False)
     sender = case.gate.sender(bearer(made.text))
     assert (sender is not None) == (role != "reader")
@@ -46,7 +47,8 @@ def test_a_token_is_its_role_and_tenants_until_it_is_removed(case: GateCase, rol
 
 
 def test_only_the_very_text_of_a_token_counts(case: GateCase) -> None:
-    made, other = case.add("admin"), case.add("admin")
+    made = case.add("admin")
+    other = case.add("admin")
     mixed = f"finality_{made.id}_{other.text[-64:]}"
     stored = f"finality_{made.id}_{made.hash}"
     for text in ("", "x", mixed, stored, made.text[:-1], made.text + "0", made.text.upper()):

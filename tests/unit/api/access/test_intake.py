@@ -87,7 +87,8 @@ def test_webhooks_come_in_by_any_of_their_secrets(sending: Sending) -> None:
     ]
     for source, headers in wrong:
         answer = sending.post(source, RUN, **headers)
-        assert (answer.status_code, answer.headers["www-authenticate"]) == (401, "Bearer"), (source, headers)
+        assert answer.status_code == 401, (source, headers)
+        assert answer.headers["www-authenticate"] == "Bearer", (source, headers)
 
 
 @pytest.mark.parametrize(
@@ -131,13 +132,12 @@ def test_no_event_of_another_tenant_hides_among_others(sending: Sending) -> None
 def test_who_sends_too_often_is_refused_and_nobody_else(sending: Sending, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("finality.api.http.limits._AT_ONCE", 3.0)
     monkeypatch.setattr("finality.api.http.limits._EACH_SECOND", 0.0)
-    text, other = sending.case.add("producer").text, sending.case.add("producer", ("more",)).text
+    text = sending.case.add("producer").text
+    other = sending.case.add("producer", ("more",)).text
     assert [sending.post("canonical", OWN, text).status_code for _ in range(4)] == [PASSED] * 3 + [429]
     refused = sending.post("canonical", OWN, text)
-    assert (refused.headers["retry-after"], refused.json()["detail"]) == (
-        "1",
-        "rate limit exceeded; send more events in each request",
-    )
+    assert refused.headers["retry-after"] == "1"
+    assert refused.json()["detail"] == "rate limit exceeded; send more events in each request"
     assert sending.post("canonical", OWN, other).status_code == 403, (
         "known, of another tenant, and not refused for this"
     )
@@ -163,5 +163,6 @@ def test_what_is_wrong_is_said(sending: Sending) -> None:
     assert sending.post("nowhere", OWN, text).status_code == 404
     large = b'{"workflow_run": {"id": 7, "status": "queued", "name": "' + b"x" * 1_100_000 + b'"}}'
     answer = sending.post("github", large, x_hub_signature_256=signed(SECRETS[0], large))
-    assert (answer.status_code, "at most" in answer.text) == (413, True)
+    assert answer.status_code == 413
+    assert "at most" in answer.text
     assert sending.post("canonical", OWN, text).headers["retry-after"]

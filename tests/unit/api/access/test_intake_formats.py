@@ -88,5 +88,6 @@ def test_damaged_and_oversized_gzip_is_rejected_in_bounded_memory(case, path):
         peak = tracemalloc.get_traced_memory()[1]
     finally:
         tracemalloc.stop()
-    assert (statuses, case.events) == (list(bodies.values()), [])
+    assert statuses == list(bodies.values())
+    assert case.events == []
     assert peak < 8 * BODY

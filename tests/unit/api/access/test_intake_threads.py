@@ -14,7 +14,8 @@ EVENT = {"job": "acme/canonical/prod/run/1", "phase": "RUNNING"}
 
 
 def test_only_large_requests_and_the_first_key_need_a_thread(monkeypatch):
-    case, threaded = IntakeCase(), []
+    case = IntakeCase()
+    threaded = []
     headers = {"Authorization": f"Bearer {case.access.add('operator').text}", "Content-Type": "application/json"}
 
     async def in_thread(function, *arguments):

@@ -60,7 +60,7 @@ def sent_to(case: Case, to: str = "/jobs?outcome=VIOLATED") -> str:
 
 def test_who_signs_in_there_has_a_session_here_and_sees_the_page_asked_for(case: Case) -> None:
     assert case.browser.get(f"{PLACE}/ways").json() == {"issuer": "127.0.0.1"}
-    code, state = case.there.let_in(sent_to(case), **CLAIMS)
+    code, state = case.there.sign_in(sent_to(case), **CLAIMS)
     answer = case.browser.get(f"{PLACE}/callback", params={"code": code, "state": state})
     assert answer.status_code == 200, answer.text
     assert 'url=/jobs?outcome=VIOLATED"' in answer.text
@@ -72,16 +72,16 @@ def test_who_signs_in_there_has_a_session_here_and_sees_the_page_asked_for(case:
 
 
 def test_what_was_not_begun_here_or_is_refused_lets_nobody_in(case: Case) -> None:
-    code, state = case.there.let_in(sent_to(case), **CLAIMS)
+    code, state = case.there.sign_in(sent_to(case), **CLAIMS)
     sent_to(case)  # another attempt takes its place
     assert case.browser.get(f"{PLACE}/callback", params={"code": code, "state": state}).status_code == 403
     for claims in ({}, {**CLAIMS, "nonce": "another"}, {**CLAIMS, "aud": "another"}):
         address = sent_to(case)
-        code, state = case.there.let_in(address, **{k: v for k, v in claims.items() if k not in ("nonce", "aud")})
+        code, state = case.there.sign_in(address, **{k: v for k, v in claims.items() if k not in ("nonce", "aud")})
         if "nonce" in claims or "aud" in claims:
-            case.there.say_instead(code, **claims)
+            case.there.replace_token(code, **claims)
         assert case.browser.get(f"{PLACE}/callback", params={"code": code, "state": state}).status_code == 403
-    _, state = case.there.let_in(sent_to(case), **CLAIMS)
+    _, state = case.there.sign_in(sent_to(case), **CLAIMS)
     assert case.browser.get(f"{PLACE}/callback", params={"error": "access_denied", "state": state}).status_code == 403
     assert case.browser.get("/api/v1/session").status_code == 401
 
@@ -89,13 +89,13 @@ def test_what_was_not_begun_here_or_is_refused_lets_nobody_in(case: Case) -> Non
 @pytest.mark.parametrize("to", ["//evil.example", "/\\evil.example", "https://evil.example", "", "/a\nb"])
 def test_nobody_is_led_to_another_server(case: Case, to: str) -> None:
     assert not is_own_place(to)
-    code, state = case.there.let_in(sent_to(case, to), **CLAIMS)
+    code, state = case.there.sign_in(sent_to(case, to), **CLAIMS)
     answer = case.browser.get(f"{PLACE}/callback", params={"code": code, "state": state})
     assert 'url=/"' in answer.text
 
 
 def test_markup_in_the_page_asked_for_stays_text(case: Case) -> None:
-    code, state = case.there.let_in(sent_to(case, '/jobs?text="><script>alert(1)</script>; é'), **CLAIMS)
+    code, state = case.there.sign_in(sent_to(case, '/jobs?text="><script>alert(1)</script>; é'), **CLAIMS)
     answer = case.browser.get(f"{PLACE}/callback", params={"code": code, "state": state})
     assert "<script>" not in answer.text
     assert "&lt;script&gt;alert(1)&lt;/script&gt;; é" in answer.text
@@ -103,7 +103,7 @@ def test_markup_in_the_page_asked_for_stays_text(case: Case) -> None:
 
 def test_a_session_outlasts_the_id_token_but_not_a_token_that_was_pasted(case: Case) -> None:
     soon = int(time.time()) + 300
-    code, state = case.there.let_in(sent_to(case), exp=soon, **CLAIMS)
+    code, state = case.there.sign_in(sent_to(case), exp=soon, **CLAIMS)
     answer = case.browser.get(f"{PLACE}/callback", params={"code": code, "state": state})
     assert "Max-Age=43200" in answer.headers.get_list("set-cookie")[0]
     case.gate.now = time.time_ns()
@@ -114,7 +114,7 @@ def test_a_session_outlasts_the_id_token_but_not_a_token_that_was_pasted(case: C
 def test_the_issuers_error_is_logged_and_not_reported_as_a_missing_role(case: Case, monkeypatch) -> None:
     logged = []
     monkeypatch.setattr(SERVICE_LOG, "event", lambda event, text, level: logged.append(text))
-    _, state = case.there.let_in(sent_to(case), **CLAIMS)
+    _, state = case.there.sign_in(sent_to(case), **CLAIMS)
     for given in ({"code": "never-issued"}, {"error": "invalid_scope", "error_description": "no scope groups"}):
         answer = case.browser.get(f"{PLACE}/callback", params={**given, "state": state})
         assert "did not complete the sign-in" in answer.json()["detail"]

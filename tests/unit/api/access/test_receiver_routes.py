@@ -17,7 +17,7 @@ from finality.options import AlertOptions, ReceiverOptions
 from finality.site.audit.stored_changes import noted_changes
 from support.api.alert_case import AlertCase, problem
 from support.api.gate_case import GateCase
-from support.web.alert_receivers import SECRET, Fault, Refused
+from support.web.alert_receivers import SECRET, Fault, RequestRejected
 
 
 class Site(GateCase):
@@ -92,18 +92,25 @@ def test_the_last_delivery_is_that_of_the_callers_tenant(site, status, accepted,
     site.server.faults.extend([Fault(status)] * bool(status))
     site.alerts.alerting.broken(problem(1, site.alerts.now))
     site.alerts.settle()
-    own, foreign = site.rows()["webhook"], site.rows(tenants=["umbra"])["webhook"]
-    assert ((own["last_delivery"] or {}).get("accepted"), own["undelivered"]) == (accepted, undelivered)
-    assert (foreign["last_delivery"], foreign["undelivered"]) == (None, 0)
+    own = site.rows()["webhook"]
+    foreign = site.rows(tenants=["umbra"])["webhook"]
+    assert (own["last_delivery"] or {}).get("accepted") == accepted
+    assert own["undelivered"] == undelivered
+    assert foreign["last_delivery"] is None
+    assert foreign["undelivered"] == 0
 
 
 def test_a_tenant_tests_a_receiver_once_a_minute_and_is_audited(site):
     assert [row["is_taken"] for row in site.ask("joint").json()["answers"]] == [True, True]
     (change,) = noted_changes(site.kept.notes, site.now)
-    assert (change.by, change.kind, change.subject) == ("admin of ('acme',)", "receiver-test", "acme/joint")
+    assert change.by == "admin of ('acme',)"
+    assert change.kind == "receiver-test"
+    assert change.subject == "acme/joint"
     site.now += 59 * 10**9
     again = site.ask("joint")
-    assert (again.status_code, again.headers["retry-after"], site.server.requests) == (429, "1", 2)
+    assert again.status_code == 429
+    assert again.headers["retry-after"] == "1"
+    assert site.server.requests == 2
     assert site.rows()["joint"]["last_test"]["accepted"]
     assert site.rows(tenants=["umbra"])["joint"]["last_test"] is None
     assert site.ask("joint", tenants=["umbra"]).status_code == 200
@@ -113,7 +120,7 @@ def test_a_tenant_tests_a_receiver_once_a_minute_and_is_audited(site):
 
 def test_a_failed_test_shows_neither_the_response_nor_a_file_name(site, tmp_path):
     def echo(body, headers):
-        raise Refused(404, f"Cannot POST {site.server.url}/hook")
+        raise RequestRejected(404, f"Cannot POST {site.server.url}/hook")
 
     site.server.take = echo
     assert [row["answer"] for row in site.ask("own").json()["answers"]] == ["404", "404"]
@@ -128,6 +135,7 @@ def test_the_route_and_the_command_refuse_a_test_in_the_same_words(site, name):
     with pytest.raises(UsageError) as direct:
         list(try_receivers(AlertOptions(receivers=site.receivers), name))
     answer = site.ask(name, tenants=None)
-    assert (answer.status_code, answer.json()["detail"]) == (404, str(direct.value))
+    assert answer.status_code == 404
+    assert answer.json()["detail"] == str(direct.value)
     assert ("finality alerts test '#data' --tenant acme" in answer.json()["detail"]) == (name == "bot")
     assert "#data" not in site.ask(name, tenants=["umbra"]).text

@@ -66,3 +66,11 @@ def test_only_a_missed_slot_that_a_rejection_can_explain_gets_the_hint(expect, m
     notes = Notes()
     record_rejection(notes, SLOT - minutes_before * MINUTE_NS)
     assert bool(rejection_hint(Run(reason=reason, slot=str(SLOT)), expect, notes, SLOT + 5 * MINUTE_NS)) == has_hint
+
+
+def test_the_hint_claims_neither_the_time_nor_the_sender_of_a_rejection():
+    notes = Notes()
+    record_rejection(notes, SLOT - 117 * 10**9)
+    hint = rejection_hint(Run(reason="NEVER_BEGAN", slot=str(SLOT)), None, notes, SLOT + MINUTE_NS)
+    assert "cannot tell whose they were" in hint
+    assert "was due" not in hint

@@ -34,7 +34,8 @@ def test_a_browser_signs_in_asks_and_signs_out(case: GateCase) -> None:
         assert browser.get(PLACE).status_code == 401
         answer = browser.post(PLACE, json={"token": text})
         me = {"name": "operator of ('acme',)", "role": "operator", "tenants": ["acme"]}
-        assert (answer.status_code, answer.json()) == (201, me)
+        assert answer.status_code == 201
+        assert answer.json() == me
         cookies = {row.partition("=")[0]: row.lower() for row in answer.headers.get_list("set-cookie")}
         assert all(word in cookies[COOKIE] for word in ("httponly", "secure", "samesite=strict", "path=/", "max-age="))
         assert "httponly" not in cookies[SIGNED_IN]
@@ -66,11 +67,13 @@ def test_what_lets_nobody_in_is_a_problem_that_repeats_no_secret(case: GateCase)
             ({"token": text, "more": 1}, 400),
         ):
             answer = browser.post(PLACE, json=body)
-            assert (answer.status_code, answer.headers["content-type"]) == (status, PROBLEM), body
+            assert answer.status_code == status, body
+            assert answer.headers["content-type"] == PROBLEM, body
             assert answer.json()["status"] == status
             assert "finality_" not in answer.text
         foreign = browser.post(PLACE, json={"token": text}, headers={"origin": "https://evil.example"})
         assert foreign.status_code == 403
         case.kept.trouble = "no broker"
         away = browser.post(PLACE, json={"token": text})
-        assert (away.status_code, away.headers["retry-after"]) == (503, "2")
+        assert away.status_code == 503
+        assert away.headers["retry-after"] == "2"

@@ -32,7 +32,8 @@ class Desk(NamedTuple):
 
     def open_alert(self, **changed: Any) -> StoredAlert:
         """Write an open alert of acme."""
-        alert, now = StoredAlert("acme", "nightly", "VIOLATED"), self.gate.now // 10**6
+        alert = StoredAlert("acme", "nightly", "VIOLATED")
+        now = self.gate.now // 10**6
         alert.add(problem(1, now), now, HOUR)
         self.gate.gate.say(ALERT, "1", {**msgspec.to_builtins(alert), **changed})
         return alert
@@ -92,11 +93,13 @@ def test_an_acknowledgement_lasts_until_it_is_withdrawn_or_the_alert_opens_again
 
     alert = desk.open_alert()
     path = f"job-alerts/{alert.id}/acknowledgement"
-    assert (desk.ask("put", path, {}, "other").status_code, acknowledged()) == (404, None)
+    assert desk.ask("put", path, {}, "other").status_code == 404
+    assert acknowledged() is None
     desk.ask("put", path, {"comment": "on it"})
     assert acknowledged()["comment"] == "on it"
     assert desk.ask("delete", path, tenant="other").status_code == 404
-    assert (desk.ask("delete", path).status_code, acknowledged()) == (204, None)
+    assert desk.ask("delete", path).status_code == 204
+    assert acknowledged() is None
     assert desk.ask("put", path, {}).json()["acknowledged"]["owner"] == "operator of ('acme',)"
     desk.open_alert(opened=alert.opened + 1)
     assert acknowledged() is None
@@ -110,7 +113,8 @@ def test_an_incident_is_silenced_and_closed_as_a_whole_by_its_own_tenant(desk: D
     assert desk.ask("POST", "silences", asked, "other").status_code == 404
     assert desk.ask("POST", "job-alerts/incident/close", {}, "other").status_code == 404
     silence = desk.ask("POST", "silences", asked | {"tenant": "acme"}).json()
-    assert (silence["alert"], bool(desk.ask("GET", "job-alerts").json()[0]["silence"])) == ("incident", True)
+    assert silence["alert"] == "incident"
+    assert bool(desk.ask("GET", "job-alerts").json()[0]["silence"])
     desk.ask("DELETE", f"silences/{silence['id']}")
     assert desk.ask("POST", "job-alerts/incident/close", {"comment": "retired"}).status_code == 202
     assert desk.ask("GET", "job-alerts").json() == []
@@ -120,6 +124,8 @@ def test_only_its_tenant_sees_an_alert_that_has_ended(desk: Desk) -> None:
     alert = desk.open_alert(turn=2, ended=desk.gate.now // 10**6, why="closed")
     assert desk.ask("GET", "job-alerts").json() == []
     (row,) = desk.ask("GET", "job-alerts?ended=true").json()
-    assert (row["id"], row["why"], bool(row["ended"])) == (alert.id, "closed", True)
+    assert row["id"] == alert.id
+    assert row["why"] == "closed"
+    assert bool(row["ended"])
     assert desk.ask("GET", "job-alerts?ended=true&alert=another").json() == []
     assert desk.ask("GET", f"job-alerts?ended=true&alert={alert.id}", tenant="other").json() == []

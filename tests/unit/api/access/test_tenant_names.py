@@ -20,7 +20,8 @@ pytestmark = pytest.mark.parametrize("tenant", ["acme\r", "acme\n", "a\x1bb", "a
 
 
 def test_events_from_topics_and_files(tenant):
-    key, good = f"{quote(tenant)}/canonical/prod/run/1", "acme/canonical/prod/run/1"
+    key = f"{quote(tenant)}/canonical/prod/run/1"
+    good = "acme/canonical/prod/run/1"
     for event in ({"job": key}, {"job": {"tenant": tenant, "id": 1}}, {"job": good, "parent": key}):
         with pytest.raises(Rejected, match="control character"):
             Canonical(SourceSettings()).map(json.dumps(event).encode(), ())
@@ -30,7 +31,8 @@ def test_events_from_topics_and_files(tenant):
 
 
 def test_http_requests(tenant):
-    case, name = IntakeCase(is_local=True), quote(tenant)
+    case = IntakeCase(is_local=True)
+    name = quote(tenant)
     with TestClient(case.app(), base_url="http://127.0.0.1/api/v1/") as client:
         answers = [
             client.get(f"ping/backup/start?tenant={name}"),

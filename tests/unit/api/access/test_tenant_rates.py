@@ -34,7 +34,8 @@ class Intake:
     """The endpoint, with a clock and an outbox that the test controls."""
 
     def __init__(self) -> None:
-        self.now, self.is_down = 0.0, False
+        self.now = 0.0
+        self.is_down = False
         self.stored: list[Sent] = []
         self.buckets = RateBuckets(CONTEXT.tenants, lambda: self.now)
         case = GateCase()
@@ -74,7 +75,8 @@ def test_excess_gets_429_until_the_time_in_retry_after_has_passed(intake: Intake
 def test_the_backlog_from_an_outage_is_admitted_at_once(intake: Intake) -> None:
     intake.is_down = True
     assert {intake.post(10)[0] for _ in range(5)} == {503}
-    intake.now, intake.is_down = 100, False
+    intake.now = 100
+    intake.is_down = False
     assert [intake.post(20)[0] for _ in range(12)] == [202] * 11 + [429]
 
 

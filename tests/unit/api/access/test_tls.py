@@ -15,7 +15,7 @@ from finality.api.http.serve import Server, check_certificate
 from finality.core.errors import UsageError
 from finality.runtime.telemetry.http_endpoints import Address
 from support.api.api_case import ApiCase, model_events
-from support.waiting import PATIENCE_S
+from support.waiting import TIMEOUT_S
 
 
 def test_it_answers_who_trusts_its_authority(tmp_path: Path) -> None:
@@ -27,7 +27,7 @@ def test_it_answers_who_trusts_its_authority(tmp_path: Path) -> None:
         case.read()
         with (
             closing(Server(case.app, Address("127.0.0.1", 0), cert, key)) as server,
-            urlopen(f"https://{server.address}/api/v1/jobs?limit=1", timeout=PATIENCE_S, context=trust) as answer,
+            urlopen(f"https://{server.address}/api/v1/jobs?limit=1", timeout=TIMEOUT_S, context=trust) as answer,
         ):
             assert len(json.load(answer)["jobs"]) == 1
 

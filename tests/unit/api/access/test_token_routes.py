@@ -59,7 +59,8 @@ def test_a_token_works_until_it_is_revoked_and_both_changes_are_audited():
     row = site.client.get(PATH, headers=admin).json()["tokens"][1]
     assert list(row) == ["name", "id", "role", "tenants", "created", "ends", "used"]
     assert site.revoke(admin).status_code == 204
-    assert (site.gate.visitor(bearer(text), {}), site.gate.visitor({}, session)) == (None, None)
+    assert site.gate.visitor(bearer(text), {}) is None
+    assert site.gate.visitor({}, session) is None
     changes = noted_changes(site.kept.notes, site.now)
     expected = [f"admin of ('acme',) {verb} token acme/ci" for verb in ("created", "removed")]
     assert sorted(change.summary for change in changes) == expected
@@ -78,12 +79,14 @@ def test_only_administrators_reach_tokens(role, status):
 @pytest.mark.parametrize("tenants", [["other"], ["acme", "other"], ["*"], ["acme", "*"]])
 def test_a_token_with_another_tenant_cannot_be_created_seen_or_revoked(tenants):
     site = Site()
-    admin, root = site.caller("admin"), site.caller("admin", None)
+    admin = site.caller("admin")
+    root = site.caller("admin", None)
     absent = site.revoke(admin)
     assert site.create(admin, tenants=tenants).status_code == 403
     ident = site.create(root, tenants=tenants).json()["id"]
     assert site.names(admin) == ["admin of ('acme',)"]
-    assert (site.revoke(admin, ident).status_code, site.revoke(admin).text) == (404, absent.text)
+    assert site.revoke(admin, ident).status_code == 404
+    assert site.revoke(admin).text == absent.text
     assert "ci" in site.names(root)
 
 
@@ -111,7 +114,8 @@ def test_an_issuers_user_is_limited_by_the_sign_in_or_the_setting(lifetime, last
 def test_tenants_choose_names_independently_but_cannot_pose_as_a_site_administrator():
     site = Site()
     acme, other, root = (site.caller("admin", tenants) for tenants in (["acme"], ["other"], None))
-    first, second = site.create(acme).json(), site.create(other, tenants=["other"]).json()
+    first = site.create(acme).json()
+    second = site.create(other, tenants=["other"]).json()
     assert len({site.gate.visitor(bearer(one["token"]), {}).identity for one in (first, second)}) == 2
     assert [site.create(acme, name=name).status_code for name in ("ci", "admin of None")] == [400, 400]
     assert second["id"] in site.revoke(root).json()["detail"]

@@ -71,7 +71,9 @@ def test_records_that_were_always_accepted_are_stored_unchanged():
     named = {"job": "acme/s/i/run/1", "phase": "FAILED"}
     for body, tenants in ((OWN, None), (OWN, ["default"]), (OWN, ["acme", "default"]), (named, ["acme"])):
         status, [sent] = post("events/canonical", body, tenants)
-        assert (status, json.loads(sent.value), sent.headers[:-1]) == (202, body, ())
+        assert status == 202
+        assert json.loads(sent.value) == body
+        assert sent.headers[:-1] == ()
 
 
 def test_a_named_tenant_is_never_replaced_and_several_tenants_imply_none():

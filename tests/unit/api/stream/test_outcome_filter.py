@@ -18,7 +18,8 @@ def may_hold(outcomes: OutcomeFilter, tenant: str, key: str) -> bool:
 def by_the_description(key: str, layers: list[Layer]) -> bool:
     """As `schemas/validator.proto` tells others to look."""
     digest = sha256(key.encode()).digest()
-    a, b = int.from_bytes(digest[:8], "big"), int.from_bytes(digest[8:16], "big")
+    a = int.from_bytes(digest[:8], "big")
+    b = int.from_bytes(digest[8:16], "big")
     return any(
         all(
             layer.content[bit // 8] & 1 << bit % 8

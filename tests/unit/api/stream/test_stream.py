@@ -16,7 +16,7 @@ from finality.core.errors import UsageError
 from finality.core.job_key import parse_job_key
 from finality.runtime.telemetry.http_endpoints import Address
 from support.api.api_case import ApiCase, model_events
-from support.compiled_proto import compiled
+from support.compiled_proto import compile_descriptors
 from support.tree import PACKAGE
 from unit.api.stream.test_outcome_filter import by_the_description
 
@@ -89,7 +89,8 @@ def test_a_stream_begins_with_the_filter_and_leaves_no_outcome_between_it_and_wh
     ended: set[str] = set()
     truth = last_words(case)
     newest = max(number for number, _ in truth.values())
-    place, seen = "", 0
+    place = ""
+    seen = 0
     for update in updates:
         for part in update.filter:
             layer = layers.setdefault(part.layer, Layer(part.size // 16))
@@ -114,7 +115,9 @@ def test_others_see_neither_jobs_nor_their_filter(case: Case) -> None:
     case.read()
     key, (number, outcome) = next(iter(last_words(case).items()))
     found = case.job(key)
-    assert (found.key, found.index, found.outcome) == (key, number, outcome)
+    assert found.key == key
+    assert found.index == number
+    assert found.outcome == outcome
     for who, name, code in (
         ("u", key, grpc.StatusCode.NOT_FOUND),
         ("all", "acme/none", grpc.StatusCode.NOT_FOUND),
@@ -136,4 +139,4 @@ def test_an_address_in_use_is_refused(case: Case) -> None:
 
 
 def test_the_packages_messages_are_those_of_the_schema() -> None:
-    assert (PACKAGE / "data" / "validator.binpb").read_bytes() == compiled("validator.proto")
+    assert (PACKAGE / "data" / "validator.binpb").read_bytes() == compile_descriptors("validator.proto")

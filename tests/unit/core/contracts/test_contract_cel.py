@@ -12,7 +12,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from finality.core.cel import MAX_SOURCE, Facts, compile_predicate
-from support.contract_documents import STEADY
+from support.contract_documents import DETERMINISTIC
 
 FACTS = Facts(
     texts={"phase": "SUCCEEDED", "reason": "", "word": "done", "name": "prod.daily.etl"},
@@ -181,7 +181,7 @@ def test_a_metric_with_nearly_the_name_of_something_else_is_pointed_out() -> Non
     assert compile_predicate("rows_out > 1").doubts == ()
 
 
-@STEADY
+@DETERMINISTIC
 @given(st.text(st.characters(codec="utf-8"), max_size=40))
 def test_any_text_is_a_predicate_or_is_refused(source: str) -> None:
     assert _answer(source, FACTS) in ("true", "false", "MISSING", "CONFLICT", "ERROR", "refused")
@@ -202,7 +202,7 @@ TREES: Any = st.recursive(
 )
 
 
-@STEADY
+@DETERMINISTIC
 @given(TREES)
 def test_no_combination_is_true_while_something_that_it_mentions_is_missing(source: str) -> None:
     answer = compile_predicate(source).judge(FACTS)

@@ -14,7 +14,7 @@ from finality.core.contracts.contract import default_contract
 from finality.core.contracts.evaluate import Evidence, evaluate
 from finality.core.event import ENDED, OPEN, PHASES
 from finality.core.hashing import check_domain, encode
-from support.contract_documents import SPECS, STEADY, contract
+from support.contract_documents import DETERMINISTIC, SPECS, contract
 
 MODEL = {
     "targetState": {"metrics": {"accuracy": "≥ 0.92", "throughput": ">= 1200 req/s"}},
@@ -125,7 +125,7 @@ def _number(text: str | None) -> Decimal | None:
         return None
 
 
-@STEADY
+@DETERMINISTIC
 @given(SPECS, EVIDENCE)
 def test_nothing_is_met_without_the_evidence_for_it(spec: dict[str, Any], evidence: Evidence) -> None:
     owed = contract(spec)
@@ -169,7 +169,7 @@ def test_nothing_is_met_without_the_evidence_for_it(spec: dict[str, Any], eviden
                 assert None not in (evidence.start, evidence.end)
 
 
-@STEADY
+@DETERMINISTIC
 @given(SPECS, EVIDENCE)
 def test_the_same_evidence_in_another_order_gives_the_same_bytes(spec: dict[str, Any], evidence: Evidence) -> None:
     other = Evidence(**{name: getattr(evidence, name) for name in Evidence.__struct_fields__})

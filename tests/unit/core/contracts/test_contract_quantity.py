@@ -19,7 +19,7 @@ from finality.core.contracts.quantity import (
     parse_duration,
     parse_number,
 )
-from support.contract_documents import BOUNDS, DECIMALS, STEADY
+from support.contract_documents import BOUNDS, DECIMALS, DETERMINISTIC
 
 FACTORS = {
     "ms": Fraction(1, 1000), "s": Fraction(1), "m": Fraction(60), "h": Fraction(3600), "d": Fraction(86400),
@@ -79,7 +79,7 @@ def test_a_metric_is_taken_in_the_base_unit_of_its_bound(bound: str, metric: str
     assert parse_bound(bound).holds(parse_number(metric)) is holds
 
 
-@STEADY
+@DETERMINISTIC
 @given(BOUNDS, DECIMALS)
 def test_a_comparison_is_that_of_exact_fractions(text: str, metric: str) -> None:
     bound = parse_bound(text)
@@ -89,7 +89,7 @@ def test_a_comparison_is_that_of_exact_fractions(text: str, metric: str) -> None
     assert parse_bound(bound.text).text == bound.text
 
 
-@STEADY
+@DETERMINISTIC
 @given(st.from_regex(r"-?[0-9]{1,20}(\.[0-9]{1,18})?", fullmatch=True))
 def test_a_number_keeps_its_value_and_loses_only_what_says_nothing(text: str) -> None:
     shown = format_number(parse_number(text))
@@ -100,7 +100,7 @@ def test_a_number_keeps_its_value_and_loses_only_what_says_nothing(text: str) ->
     assert format_number(parse_number(shown)) == shown
 
 
-@STEADY
+@DETERMINISTIC
 @given(st.integers(-MAX_DURATION, MAX_DURATION))
 def test_a_duration_survives_its_text(nanoseconds: int) -> None:
     text = format_duration(nanoseconds)

@@ -13,7 +13,7 @@ from hypothesis import strategies as st
 
 from finality.core.contracts.contract import Contract, select
 from finality.core.contracts.glob import Glob
-from support.contract_documents import STEADY, contract
+from support.contract_documents import DETERMINISTIC, contract
 
 
 def _named(name: str, **selector: Any) -> Contract:
@@ -66,13 +66,13 @@ def test_no_contract_selects_what_none_is_for() -> None:
     assert select([], "github", "run", "x", {}) is None
 
 
-@STEADY
+@DETERMINISTIC
 @given(st.text("ab.*?[]!-]^\\", max_size=10), st.text("ab.-]^\\\n", max_size=10))
 def test_a_glob_means_what_fnmatch_means(pattern: str, name: str) -> None:
     assert Glob(pattern).matches(name) == fnmatchcase(name, pattern)
 
 
-@STEADY
+@DETERMINISTIC
 @given(st.text(max_size=6), st.text(max_size=6), st.text(max_size=6))
 def test_a_glob_around_any_text_finds_it(before: str, middle: str, after: str) -> None:
     quoted = "".join(f"[{char}]" if char in "*?[" else char for char in middle)

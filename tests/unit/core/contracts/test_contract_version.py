@@ -22,7 +22,7 @@ from finality.core.contracts.contract import (
 )
 from finality.core.contracts.quantity import MAX_DURATION
 from finality.core.hashing import check_domain, encode
-from support.contract_documents import SPECS, STEADY, contract, tree
+from support.contract_documents import DETERMINISTIC, SPECS, contract, tree
 
 FULL: dict[str, Any] = {
     "selector": {"source": "openlineage", "kind": "run", "job": "prod.daily.*", "labels": {"team": "data"}},
@@ -45,7 +45,9 @@ SECOND = 10**9
 
 def test_everything_that_a_contract_says_is_compiled() -> None:
     made = contract(FULL)
-    assert (made.run_time, made.latency, made.deadline) == (3600 * SECOND, 800_000_000, 6 * 3600 * SECOND)
+    assert made.run_time == 3600 * SECOND
+    assert made.latency == 800_000_000
+    assert made.deadline == 6 * 3600 * SECOND
     assert (made.settle, made.retries, made.strict) == (30 * SECOND, 2, True)
     assert (made.contiguous, made.hold_max, made.hold_for) == (True, 64, 60 * SECOND)
     assert (made.stages[0], made.cascade, made.follow_latest, made.needs_labels) == ("Pending", True, True, True)
@@ -79,7 +81,7 @@ def test_other_ways_of_writing_are_the_same_version_and_other_meanings_are_not()
 
 
 @pytest.mark.slow
-@STEADY
+@DETERMINISTIC
 @given(SPECS)
 def test_compiling_a_contracts_own_document_gives_the_same_bytes(spec: dict[str, Any]) -> None:
     made = contract(spec)
@@ -108,7 +110,9 @@ def test_labels_are_needed_only_where_they_are_looked_at() -> None:
 @pytest.mark.parametrize("settle", [0, 1, 30 * SECOND, 2**62])
 def test_the_built_in_contract_never_fails(tenant: str, settle: int) -> None:
     made = default_contract(tenant, settle)
-    assert (made.name, made.version, made.tenant) == ("default", "", tenant)
+    assert made.name == "default"
+    assert made.version == ""
+    assert made.tenant == tenant
     assert made.settle == min(settle, MAX_DURATION)
     assert made.expected == {"phase": "SUCCEEDED"}
     assert made.selects("any", "thing", "at all", {})
@@ -138,7 +142,7 @@ JSONS = st.recursive(
 
 
 @pytest.mark.slow
-@STEADY
+@DETERMINISTIC
 @given(SPECS, JSONS)
 def test_any_value_in_any_place_gives_a_contract_or_faults_and_nothing_else(spec: dict[str, Any], junk: Any) -> None:
     for key in ("selector", "limits", "stages", "predicates", "jobLease", "settle", "ordering", "compensations", junk):

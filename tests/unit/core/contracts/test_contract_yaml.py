@@ -12,7 +12,7 @@ from hypothesis import strategies as st
 
 from finality.core.contracts.contract import MAX_DOCUMENT
 from finality.core.contracts.read_yaml import fastest_parser, load_contract
-from support.contract_documents import HEAD, SPECS, STEADY, contract, sample, tree
+from support.contract_documents import DETERMINISTIC, HEAD, SPECS, contract, sample, tree
 
 PARSERS = [yaml.SafeLoader, fastest_parser()]
 
@@ -205,7 +205,7 @@ def test_a_warning_does_not_refuse() -> None:
 
 
 @pytest.mark.slow
-@STEADY
+@DETERMINISTIC
 @given(SPECS)
 def test_yaml_and_json_of_one_contract_are_one_version(spec: dict[str, Any]) -> None:
     text = yaml.safe_dump(tree(spec), allow_unicode=True)
@@ -216,7 +216,7 @@ def test_yaml_and_json_of_one_contract_are_one_version(spec: dict[str, Any]) -> 
         assert made.document == contract(spec).document
 
 
-@STEADY
+@DETERMINISTIC
 @given(st.text(st.sampled_from("ab:-{}[],&*!|>'\"%@`#? \n\t0~\\é"), max_size=60))
 def test_any_text_gives_faults_and_never_an_exception(text: str) -> None:
     for parser in PARSERS:

@@ -101,7 +101,8 @@ def test_a_long_mixed_list_gives_each_reader_its_kind_and_each_fault_its_line() 
     text = listed(*[printed(OLD)] * 600, printed(SOURCE), broken)
     assert len(text) > 262_144
     *sound, (none, (fault,)) = load_contracts(text, "file", skip_kind="Source")
-    assert ([contract.tenant for contract, _ in sound], none) == (["batch"] * 600, None)
+    assert [contract.tenant for contract, _ in sound] == ["batch"] * 600
+    assert none is None
     assert text.splitlines()[fault.line - 1].strip() == "deadline: soon"
     (source,) = load_source_documents(text, "file")
     assert encode_document(source) == encode_document(load_source_documents(SOURCE, "file")[0])

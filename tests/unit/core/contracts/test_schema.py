@@ -16,7 +16,7 @@ from hypothesis import given
 
 from finality.core.contracts.contract import contract_of_tree
 from finality.core.contracts.json_schema import contract_schemas
-from support.contract_documents import SPECS, STEADY, sample, tree
+from support.contract_documents import DETERMINISTIC, SPECS, sample, tree
 from support.tree import ROOT
 
 SCHEMAS = ROOT / "schemas"
@@ -40,7 +40,7 @@ def test_the_contracts_that_ship_are_valid_by_the_schema(name: str) -> None:
 
 
 @pytest.mark.slow
-@STEADY
+@DETERMINISTIC
 @given(SPECS)
 def test_what_the_code_accepts_the_schema_accepts(spec: dict[str, Any]) -> None:
     document = tree(spec)

@@ -26,7 +26,7 @@ def wait(part, duration, behind=(), is_gap=False):
 
 
 def requests(part):
-    return [row["job"] for row in part.said if row["kind"] == "command"]
+    return [row["job"] for row in part.entries if row["kind"] == "command"]
 
 
 def test_a_source_that_is_behind_delays_only_its_own_deadlines():
@@ -59,7 +59,8 @@ def test_a_run_that_was_open_in_a_gap_expires_without_an_action():
     wait(part, MINUTE, is_gap=True)
     part.event("RUNNING", key("later"), at=part.time + 1)
     wait(part, HOUR)
-    assert (part.last(JOB)["outcome"], part.last(JOB)["marks"]) == ("EXPIRED", ["GAP_IN_REPORTS"])
+    assert part.last(JOB)["outcome"] == "EXPIRED"
+    assert part.last(JOB)["marks"] == ["GAP_IN_REPORTS"]
     assert requests(part) == [key("later")]
     assert part.result("SUCCEEDED", JOB, at=START + SECOND) == "SATISFIED"
     assert "marks" not in part.last(JOB)
@@ -158,7 +159,7 @@ def test_a_run_waits_for_its_finish_time_while_that_cannot_arrive(settle, scope)
     wait(part, HOUR, [scope])
     assert part.last(key("failed"))["outcome"] == "VIOLATED"
     from_validator(part, metrics={"finality.finish_by": str((START + MINUTE) // SECOND)})
-    assert [row["outcome"] for row in part.said if row.get("job") == JOB and "outcome" in row] == ["SATISFIED"]
+    assert [row["outcome"] for row in part.entries if row.get("job") == JOB and "outcome" in row] == ["SATISFIED"]
     assert requests(part) == []
 
 
@@ -178,7 +179,8 @@ def test_a_run_that_started_early_waits_for_the_slot_from_which_its_deadline_cou
     part.event("SUCCEEDED", JOB, at=part.time)
     part.event("SUCCEEDED", key("brief"), start=part.time - 1, at=part.time)
     wait(part, HOUR, ["validator"])
-    assert (part.last(key("brief"))["outcome"], requests(part)) == ("SATISFIED", [])
+    assert part.last(key("brief"))["outcome"] == "SATISFIED"
+    assert requests(part) == []
     from_validator(part, slot=str(START + slot))
     assert (requests(part), part.last(JOB).get("outcome")) == (([JOB], None) if expired else ([], "SATISFIED"))
 
@@ -199,7 +201,7 @@ def test_a_run_that_reports_only_its_ending_is_not_satisfied_before_its_slot_is_
     part.event("SUCCEEDED", JOB, at=START)
     wait(part, HOUR, ["validator"])
     from_validator(part, slot=str(slot))
-    assert [row["outcome"] for row in part.said if row.get("job") == JOB and "outcome" in row] == [outcome]
+    assert [row["outcome"] for row in part.entries if row.get("job") == JOB and "outcome" in row] == [outcome]
 
 
 def test_a_slot_that_arrives_after_the_outcome_still_makes_a_cancelled_run_a_miss():
@@ -207,7 +209,8 @@ def test_a_slot_that_arrives_after_the_outcome_still_makes_a_cancelled_run_a_mis
     part.event("CANCELLED", JOB, start=START, at=START)
     wait(part, HOUR, ["validator"])
     from_validator(part, slot=str(START))
-    assert (part.last(JOB)["class"], part.last(JOB)["marks"]) == ("outcome", ["CUT_SHORT"])
+    assert part.last(JOB)["class"] == "outcome"
+    assert part.last(JOB)["marks"] == ["CUT_SHORT"]
 
 
 @pytest.mark.parametrize("scope", ["collector:default/s", "collector:*/s"])
@@ -218,7 +221,8 @@ def test_a_collector_that_is_behind_delays_the_deadlines_of_its_source(scope):
     wait(part, HOUR, [scope, "collector:beta/other"])
     part.event("SUCCEEDED", JOB, at=START + MINUTE)
     wait(part, MINUTE)
-    assert (part.last(JOB)["outcome"], requests(part)) == ("SATISFIED", [key("hung", "other")])
+    assert part.last(JOB)["outcome"] == "SATISFIED"
+    assert requests(part) == [key("hung", "other")]
 
 
 def test_a_run_waits_for_evidence_while_a_collector_of_its_tenant_is_behind():

@@ -24,4 +24,4 @@ def test_a_job_that_a_lost_lease_decides_gets_its_outcome():
     part.event("SUCCEEDED", at=START, attempt=1, lease={"holder": "w", "op": "grant"})
     part.event("RUNNING", at=START + SECOND, attempt=2)
     let_timers_fire(part)
-    assert [entry["outcome"] for entry in part.said if "outcome" in entry] == ["SATISFIED"]
+    assert [entry["outcome"] for entry in part.entries if "outcome" in entry] == ["SATISFIED"]

@@ -23,7 +23,9 @@ def test_a_closed_job_is_unproven_until_its_real_ending_amends_it() -> None:
     part = LongPartition({**AT_ONCE, "compensations": [{"on": "UNPROVEN", "action": "rerun"}]})
     part.event("RUNNING", at=START)
     control, outcome = part.command(op="close", job=f"{key('unknown')}\n{JOB}\n{JOB}")
-    assert (control["closed"], outcome["outcome"], outcome["marks"]) == (1, "UNPROVEN", ["CLOSED"])
+    assert control["closed"] == 1
+    assert outcome["outcome"] == "UNPROVEN"
+    assert outcome["marks"] == ["CLOSED"]
     part.event("FAILED", at=START + 1)
     assert part.outcomes() == ["outcome UNPROVEN", "amendment VIOLATED"]
 

@@ -14,7 +14,8 @@ from support.histories.long_partition import DAY, HOUR, MINUTE, START, LongParti
 from support.histories.small_partition import kinds
 from unit.core.jobs.test_entry_size import document
 
-JOB, PARENT = key(1), key("dag")
+JOB = key(1)
+PARENT = key("dag")
 NAMED = {"name": "billing.load", "series": "billing", "labels": {"team": "data"}, "url": "https://ci.example/1"}
 SCHEDULE = {"settle": "none", "deadline": "1h", "expect": {"cron": "0 5 * * *"}}
 RERUN = {"settle": "none", "compensations": [{"on": "VIOLATED", "action": "rerun"}]}
@@ -45,7 +46,8 @@ def test_named_events_stay_on_the_fast_path(monkeypatch: pytest.MonkeyPatch) -> 
     monkeypatch.setattr(Fold, "_fold_event", None)
     part.event("RUNNING", at=1, slot=1, parent=PARENT, **NAMED)
     (outcome,) = part.event("FAILED", at=2, message="boom", **NAMED)
-    assert (outcome["contract"][0], outcome["message"]) == ("c", "boom")
+    assert outcome["contract"][0] == "c"
+    assert outcome["message"] == "boom"
 
 
 @pytest.mark.parametrize(
@@ -99,7 +101,8 @@ def test_late_events_amend_only_to_add_what_was_missing() -> None:
     for step in range(1, 50):
         part.event(at=step, message=f"line {step}", metrics={"loss": str(step)}, labels={"step": str(step)})
     assert part.outcomes() == ["outcome VIOLATED", "amendment VIOLATED"]
-    assert (part.last(JOB)["class"], part.last(JOB)["message"]) == ("evidence", "line 1")
+    assert part.last(JOB)["class"] == "evidence"
+    assert part.last(JOB)["message"] == "line 1"
 
 
 def test_a_replay_after_the_switch_amends_no_earlier_outcome() -> None:
@@ -126,7 +129,8 @@ def test_labels_and_names_are_cut_but_the_trigger_stays() -> None:
     labels = {f"l{number:02}": "v" * 300 for number in range(40)} | {"trigger": "manual", "é": "x"}
     (outcome,) = LongPartition().event("SUCCEEDED", name="ü" * 300, labels=labels, metrics={"é": "1"})
     assert outcome["labels"] == {f"l{number:02}": "v" * 256 for number in range(31)} | {"trigger": "manual"}
-    assert (outcome["name"], "metrics" in outcome) == ("ü" * 256, False)
+    assert outcome["name"] == "ü" * 256
+    assert "metrics" not in outcome
 
 
 @pytest.mark.parametrize("spec", [{"settle": "none"}, document("a")["spec"]], ids=["fast path", "largest contract"])
@@ -136,9 +140,9 @@ def test_an_entry_drops_its_labels_before_it_exceeds_the_limit(spec: dict[str, A
     part.event("RUNNING", at=1, labels=labels, name="\0" * 256)
     part.event("PAUSED", at=2, message="\0" * 1024, url="\0" * 1024, series="\0" * 256)
     part.event("FAILED", at=3)
-    assert kinds(part.said[-2:]) == ["delta", "outcome"]
-    assert max(len(encode(entry)) for entry in part.said) <= MAX_ENTRY_BYTES
-    assert all("labels" not in entry and "message" in entry and "name" in entry for entry in part.said[-2:])
+    assert kinds(part.entries[-2:]) == ["delta", "outcome"]
+    assert max(len(encode(entry)) for entry in part.entries) <= MAX_ENTRY_BYTES
+    assert all("labels" not in entry and "message" in entry and "name" in entry for entry in part.entries[-2:])
 
 
 @pytest.mark.parametrize(

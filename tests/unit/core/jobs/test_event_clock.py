@@ -31,7 +31,7 @@ def test_two_absurd_times_with_a_normal_event_between_them_do_not_confirm_each_o
     part.event("RUNNING", key("normal"), at=START)
     part.event("SUCCEEDED", key("odd too"), at=START + YEAR)
     assert part.state.log_time == START
-    assert max(int(row.get("time", 0)) for row in part.said) == START
+    assert max(int(row.get("time", 0)) for row in part.entries) == START
 
 
 @pytest.mark.parametrize("times", [(DAY, YEAR), (YEAR, DAY)])
@@ -49,6 +49,6 @@ def test_a_job_that_is_alone_in_a_recording_is_judged_as_in_version_2() -> None:
     for fold in (2, 3):
         part = running(fold)
         part.event("SUCCEEDED", key("waiting"), at=START + HOUR)
-        found.append([{**row, "time": ""} for row in part.said if "outcome" in row and row["kind"] != "amendment"])
+        found.append([{**row, "time": ""} for row in part.entries if "outcome" in row and row["kind"] != "amendment"])
         assert part.last(key("waiting"))["outcome"] == "EXPIRED"
     assert found[0] == found[1]

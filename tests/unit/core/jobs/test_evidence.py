@@ -15,7 +15,8 @@ from finality.sources.registry import source_by_name
 from finality.verify.refold.restore_snapshot import restored
 from support.histories.long_partition import HOUR, MINUTE, SECOND, LongPartition, key
 
-JOB, ITEM = key(1), "after.import"
+JOB = key(1)
+ITEM = "after.import"
 AFTER = {"after": [{"series": "import"}], "settle": "none"}
 
 
@@ -48,11 +49,9 @@ def restart(part):
 def test_an_ended_job_waits_and_its_outcome_shows_the_evidence(verdict, outcome, marks):
     part = ended()
     waiting = part.last(JOB)
-    assert (waiting["class"], waiting["marks"], waiting["delta"]) == (
-        "pending",
-        ["AWAITING_EVIDENCE"],
-        {ITEM: "UNKNOWN"},
-    )
+    assert waiting["class"] == "pending"
+    assert waiting["marks"] == ["AWAITING_EVIDENCE"]
+    assert waiting["delta"] == {ITEM: "UNKNOWN"}
     restart(part)
     evidence(part, verdict)
     said = part.last(JOB)
@@ -86,7 +85,7 @@ def test_the_greatest_number_counts_and_late_evidence_amends():
         restart(part)
         evidence(part, verdict, number)
     assert part.outcomes(JOB) == ["outcome UNPROVEN", *["amendment VIOLATED"] * 2, "amendment SATISFIED"]
-    assert [row["class"] for row in part.said if row["kind"] == "amendment"] == ["outcome", "evidence", "outcome"]
+    assert [row["class"] for row in part.entries if row["kind"] == "amendment"] == ["outcome", "evidence", "outcome"]
 
 
 def test_a_failed_job_does_not_wait():
@@ -108,7 +107,7 @@ def test_evidence_about_an_earlier_attempt_does_not_count():
 
 def test_an_unmet_term_requests_an_action():
     part = ended({**AFTER, "compensations": [{"on": "VIOLATED", "action": "again"}]})
-    assert "command" not in [row["kind"] for row in part.said]
+    assert "command" not in [row["kind"] for row in part.entries]
     assert "command" in [row["kind"] for row in evidence(part, "UNMET")]
 
 
@@ -201,13 +200,14 @@ def test_the_largest_contract_and_evidence_fit_into_an_entry():
 
 
 def random_step(part, rng, contract):
-    job, choice = key(rng.randrange(3)), rng.random()
+    job = key(rng.randrange(3))
+    choice = rng.random()
     if choice < 0.4:
         phase = rng.choice(("RUNNING", "SUCCEEDED", "SUCCEEDED", "SUCCEEDED", "FAILED", ""))
         fields = {"at": part.time + rng.randrange(3), "attempt": rng.randrange(3), "revision": rng.randrange(1, 9)}
         fields |= {"metrics": {"rows": rng.choice("12")}, "labels": {"a": rng.choice("xy")}, "slot": part.time}
         part.event(phase, job, **{name: value for name, value in fields.items() if rng.random() < 0.5})
-    elif choice < 0.65 and any(row.get("job") == job for row in part.said):
+    elif choice < 0.65 and any(row.get("job") == job for row in part.entries):
         verdict = rng.choice(("MET", "MET", "UNMET", "UNKNOWN", "NO_HISTORY"))
         item = rng.choice(("after.%C3%A9%20%2B%7E", "after.%C3%A9%20%2B%7E", "phase"))
         evidence(part, verdict, part.position - rng.choice((0, 0, 20)), job, rng.choice((None, None, "old")), item)

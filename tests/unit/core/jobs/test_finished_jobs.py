@@ -21,7 +21,8 @@ def pages(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> No
 
 def change(rng: random.Random, jobs: FinishedJobs, plain: dict[str, bytes], number: int) -> None:
     """Do one thing to both: mostly what the fold does, now and then what it never does."""
-    new, item = f"t/s/i/run/{number}", b"[%d]" % rng.randrange(10**9)
+    new = f"t/s/i/run/{number}"
+    item = b"[%d]" % rng.randrange(10**9)
     known = rng.choice(list(plain)) if plain else new
     what = rng.random()
     if what < 0.6:
@@ -46,7 +47,8 @@ def change(rng: random.Random, jobs: FinishedJobs, plain: dict[str, bytes], numb
 @pytest.mark.parametrize("seed", range(12))
 def test_they_are_a_dictionary(seed: int) -> None:
     rng = random.Random(seed)
-    jobs, plain = FinishedJobs(), dict[str, bytes]()
+    jobs = FinishedJobs()
+    plain = dict[str, bytes]()
     for number in range(600):
         change(rng, jobs, plain, number)
         key = f"t/s/i/run/{rng.randrange(number + 2)}"

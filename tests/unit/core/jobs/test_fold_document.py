@@ -10,7 +10,7 @@ from finality.core.jobs import apply_commands as commands
 from finality.core.jobs.entries import RANKS
 from finality.core.log import accept_blocks as attested
 from finality.core.log import accept_input as inputlog
-from support.fold_document import DOCUMENT, current, quoted_json
+from support.fold_document import DOCUMENT, quoted_json, regenerate
 
 TEXT = DOCUMENT.read_text()
 VERSIONS = DOCUMENT.with_name("FOLD-VERSIONS.md").read_text()
@@ -18,7 +18,7 @@ VERSIONS = DOCUMENT.with_name("FOLD-VERSIONS.md").read_text()
 
 def test_the_made_parts_are_current() -> None:
     """Run `python tests/support/fold_document.py` where they are not."""
-    assert current(TEXT) == TEXT
+    assert regenerate(TEXT) == TEXT
 
 
 def test_every_kind_has_an_example() -> None:

@@ -60,8 +60,10 @@ def test_an_ending_that_came_too_late_replaces_the_time_by_the_true_one() -> Non
     part.tick()
     part.tick(11)
     said = part.event("SUCCEEDED", at=44)[-1]
-    assert (said["kind"], said["outcome"]) == ("amendment", "EXPIRED")
-    assert (said["actual"]["deadline"], said["delta"]) == ("43ns", {"deadline": "UNMET"})
+    assert said["kind"] == "amendment"
+    assert said["outcome"] == "EXPIRED"
+    assert said["actual"]["deadline"] == "43ns"
+    assert said["delta"] == {"deadline": "UNMET"}
 
 
 def test_an_ending_in_time_that_is_told_late_takes_the_deadline_away() -> None:
@@ -70,7 +72,9 @@ def test_an_ending_in_time_that_is_told_late_takes_the_deadline_away() -> None:
     part.tick()
     part.tick(11)
     said = part.event("SUCCEEDED", at=5)[-1]
-    assert (said["outcome"], said["delta"], "deadline" in said["expected"]) == ("SATISFIED", {}, False)
+    assert said["outcome"] == "SATISFIED"
+    assert said["delta"] == {}
+    assert "deadline" not in said["expected"]
 
 
 def test_a_delta_that_waits_for_a_compensation_names_the_deadline() -> None:
@@ -79,7 +83,9 @@ def test_a_delta_that_waits_for_a_compensation_names_the_deadline() -> None:
     part.event("RUNNING", at=1)
     part.tick()
     said = next(entry for entry in part.tick(12) if entry["kind"] == "delta")
-    assert (said["class"], said["actual"]["deadline"], said["delta"]["deadline"]) == ("due", "12ns", "UNMET")
+    assert said["class"] == "due"
+    assert said["actual"]["deadline"] == "12ns"
+    assert said["delta"]["deadline"] == "UNMET"
 
 
 def test_version_1_says_nothing_of_the_deadline_and_goes_on_so_for_what_it_finished() -> None:
@@ -100,7 +106,8 @@ def test_a_deadline_counts_from_the_slot_whenever_that_becomes_known(is_early: b
     part.event(slot=5)
     assert part.tick() == [], "14: one more is left"
     said = part.tick()[-1]
-    assert (said["outcome"], said["actual"]["deadline"]) == ("EXPIRED", "11ns")
+    assert said["outcome"] == "EXPIRED"
+    assert said["actual"]["deadline"] == "11ns"
     assert part.event("SUCCEEDED", at=16)[-1]["actual"]["deadline"] == "11ns", "not 4 ns, from its creation"
 
 
@@ -109,7 +116,8 @@ def test_a_slot_whose_deadline_has_passed_ends_the_job_and_one_that_was_met_does
     part.tick(20)
     part.event("RUNNING", at=20)
     said = part.event(slot=5)[-1]
-    assert (said["outcome"], said["expected"]["deadline"]) == ("EXPIRED", "<= 10ns")
+    assert said["outcome"] == "EXPIRED"
+    assert said["expected"]["deadline"] == "<= 10ns"
     assert part.event("SUCCEEDED", at=20, end=14)[-1]["outcome"] == "SATISFIED"
 
 
@@ -130,4 +138,6 @@ def test_the_table_of_jobs_says_what_the_log_said(fold: int) -> None:
     part.tick()
     said = part.tick(25)[-1]
     [(job, entry)] = entries_of_state(part.fold.state, 1)
-    assert (job, entry.outcome, entry.delta) == (JOB, "EXPIRED", said["delta"])
+    assert job == JOB
+    assert entry.outcome == "EXPIRED"
+    assert entry.delta == said["delta"]

@@ -15,8 +15,10 @@ both = pytest.mark.parametrize("fold", [3, 4])
 NO_ERRORS = {"targetState": {"metrics": {"errors": "== 0"}}}
 QUALITY = {"predicates": [{"name": "quality", "cel": 'labels.quality == "ok"'}]}
 DAILY = {"expect": {"cron": "0 5 * * *"}}
-GOOD, BAD = {"metrics": {"errors": "0"}}, {"metrics": {"errors": "57"}}
-OK, CORRUPT = {"labels": {"quality": "ok"}}, {"labels": {"quality": "corrupt"}}
+GOOD = {"metrics": {"errors": "0"}}
+BAD = {"metrics": {"errors": "57"}}
+OK = {"labels": {"quality": "ok"}}
+CORRUPT = {"labels": {"quality": "corrupt"}}
 
 
 def site(fold, spec, *compensated):
@@ -30,7 +32,7 @@ def passes(part, duration):
 
 
 def requests(part):
-    return [row["id"] for row in part.said if row["kind"] == "command"]
+    return [row["id"] for row in part.entries if row["kind"] == "command"]
 
 
 def said(phase, minute, **fields):
@@ -191,7 +193,8 @@ def test_a_cancelled_run_becomes_a_miss_when_it_gets_a_slot():
     part = site(4, DAILY)
     assert "marks" not in part.event("CANCELLED", at=START)[0]
     (amendment,) = part.event(slot=START)
-    assert (amendment["class"], amendment["marks"]) == ("outcome", ["CUT_SHORT"])
+    assert amendment["class"] == "outcome"
+    assert amendment["marks"] == ["CUT_SHORT"]
 
 
 @both
@@ -241,11 +244,12 @@ def test_a_job_that_is_open_at_the_switch_does_not_become_overdue():
 
 
 def test_a_request_has_the_labels_of_the_description_in_both_implementations():
-    predicates, actions = [{"name": "p", "cel": 'labels.quality == "ok"'}], [{"on": "VIOLATED", "action": "again"}]
+    predicates = [{"name": "p", "cel": 'labels.quality == "ok"'}]
+    actions = [{"on": "VIOLATED", "action": "again"}]
     part = LongPartition({"settle": "5s", "predicates": predicates, "compensations": actions}, 4)
     for attempt, revision, quality in ((2, "1", "bad"), (1, "3", "ok")):
         event = {"job": JOB, "phase": "FAILED", "attempt": attempt, "revision": revision}
         part.record(EVENT, json.dumps(event | {"labels": {"quality": quality}}).encode())
     for _ in range(2):
         part.wait(MINUTE)
-    assert [row["labels"] for row in part.said if row["kind"] == "command"] == [{"quality": "ok"}]
+    assert [row["labels"] for row in part.entries if row["kind"] == "command"] == [{"quality": "ok"}]

@@ -38,7 +38,7 @@ def deliver(part, reports, wait=MINUTE):
 
 
 def outcomes(part):
-    return [entry["outcome"] for entry in part.said if "outcome" in entry]
+    return [entry["outcome"] for entry in part.entries if "outcome" in entry]
 
 
 def attempts(entry):
@@ -56,8 +56,12 @@ def test_a_failure_outlasts_a_cancelled_retry(fold, outcome, settle):
 def test_the_entry_describes_the_attempt_that_decides_and_lists_all():
     failed = report(1, "FAILED", 0, 10, message="disk full", metrics={"rows": "0"})
     entry = deliver(site(ROWS), [report(2, "CANCELLED", 11, 20, message="stopped", metrics={"rows": "7"}), failed])
-    assert (entry["phase"], entry["message"], entry["metrics"]) == ("FAILED", "disk full", {"rows": "0"})
-    assert (entry["start"], entry["end"], entry["attempts"]) == (str(START), str(START + 10 * SECOND), 2)
+    assert entry["phase"] == "FAILED"
+    assert entry["message"] == "disk full"
+    assert entry["metrics"] == {"rows": "0"}
+    assert entry["start"] == str(START)
+    assert entry["end"] == str(START + 10 * SECOND)
+    assert entry["attempts"] == 2
     assert attempts(entry) == [(1, "FAILED", "VIOLATED", True), (2, "CANCELLED", "CANCELLED", False)]
     assert entry["attempt_history"][0]["unmet"] == {"phase": "FAILED", "metrics.rows": "0"}
 
@@ -96,7 +100,9 @@ def test_the_fold_has_a_timer_for_a_further_attempt(item, restarts):
         part.restart()
     passes(part, 2 * MINUTE)
     entry = part.last(JOB)
-    assert (entry["kind"], entry["outcome"], entry["delta"][item]) == ("amendment", "EXPIRED", "UNMET")
+    assert entry["kind"] == "amendment"
+    assert entry["outcome"] == "EXPIRED"
+    assert entry["delta"][item] == "UNMET"
     assert entry["attempt_history"][1]["missed"] == str(START + HOUR + 10 * MINUTE)
     assert not part.state.watches
 
@@ -170,10 +176,12 @@ def test_a_late_attempt_is_judged_by_its_own_times():
     part = site({"deadline": "5m", "settle": "30s"})
     passes(part, HOUR)
     entry = deliver(part, [report(2, "CANCELLED", 500, 510), report(1, "SUCCEEDED", 0, 400)])
-    assert (entry["outcome"], entry["actual"]["deadline"]) == ("EXPIRED", "6m40s")
+    assert entry["outcome"] == "EXPIRED"
+    assert entry["actual"]["deadline"] == "6m40s"
     assert entry["attempt_history"][0]["missed"] == str(START + 5 * MINUTE)
     entry = deliver(part, [report(3, "SUCCEEDED", 900, 910)])
-    assert (entry["outcome"], entry["attempt_history"][0]["unmet"]) == ("SATISFIED", {"deadline": "6m40s"})
+    assert entry["outcome"] == "SATISFIED"
+    assert entry["attempt_history"][0]["unmet"] == {"deadline": "6m40s"}
 
 
 @pytest.mark.parametrize(
@@ -205,8 +213,9 @@ def test_a_run_that_is_queued_again_stays_overdue_but_one_that_never_ran_is_not(
 def test_a_run_that_waits_for_an_action_shows_what_it_missed(fold, delta):
     part = site({"deadline": "4s"}, fold, action_on="EXPIRED")
     part.event(**report(0, "SUCCEEDED", -600, 0))
-    entry = next(entry for entry in part.said if entry["kind"] == "delta")
-    assert (entry["delta"], "end" in entry) == (delta, fold == 5)
+    entry = next(entry for entry in part.entries if entry["kind"] == "delta")
+    assert entry["delta"] == delta
+    assert ("end" in entry) == (fold == 5)
 
 
 def test_a_rerun_that_outlasts_its_request_is_overdue_and_keeps_the_budget():
@@ -217,14 +226,14 @@ def test_a_rerun_that_outlasts_its_request_is_overdue_and_keeps_the_budget():
     entry = part.last(JOB)
     assert (entry["marks"], attempts(entry)[0]) == (["OVERDUE"], (1, "FAILED", "VIOLATED", True))
     deliver(part, [report(2, "FAILED", 20, 400)])
-    assert [entry["attempt"] for entry in part.said if entry["kind"] == "command"] == [1, 2]
+    assert [entry["attempt"] for entry in part.entries if entry["kind"] == "command"] == [1, 2]
 
 
 def test_a_cancelled_rerun_gets_no_further_action():
     part = site(action_on="VIOLATED")
     deliver(part, [report(1, "FAILED", 0, 10)], SECOND)
     assert deliver(part, [report(2, "CANCELLED", 20, 30)], HOUR)["outcome"] == "VIOLATED"
-    assert sum(entry["kind"] == "command" for entry in part.said) == 1
+    assert sum(entry["kind"] == "command" for entry in part.entries) == 1
 
 
 @pytest.mark.parametrize(
@@ -241,14 +250,16 @@ def test_own_metrics_do_not_compete_with_those_of_the_run(fold, is_kept, attempt
     metrics = {f"bytes_{number:02}": "1" for number in range(64)}
     own = {"phase": "", "metrics": {"finality.peak": "5"}}
     entry = deliver(site(fold=fold), [own, report(attempt, "SUCCEEDED", 0, 10, metrics=metrics)])
-    assert (entry["metrics"] == metrics | own["metrics"], "marks" not in entry) == (is_kept, is_kept)
+    assert (entry["metrics"] == metrics | own["metrics"]) == is_kept
+    assert ("marks" not in entry) == is_kept
 
 
 @pytest.mark.parametrize("order", [1, -1])
 def test_the_attempt_that_decides_is_never_dropped(order):
     cancelled = [report(number, "CANCELLED", 10 * number, 10 * number + 5) for number in range(2, 41)]
     entry = deliver(site(), [report(1, "FAILED", 0, 5), *cancelled][::order])
-    assert (entry["outcome"], entry["attempts"]) == ("VIOLATED", 40)
+    assert entry["outcome"] == "VIOLATED"
+    assert entry["attempts"] == 40
     assert [one["number"] for one in entry["attempt_history"]] == [1, *range(41 - MAX_LISTED, 41)]
 
 
@@ -257,7 +268,7 @@ def test_a_run_with_one_attempt_has_the_entries_of_version_4():
     older, newer = (site(ROWS | RUN_TIME | {"settle": "5s"}, fold) for fold in (4, 5))
     deliver(older, reports)
     deliver(newer, reports)
-    assert [entry for entry in newer.said if "job" in entry] == [entry for entry in older.said if "job" in entry]
+    assert [entry for entry in newer.entries if "job" in entry] == [entry for entry in older.entries if "job" in entry]
 
 
 def test_a_run_from_before_the_switch_keeps_its_rules():
@@ -266,7 +277,8 @@ def test_a_run_from_before_the_switch_keeps_its_rules():
     part.command(op="fold", fold=5)
     part.restart()
     entry = deliver(part, [report(2, "CANCELLED", 20, 30)])
-    assert (entry["outcome"], "attempt_history" in entry) == ("CANCELLED", False)
+    assert entry["outcome"] == "CANCELLED"
+    assert "attempt_history" not in entry
 
 
 @pytest.mark.parametrize(("fold", "error"), [(4, "BAD_CONTRACT"), (5, None)])

@@ -44,7 +44,7 @@ def passes(part, seconds):
 
 
 def outcomes(part):
-    return [entry["outcome"] for entry in part.said if "outcome" in entry]
+    return [entry["outcome"] for entry in part.entries if "outcome" in entry]
 
 
 def last_outcomes(story, spec=None, has_revisions=False):
@@ -105,7 +105,8 @@ def test_the_failure_of_a_further_attempt_is_published_after_settle(restarts, de
         part.restart()
     assert set(outcomes(part)) == {"SATISFIED"}
     passes(part, 1)
-    assert (outcomes(part)[-1], part.state.watches) == ("VIOLATED", {})
+    assert outcomes(part)[-1] == "VIOLATED"
+    assert part.state.watches == {}
 
 
 @pytest.mark.parametrize(
@@ -143,5 +144,6 @@ def test_the_deadline_starts_again_after_a_success_that_had_settled(story, outco
 
 def test_a_cancelled_attempt_that_decides_says_what_it_missed():
     entry = play(reports_of("R1@0 S1@2 R2@17 C2@47"), RUN_TIME).last(JOB)
-    assert (entry["outcome"], entry["marks"]) == ("CANCELLED", ["CUT_SHORT"])
+    assert entry["outcome"] == "CANCELLED"
+    assert entry["marks"] == ["CUT_SHORT"]
     assert entry["attempt_history"][1]["unmet"] == {"phase": "CANCELLED", "runTime": "30s"}

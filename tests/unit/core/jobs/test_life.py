@@ -79,7 +79,8 @@ def awaiting_evidence() -> None:
     part.event("SUCCEEDED", at=2)
     for steps in (1, 5, 1, 8):
         part.tick(steps)
-    assert (part.outcomes(), part.said[-1]["marks"]) == ([], ["AWAITING_EVIDENCE"])
+    assert part.outcomes() == []
+    assert part.entries[-1]["marks"] == ["AWAITING_EVIDENCE"]
     part.tick(1)
     assert part.outcomes() == ["outcome UNPROVEN"]
 
@@ -139,7 +140,7 @@ def cascaded() -> None:
     part.event("RUNNING", child, at=1, root=JOB)
     part.event("SUCCEEDED", at=2)
     assert part.outcomes(child) == ["outcome CANCELLED"]
-    assert part.said[-1]["marks"] == ["CASCADED"]
+    assert part.entries[-1]["marks"] == ["CASCADED"]
 
 
 def amended() -> None:
@@ -147,11 +148,15 @@ def amended() -> None:
     part.event("SUCCEEDED", at=2)
     assert part.event("SUCCEEDED", at=2) == []  # a repeat
     entry = part.event("FAILED", at=3)[0]
-    final = next(row for row in part.said if row["kind"] == "outcome")
-    assert (entry["kind"], entry["outcome"], entry["class"]) == ("amendment", "VIOLATED", "outcome")
-    assert part.said.index(final) + 1 == entry["amends"]
+    final = next(row for row in part.entries if row["kind"] == "outcome")
+    assert entry["kind"] == "amendment"
+    assert entry["outcome"] == "VIOLATED"
+    assert entry["class"] == "outcome"
+    assert part.entries.index(final) + 1 == entry["amends"]
     late = part.event(at=1)[0]  # older evidence: only when it was created is news
-    assert (late["class"], late["outcome"], late["created"]) == ("evidence", "VIOLATED", "1")
+    assert late["class"] == "evidence"
+    assert late["outcome"] == "VIOLATED"
+    assert late["created"] == "1"
 
 
 def quarantined() -> None:
@@ -161,7 +166,7 @@ def quarantined() -> None:
     part.tick()
     part.tick(50)
     assert part.outcomes() == []
-    assert part.said[-1]["marks"] == ["QUARANTINED"]
+    assert part.entries[-1]["marks"] == ["QUARANTINED"]
 
 
 def released() -> None:

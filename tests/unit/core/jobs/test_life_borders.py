@@ -28,26 +28,29 @@ def test_a_gap_is_held_and_then_passed() -> None:
     by_time.tick()
     assert by_time.outcomes() == []
     by_time.tick(5)
-    assert (by_time.outcomes(), by_time.said[-1]["marks"]) == (["outcome SATISFIED"], ["GAP"])
+    assert by_time.outcomes() == ["outcome SATISFIED"]
+    assert by_time.entries[-1]["marks"] == ["GAP"]
 
     by_number = Partition({**AT_ONCE, "ordering": ordered})
     by_number.event("RUNNING", revision=1)
     for revision in (5, 4, 3):
         by_number.event("SUCCEEDED" if revision == 5 else "RUNNING", revision=revision)
-    assert (by_number.outcomes(), by_number.said[-1]["marks"]) == (["outcome SATISFIED"], ["GAP"])
+    assert by_number.outcomes() == ["outcome SATISFIED"]
+    assert by_number.entries[-1]["marks"] == ["GAP"]
 
     filled = Partition({**AT_ONCE, "ordering": ordered})
     for revision in (1, 3, 2):
         filled.event("SUCCEEDED" if revision == 3 else "RUNNING", revision=revision)
     assert filled.outcomes() == ["outcome SATISFIED"]
-    assert "marks" not in filled.said[-1]
+    assert "marks" not in filled.entries[-1]
 
     by_deadline = Partition({**AT_ONCE, "ordering": {**ordered, "holdFor": "1h"}, "deadline": "5ns"})
     by_deadline.event("RUNNING", revision=1)
     by_deadline.event("RUNNING", revision=3)
     by_deadline.tick()
     by_deadline.tick(5)
-    assert (by_deadline.outcomes(), by_deadline.said[-1]["marks"]) == (["outcome EXPIRED"], ["GAP"])
+    assert by_deadline.outcomes() == ["outcome EXPIRED"]
+    assert by_deadline.entries[-1]["marks"] == ["GAP"]
 
 
 def test_a_lease_runs_out() -> None:
@@ -57,8 +60,8 @@ def test_a_lease_runs_out() -> None:
     part.event("RUNNING", at=1, lease={"holder": "h1", "op": "grant"})
     part.tick()
     part.tick(6)
-    assert part.said[-1]["marks"] == ["LEASE_LOST"]
-    assert part.said[-1]["delta"]["predicates.kept"] == "UNMET"
+    assert part.entries[-1]["marks"] == ["LEASE_LOST"]
+    assert part.entries[-1]["delta"]["predicates.kept"] == "UNMET"
     assert part.event("SUCCEEDED", at=2, holder="h1")[0]["code"] == "NO_LEASE"
     part.event(lease={"holder": "h2", "op": "grant"})
     part.event("SUCCEEDED", at=3, holder="h2")
@@ -83,7 +86,7 @@ def test_endings_are_not_hidden_by_many_words() -> None:
     for number in range(9):
         part.event("SUCCEEDED", at=5, word=f"w{number}")
     assert part.outcomes()[-1] == "amendment UNPROVEN"
-    assert part.said[-1]["actual"] == {"phase": "CONFLICT"}
+    assert part.entries[-1]["actual"] == {"phase": "CONFLICT"}
 
 
 def test_a_finished_job_that_runs_again_is_unproven() -> None:
@@ -101,7 +104,9 @@ def test_tombstones_leave_and_unknown_jobs_stay_out() -> None:
         part.event("SUCCEEDED", f"default/s/i/run/{number}", at=10 + number)
     assert len(part.fold.state.tombstones) <= 2
     entry = part.event("RUNNING", "default/s/i/run/0", at=10)[-1]
-    assert (entry["kind"], entry["job"], entry["horizon"]) == ("beyond-memory", "default/s/i/run/0", "11")
+    assert entry["kind"] == "beyond-memory"
+    assert entry["job"] == "default/s/i/run/0"
+    assert entry["horizon"] == "11"
     assert kinds(part.event("RUNNING", "default/s/i/run/9", at=99))[0] == "delta"
 
 
@@ -137,7 +142,9 @@ def test_an_open_breaker_gives_no_command() -> None:
         command = ordered(part.event("FAILED", f"default/s/i/run/{number}", at=2))
         part.event(job=f"default/s/i/run/{number}", answers={"command": command["id"], "ok": False})
     last = part.event("FAILED", "default/s/i/run/3", at=2)
-    assert (kinds(last), last[0]["marks"], last[0]["outcome"]) == (["outcome"], ["BREAKER_OPEN"], "VIOLATED")
+    assert kinds(last) == ["outcome"]
+    assert last[0]["marks"] == ["BREAKER_OPEN"]
+    assert last[0]["outcome"] == "VIOLATED"
     part.tick(9)
     again = ordered(part.event("FAILED", "default/s/i/run/4", at=2))
     part.event(job="default/s/i/run/4", answers={"command": again["id"], "ok": True})
@@ -263,4 +270,4 @@ def test_a_deadline_ends_a_job_that_seems_to_have_ended_behind_a_gap() -> None:
         part.event("SUCCEEDED", revision=4, at=end)
         part.tick(9)
         assert part.outcomes() == [f"outcome {outcome}"]
-        assert part.said[-1]["marks"] == ["GAP"]
+        assert part.entries[-1]["marks"] == ["GAP"]

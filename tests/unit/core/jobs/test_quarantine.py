@@ -32,10 +32,10 @@ def test_evidence_is_kept_and_judged_after_the_release(contract: dict[str, Any],
     if outcome == "UNPROVEN":
         part.event("FAILED", at=2)
     assert part.outcomes() == []
-    assert part.said[-1]["phase"] == "SUCCEEDED"
+    assert part.entries[-1]["phase"] == "SUCCEEDED"
     part.command(op="release", job=JOB)
     assert part.outcomes() == [f"outcome {outcome}"]
-    assert part.said[-1]["start"] == "1"
+    assert part.entries[-1]["start"] == "1"
 
 
 def test_a_deadline_that_passes_meanwhile_counts_at_the_release() -> None:
@@ -76,7 +76,7 @@ def test_commands_that_change_nothing_say_why_or_nothing() -> None:
     assert kinds(part.command(op="quarantine", job=JOB)) == ["control"]
     part.command(op="release", job=JOB)
     assert kinds(part.command(op="release", job=JOB)) == ["control"]
-    assert "error" not in part.said[-1]
+    assert "error" not in part.entries[-1]
     part.event("SUCCEEDED", at=3)
     for job, error in ((JOB, "JOB_IS_FINAL"), (CHILD, "NO_SUCH_JOB"), ("", "NO_SUCH_JOB")):
         for op in ("quarantine", "release"):

@@ -16,13 +16,15 @@ from finality.verify.refold.restore_snapshot import restored
 from support.histories.long_partition import DAY, HOUR, MINUTE, SECOND, LongPartition, key
 from support.histories.small_partition import kinds
 
-JOB, FIRST, SECOND_RERUN = key(1), key("first", "other"), key("second", "other")
+JOB = key(1)
+FIRST = key("first", "other")
+SECOND_RERUN = key("second", "other")
 RULE = {"on": "VIOLATED", "action": "again", "budget": 2, "expires": "5m", "backoff": "1s"}
 CONTRACT = {"settle": "none", "compensations": [RULE]}
 
 
 def requests(part: LongPartition) -> list[str]:
-    return [entry["id"] for entry in part.said if entry["kind"] == "command"]
+    return [entry["id"] for entry in part.entries if entry["kind"] == "command"]
 
 
 def failed(contract: dict[str, Any] = CONTRACT, **fields: Any) -> LongPartition:
@@ -51,12 +53,18 @@ def ask(part: LongPartition, job: str = JOB, name: str = "again\nann", upto: int
 def test_a_running_rerun_keeps_the_request_from_expiring_and_its_success_ends_the_chain() -> None:
     part = failed()
     (delta,) = report(part, "RUNNING", revision=3, start=part.time, name="finality-1")
-    assert (delta["job"], delta["phase"], delta["reruns"], delta["name"]) == (JOB, "RUNNING", [FIRST], "load")
+    assert delta["job"] == JOB
+    assert delta["phase"] == "RUNNING"
+    assert delta["reruns"] == [FIRST]
+    assert delta["name"] == "load"
     wait(part, DAY)
     part.event("FAILED", revision=901, deleted=True)
     (outcome,) = report(part, "SUCCEEDED", revision=4)
-    assert (outcome["outcome"], outcome["attempts"], outcome["reruns"]) == ("SATISFIED", 2, [FIRST])
-    assert (len(requests(part)), part.outcomes()) == (1, ["outcome SATISFIED"])
+    assert outcome["outcome"] == "SATISFIED"
+    assert outcome["attempts"] == 2
+    assert outcome["reruns"] == [FIRST]
+    assert len(requests(part)) == 1
+    assert part.outcomes() == ["outcome SATISFIED"]
 
 
 def test_one_budget_covers_reruns_that_always_fail() -> None:
@@ -67,7 +75,9 @@ def test_one_budget_covers_reruns_that_always_fail() -> None:
         assert (part.last(rerun)["marks"], part.last(rerun)["contract"][0]) == (["RERUN"], "default")
         wait(part, MINUTE)
     outcome = part.last(JOB)
-    assert (outcome["outcome"], outcome["attempts"], outcome["reruns"]) == ("VIOLATED", 3, [FIRST, SECOND_RERUN])
+    assert outcome["outcome"] == "VIOLATED"
+    assert outcome["attempts"] == 3
+    assert outcome["reruns"] == [FIRST, SECOND_RERUN]
     assert len(requests(part)) == 2
 
 
@@ -95,15 +105,19 @@ def test_a_rerun_that_reports_after_the_budget_is_used_amends_the_outcome_when_i
     assert report(part, "RUNNING", start=part.time) == []
     wait(part, MINUTE)
     (amendment,) = report(part, "SUCCEEDED")
-    assert (amendment["outcome"], amendment["attempts"], amendment["reruns"]) == ("SATISFIED", 2, [FIRST])
+    assert amendment["outcome"] == "SATISFIED"
+    assert amendment["attempts"] == 2
+    assert amendment["reruns"] == [FIRST]
 
 
 def test_a_make_up_run_is_the_first_attempt_of_a_missed_job() -> None:
     part = failed(reason="NEVER_BEGAN", slot=7, series="nightly", labels={"team": "data"})
-    request = next(entry for entry in part.said if entry["kind"] == "command")
+    request = next(entry for entry in part.entries if entry["kind"] == "command")
     assert request.items() >= {"name": "load", "series": "nightly", "slot": "7", "labels": {"team": "data"}}.items()
     (outcome,) = report(part, "SUCCEEDED")
-    assert (outcome["outcome"], outcome["attempts"], "reason" in outcome) == ("SATISFIED", 1, False)
+    assert outcome["outcome"] == "SATISFIED"
+    assert outcome["attempts"] == 1
+    assert "reason" not in outcome
 
 
 @pytest.mark.parametrize(("runs", "count"), [(30 * MINUTE, 1), (2 * HOUR, 2)])
@@ -114,7 +128,8 @@ def test_the_rerun_of_an_expired_job_gets_the_deadline_again(runs: int, count: i
     report(part, "RUNNING")
     wait(part, runs)
     wait(part, MINUTE)
-    assert (len(requests(part)), part.outcomes()) == (count, [])
+    assert len(requests(part)) == count
+    assert part.outcomes() == []
 
 
 @pytest.mark.parametrize("sender", [key(9, tenant="rival"), JOB, SECOND_RERUN])
@@ -141,9 +156,12 @@ def test_requests_are_limited_and_forgotten_with_their_job() -> None:
 
 def test_an_operator_reruns_a_finished_job_once() -> None:
     part = failed({"settle": "none"})
-    assert (ask(part), ask(part)) == ("", "RERUN_TOO_SOON")
-    (request,) = [entry for entry in part.said if entry["kind"] == "command"]
-    assert (request["action"], request["requested_by"], request["expires_after"]) == ("again", "ann", f"{900 * SECOND}")
+    assert ask(part) == ""
+    assert ask(part) == "RERUN_TOO_SOON"
+    (request,) = [entry for entry in part.entries if entry["kind"] == "command"]
+    assert request["action"] == "again"
+    assert request["requested_by"] == "ann"
+    assert request["expires_after"] == f"{900 * SECOND}"
     report(part, "SUCCEEDED")
     assert part.outcomes() == ["outcome VIOLATED", "amendment SATISFIED"]
 
@@ -171,6 +189,6 @@ def test_the_largest_description_fits_into_a_request() -> None:
 def test_earlier_fold_versions_know_nothing_of_reruns() -> None:
     part = LongPartition(CONTRACT, fold=2)
     part.event("FAILED", name="load", labels={"finality.dev/order": "0" * 32})
-    assert "name" not in next(entry for entry in part.said if entry["kind"] == "command")
+    assert "name" not in next(entry for entry in part.entries if entry["kind"] == "command")
     assert report(part, "SUCCEEDED")[0]["code"] == "BAD_EVENT"
     assert ask(part) == "UNKNOWN_OPERATION"

@@ -32,7 +32,9 @@ def pack(count, header):
 )
 def test_a_pack_that_begins_with_a_duplicate(version, header, expected):
     genesis = Genesis(1, "1", "00" * 16, Parameters(), 1, "here", (Voters(1, "here", ("r1",)),), version)
-    first, second, entries = Fold(genesis), Folding(json.loads(encode_genesis(genesis))), []
+    first = Fold(genesis)
+    second = Folding(json.loads(encode_genesis(genesis)))
+    entries = []
     ticks = [(TICK, b'{"at":"%d"}' % (number * 10**12), []) for number in (1, 2)]
     for position, (kind, value, headers) in enumerate([pack(1, b"1 1 eve"), *ticks, pack(3, header)], 2):
         entries = [made.entry for made in first.step(position, kind, None, value, headers)]

@@ -8,6 +8,7 @@ from msgspec.structs import replace
 from bench.path_records import borg_log
 from finality.core.log import read_entries
 from finality.core.log.accept_input import Home
+from finality.core.log.packed_blocks import RecentBlocks
 from finality.core.log.read_entries import CheckedBlocks, LogView
 
 
@@ -19,6 +20,7 @@ def history():
 @pytest.fixture
 def checks(monkeypatch):
     monkeypatch.setattr(read_entries, "CHECKED", CheckedBlocks())
+    monkeypatch.setattr(read_entries, "RECENT", RecentBlocks(0))
     monkeypatch.setattr(read_entries, "accept_decoded", Mock(wraps=read_entries.accept_decoded))
     return read_entries.accept_decoded
 
@@ -29,10 +31,13 @@ def read(view, records):
 
 def test_a_second_reader_gets_the_same_entries_without_checking_large_blocks(history, checks):
     genesis, home, _, log, _ = history
-    first, second = LogView(genesis, 0, home), LogView(genesis, 0, home)
+    first = LogView(genesis, 0, home)
+    second = LogView(genesis, 0, home)
     entries = read(first, log)
-    assert (checks.call_count, len(entries) > 900) == (len(log), True)
-    assert (read(second, log), second.tip) == (entries, first.tip)
+    assert checks.call_count == len(log)
+    assert len(entries) > 900
+    assert read(second, log) == entries
+    assert second.tip == first.tip
     assert checks.call_count < 2 * len(log) - 1
 
 

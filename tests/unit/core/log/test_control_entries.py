@@ -29,7 +29,8 @@ class Two:
 
     def __init__(self) -> None:
         genesis = two_sites()
-        self.fast, self.slow = Replica(genesis, 0, PRIMARY), Refold(genesis, 0, *PRIMARY)
+        self.fast = Replica(genesis, 0, PRIMARY)
+        self.slow = Refold(genesis, 0, *PRIMARY)
         self.feed(GENESIS, genesis)
 
     def feed(self, kind: bytes, value: bytes, headers: Headers = ()) -> list[bytes]:
@@ -76,6 +77,7 @@ def test_a_fold_version_rules_from_the_entry_after_its_command() -> None:
         two.feed(COMMAND, b'{"epoch":1,"fold":%d,"number":%d,"op":"fold"}' % (number % 2 + 1, number))
         two.feed(EVENT, b'{"job":"t/s/i/k/%d","phase":"FAILED"}' % number)
     two.publish()
-    assert (two.fast.tip.index, two.fast.tip.fold) == (two.fast.number, 2)
+    assert two.fast.tip.index == two.fast.number
+    assert two.fast.tip.fold == 2
     assert two.fast.quarantine is None
     assert two.slow.verdict() is None

@@ -20,7 +20,9 @@ def placed(number: int, command: CommandRecord, **more: Any) -> tuple[tuple[int,
     return (1, number), encode(msgspec.structs.replace(command, epoch=1, number=number, **more))
 
 
-OLD, NEW, OTHER = contract("x", "old"), contract("x", "new"), contract("y", "")
+OLD = contract("x", "old")
+NEW = contract("x", "new")
+OTHER = contract("y", "")
 HELD = CommandRecord(0, 0, "quarantine", job="t/s/i/k/1")
 
 

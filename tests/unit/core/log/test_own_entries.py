@@ -7,11 +7,12 @@ from typing import Any
 import msgspec
 import pytest
 
+from accelerator.plain_jobs import python_alone
 from finality.core.log import accept_blocks, check_block_entries
 from finality.core.log.accept_blocks import Block, Leader, VoterRow, accept_log, encode_log_record
 from finality.core.quorum.replica import Replica
 from finality.core.records import BLOCK, COPY, KIND, LEADER, Record
-from support.histories.borg_history import HOME, event_records, genesis, head, sample_events
+from support.histories.borg_history import HOME, event_records, genesis, initial_records, sample_events
 
 
 @pytest.fixture
@@ -21,7 +22,7 @@ def replica() -> Replica:
     replica = Replica(first, 0, HOME)
     leader = Leader("boot", "build", 1, 1, None, "r1", "", "primary", 1)
     assert replica.read_log(Record(0, 0, None, encode_log_record(leader), [(KIND, LEADER)]))
-    for record in [*head(first), *event_records(sample_events(limit=60))]:
+    for record in [*initial_records(first), *event_records(sample_events(limit=60))]:
         replica.feed(record)
     return replica
 
@@ -33,15 +34,29 @@ def block_of(replica: Replica, **changes: Any) -> bytes:
 
 
 def test_no_entry_is_hashed_twice(replica: Replica, monkeypatch: pytest.MonkeyPatch) -> None:
-    value, hashed = block_of(replica), []
+    value = block_of(replica)
+    hashed = []
     right = accept_log(value, replica.tip, HOME)
     link = check_block_entries.chain_next
     monkeypatch.setattr(check_block_entries, "chain_next", lambda *parts: (hashed.append(parts), link(*parts))[1])
-    assert accept_log(value, replica.tip, HOME, own=replica.window) == right
+    with python_alone():
+        assert accept_log(value, replica.tip, HOME, own=replica.window) == right
     assert len(hashed) == 1  # it shows that both chains are one
     assert replica.read_log(Record(0, 1, None, value, [(KIND, BLOCK)]))
     assert replica.agrees
     assert not replica.window
+
+
+@pytest.mark.parametrize(("place", "is_reused"), [(0, False), (-1, True)])
+def test_own_chain_values_are_reused_only_if_the_first_one_continues_the_log(replica, place, is_reused) -> None:
+    value = block_of(replica)
+    rows = list(replica.window)
+    rows[place].chain = bytes(32)
+    rows[-1].chain = bytes(32)
+    replica.window.clear()
+    for row in rows:
+        replica.window.append(row)
+    assert (accept_log(value, replica.tip, HOME, own=replica.window) == "CHAIN") == is_reused
 
 
 @pytest.mark.parametrize("place", [0, 1, 30, 59])

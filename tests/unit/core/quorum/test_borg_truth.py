@@ -24,16 +24,19 @@ from finality.verify.refold import Refold
 from support.histories.borg_history import (
     CONTRACT,
     SAMPLE,
-    Written,
+    EncodedEvent,
     command,
     event_records,
     genesis,
-    head,
+    initial_records,
     sample_events,
 )
 
 HOUR = 3_600_000_000  # microseconds
-SUBMIT, SCHEDULE, FINISH, KILL = "0", "1", "4", "5"
+SUBMIT = "0"
+SCHEDULE = "1"
+FINISH = "4"
+KILL = "5"
 ENDINGS = "23456"
 
 
@@ -86,12 +89,12 @@ def expected() -> dict[str, Truth]:
 
 
 @pytest.fixture(scope="module")
-def events() -> list[Written]:
+def events() -> list[EncodedEvent]:
     """All events of the table, as the source maps them."""
     return sample_events()
 
 
-def told(events: list[Written], partitions: int) -> dict[str, Truth]:
+def told(events: list[EncodedEvent], partitions: int) -> dict[str, Truth]:
     """What folds of so many partitions say of each job in the end."""
     first = decode_genesis(genesis(digest_every=1_000_000))
     folds = [Fold(first) for _ in range(partitions)]
@@ -114,7 +117,8 @@ def told(events: list[Written], partitions: int) -> dict[str, Truth]:
 
 def _read(entry: bytes) -> Truth:
     document = json.loads(entry)
-    begin, end = document.get("start"), document.get("end")
+    begin = document.get("start")
+    end = document.get("end")
     run_time = (int(end) - int(begin)) // 1000 if begin and end else None
     succeeded = document["phase"] == "SUCCEEDED"
     if succeeded and document["outcome"] == "VIOLATED":
@@ -127,7 +131,7 @@ def _read(entry: bytes) -> Truth:
 @pytest.mark.slow
 @pytest.mark.parametrize(("order", "partitions"), [("file", 1), ("shuffled", 8), ("doubled", 1)], ids=str)
 def test_every_job_ends_as_the_table_says(
-    expected: dict[str, Truth], events: list[Written], order: str, partitions: int
+    expected: dict[str, Truth], events: list[EncodedEvent], order: str, partitions: int
 ) -> None:
     """Outcome, phase and run time of each job by its key, whatever the order and however often it is told."""
     if order == "shuffled":
@@ -141,7 +145,9 @@ def test_every_job_ends_as_the_table_says(
 
 
 @pytest.mark.slow
-def test_the_slow_fold_says_the_same_of_five_thousand_jobs(expected: dict[str, Truth], events: list[Written]) -> None:
+def test_the_slow_fold_says_the_same_of_five_thousand_jobs(
+    expected: dict[str, Truth], events: list[EncodedEvent]
+) -> None:
     """The first 5,000 jobs of the table in both folds: the same chain, and the truth."""
     first = genesis()
     jobs = {event.key for event in events[:5_000]}
@@ -149,7 +155,7 @@ def test_the_slow_fold_says_the_same_of_five_thousand_jobs(expected: dict[str, T
         if len(jobs) == 5_000:
             break
         jobs.add(event.key)
-    records = head(first, CONTRACT) + event_records([event for event in events if event.key in jobs])
+    records = initial_records(first, CONTRACT) + event_records([event for event in events if event.key in jobs])
     slow = Refold(first, 0, "primary", 1)
     fast = Replica(first, 0, Home("primary", 1))
     said: dict[str, Truth] = {}
@@ -159,7 +165,8 @@ def test_the_slow_fold_says_the_same_of_five_thousand_jobs(expected: dict[str, T
             entry = json.loads(row["entry"])
             if entry["kind"] in ("outcome", "amendment"):
                 said[entry["job"]] = _read(row["entry"])
-    assert (slow.chain, slow.index) == (fast.chain, fast.number)
+    assert slow.chain == fast.chain
+    assert slow.index == fast.number
     names = [job.decode() for job in jobs]
     assert {job: said.get(job, Truth("OPEN", False, None)) for job in names} == {job: expected[job] for job in names}
 
@@ -167,5 +174,5 @@ def test_the_slow_fold_says_the_same_of_five_thousand_jobs(expected: dict[str, T
 def test_the_records_of_this_test_are_those_of_ingest() -> None:
     """Genesis and contract come first, with their kinds in a header."""
     first = genesis()
-    assert [dict(record.headers)[KIND] for record in head(first, CONTRACT)] == [GENESIS, COMMAND]
-    assert head(first, CONTRACT)[1] == command(1, CONTRACT)
+    assert [dict(record.headers)[KIND] for record in initial_records(first, CONTRACT)] == [GENESIS, COMMAND]
+    assert initial_records(first, CONTRACT)[1] == command(1, CONTRACT)

@@ -21,14 +21,14 @@ from finality.core.records import Record
 from support.histories.borg_history import (
     CONTRACT,
     HOME,
-    Told,
-    Written,
+    EncodedEvent,
+    ReplicaSummary,
     event_records,
+    feed_and_summarize,
     genesis,
-    head,
+    initial_records,
     pack_records,
     sample_events,
-    tell,
 )
 from support.histories.retried_runs import retried_history
 from support.histories.timed_runs import timed_history
@@ -46,12 +46,12 @@ RETRIED_SEEDS = {"retried-5": 1, "numbered-5": 3, "switched-5": 8}
 TIMED_SEEDS = {"timed-4": 1, "common-4": 3, "switched-4": 4}
 
 
-def fold(first: bytes, records: list[Record]) -> Told:
+def fold(first: bytes, records: list[Record]) -> ReplicaSummary:
     """A history through a new replica."""
-    return tell(Replica(first, 0, HOME), first, records)
+    return feed_and_summarize(Replica(first, 0, HOME), first, records)
 
 
-def fold_restored(first: bytes, records: list[Record], every: int) -> Told:
+def fold_restored(first: bytes, records: list[Record], every: int) -> ReplicaSummary:
     """The same with a fold that is thrown away and restored from its items after every `every` records."""
     replica = Replica(first, 0, HOME)
     for number, record in enumerate(records, 1):
@@ -60,57 +60,57 @@ def fold_restored(first: bytes, records: list[Record], every: int) -> Told:
             state = replica.fold.state
             restored = State.restore(replica.genesis, list(state.items()), state.index)
             replica.fold = Fold(replica.genesis, restored)
-    return tell(replica, first, [])
+    return feed_and_summarize(replica, first, [])
 
 
 def varied() -> tuple[bytes, list[Record]]:
     """The crooked history and its genesis."""
     first = genesis(**VARIED)
-    return first, head(first) + varied_records(7, 6_000)
+    return first, initial_records(first) + varied_records(7, 6_000)
 
 
-def of_version_2(name: str) -> Told:
+def of_version_2(name: str) -> ReplicaSummary:
     """The crooked history, or the sample's beginning in packs, at a site that began with fold version 2."""
     first = encode(msgspec.json.decode(genesis(**VARIED) if name == "varied-2" else genesis()) | {"fold_version": 2})
     if name == "varied-2":
-        return fold(first, head(first) + varied_records(7, 6_000))
-    return fold(first, head(first, CONTRACT) + pack_records(sample_events(limit=40_000)))
+        return fold(first, initial_records(first) + varied_records(7, 6_000))
+    return fold(first, initial_records(first, CONTRACT) + pack_records(sample_events(limit=40_000)))
 
 
-def of_version_3(name: str) -> Told:
+def of_version_3(name: str) -> ReplicaSummary:
     """The same two in ticks mode, and jobs with descriptions, timers, limits, reruns and rollouts."""
     if name == "described-3":
         history = plain_history(3, 4_000)
         return fold(history.genesis, list(history.all))
     first = encode(msgspec.json.decode(genesis(**VARIED)) | {"fold_version": 3})
     if name == "varied-3":
-        return fold(first, head(first) + varied_records(7, 6_000))
-    return fold(first, head(first, CONTRACT) + pack_records(sample_events(limit=20_000)))
+        return fold(first, initial_records(first) + varied_records(7, 6_000))
+    return fold(first, initial_records(first, CONTRACT) + pack_records(sample_events(limit=20_000)))
 
 
-def of_version_4(name: str) -> Told:
+def of_version_4(name: str) -> ReplicaSummary:
     """The timed histories have limits, imports and gaps. One has only common features, and one starts on version 3."""
     first = encode(msgspec.json.decode(genesis(**VARIED)) | {"fold_version": 4})
     if name == "varied-4":
-        return fold(first, head(first) + varied_records(7, 6_000))
+        return fold(first, initial_records(first) + varied_records(7, 6_000))
     if name == "borg-packs-4":
-        return fold(first, head(first, CONTRACT) + pack_records(sample_events(limit=10_000)))
+        return fold(first, initial_records(first, CONTRACT) + pack_records(sample_events(limit=10_000)))
     history = plain_history(4, 2_000, 4) if name == "described-4" else timed_history(TIMED_SEEDS[name], 3_000)[0]
     return fold(history.genesis, list(history.all))
 
 
-def of_version_5(name: str) -> Told:
+def of_version_5(name: str) -> ReplicaSummary:
     """The retried histories have runs with many attempts, and one of them starts on version 4."""
     first = encode(msgspec.json.decode(genesis(**VARIED)) | {"fold_version": 5})
     if name == "varied-5":
-        return fold(first, head(first) + varied_records(7, 6_000))
+        return fold(first, initial_records(first) + varied_records(7, 6_000))
     if name == "borg-packs-5":
-        return fold(first, head(first, CONTRACT) + pack_records(sample_events(limit=10_000)))
+        return fold(first, initial_records(first, CONTRACT) + pack_records(sample_events(limit=10_000)))
     history = plain_history(5, 2_000, 5) if name == "described-5" else retried_history(RETRIED_SEEDS[name], 1_500)[0]
     return fold(history.genesis, list(history.all))
 
 
-def lines(name: str, told: Told) -> Iterator[str]:
+def lines(name: str, told: ReplicaSummary) -> Iterator[str]:
     """What is written down of a history."""
     yield f"{name} chain {told.chain}"
     yield f"{name} digest {told.digest}"
@@ -127,32 +127,34 @@ def expected(name: str) -> list[str]:
 
 
 @pytest.fixture(scope="module")
-def events() -> list[Written]:
+def events() -> list[EncodedEvent]:
     return sample_events(revisions=False)
 
 
 @pytest.fixture(scope="module")
-def told(events: list[Written]) -> Told:
+def told(events: list[EncodedEvent]) -> ReplicaSummary:
     """The sample in file order, against its contract."""
     first = genesis()
-    return fold(first, head(first, CONTRACT) + event_records(events))
+    return fold(first, initial_records(first, CONTRACT) + event_records(events))
 
 
 @pytest.mark.slow
-def test_the_sample_gives_the_chain_that_was_written_down(told: Told) -> None:
+def test_the_sample_gives_the_chain_that_was_written_down(told: ReplicaSummary) -> None:
     assert list(lines("borg-contract", told)) == expected("borg-contract")
 
 
 @pytest.mark.slow
-def test_so_it_does_against_the_built_in_contract(events: list[Written]) -> None:
+def test_so_it_does_against_the_built_in_contract(events: list[EncodedEvent]) -> None:
     first = genesis()
-    assert list(lines("borg-default", fold(first, head(first) + event_records(events)))) == expected("borg-default")
+    assert list(lines("borg-default", fold(first, initial_records(first) + event_records(events)))) == expected(
+        "borg-default"
+    )
 
 
 @pytest.mark.slow
-def test_a_fold_restored_again_and_again_gives_the_same_chain(events: list[Written]) -> None:
+def test_a_fold_restored_again_and_again_gives_the_same_chain(events: list[EncodedEvent]) -> None:
     first = genesis()
-    told = fold_restored(first, head(first, CONTRACT) + event_records(events), 64_999)
+    told = fold_restored(first, initial_records(first, CONTRACT) + event_records(events), 64_999)
     assert list(lines("borg-contract", told)) == expected("borg-contract")
 
 
@@ -191,9 +193,10 @@ def test_records_handed_out_twice_give_the_entries_of_one() -> None:
     first = genesis(digest_every=10**9)
     records = event_records(sample_events(revisions=False, limit=20_000))
     doubled = [record for pair in zip(records, records, strict=True) for record in pair]
-    once, twice = Replica(first, 0, HOME), Replica(first, 0, HOME)
-    tell(once, first, head(first, CONTRACT) + records)
-    tell(twice, first, head(first, CONTRACT) + doubled)
+    once = Replica(first, 0, HOME)
+    twice = Replica(first, 0, HOME)
+    feed_and_summarize(once, first, initial_records(first, CONTRACT) + records)
+    feed_and_summarize(twice, first, initial_records(first, CONTRACT) + doubled)
     assert [row.entry for row in twice.window] == [row.entry for row in once.window]
     assert twice.fold.counts["source_repeat"] == len(records)
 
@@ -204,7 +207,9 @@ def write() -> None:
     made = list(lines("varied", fold(first, records)))
     first = genesis()
     for name, contract in CONTRACTS.items():
-        made += lines(name, fold(first, head(first, contract) + event_records(sample_events(revisions=False))))
+        made += lines(
+            name, fold(first, initial_records(first, contract) + event_records(sample_events(revisions=False)))
+        )
     for name in VERSION_2:
         made += lines(name, of_version_2(name))
     for name in VERSION_3:

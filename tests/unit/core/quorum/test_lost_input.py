@@ -17,7 +17,7 @@ from finality.core.log.read_entries import CertifiedEntry
 from finality.core.quorum.replica import AcceptedBlock
 from finality.core.quorum.resume_after_input_loss import start_after_loss
 from finality.core.records import KIND
-from support.histories.drawn import Shape, build
+from support.histories.drawn import HistoryOptions, build
 from support.histories.long_partition import SECOND, START, LongPartition
 
 
@@ -25,7 +25,8 @@ def fold_all(fold, records, control):
     """The entries of these records. Commands that take effect are added to `control`."""
     entries = []
     for record in records:
-        kind, position = dict(record.headers)[KIND] or b"", fold.state.position + 1
+        kind = dict(record.headers)[KIND] or b""
+        position = fold.state.position + 1
         for made in fold.step(position, kind, record.key, record.value, record.headers):
             entries.append(CertifiedEntry(made.index, position, made.ordinal, made.entry, b"", b"", 0, 1, 1, ()))
             if made.kind == "control":
@@ -38,8 +39,10 @@ def fold_all(fold, records, control):
 @pytest.mark.parametrize("seed", range(60))
 def test_no_certified_result_is_lost_or_given_twice(seed):
     rng = random.Random(seed)
-    history = build(rng, [rng.randrange(2**32) for _ in range(90)], Shape())
-    genesis, control, records = decode_genesis(history.genesis), ControlLog(), list(history.records)
+    history = build(rng, [rng.randrange(2**32) for _ in range(90)], HistoryOptions())
+    genesis = decode_genesis(history.genesis)
+    control = ControlLog()
+    records = list(history.records)
     saved_at, lost_upto = sorted(rng.sample(range(len(records)), 2))
     fold = Fold(genesis)
     fold_all(fold, records[:saved_at], control)
@@ -67,7 +70,8 @@ def test_no_certified_result_is_lost_or_given_twice(seed):
     for name in ("epoch", "active", "control_epoch", "control_number", "fold_version", "namespace"):
         assert getattr(rebuilt, name) == getattr(real, name), name
 
-    later, final = Fold(genesis, rebuilt), set(rebuilt.tombstones)
+    later = Fold(genesis, rebuilt)
+    final = set(rebuilt.tombstones)
     for record in records[lost_upto:]:
         said = [entry.decoded() for entry in fold_all(later, [record], control)]
         assert not [row for row in said if row["kind"] == "outcome" and row["job"] in final]
@@ -90,4 +94,5 @@ def test_a_failure_that_waits_for_its_retry_is_still_published():
     part.fold = Fold(part.genesis, start.state)
     part.wait(1)
     part.wait(10 * SECOND)
-    assert (lost["outcome"], part.said[-1]["outcome"]) == ("SATISFIED", "VIOLATED")
+    assert lost["outcome"] == "SATISFIED"
+    assert part.entries[-1]["outcome"] == "VIOLATED"

@@ -12,7 +12,7 @@ from finality.core.log.accept_blocks import Leader, VoterRow, encode_log_record
 from finality.core.quorum import replica as replicas
 from finality.core.quorum.replica import Replica
 from finality.core.records import BLOCK, COMMAND, KIND, LEADER, Record
-from support.histories.borg_history import HOME, event_records, genesis, head, sample_events
+from support.histories.borg_history import HOME, event_records, genesis, initial_records, sample_events
 
 LINE = "this site uses fold version 2, but this release supports only 1; install a newer release"
 
@@ -31,7 +31,7 @@ def older(monkeypatch: pytest.MonkeyPatch):
 def test_it_stops_at_the_block_that_switches(older) -> None:
     first = genesis()
     switch = Record(0, 0, None, encode({"epoch": 1, "fold": 2, "number": 1, "op": "fold"}), [(KIND, COMMAND)])
-    inputs = [*head(first), *event_records(sample_events(limit=5)), switch]
+    inputs = [*initial_records(first), *event_records(sample_events(limit=5)), switch]
     leader = encode_log_record(Leader("boot", "build", 1, 1, None, "r1", "", "primary", 1))
     log = [Record(0, 0, None, leader, [(KIND, LEADER)])]
     new = Replica(first, 0, HOME)

@@ -57,7 +57,7 @@ def fold_fault(change: Callable[[list[EmittedEntry]], list[EmittedEntry]], at: i
         step = replica.fold.step
 
         def wrong(position: int, *record: Any) -> list[EmittedEntry]:
-            made = step(position, *record)
+            made = list(step(position, *record))
             return change(made) if position == at else made
 
         replica.fold.step = wrong  # type: ignore[method-assign]

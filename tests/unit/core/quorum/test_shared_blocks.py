@@ -31,8 +31,10 @@ class Partition:
 
     def __init__(self, fold, commands):
         genesis = two_sites(fold)
-        self.replica, self.refold = Replica(genesis, 0, PRIMARY), Refold(genesis, 0, *PRIMARY)
-        self.writer, control = LogWriter(self.replica), ControlLog()
+        self.replica = Replica(genesis, 0, PRIMARY)
+        self.refold = Refold(genesis, 0, *PRIMARY)
+        self.writer = LogWriter(self.replica)
+        control = ControlLog()
         self.feed(GENESIS, genesis)
         assert self.publish(self.writer.leader(PRIMARY)) is None
         control.read(Record(0, 0, None, genesis, ((KIND, GENESIS),)))
@@ -41,7 +43,8 @@ class Partition:
             control.read(Record(0, number, None, value, ((KIND, COMMAND),)))
         self._ports = Mock()
         self._input = InputWriter(self._ports, control)
-        seat, claim = SimpleNamespace(replica=self.replica), SimpleNamespace(is_over=False)
+        seat = SimpleNamespace(replica=self.replica)
+        claim = SimpleNamespace(is_over=False)
         self._place = SimpleNamespace(seat=seat, claim=claim, injected=(0, 0), inject_at=0, tick_at=10**18)
 
     def feed(self, kind, value):
@@ -62,7 +65,8 @@ class Partition:
 
     def publish(self, record):
         """The reason for which both implementations refuse a record, or None."""
-        value, before = encode_log_record(record), self.replica.counts.copy()
+        value = encode_log_record(record)
+        before = self.replica.counts.copy()
         self.replica.read_log(Record(0, 0, None, value, ()))
         reason = self.refold.feed_log(value, ())
         assert list(self.replica.counts - before) == ([f"log.{reason}"] if reason else [])

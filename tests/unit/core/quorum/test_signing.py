@@ -34,7 +34,8 @@ class Site:
 
     def __init__(self, events: int = 3) -> None:
         value = signed_genesis()
-        self.fast, self.slow = Replica(value, 0, PRIMARY), Refold(value, 0, *PRIMARY)
+        self.fast = Replica(value, 0, PRIMARY)
+        self.slow = Refold(value, 0, *PRIMARY)
         self.feed(GENESIS, value)
         self.log(encode_log_record(LogWriter(self.fast).leader(PRIMARY)))
         for number in range(events):
@@ -71,7 +72,8 @@ def with_rows(block: Block, *rows: VoterRow) -> bytes:
 
 def test_a_block_needs_the_signatures_of_its_voters() -> None:
     site = Site()
-    block, later = site.block(), site.block(2)
+    block = site.block()
+    later = site.block(2)
     one, two = block.voters
     swapped = VoterRow(two.replica, two.boot, one.signature)
     upper = VoterRow(two.replica, two.boot, two.signature.upper())

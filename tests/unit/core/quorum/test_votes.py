@@ -191,7 +191,8 @@ def test_a_union_knows_what_either_knew(one: dict[str, VoterState], other: dict[
 
 
 def test_a_union_takes_boot_and_clock_from_the_newer_row() -> None:
-    old, new = VoterState("r1", "b1", 5), VoterState("r1", "b2", 6)
+    old = VoterState("r1", "b1", 5)
+    new = VoterState("r1", "b2", 6)
     assert merge_rows(old, new) == merge_rows(new, old) == new
 
 

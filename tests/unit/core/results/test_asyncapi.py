@@ -22,7 +22,7 @@ from finality.verify.refold.hashing import canonical
 from support.api.api_case import CONTRACT, DATA, model_events
 from support.asyncapi_document import DOCUMENT, asyncapi_document
 from support.histories.borg_history import HOME
-from support.histories.log_history import attested_log
+from support.histories.log_history import certified_log
 from support.histories.small_partition import Partition
 from support.tree import ROOT
 
@@ -52,7 +52,7 @@ def messages_for(topic: str, headers: dict[str, str], value: bytes) -> list[str]
 
 def written() -> Iterator[Written]:
     """What a projector writes of the shipped model runs, and of a small history in which each kind of entry occurs."""
-    genesis, records = attested_log(model_events(), 1, CONTRACT)
+    genesis, records = certified_log(model_events(), 1, CONTRACT)
     view = LogView(genesis, 0, HOME)
     entries = [entry for record in records for entry in view.read(record)]
     rule = {"on": "VIOLATED", "action": "rerun-step", "backoff": "2ns", "expires": "9ns"}
@@ -64,7 +64,9 @@ def written() -> Iterator[Written]:
     part.event("DONE", "default/s/i/run/3")
     part.event("RUNNING", at=4)
     part.event("RUNNING", at=5)
-    entries += [CertifiedEntry(n, n, 0, canonical(said), b"", b"", 0, 1, 1, ()) for n, said in enumerate(part.said, 1)]
+    entries += [
+        CertifiedEntry(n, n, 0, canonical(said), b"", b"", 0, 1, 1, ()) for n, said in enumerate(part.entries, 1)
+    ]
     raw = Record(
         0, 7, b"k", b"\xff no event", [("fn-kind", EVENT), (SOURCE, b"t 0 0 7.0 ^0"), (f"{FAULT}detail", b"bad")]
     )
@@ -107,7 +109,7 @@ def test_the_records_of_a_retried_run_list_its_attempts() -> None:
     part.tick(100)
     part.event("SUCCEEDED", attempt=3, start=150, at=160)
     kinds = set()
-    for said in (said for said in part.said if "attempt_history" in said):
+    for said in (said for said in part.entries if "attempt_history" in said):
         ((topic, projected),) = project(CertifiedEntry(1, 1, 0, canonical(said), b"", b"", 0, 1, 1, ()))
         out = projected.out(0, b"stream-id", None)
         headers = {name: value.decode() for name, value in out.headers}
@@ -163,7 +165,8 @@ def events() -> list[Any]:
     ids=str,
 )
 def test_an_event_is_taken_where_the_document_says_so(change: dict[str, Any], good: bool) -> None:
-    source, schema = Canonical(SourceSettings()), MADE["components"]["messages"]["event"]["payload"]
+    source = Canonical(SourceSettings())
+    schema = MADE["components"]["messages"]["event"]["payload"]
     for event in events():
         changed = {**event, **change}
         assert valid(schema, changed) is good, changed

@@ -12,7 +12,7 @@ from finality.core.log.read_entries import CertifiedEntry
 from finality.core.results.job_table import LatestEntry, latest_entry_of, read_row, row_of
 from finality.core.results.rows_from_state import entries_of_state
 from finality.site.jobs import details_of
-from support.histories.attempted_runs import drawn_contract, drawn_reports
+from support.histories.attempted_runs import random_contract, random_reports
 from support.histories.long_partition import HOUR, START
 from support.histories.small_partition import JOB, Partition
 
@@ -21,7 +21,7 @@ RowIn11 = msgspec.defstruct("RowIn11", _FIELDS_IN_1_1, array_like=True)
 
 
 def last_entry(part):
-    return [entry for entry in part.said if entry.get("job") == JOB][-1]
+    return [entry for entry in part.entries if entry.get("job") == JOB][-1]
 
 
 def row(part):
@@ -50,8 +50,8 @@ def test_a_row_lists_the_attempts_without_their_texts():
 @pytest.mark.parametrize("seed", range(200))
 def test_the_state_gives_the_attempts_of_the_last_entry(seed):
     rng = Random(seed)
-    part = Partition(drawn_contract(rng), fold=5)
-    for report in drawn_reports(rng):
+    part = Partition(random_contract(rng), fold=5)
+    for report in random_reports(rng):
         part.tick(max(report["at"] - part.time, 1))
         part.event(**report)
         assert_state_matches(part)
@@ -63,7 +63,8 @@ def test_the_state_gives_the_attempts_of_the_last_entry(seed):
 def assert_state_matches(part):
     from_state = dict(entries_of_state(part.fold.state, 0))[JOB]
     from_entry = row(part)
-    assert (from_state.phase, from_state.outcome) == (from_entry.phase, from_entry.outcome)
+    assert from_state.phase == from_entry.phase
+    assert from_state.outcome == from_entry.outcome
     assert from_state.attempt_history == from_entry.attempt_history
     if from_entry.outcome:
         assert details_of(part.fold.state, JOB).get("attempt_history") == last_entry(part).get("attempt_history")

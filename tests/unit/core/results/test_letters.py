@@ -30,7 +30,10 @@ def published(entry: dict[str, object], value: bytes, headers: Headers = HEADERS
 def test_a_letter_says_what_why_and_from_where() -> None:
     letter = letter_of(published(REJECTED, b"raw"))
     assert letter is not None
-    assert (letter.place, letter.code, letter.job, letter.value) == ("2:41", "BAD_ROW", "", b"raw")
+    assert letter.place == "2:41"
+    assert letter.code == "BAD_ROW"
+    assert letter.job == ""
+    assert letter.value == b"raw"
     assert letter.origin == SourceOffset("AAAAAAAAAAAAAAAAAAAAAA", 3, 17)
     assert letter.origin.header == b"AAAAAAAAAAAAAAAAAAAAAA 3 17"
     assert raw_headers(letter.headers) == [("producer", b"p1")]
@@ -45,7 +48,8 @@ def test_a_letter_says_what_why_and_from_where() -> None:
 def test_a_letter_says_what_is_wrong_where_that_is_known() -> None:
     fault = {"detail": "phase is 'x'; write RUNNING", "field": "phase", "found": "'x'", "wanted": "write RUNNING"}
     headers = [*HEADERS, *((FAULT + name, text.encode()) for name, text in fault.items())]
-    letter, other = letter_of(published(REJECTED, b"raw", headers)), letter_of(published(REJECTED, b"raw"))
+    letter = letter_of(published(REJECTED, b"raw", headers))
+    other = letter_of(published(REJECTED, b"raw"))
     assert letter is not None
     assert other is not None
     assert (letter.fault, other.fault) == (fault, dict.fromkeys(fault, ""))
@@ -54,7 +58,8 @@ def test_a_letter_says_what_is_wrong_where_that_is_known() -> None:
 def test_a_letter_names_its_job_where_one_is_known() -> None:
     letter = letter_of(published(BEYOND, b"raw"))
     assert letter is not None
-    assert (letter.code, letter.job) == ("BEYOND_MEMORY", "t/s/i/k/1")
+    assert letter.code == "BEYOND_MEMORY"
+    assert letter.job == "t/s/i/k/1"
     assert "rejected again" in remedy(letter)
     assert ways_out(letter) == []  # no command helps
 

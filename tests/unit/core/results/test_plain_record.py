@@ -22,7 +22,10 @@ def test_the_headers_of_an_outcome_and_of_a_mark() -> None:
     entry = attested({"job": JOB, "kind": "outcome", "outcome": "SATISFIED"})
     ((topic, projected),) = project(entry)
     out = projected.out(3, STREAM, None)
-    assert (topic, out.place, out.key, out.value) == ("outcomes", 41, JOB.encode(), entry.entry)
+    assert topic == "outcomes"
+    assert out.place == 41
+    assert out.key == JOB.encode()
+    assert out.value == entry.entry
     assert out.headers == [
         ("ce_specversion", b"1.0"),
         ("ce_id", b"0001020304050607-3-41"),
@@ -48,7 +51,9 @@ def test_a_dead_letter_has_the_bytes_and_says_where_they_were() -> None:
     ((topic, projected),) = project(entry)
     raw = Record(3, 8, b"k", b"raw", [("fn-kind", b"rejected"), (SOURCE, b"t 0 0 7.0 ^0"), ("fn-raw-a", None)])
     out = projected.out(3, STREAM, raw)
-    assert (topic, out.key, out.value) == ("dead-letters", b"k", b"raw")
+    assert topic == "dead-letters"
+    assert out.key == b"k"
+    assert out.value == b"raw"
     assert ("content-type", b"application/octet-stream") in out.headers
     assert out.headers[-3:] == [("fn-entry", entry.entry), (SOURCE, b"t 0 0 7.0 ^0"), ("fn-raw-a", None)]
 
@@ -72,4 +77,7 @@ def test_texts_of_users_say_nothing_about_an_entry(text: str) -> None:
         "word": text,
     }
     ((topic, projected),) = project(attested(said))
-    assert (topic, projected.job, projected.kind, projected.result) == ("outcomes", JOB, "amendment", "VIOLATED")
+    assert topic == "outcomes"
+    assert projected.job == JOB
+    assert projected.kind == "amendment"
+    assert projected.result == "VIOLATED"

@@ -10,7 +10,8 @@ import yaml
 from support.across_runs.dependent_runs import MINUTE, SECOND, SPECS, contract, document, dry_run, key, run
 from support.command import finality
 
-HOUR, DAY = 60 * MINUTE, 1440 * MINUTE
+HOUR = 60 * MINUTE
+DAY = 1440 * MINUTE
 MIDNIGHT = 20_577 * DAY  # Monday, 2026-05-04
 END = run("other", 0, MIDNIGHT + 40 * DAY, None)
 
@@ -175,10 +176,12 @@ def test_a_job_is_open_if_the_recording_ends_before_its_follow_up_is_due(tmp_pat
 )
 def test_a_mistake_is_reported_with_the_right_spelling(tmp_path, spec, code, advice):
     answer = command(tmp_path, "check", [document("load", spec)])
-    assert (answer.code, advice in answer.out + answer.err) == (code, True), answer
+    assert answer.code == code, answer
+    assert advice in answer.out + answer.err, answer
 
 
 def test_a_percentage_of_a_share_stays_valid(tmp_path):
     metrics = {"error_rate": "<= 10%", "accuracy": ">= 92%", "failedRowsPct": "< 1%"}
     answer = command(tmp_path, "check", [document("load", {"targetState": {"metrics": metrics}})])
-    assert (answer.code, "warning" in answer.out + answer.err) == (0, False)
+    assert answer.code == 0
+    assert "warning" not in answer.out + answer.err

@@ -49,7 +49,7 @@ def test_a_follow_up_is_missing_only_once_log_time_has_passed_its_window(site):
     ended = site.time
     site.run_until(ended + 5 * MINUTE, 10 * SECOND)
     site.validate(50)
-    assert (outcomes(site, key("edge")), site.said[key("edge")]["class"]) == ([], "pending")
+    assert (outcomes(site, key("edge")), site.latest_entries[key("edge")]["class"]) == ([], "pending")
     site.run_until(ended + 5 * MINUTE + 10 * SECOND, SECOND)
     assert outcomes(site, key("edge")) == [("outcome", "VIOLATED")]
     site.event(run("cloud", 0, ended + MINUTE, None, labels={"request": "r"})[0])
@@ -90,4 +90,5 @@ def test_an_upstream_run_that_has_left_the_index_changes_no_outcome(site):
     site.prune(key("import"))
     site.start_validator()
     site.run_until(site.time + MINUTE, 10 * SECOND)
-    assert (site.jobs.job(key("import")), outcomes(site, key("report"))) == (None, [("outcome", "SATISFIED")])
+    assert site.jobs.job(key("import")) is None
+    assert outcomes(site, key("report")) == [("outcome", "SATISFIED")]

@@ -17,7 +17,8 @@ NOTHING = SimpleNamespace(runs=lambda *_: [], member_runs=lambda *_: [])
     [("after", 95, "UNKNOWN"), ("after", 105, "UNMET"), ("followedBy", 105, "UNKNOWN"), ("followedBy", 95, "UNMET")],
 )
 def test_only_a_gap_in_the_period_of_the_other_run_counts(term, minute, verdict):
-    rules, at = contract("c", {term: [{"series": "other", "within": "10m"}]}), str(100 * MINUTE)
+    rules = contract("c", {term: [{"series": "other", "within": "10m"}]})
+    at = str(100 * MINUTE)
     run = Run(job="acme/s/i/run/1", phase="SUCCEEDED", start=at, end=at, basis="b")
     record = decide(run, rules, NOTHING, LATEST, None, lambda since, until: since <= minute * MINUTE <= until).record
     assert record.items[f"{term}.other"].verdict == verdict
@@ -26,7 +27,8 @@ def test_only_a_gap_in_the_period_of_the_other_run_counts(term, minute, verdict)
 
 
 def test_an_upstream_run_that_has_ended_without_times_is_awaited():
-    rules, at = contract("c", {"after": [{"series": "other", "within": "10m"}]}), str(100 * MINUTE)
+    rules = contract("c", {"after": [{"series": "other", "within": "10m"}]})
+    at = str(100 * MINUTE)
     run = Run(job="acme/s/i/run/1", phase="SUCCEEDED", start=at, end=at, time=str(MINUTE), basis="b")
     settling = [Run(job="acme/s/i/run/2", phase="SUCCEEDED", time=str(MINUTE))]
     history = SimpleNamespace(runs=lambda *_: settling, member_runs=lambda *_: settling)

@@ -37,7 +37,7 @@ class SiteWithGap(IndexedSite):
 
     def outcome_after(self, duration):
         self.run_until(self.time + duration, duration // 4)
-        return self.said[key("report")]["outcome"]
+        return self.latest_entries[key("report")]["outcome"]
 
 
 class Reader:
@@ -77,10 +77,13 @@ def test_a_report_from_after_the_start_decides_the_dependant_for_good(site, is_v
     assert site.read is None
     entries = len(site.entries)
     site.start_validator()
-    assert (site.outcome_after(MINUTE), len(site.entries)) == ("VIOLATED", entries)
+    assert site.outcome_after(MINUTE) == "VIOLATED"
+    assert len(site.entries) == entries
 
 
 def test_a_report_from_before_the_start_decides_nothing_and_the_watch_ends_after_a_day(site):
     site.event(RUNNING | {"at": str(GAP[1] + SECOND)})
-    assert (site.outcome_after(MINUTE), site.read is None) == ("UNPROVEN", False)
-    assert (site.outcome_after(25 * 60 * MINUTE), site.read) == ("UNPROVEN", None)
+    assert site.outcome_after(MINUTE) == "UNPROVEN"
+    assert site.read is not None
+    assert site.outcome_after(25 * 60 * MINUTE) == "UNPROVEN"
+    assert site.read is None

@@ -29,7 +29,8 @@ def test_after_prefers_the_own_instance(watched, tmp_path, instance, outcome):
 
 
 def test_after_follows_an_upstream_series_that_has_moved(watched):
-    site, outcomes = watched(report=AFTER), []
+    site = watched(report=AFTER)
+    outcomes = []
     site.run("load", "FAILED")
     for _ in range(7):
         site.wait(DAY)
@@ -61,4 +62,4 @@ def test_a_follow_up_in_staging_does_not_count_for_production(watched):
     job = site.run("load").job
     site.run("check", instance="staging")
     site.wait(6 * MINUTE)
-    assert site.said[job]["outcome"] == "VIOLATED"
+    assert site.latest_entries[job]["outcome"] == "VIOLATED"

@@ -45,4 +45,5 @@ def test_an_upstream_run_without_an_ending_decides_nothing_until_the_gaps_are_kn
     term = After(series="up", within="1h")
     assert after_finding(run, term, "UTC", OneRun(upstream), 900 * SECOND) == run.time_ns
     found = after_finding(run, term, "UTC", OneRun(upstream), run.time_ns, lambda since, until: GAP)
-    assert (found.actual, found.verdict) == (MAY_BE_LOST, "UNKNOWN")
+    assert found.actual == MAY_BE_LOST
+    assert found.verdict == "UNKNOWN"

@@ -16,7 +16,7 @@ from finality.options import KubernetesOptions
 from finality.settings import ActionOptions, Context
 from support.api.order_case import action_of
 from support.command import finality
-from support.web.order_target import OrderTarget
+from support.web.order_target import ActionTarget
 
 HEAD = "apiVersion: finality.dev/v1alpha1\nkind: Action\nmetadata: {name: a}\nspec:\n  "
 COPY = "kubernetes: {url: 'URL', copy: true}"
@@ -25,13 +25,14 @@ SCOPED = COPY + "\n  scope: {labels.namespace: [blue, 'acme-*'], name: ['mig*']}
 
 @pytest.fixture(scope="module")
 def target():
-    with closing(OrderTarget(lambda seen: (200, {"metadata": {}, "spec": {}}))) as made:
+    with closing(ActionTarget(lambda seen: (200, {"metadata": {}, "spec": {}}))) as made:
         yield made
 
 
 def run(target, spec, namespace="acme", name="migrate", **kubernetes):
     target.seen.clear()
-    action, labels = action_of(spec.replace("URL", target.url)), {"namespace": namespace}
+    action = action_of(spec.replace("URL", target.url))
+    labels = {"namespace": namespace}
     order = Order("rerun", 1, ("c", "v"), "1", "ab" * 16, "acme/s/i/job/1", "1", name=name, labels=labels)
     owners = namespace_owners(Context(sites={}, kubernetes=KubernetesOptions(**kubernetes)), ["acme", "blue"])
     options = ActionOptions(targets=(target.url,), commands=("echo",))
@@ -83,7 +84,8 @@ def test_a_scope_decides_on_each_value(target):
 )
 def test_a_value_cannot_become_an_option(target, spec, name, is_run):
     result = run(target, spec, name=name)
-    assert (result.ok, "would become the option" in result.answer) == (is_run, not is_run)
+    assert result.ok == is_run
+    assert ("would become the option" in result.answer) == (not is_run)
 
 
 @pytest.mark.parametrize(
@@ -91,13 +93,15 @@ def test_a_value_cannot_become_an_option(target, spec, name, is_run):
 )
 def test_an_incomplete_or_misspelt_scope_is_rejected(scope, fault):
     action, faults = read_action(f"{HEAD}kubernetes: {{copy: true}}\n  scope: {scope}", "a.yaml")
-    assert (action, fault in faults[0].render()) == (None, True)
+    assert action is None
+    assert fault in faults[0].render()
 
 
 def test_only_an_action_with_unchecked_values_gets_a_warning(tmp_path):
     (tmp_path / "a.yaml").write_text(HEAD + "kubernetes: {copy: true}")
     done = finality("actions", "check", "a.yaml", folder=tmp_path)
-    assert (done.code, "has no scope" in done.err) == (0, True)
+    assert done.code == 0
+    assert "has no scope" in done.err
     assert not scope_warning(action_of("command: {run: [echo, '${order}']}"))
     assert not scope_warning(action_of("command: {run: [echo, '${id}']}\n  scope: {id: ['*']}"))
 

@@ -3,17 +3,17 @@
 from contextlib import closing
 
 from finality.features.actions.request_history import orders_in
-from support.api.order_case import OrderCase, action_of, order_of
+from support.api.order_case import ExecutorCase, action_of, enqueue_request
 
 JOB = "acme/canonical/prod/run/1"
 
 
 def test_an_action_that_starts_no_rerun_ends_the_wait_and_is_not_repeated(tmp_path):
     ticket = action_of(f"{{rerun: false, command: {{run: [sh, -c, 'echo >> {tmp_path}/tickets']}}}}")
-    with closing(OrderCase(ticket, commands=("sh",))) as case:
+    with closing(ExecutorCase(ticket, commands=("sh",))) as case:
         executor = case.begin()
         for number in (1, 2):
-            ident = order_of(case, number, job=JOB, attempt=number)
+            ident = enqueue_request(case, number, job=JOB, attempt=number)
             case.run(executor, len(case.told) + 1)
             assert case.told[-2:] == [(ident, True), (ident, False)]
             assert orders_in(case.notes.notes, case.now)[ident].state == "done"

@@ -13,7 +13,7 @@ import pytest
 
 from finality.features.actions.http_client import Away
 from finality.features.actions.targets import Result
-from support.web.order_target import OrderTarget, Seen
+from support.web.order_target import ActionTarget, ReceivedRequest
 from unit.features.actions.test_done_means_done import AFTER, BEFORE, ID, run
 
 FIRST = datetime(2026, 3, 1, 3, tzinfo=UTC)
@@ -32,8 +32,9 @@ class Airflow:
     """The DAG `nightly` with 150 failed runs. changes: the requests that changed something."""
 
     def __init__(self) -> None:
-        self.server = OrderTarget(self.answer)
-        self.is_paused, self.tasks = False, [{"start_date": BEFORE}]
+        self.server = ActionTarget(self.answer)
+        self.is_paused = False
+        self.tasks = [{"start_date": BEFORE}]
         self.changes: list[tuple[str, Any]] = []
         dates = [(FIRST + timedelta(day)).isoformat() for day in range(150)]
         self.runs = [
@@ -41,7 +42,7 @@ class Airflow:
             for day, date in enumerate(dates)
         ]
 
-    def answer(self, seen: Seen) -> tuple[int, Any]:
+    def answer(self, seen: ReceivedRequest) -> tuple[int, Any]:
         url = urlsplit(seen.path)
         if url.path == "/auth/token":
             return (201, {"access_token": "jwt"}) if seen.body == {"username": "a", "password": "pw"} else (401, {})
@@ -143,12 +144,14 @@ def test_a_run_without_failed_tasks_is_a_failure_except_after_a_crash(airflow: A
 @pytest.mark.parametrize("what", [CLEAR, TRIGGER])
 def test_a_paused_dag_is_a_failure(airflow: Airflow, what: str) -> None:
     airflow.is_paused = True
-    assert ("paused" in airflow.do(what, key(149)).answer, airflow.changes) == (True, [])
+    assert "paused" in airflow.do(what, key(149)).answer
+    assert airflow.changes == []
 
 
 def test_a_dry_run_counts_the_tasks(airflow: Airflow) -> None:
     result = airflow.do(CLEAR, key(149), is_rehearsal=True)
-    assert (result.answer, airflow.changes) == ("dry run: 1 tasks of r149 go again", [])
+    assert result.answer == "dry run: 1 tasks of r149 go again"
+    assert airflow.changes == []
 
 
 def test_one_request_triggers_one_run(airflow: Airflow) -> None:

@@ -26,10 +26,10 @@ from finality.features.actions.manual_rerun import check_answers, rerun_command
 from finality.features.actions.request_history import APPROVALS, Approval, Done, decide, orders_in
 from finality.features.contracts import admission
 from finality.site.audit.stored_changes import noted_changes
-from support.api.order_case import OrderCase, action_of, order_of
+from support.api.order_case import ExecutorCase, action_of, enqueue_request
 from support.command import faults_of
 from support.contract_documents import contract
-from support.web.order_target import OrderTarget
+from support.web.order_target import ActionTarget
 
 MINUTE = 60 * 10**9
 JOB = "acme/canonical/prod/nightly/1"
@@ -39,11 +39,11 @@ KNOWN = KnownActions({"acme": {"rerun": KnownAction(1_800)}, "default": {"a": Kn
 class Desk:
     """An executor with one request that waits for approval."""
 
-    def __init__(self, target: OrderTarget, more: str = "") -> None:
+    def __init__(self, target: ActionTarget, more: str = "") -> None:
         self.target = target
         spec = f'http: {{url: "{target.url}/run"}}\n  approval: {{expires: 30m{more}}}'
-        self.case = OrderCase(action_of(spec), targets=(target.url,))
-        self.ident = order_of(self.case, 1, requested_by="bob")
+        self.case = ExecutorCase(action_of(spec), targets=(target.url,))
+        self.ident = enqueue_request(self.case, 1, requested_by="bob")
         self.restart()
 
     def restart(self) -> Executor:
@@ -62,7 +62,7 @@ class Desk:
 
 @pytest.fixture
 def desk() -> Iterator[Desk]:
-    with closing(OrderTarget()) as target:
+    with closing(ActionTarget()) as target:
         made = Desk(target)
         yield made
         made.case.close()
@@ -71,15 +71,20 @@ def desk() -> Iterator[Desk]:
 @pytest.mark.parametrize("is_approved", [True, False])
 def test_a_decision_survives_restarts_and_is_recorded(desk: Desk, is_approved: bool) -> None:
     desk.restart()
-    assert (desk.done.state, desk.target.seen, desk.case.topic.committed) == ("awaiting approval", [], 0)
+    assert desk.done.state == "awaiting approval"
+    assert desk.target.seen == []
+    assert desk.case.topic.committed == 0
     desk.say(decide(desk.done, is_approved, "ann", "checked", desk.case.now // 10**6))
     with pytest.raises(UsageError, match="ann has already"):
         decide(desk.done, not is_approved, "eve", "", desk.case.now // 10**6)
     desk.case.run(desk.restart(), 1)
-    assert (desk.case.told, len(desk.target.seen)) == ([(desk.ident, is_approved)], is_approved)
+    assert desk.case.told == [(desk.ident, is_approved)]
+    assert len(desk.target.seen) == is_approved
     approval = desk.done.approval
     assert approval is not None
-    assert (approval.by, approval.comment, desk.done.requested_by) == ("ann", "checked", "bob")
+    assert approval.by == "ann"
+    assert approval.comment == "checked"
+    assert desk.done.requested_by == "bob"
 
 
 def test_an_approval_that_comes_too_late_runs_nothing(desk: Desk) -> None:
@@ -89,7 +94,8 @@ def test_an_approval_that_comes_too_late_runs_nothing(desk: Desk) -> None:
         decide(desk.done, True, "ann", "", now)
     desk.say(Approval(now + 1, "approved", "ann", now))
     desk.case.run(desk.executor, 1)
-    assert (desk.done.answer, desk.target.seen) == ("it was not approved in time", [])
+    assert desk.done.answer == "it was not approved in time"
+    assert desk.target.seen == []
 
 
 def test_the_command_line_lists_and_approves(desk: Desk, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -107,7 +113,8 @@ def test_the_command_line_lists_and_approves(desk: Desk, monkeypatch: pytest.Mon
     assert desk.ident not in ask("list", "--waiting").output
     desk.case.run(desk.executor, 1)
     listed = json.loads(ask("list", "--json").stdout)
-    assert (listed["orders"][0]["approval"]["by"], faults_of("actions-list", listed)) == ("ann", [])
+    assert listed["orders"][0]["approval"]["by"] == "ann"
+    assert faults_of("actions-list", listed) == []
 
 
 def test_the_executor_publishes_its_actions(desk: Desk) -> None:
@@ -134,7 +141,8 @@ def test_applying_a_contract_warns_of_an_action_that_cannot_run(
 
 def test_an_operator_s_rerun_names_an_action_of_the_tenant() -> None:
     command = rerun_command(JOB, "", "ann", KNOWN)
-    assert (command.name, command.upto) == ("rerun\nann", 2_700)
+    assert command.name == "rerun\nann"
+    assert command.upto == 2_700
     for job, action, known, reason in (
         (JOB, "a", KNOWN, "has no action 'a'"),
         ("default/s/i/run/1", "", KNOWN, "choose one of a, b"),
@@ -158,7 +166,7 @@ def test_a_rerun_counts_as_requested_only_if_a_partition_confirms_it() -> None:
 
 @pytest.mark.parametrize("is_older_api", [False, True])
 def test_a_second_person_must_approve_and_is_audited(is_older_api, monkeypatch):
-    with closing(OrderTarget()) as target, closing((desk := Desk(target, ", secondPerson: true")).case) as case:
+    with closing(ActionTarget()) as target, closing((desk := Desk(target, ", secondPerson: true")).case) as case:
         notes = case.notes.notes
         monkeypatch.setattr("time.time_ns", lambda: case.now)
 

@@ -20,14 +20,15 @@ from finality.features.actions.request_history import orders_in
 from finality.features.actions.targets import ExecutionContext, Result, carry_out
 from finality.outbound.proxy_and_tls import Route
 from finality.settings import ActionOptions
-from support.api.order_case import Killed, OrderCase, action_of, order_of
+from support.api.order_case import ExecutorCase, Killed, action_of, enqueue_request
 from support.waiting import until
-from support.web.order_target import OrderTarget
+from support.web.order_target import ActionTarget
 from unit.features.actions.test_targets import program
 
 ID = "ab" * 16
 UID = "7f3c0000-0000-4000-8000-000000000001"
-BEFORE, AFTER = "2026-05-04T02:00:00Z", "2026-05-04T04:00:00Z"
+BEFORE = "2026-05-04T02:00:00Z"
+AFTER = "2026-05-04T04:00:00Z"
 DESCRIBED = {"name": "load", "labels": {"namespace": "batch"}}
 GENERATED = {"controller-uid": UID, "batch.kubernetes.io/controller-uid": UID, "job-name": "load", "team": "data"}
 LIVE_JOB = {
@@ -51,44 +52,45 @@ def run(spec: str, *allowed: str, is_again: bool = False, is_rehearsal: bool = F
 
 
 @pytest.fixture
-def target(monkeypatch: pytest.MonkeyPatch) -> Iterator[OrderTarget]:
+def target(monkeypatch: pytest.MonkeyPatch) -> Iterator[ActionTarget]:
     monkeypatch.setenv("TOKEN", "Bearer t")
-    with closing(OrderTarget()) as made:
+    with closing(ActionTarget()) as made:
         yield made
 
 
-def ask(target: OrderTarget, kind: str, fields: str = "", **more: Any) -> Result:
+def ask(target: ActionTarget, kind: str, fields: str = "", **more: Any) -> Result:
     usual = {"argo": "namespace: ns, retry: w", "github": "repository: a/b, rerun: '42'", "http": "method: POST"}
     fields = fields or usual.get(kind, "namespace: ns, job: {spec: {}}")
     return run(f'{kind}: {{url: "{target.url}", token: {{env: TOKEN}}, {fields}}}', target.url, **more)
 
 
-def methods(target: OrderTarget) -> list[str]:
+def methods(target: ActionTarget) -> list[str]:
     return [seen.method for seen in target.seen]
 
 
 @pytest.mark.parametrize("kind", ["argo", "github", "kubernetes"])
 @pytest.mark.parametrize("body", ["<html>", {}, [], {"status": "x" * 1_100_000}], ids=["text", "empty", "list", "cut"])
-def test_a_response_that_is_not_understood_is_a_failure(target: OrderTarget, kind: str, body: Any) -> None:
+def test_a_response_that_is_not_understood_is_a_failure(target: ActionTarget, kind: str, body: Any) -> None:
     target.answer = lambda seen: (200, body)
     assert not ask(target, kind).ok
 
 
-def test_a_token_may_contain_its_scheme(target: OrderTarget) -> None:
+def test_a_token_may_contain_its_scheme(target: ActionTarget) -> None:
     ask(target, "http")
     assert target.seen[0].headers["authorization"] == "Bearer t"
 
 
-def test_see_other_is_the_success_of_a_post(target: OrderTarget) -> None:
+def test_see_other_is_the_success_of_a_post(target: ActionTarget) -> None:
     target.answer = lambda seen: (303, {})
     assert [ask(target, kind).ok for kind in ("http", "kubernetes")] == [True, False]
 
 
-def test_argo_retries_the_job_s_own_workflow_without_reading_its_nodes(target: OrderTarget) -> None:
+def test_argo_retries_the_job_s_own_workflow_without_reading_its_nodes(target: ActionTarget) -> None:
     target.answer = lambda seen: (200, {"status": {"phase": "Failed", "startedAt": BEFORE}})
     assert run(f'argo: {{url: "{target.url}"}}', target.url, is_again=True, **DESCRIBED).ok
     asked, retried = [seen.path.removeprefix("/api/v1/workflows/") for seen in target.seen]
-    assert (asked.partition(",")[0], retried) == ("batch/load?fields=status.phase", "batch/load/retry")
+    assert asked.partition(",")[0] == "batch/load?fields=status.phase"
+    assert retried == "batch/load/retry"
 
 
 @pytest.mark.parametrize(
@@ -98,13 +100,13 @@ def test_argo_retries_the_job_s_own_workflow_without_reading_its_nodes(target: O
         ("github", {"status": "completed", "run_attempt": 2, "run_started_at": AFTER}),
     ],
 )
-def test_a_finished_rerun_is_not_repeated_after_a_crash(target: OrderTarget, kind: str, found: Any) -> None:
+def test_a_finished_rerun_is_not_repeated_after_a_crash(target: ActionTarget, kind: str, found: Any) -> None:
     target.answer = lambda seen: (200, found)
     assert (ask(target, kind, is_again=True).ok, methods(target)) == (True, ["GET"])
 
 
 @pytest.mark.parametrize("status", [403, 429])
-def test_rate_limits_are_awaited(target: OrderTarget, status: int) -> None:
+def test_rate_limits_are_awaited(target: ActionTarget, status: int) -> None:
     spent = {"x-ratelimit-remaining": "0", "x-ratelimit-reset": str(int(time.time()) + 900)}
     for headers, text, least_s in (({"retry-after": "7"}, "", 7), (spent, "", 800), ({}, "secondary rate limit", 60)):
         target.answer = lambda seen, headers=headers, text=text: (status, {"message": text}, headers)
@@ -114,14 +116,14 @@ def test_rate_limits_are_awaited(target: OrderTarget, status: int) -> None:
 
 
 @pytest.mark.parametrize("is_same_api", [True, False])
-def test_a_renamed_repository_is_followed_within_its_api(target: OrderTarget, is_same_api: bool) -> None:
+def test_a_renamed_repository_is_followed_within_its_api(target: ActionTarget, is_same_api: bool) -> None:
     moved = {"Location": f"{target.url if is_same_api else 'https://example.invalid'}/repositories/9/actions/runs/42"}
     target.answer = lambda seen: (301, {}, moved) if "/repos/" in seen.path else (200, {"status": "completed"})
     assert ask(target, "github").ok == is_same_api
     assert (target.seen[-1].path == "/repositories/9/actions/runs/42/rerun-failed-jobs") == is_same_api
 
 
-def test_a_quota_conflict_is_retried(target: OrderTarget) -> None:
+def test_a_quota_conflict_is_retried(target: ActionTarget) -> None:
     target.answer = lambda seen: (409, {"reason": "Conflict"})
     with pytest.raises(Away):
         ask(target, "kubernetes")
@@ -130,10 +132,11 @@ def test_a_quota_conflict_is_retried(target: OrderTarget) -> None:
 @pytest.mark.parametrize(
     "fields", ["copy: true", f"namespace: batch, job: {json.dumps(LIVE_JOB)}"], ids=["copy", "job"]
 )
-def test_a_live_job_is_cleaned_and_outlives_its_request(target: OrderTarget, fields: str) -> None:
+def test_a_live_job_is_cleaned_and_outlives_its_request(target: ActionTarget, fields: str) -> None:
     target.answer = lambda seen: (200, LIVE_JOB)
     assert ask(target, "kubernetes", fields, **DESCRIBED).ok
-    labels, sent = {"team": "data", "finality.dev/order": ID}, target.seen[-1]
+    labels = {"team": "data", "finality.dev/order": ID}
+    sent = target.seen[-1]
     assert sent.path == "/apis/batch/v1/namespaces/batch/jobs?fieldValidation=Strict"
     assert sent.body["spec"] == {"template": {"metadata": {"labels": labels}}, "ttlSecondsAfterFinished": 300}
     assert {name: value for name, value in sent.body["metadata"].items() if value} == {
@@ -142,12 +145,12 @@ def test_a_live_job_is_cleaned_and_outlives_its_request(target: OrderTarget, fie
     }
 
 
-def test_another_job_of_the_same_name_is_not_copied(target: OrderTarget) -> None:
+def test_another_job_of_the_same_name_is_not_copied(target: ActionTarget) -> None:
     target.answer = lambda seen: (200, {**LIVE_JOB, "metadata": {"uid": "another"}})
     assert (ask(target, "kubernetes", "copy: true", **DESCRIBED).ok, methods(target)) == (False, ["GET"])
 
 
-def test_a_rehearsal_asks_kubernetes_for_a_dry_run(target: OrderTarget) -> None:
+def test_a_rehearsal_asks_kubernetes_for_a_dry_run(target: ActionTarget) -> None:
     target.answer = lambda seen: (422, {})
     assert not ask(target, "kubernetes", is_rehearsal=True).ok
     assert [seen.path.endswith("&dryRun=All") for seen in target.seen] == [True]
@@ -198,7 +201,8 @@ def test_dbt_retries_only_the_failure_of_its_job(tmp_path: Path, status: str, id
     (tmp_path / "target" / "run_results.json").write_text(json.dumps(results))
     script = program(tmp_path, "dbt", "")
     result = run(f'dbt: {{program: "{script}", project: "{tmp_path}"}}', script, job=f"a/dbt/c/invocation/{UID}")
-    assert (result.ok, (tmp_path / "ran").exists()) == (ok, ok)
+    assert result.ok == ok
+    assert (tmp_path / "ran").exists() == ok
 
 
 def test_a_submitted_script_is_found_in_a_long_queue(tmp_path: Path) -> None:
@@ -209,9 +213,9 @@ def test_a_submitted_script_is_found_in_a_long_queue(tmp_path: Path) -> None:
 
 def test_a_script_that_slurm_may_have_forgotten_is_in_doubt(tmp_path: Path) -> None:
     programs = (program(tmp_path, "squeue", ""), program(tmp_path, "sbatch", ""))
-    with closing(OrderCase(action_of(f'slurm: {{programs: "{tmp_path}", submit: [x]}}'), commands=programs)) as case:
-        ident = order_of(case, 1)
-        case.dies_at = "order.answered"
+    with closing(ExecutorCase(action_of(f'slurm: {{programs: "{tmp_path}", submit: [x]}}'), commands=programs)) as case:
+        ident = enqueue_request(case, 1)
+        case.crash_at_step = "order.answered"
         with pytest.raises(Killed):
             case.run(case.begin(), 1)
         until(lambda: case.topic.committed == 1, "the request", case.begin().step)
@@ -229,8 +233,9 @@ def test_an_absent_controller_is_retried_with_the_action_s_variables(
         tmp_path, "sbatch", f'test $(wc -l < "{tmp_path}/ran") = 1 && {{ {absent}; }}; echo $SLURM_CONF $A'
     )
     spec = f'slurm: {{programs: "{tmp_path}", submit: [x], env: {{A: {{env: TOKEN}}}}}}'
-    with closing(OrderCase(action_of(spec), commands=(script,))) as case:
-        ident, executor = order_of(case, 1), case.begin()
+    with closing(ExecutorCase(action_of(spec), commands=(script,))) as case:
+        ident = enqueue_request(case, 1)
+        executor = case.begin()
 
         def step() -> None:
             case.now += 10**8

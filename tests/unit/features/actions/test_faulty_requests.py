@@ -3,13 +3,16 @@
 from finality.features.actions.request_store import Memory
 from finality.features.actions.targets import Result
 from support.api import order_case
-from support.api.order_case import OrderCase, action_of, order_of
+from support.api.order_case import ExecutorCase, action_of, enqueue_request
 from support.waiting import until
 
 
 def test_other_requests_run_and_a_request_that_may_have_acted_is_not_repeated(monkeypatch, failures):
-    case, started = OrderCase(action_of("{command: {run: [backup]}}")), []
-    unreadable, crashing, healthy = order_of(case, 1, time="never"), order_of(case, 2), order_of(case, 3)
+    case = ExecutorCase(action_of("{command: {run: [backup]}}"))
+    started = []
+    unreadable = enqueue_request(case, 1, time="never")
+    crashing = enqueue_request(case, 2)
+    healthy = enqueue_request(case, 3)
 
     def carry_out(action, means):
         started.append(means.order.id)

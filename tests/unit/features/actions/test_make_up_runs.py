@@ -9,7 +9,7 @@ from finality.features.actions.request_history import orders_in
 from finality.features.actions.still_needed_check import NeedCheck, Question
 from finality.features.actions.withdrawal_reasons import reason_to_withdraw
 from finality.index.read_index import IndexReader
-from support.api.order_case import OrderCase, action_of, order_of
+from support.api.order_case import ExecutorCase, action_of, enqueue_request
 from support.api.written_runs import HOUR, T0, index_runs, run_entry
 
 WAITING = "the latest run of its series has not ended"
@@ -54,8 +54,8 @@ def test_a_make_up_run_waits_for_open_runs_and_earlier_make_up_runs(tmp_path, ot
 
 
 def test_a_waiting_request_runs_when_it_may_and_says_why_it_expired():
-    with closing(OrderCase(action_of("command: {run: ['true']}"), commands=("true",))) as case:
-        first, second = (order_of(case, number) for number in (1, 2))
+    with closing(ExecutorCase(action_of("command: {run: ['true']}"), commands=("true",))) as case:
+        first, second = (enqueue_request(case, number) for number in (1, 2))
         answers = dict.fromkeys((first, second), WAITING)
         executor = case.begin(need=NeedCheck(lambda asked: answers[asked.order.id], case))
         for _ in range(3):
@@ -67,4 +67,6 @@ def test_a_waiting_request_runs_when_it_may_and_says_why_it_expired():
         case.now += HOUR
         executor.step()
         expired = orders_in(case.notes.notes, case.now)[second]
-        assert (case.told, expired.state, WAITING in expired.answer) == ([(first, True)], "expired", True)
+        assert case.told == [(first, True)]
+        assert expired.state == "expired"
+        assert WAITING in expired.answer

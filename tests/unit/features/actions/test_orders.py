@@ -14,39 +14,39 @@ from finality.core.job_key import job_key
 from finality.core.notes import note_key
 from finality.features.actions.request_history import Done, State, orders_in
 from finality.features.actions.request_store import PAUSE, Memory
-from support.api.order_case import Killed, OrderCase, action_of, order_of
-from support.waiting import PATIENCE_S, until
-from support.web.order_target import OrderTarget
+from support.api.order_case import ExecutorCase, Killed, action_of, enqueue_request
+from support.waiting import TIMEOUT_S, until
+from support.web.order_target import ActionTarget
 
 SECOND = 10**9
 
 
 @pytest.fixture
-def target() -> Iterator[OrderTarget]:
-    made = OrderTarget()
+def target() -> Iterator[ActionTarget]:
+    made = ActionTarget()
     yield made
     made.close()
 
 
-def http_case(target: OrderTarget, idempotent: bool = True, **options: object) -> OrderCase:
+def http_case(target: ActionTarget, idempotent: bool = True, **options: object) -> ExecutorCase:
     """Orders that go to a target by HTTP."""
     spec = (
         f'http: {{url: "{target.url}/run/${{id}}", idempotent: {str(idempotent).lower()}, json: {{job: "${{job}}"}}}}'
     )
-    return OrderCase(action_of(spec), targets=(target.url,), **options)
+    return ExecutorCase(action_of(spec), targets=(target.url,), **options)
 
 
-def states_of(case: OrderCase) -> list[State]:
+def states_of(case: ExecutorCase) -> list[State]:
     """Of all orders that are remembered."""
     return sorted(done.state for done in orders_in(case.notes.notes, case.now).values())
 
 
 @pytest.mark.parametrize("step", ["order.begun", "order.answered", "order.told"])
 @pytest.mark.parametrize("idempotent", [True, False])
-def test_an_executor_that_dies_repeats_no_order(target: OrderTarget, step: str, idempotent: bool) -> None:
+def test_an_executor_that_dies_repeats_no_order(target: ActionTarget, step: str, idempotent: bool) -> None:
     case = http_case(target, idempotent)
-    orders = [order_of(case, number) for number in (1, 2, 3)]
-    case.dies_at = step
+    orders = [enqueue_request(case, number) for number in (1, 2, 3)]
+    case.crash_at_step = step
     with pytest.raises(Killed):
         case.run(case.begin(), 3)
     until(lambda: case.topic.committed == 3, "the last order", case.begin().step)
@@ -65,26 +65,26 @@ def test_an_executor_that_dies_repeats_no_order(target: OrderTarget, step: str, 
     case.close()
 
 
-def test_two_executors_and_two_sites_do_each_order_once(target: OrderTarget) -> None:
+def test_two_executors_and_two_sites_do_each_order_once(target: ActionTarget) -> None:
     case = http_case(target)
-    orders = [order_of(case, number) for number in range(20)]
+    orders = [enqueue_request(case, number) for number in range(20)]
     both = [case.begin(), case.begin()]
     while len({ident for ident, _ in case.told}) < 20:
         for executor in both:
             executor.step()
     assert set(target.effects) == set(orders)
     case.leads = False
-    late = order_of(case, 99)
+    late = enqueue_request(case, 99)
     for executor in both:
         executor.step()
     assert late not in target.effects, "the other site leads now"
     case.close()
 
 
-def test_a_target_that_is_away_is_asked_again_until_nobody_waits(target: OrderTarget) -> None:
+def test_a_target_that_is_away_is_asked_again_until_nobody_waits(target: ActionTarget) -> None:
     case = http_case(target)
-    first = order_of(case, 1)
-    order_of(case, 2, expires_after=str(600 * SECOND))
+    first = enqueue_request(case, 1)
+    enqueue_request(case, 2, expires_after=str(600 * SECOND))
     target.answer = lambda seen: (503, {"error": "down"})
     executor = case.begin()
     ends = case.now + 601 * SECOND
@@ -93,7 +93,7 @@ def test_a_target_that_is_away_is_asked_again_until_nobody_waits(target: OrderTa
         executor.step()
         for task in executor._tasks.values():
             if task.running is not None:
-                task.running.exception(PATIENCE_S)  # waits until the attempt is over
+                task.running.exception(TIMEOUT_S)  # waits until the attempt is over
         executor.step()
         assert len(target.seen) - asked <= 2
         case.now += SECOND
@@ -109,9 +109,9 @@ def test_a_target_that_is_away_is_asked_again_until_nobody_waits(target: OrderTa
     case.close()
 
 
-def test_orders_rest_while_actions_are_paused(target: OrderTarget) -> None:
+def test_orders_rest_while_actions_are_paused(target: ActionTarget) -> None:
     case = http_case(target)
-    order_of(case, 1)
+    enqueue_request(case, 1)
     executor = case.begin()
     pause = {"owner": "ada", "reason": "the cluster moves", "since": 0}
     case.notes.notes.say(note_key(PAUSE, "actions"), pause, case.now)
@@ -124,10 +124,11 @@ def test_orders_rest_while_actions_are_paused(target: OrderTarget) -> None:
     case.close()
 
 
-def test_what_cannot_be_done_is_told_at_once(target: OrderTarget) -> None:
+def test_what_cannot_be_done_is_told_at_once(target: ActionTarget) -> None:
     case = http_case(target, a_minute=1)
-    missing, refused = order_of(case, 1, "nobody"), order_of(case, 2)
-    order_of(case, 3, expires_after="1", time="1")
+    missing = enqueue_request(case, 1, "nobody")
+    refused = enqueue_request(case, 2)
+    enqueue_request(case, 3, expires_after="1", time="1")
     target.answer = lambda seen: (422, {"error": "no such run"})
     case.run(case.begin(), 2)
     assert sorted(case.told) == [(missing, False), (refused, False)]
@@ -140,12 +141,12 @@ def test_what_cannot_be_done_is_told_at_once(target: OrderTarget) -> None:
     case.close()
 
 
-def test_a_jobs_name_stays_text_everywhere(target: OrderTarget, tmp_path: Path) -> None:
+def test_a_jobs_name_stays_text_everywhere(target: ActionTarget, tmp_path: Path) -> None:
     name = "$(touch x); {{7*7}} ${order} ../../admin"
     key = job_key("acme", "canonical", "prod", "nightly", name)
     spec = f'command: {{run: [/bin/echo, "-n", "job=${{id}}", "$${{id}}"], folder: "{tmp_path}"}}'
-    case = OrderCase(action_of(spec), commands=("/bin/echo",))
-    order_of(case, 1, job=key)
+    case = ExecutorCase(action_of(spec), commands=("/bin/echo",))
+    enqueue_request(case, 1, job=key)
     case.run(case.begin(), 1)
     (done,) = orders_in(case.notes.notes, case.now).values()
     assert done.answer == f"job={name} ${{id}}"
@@ -153,11 +154,12 @@ def test_a_jobs_name_stays_text_everywhere(target: OrderTarget, tmp_path: Path) 
     case.close()
 
     case = http_case(target)
-    order_of(case, 1, job=key)
-    order_of(case, 2, job=job_key("acme", "canonical", "prod", "nightly", "a b/ü?x=1#f"))
+    enqueue_request(case, 1, job=key)
+    enqueue_request(case, 2, job=job_key("acme", "canonical", "prod", "nightly", "a b/ü?x=1#f"))
     case.run(case.begin(), 2)
     (done,) = [done for done in orders_in(case.notes.notes, case.now).values() if done.job == key]
-    assert (done.state, target.seen[0].path) == ("failed", "/run/a%20b%2F%C3%BC%3Fx%3D1%23f")
+    assert done.state == "failed"
+    assert target.seen[0].path == "/run/a%20b%2F%C3%BC%3Fx%3D1%23f"
     assert "is not on the list" in done.answer, "its dots could lead out of the path"
     with suppress(Killed):
         case.close()
@@ -168,10 +170,10 @@ def test_a_jobs_name_stays_text_everywhere(target: OrderTarget, tmp_path: Path) 
     [(0, False, 1, "in doubt"), (504, False, 1, "in doubt"), (429, False, 2, "done"), (0, True, 2, "done")],
 )
 def test_what_may_have_arrived_goes_again_only_where_that_is_harmless(
-    target: OrderTarget, status: int, idempotent: bool, requests: int, state: State
+    target: ActionTarget, status: int, idempotent: bool, requests: int, state: State
 ) -> None:
     case = http_case(target, idempotent)
-    order_of(case, 1, expires_after=str(10**6 * SECOND))
+    enqueue_request(case, 1, expires_after=str(10**6 * SECOND))
     target.answer = lambda seen: (status if len(target.seen) == 1 else 200, {})
     executor = case.begin()
 
@@ -180,7 +182,8 @@ def test_what_may_have_arrived_goes_again_only_where_that_is_harmless(
         executor.step()
 
     until(lambda: case.topic.committed, "the end of the order", step)
-    assert (len(target.seen), states_of(case)) == (requests, [state])
+    assert len(target.seen) == requests
+    assert states_of(case) == [state]
     case.close()
 
 
@@ -188,8 +191,8 @@ def test_what_found_no_connection_is_not_in_doubt() -> None:
     with socket.socket() as deaf:
         deaf.bind(("127.0.0.1", 0))
         url = f"http://127.0.0.1:{deaf.getsockname()[1]}"
-        case = OrderCase(action_of(f'http: {{url: "{url}/run"}}'), targets=(url,))
-        order_of(case, 1)
+        case = ExecutorCase(action_of(f'http: {{url: "{url}/run"}}'), targets=(url,))
+        enqueue_request(case, 1)
         until(lambda: case.log.states, "a first try", case.begin().step)
     assert states_of(case) == ["begun"]
     case.close()
@@ -197,24 +200,26 @@ def test_what_found_no_connection_is_not_in_doubt() -> None:
 
 @pytest.mark.parametrize(("there", "here"), [("begun", "in doubt"), ("in doubt", "in doubt"), ("expired", "expired")])
 def test_an_order_that_waited_here_while_the_other_site_took_it_up_is_not_sent(
-    target: OrderTarget, there: State, here: State
+    target: ActionTarget, there: State, here: State
 ) -> None:
     case = http_case(target, idempotent=False, a_minute=1)
-    order_of(case, 1)
-    waits = order_of(case, 2)
+    enqueue_request(case, 1)
+    waits = enqueue_request(case, 2)
     executor = case.begin()
     case.run(executor, 1)
     assert states_of(case) == ["done"], "one a minute"
     case.now += 61 * SECOND
     Memory(case.notes, case).keep({waits: Done("acme/canonical/prod/nightly/2", "rerun", 1, there, 1)})
     executor.step()
-    assert (len(target.seen), states_of(case), case.topic.committed) == (1, ["done", here], 2)
+    assert len(target.seen) == 1
+    assert states_of(case) == ["done", here]
+    assert case.topic.committed == 2
     case.close()
 
 
-def test_an_answer_that_comes_after_a_takeover_is_kept_for_the_new_site(target: OrderTarget) -> None:
+def test_an_answer_that_comes_after_a_takeover_is_kept_for_the_new_site(target: ActionTarget) -> None:
     case = http_case(target, idempotent=False)
-    order = order_of(case, 1)
+    order = enqueue_request(case, 1)
     target.answer = lambda seen: (200, until(lambda: not case.leads, "the takeover"))
     old = case.begin()
     old.step()
@@ -223,27 +228,33 @@ def test_an_answer_that_comes_after_a_takeover_is_kept_for_the_new_site(target: 
     assert case.told == []
     case.leads = True
     case.run(case.begin(), 1)
-    assert (case.told, len(target.seen)) == ([(order, True)], 1)
+    assert case.told == [(order, True)]
+    assert len(target.seen) == 1
     case.close()
 
 
 @pytest.mark.parametrize("name", ["夜間", "two\nlines"])
-def test_a_name_that_fits_in_no_header_fails_its_order_alone(target: OrderTarget, name: str) -> None:
-    case = OrderCase(action_of(f'http: {{url: "{target.url}/", headers: {{X-Job: "${{id}}"}}}}'), targets=(target.url,))
-    odd, usual = order_of(case, 1, job=job_key("acme", "canonical", "prod", "nightly", name)), order_of(case, 2)
+def test_a_name_that_fits_in_no_header_fails_its_order_alone(target: ActionTarget, name: str) -> None:
+    case = ExecutorCase(
+        action_of(f'http: {{url: "{target.url}/", headers: {{X-Job: "${{id}}"}}}}'), targets=(target.url,)
+    )
+    odd = enqueue_request(case, 1, job=job_key("acme", "canonical", "prod", "nightly", name))
+    usual = enqueue_request(case, 2)
     case.run(case.begin(), 2)
-    assert (sorted(case.told), len(target.seen)) == ([(odd, False), (usual, True)], 1)
+    assert sorted(case.told) == [(odd, False), (usual, True)]
+    assert len(target.seen) == 1
     case.close()
 
 
-def test_an_order_whose_beginning_could_not_be_noted_is_sent_once_it_can(target: OrderTarget) -> None:
+def test_an_order_whose_beginning_could_not_be_noted_is_sent_once_it_can(target: ActionTarget) -> None:
     case = http_case(target, idempotent=False)
-    order = order_of(case, 1)
+    order = enqueue_request(case, 1)
     executor = case.begin()
     case.notes.trouble = "no room"
     with pytest.raises(DependencyError):
         executor.step()
     case.notes.trouble = ""
     case.run(executor, 1)
-    assert (case.told, len(target.seen)) == ([(order, True)], 1)
+    assert case.told == [(order, True)]
+    assert len(target.seen) == 1
     case.close()

@@ -16,7 +16,7 @@ from finality.features.actions.withdrawal_reasons import later_run, reason_to_wi
 from finality.index.read_index import IndexReader
 from finality.index.slot_keys import slot_id
 from finality.runtime.failure_alerts import FAILURES
-from support.api.order_case import OrderCase, action_of, order_of
+from support.api.order_case import ExecutorCase, action_of, enqueue_request
 from support.api.written_runs import HOUR, T0, index_runs, run_entry
 from support.waiting import until
 
@@ -30,7 +30,8 @@ def test_only_a_later_run_of_the_same_job_counts(tmp_path, mark, hour, host, is_
     failed = run_entry("failed", 1, "", series="backup", phase="FAILED", labels=labels)
     other = run_entry("other", hour, series="backup", labels={"host": host})
     index_runs(tmp_path / "index", [other, failed])
-    jobs, order = IndexReader(tmp_path / "index"), Order("again", 1, ("c", "v"), "1", "id", failed["job"], "1", labels)
+    jobs = IndexReader(tmp_path / "index")
+    order = Order("again", 1, ("c", "v"), "1", "id", failed["job"], "1", labels)
     assert later_run(jobs, order) == (other["job"] if is_outdated else "")
     jobs.close()
 
@@ -113,7 +114,7 @@ def test_runs_that_each_follow_a_request_are_unmarked_reruns(tmp_path, count, de
 
 @pytest.fixture
 def case():
-    with closing(OrderCase(action_of("command: {run: ['true']}"), commands=("true",))) as made:
+    with closing(ExecutorCase(action_of("command: {run: ['true']}"), commands=("true",))) as made:
         yield made
 
 
@@ -122,11 +123,11 @@ def test_a_separate_executor_asks_the_validator_and_stops_an_unmarked_series(cas
     validator = Answerer(lambda asked: UNMARKED * asked.order.job.endswith("/1"), case.notes.notes, case)
     validator.step()
     for number, fields in enumerate([{}, {}, {"series": "other"}, {"requested_by": "ann"}], 1):
-        order_of(case, number, **{"series": "backup", **fields})
+        enqueue_request(case, number, **{"series": "backup", **fields})
         until(lambda number=number: len(case.told) == number, "a result", lambda: (executor.step(), validator.step()))
     assert [is_done for _, is_done in case.told] == [False, False, True, True]
     assert any("the action rerun for the series acme/backup is stopped" in row.text for row in FAILURES.current())
-    unanswered = order_of(case, 5)
+    unanswered = enqueue_request(case, 5)
     executor.step()
     assert unanswered not in orders_in(case.notes.notes, case.now)
     case.now += 11 * 10**9
@@ -136,8 +137,8 @@ def test_a_separate_executor_asks_the_validator_and_stops_an_unmarked_series(cas
 
 def test_the_time_to_expire_counts_from_publication_unless_the_request_is_replaced_or_from_another_site(case):
     case.topic.timestamp, stale = case.now // 10**6, str(case.now - 2 * HOUR)
-    idents = [order_of(case, number, job="acme/s/i/run/1", time=stale, epoch=2) for number in (1, 2)]
-    idents.append(order_of(case, 3, time=stale))
+    idents = [enqueue_request(case, number, job="acme/s/i/run/1", time=stale, epoch=2) for number in (1, 2)]
+    idents.append(enqueue_request(case, 3, time=stale))
     case.run(case.begin(epoch=lambda: 2), 1)
     assert [orders_in(case.notes.notes, case.now)[ident].state for ident in idents] == ["expired", "done", "expired"]
 
@@ -153,7 +154,8 @@ def test_an_action_that_starts_a_job_should_state_rerun(tmp_path, stated, count)
 def test_a_restored_site_runs_no_earlier_request_without_a_record(case):
     case.topic.timestamp = case.now // 10**6
     _, recent, new = (
-        order_of(case, number, time=str(case.now - age), epoch=1) for number, age in enumerate((2 * HOUR, 1, 0), 1)
+        enqueue_request(case, number, time=str(case.now - age), epoch=1)
+        for number, age in enumerate((2 * HOUR, 1, 0), 1)
     )
     case.run(case.begin(restored_at=case.now), 1)
     states = {ident: row.state for ident, row in orders_in(case.notes.notes, case.now).items()}

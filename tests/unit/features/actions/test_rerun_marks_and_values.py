@@ -15,9 +15,9 @@ from finality.features.actions.action_request import Order
 from finality.features.actions.request_history import orders_in
 from finality.features.actions.targets import ExecutionContext, Result, carry_out
 from finality.settings import ActionOptions
-from support.api.order_case import Killed, OrderCase, action_of, order_of
+from support.api.order_case import ExecutorCase, Killed, action_of, enqueue_request
 from support.waiting import until
-from support.web.order_target import OrderTarget
+from support.web.order_target import ActionTarget
 from unit.features.actions.test_targets import program
 
 ID = "ab" * 16
@@ -25,8 +25,8 @@ MARK = {"finality.dev/order": ID}
 
 
 @pytest.fixture
-def target() -> Iterator[OrderTarget]:
-    with closing(OrderTarget()) as made:
+def target() -> Iterator[ActionTarget]:
+    with closing(ActionTarget()) as made:
         made.answer = lambda seen: (200, {"is_paused": False})
         yield made
 
@@ -39,7 +39,7 @@ def run(spec: str, allowed: str, **described: Any) -> Result:
 
 
 @pytest.mark.parametrize("is_rerun", [True, False])
-def test_only_a_rerun_carries_the_mark(target: OrderTarget, tmp_path: Path, is_rerun: bool) -> None:
+def test_only_a_rerun_carries_the_mark(target: ActionTarget, tmp_path: Path, is_rerun: bool) -> None:
     more = f"\n  rerun: {json.dumps(is_rerun)}"
     (tmp_path / "token").write_text("t")
     where = f'url: "{target.url}", token: {{file: "{tmp_path}/token"}}'
@@ -63,10 +63,10 @@ def test_dbt_never_runs_twice_for_one_request(tmp_path: Path, step: str) -> None
     script = program(tmp_path, "dbt", f'echo run >> "{tmp_path}/runs"')
     (tmp_path / "runs").touch()
     with closing(
-        OrderCase(action_of(f'dbt: {{program: "{script}", project: "{tmp_path}"}}'), commands=(script,))
+        ExecutorCase(action_of(f'dbt: {{program: "{script}", project: "{tmp_path}"}}'), commands=(script,))
     ) as case:
-        order_of(case, 1)
-        case.dies_at = step
+        enqueue_request(case, 1)
+        case.crash_at_step = step
         with pytest.raises(Killed):
             case.run(case.begin(), 1)
         until(lambda: case.topic.committed == 1, "the request", case.begin().step)
@@ -74,16 +74,17 @@ def test_dbt_never_runs_twice_for_one_request(tmp_path: Path, step: str) -> None
         assert len(orders_in(case.notes.notes, case.now)) == 1
 
 
-def test_the_description_is_inserted_as_data(target: OrderTarget) -> None:
+def test_the_description_is_inserted_as_data(target: ActionTarget) -> None:
     spec = f'http: {{url: "{target.url}/${{labels.a.io/ns}}/${{name}}", json: ["${{series}}", "${{slot}}"]}}'
     values = {"name": "a/b?${id}", "series": 'x"y', "slot": "1777863600000000000", "labels": {"a.io/ns": "batch"}}
     assert run(spec, target.url, **values).ok
     (seen,) = target.seen
-    assert (seen.path, seen.body) == ("/batch/a%2Fb%3F%24%7Bid%7D", ['x"y', "2026-05-04T03:00:00Z"])
+    assert seen.path == "/batch/a%2Fb%3F%24%7Bid%7D"
+    assert seen.body == ['x"y', "2026-05-04T03:00:00Z"]
 
 
 @pytest.mark.parametrize("name", ["name", "series", "slot", "labels.team"])
-def test_nothing_is_sent_for_a_job_that_lacks_a_value(target: OrderTarget, name: str) -> None:
+def test_nothing_is_sent_for_a_job_that_lacks_a_value(target: ActionTarget, name: str) -> None:
     result = run(f'http: {{method: DELETE, url: "{target.url}/runs/${{{name}}}"}}', target.url)
     assert (result.ok, target.seen) == (False, [])
     assert f"no value for ${{{name}}}" in result.answer

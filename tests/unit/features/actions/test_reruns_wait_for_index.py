@@ -23,11 +23,12 @@ from finality.index.job_index import JobIndex
 from finality.index.tables import connect
 from finality.settings import Context
 from finality.site import log_reader
-from support.api.order_case import OrderCase, action_of, order_of
-from support.histories.borg_history import HOME, written
-from support.histories.log_history import MemoryLog, attested_log
+from support.api.order_case import ExecutorCase, action_of, enqueue_request
+from support.histories.borg_history import HOME, encoded_event
+from support.histories.log_history import MemoryLog, certified_log
 
-JOB, SECOND = "acme/canonical/prod/run/backup", 10**9
+JOB = "acme/canonical/prod/run/backup"
+SECOND = 10**9
 RECOVERED = "the job has met its contract since"
 CONTRACT = {
     "apiVersion": "finality.dev/v1alpha1",
@@ -42,11 +43,15 @@ class Site:
 
     def __init__(self) -> None:
         steps = [(JOB, "RUNNING"), (f"{JOB}-2", "RUNNING"), (JOB, "SUCCEEDED"), (f"{JOB}-3", "RUNNING")]
-        events = [written(Event(job=job, phase=phase, at=str(at))) for at, (job, phase) in enumerate(steps, 5)]
-        self.genesis_value, records = attested_log(events, 1, CONTRACT)
-        self.log, self._coming = records[:-3], records[-3:]
+        events = [encoded_event(Event(job=job, phase=phase, at=str(at))) for at, (job, phase) in enumerate(steps, 5)]
+        self.genesis_value, records = certified_log(events, 1, CONTRACT)
+        self.log = records[:-3]
+        self._coming = records[-3:]
         self.genesis = decode_genesis(self.genesis_value)
-        self.home, self.names, self.kafka, self.is_mirrored = HOME, Names(), None, False
+        self.home = HOME
+        self.names = Names()
+        self.kafka = None
+        self.is_mirrored = False
 
     def certify(self, count: int = 1) -> None:
         self.log += [self._coming.pop(0) for _ in range(count)]
@@ -93,7 +98,7 @@ def indexes(request, site, tmp_path, monkeypatch):
 
 @pytest.fixture
 def case():
-    with closing(OrderCase(action_of("command: {run: ['true']}"), commands=("true",))) as made:
+    with closing(ExecutorCase(action_of("command: {run: ['true']}"), commands=("true",))) as made:
         yield made
 
 
@@ -113,7 +118,7 @@ def test_the_executor_waits_for_a_recovery_that_a_usable_index_lacks(site, index
     reader, writer = indexes
     executor = case.begin(need=NeedCheck(IndexCheck(reader, case.notes.notes, case).answer, case))
     site.certify(2)
-    ident = order_of(case, 1, job=JOB)
+    ident = enqueue_request(case, 1, job=JOB)
     pass_time(case, 50, executor, *{reader} - {writer})
     assert not reader.jobs.catching_up
     assert ident not in orders_in(case.notes.notes, case.now)
@@ -162,7 +167,7 @@ def test_a_separate_executor_waits_for_the_index_of_the_validator(site, indexes,
         reader.jobs.catching_up = "" if trouble == "lags" else "the database is unreachable"
         with patch.object(reader, "step", side_effect=[0] * 99 if trouble == "lags" else Retry("no database")):
             pass_time(case, 5, validator)
-            ident = order_of(case, 1, job=JOB)
+            ident = enqueue_request(case, 1, job=JOB)
             pass_time(case, 90, executor, *[validator] * (trouble != "hangs"))
         assert ident not in orders_in(case.notes.notes, case.now)
         writer.step()

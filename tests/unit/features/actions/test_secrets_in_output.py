@@ -8,7 +8,7 @@ import pytest
 from finality.features.actions.request_history import orders_in
 from finality.runtime.log_lines import lines_to
 from finality.site.audit.changes import change_of
-from support.api.order_case import OrderCase, action_of, order_of
+from support.api.order_case import ExecutorCase, action_of, enqueue_request
 
 
 @pytest.mark.parametrize("script", ["set -x; test -z $DB", "printenv DB; printf %0290d 0"])
@@ -16,11 +16,12 @@ def test_a_command_that_prints_its_secret(script, monkeypatch, tmp_path):
     monkeypatch.setenv("DB_LOGIN", "correct-horse-battery")
     (tmp_path / "run").write_text(script)
     action = action_of(f"command: {{run: [sh, {tmp_path}/run], env: {{DB: {{env: DB_LOGIN}}}}}}")
-    with closing(OrderCase(action, commands=("sh",))) as case:
-        ident = order_of(case, 1)
+    with closing(ExecutorCase(action, commands=("sh",))) as case:
+        ident = enqueue_request(case, 1)
         case.run(case.begin(), 1)
         answer = orders_in(case.notes.notes, case.now)[ident].answer
-    assert ("battery" in answer, "***" in answer) == (False, True)
+    assert "battery" not in answer
+    assert "***" in answer
 
 
 def test_the_log_masks_a_secret_that_is_not_configured():

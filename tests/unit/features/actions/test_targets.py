@@ -15,24 +15,24 @@ from finality.features.actions.action_request import read_order
 from finality.features.actions.http_client import Away
 from finality.features.actions.targets import ExecutionContext, Result, carry_out
 from finality.settings import ActionOptions
-from support.api.order_case import OrderCase, action_of, order_of
+from support.api.order_case import ExecutorCase, action_of, enqueue_request
 from support.waiting import until
-from support.web.order_target import OrderTarget, Seen
+from support.web.order_target import ActionTarget, ReceivedRequest
 
 
 @pytest.fixture
-def target() -> Iterator[OrderTarget]:
-    made = OrderTarget()
+def target() -> Iterator[ActionTarget]:
+    made = ActionTarget()
     yield made
     made.close()
 
 
 def done(
-    spec: str, job: str, target: OrderTarget | None = None, commands: tuple[str, ...] = (), **means: bool
+    spec: str, job: str, target: ActionTarget | None = None, commands: tuple[str, ...] = (), **means: bool
 ) -> tuple[Result, str]:
     """Carry out an order for a job; what came of it, and the order's id."""
-    case = OrderCase()
-    ident = order_of(case, 7, job=job)
+    case = ExecutorCase()
+    ident = enqueue_request(case, 7, job=job)
     order = read_order(case.topic.values[0])
     assert order is not None
     action = action_of(spec)
@@ -40,10 +40,10 @@ def done(
     return carry_out(action, ExecutionContext(options, action.spec, order, **means)), ident
 
 
-def test_kubernetes_makes_one_job_and_one_rollout(target: OrderTarget, tmp_path: Path) -> None:
+def test_kubernetes_makes_one_job_and_one_rollout(target: ActionTarget, tmp_path: Path) -> None:
     made: dict[str, Any] = {}
 
-    def answer(seen: Seen) -> tuple[int, Any]:
+    def answer(seen: ReceivedRequest) -> tuple[int, Any]:
         if seen.method == "PATCH":
             assert seen.headers["content-type"] == "application/strategic-merge-patch+json"
             return 200, {"metadata": {}}
@@ -73,7 +73,7 @@ def test_kubernetes_makes_one_job_and_one_rollout(target: OrderTarget, tmp_path:
 
 
 @pytest.mark.parametrize(("phase", "sent"), [("Failed", 1), ("Running", 0)])
-def test_argo_retries_what_failed(target: OrderTarget, phase: str, sent: int) -> None:
+def test_argo_retries_what_failed(target: ActionTarget, phase: str, sent: int) -> None:
     target.answer = lambda seen: (200, {"status": {"phase": phase}})
     spec = f'argo: {{url: "{target.url}", namespace: "${{id.1}}", retry: "${{id.2}}"}}'
     assert done(spec, "acme/kubernetes/prod/workflow/etl%2Fnightly-x", target)[0].ok
@@ -83,7 +83,7 @@ def test_argo_retries_what_failed(target: OrderTarget, phase: str, sent: int) ->
 
 @pytest.mark.parametrize(("status", "sent"), [("completed", 1), ("in_progress", 0)])
 def test_github_runs_failed_jobs_again(
-    target: OrderTarget, monkeypatch: pytest.MonkeyPatch, status: str, sent: int
+    target: ActionTarget, monkeypatch: pytest.MonkeyPatch, status: str, sent: int
 ) -> None:
     target.answer = lambda seen: (201, {}) if seen.method == "POST" else (200, {"status": status})
     monkeypatch.setenv("TOKEN", "t")
@@ -136,7 +136,7 @@ def test_a_run_of_a_scrontab_job_is_requeued_unless_that_skips_the_next(tmp_path
 
 
 def test_only_what_is_allowed_runs_and_a_command_sees_no_secret_of_the_executor(
-    target: OrderTarget, monkeypatch: pytest.MonkeyPatch
+    target: ActionTarget, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("KAFKA_PASSWORD", "secret")
     refused, _ = done("command: {run: [/usr/bin/env]}", "a/b/c/d/e")
@@ -166,11 +166,12 @@ def test_a_command_that_hangs_is_ended_with_all_that_it_began(tmp_path: Path) ->
     until(lambda: is_gone(ident), f"the end of process {ident}")  # a killed process may still have to be run once
 
 
-def test_a_rehearsal_changes_nothing(target: OrderTarget, tmp_path: Path) -> None:
+def test_a_rehearsal_changes_nothing(target: ActionTarget, tmp_path: Path) -> None:
     result, ident = done(
         f'http: {{url: "{target.url}/run", json: {{job: "${{id}}"}}}}', "a/b/c/d/e", target, is_rehearsal=True
     )
-    assert (result.request, result.answer) == (f'POST {target.url}/run {{"job":"e"}}', "not sent")
+    assert result.request == f'POST {target.url}/run {{"job":"e"}}'
+    assert result.answer == "not sent"
     made = program(tmp_path, "touches", "")
     done(f'command: {{run: ["{made}"]}}', "a/b/c/d/e", commands=(made,), is_rehearsal=True)
     assert target.seen == []

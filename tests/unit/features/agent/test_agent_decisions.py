@@ -42,16 +42,19 @@ def guard_of(can_thaw=True):
 
 
 def test_batch_is_frozen_first_then_normal_and_never_critical_or_unknown():
-    guard, jobs = guard_of(), jobs_of(b="batch", n="normal", u=None, c="critical")
+    guard = guard_of()
+    jobs = jobs_of(b="batch", n="normal", u=None, c="critical")
     assert [frozen(guard, jobs, now) for now in (0, 1.5, 2)] == [{"b"}, {"b"}, {"b", "n"}]
     assert frozen(guard, jobs[:3], 3) == {"b"}
     assert frozen(guard, jobs, 4, "") == set()
-    assert (jobs[0].frozen_s, jobs[1].frozen_s) == (4, 1)
+    assert jobs[0].frozen_s == 4
+    assert jobs[1].frozen_s == 1
     assert frozen(guard_of(can_thaw=False), jobs, 5) == set()
 
 
 def test_a_job_in_a_unit_is_never_frozen_but_others_are_frozen_for_it():
-    guard, jobs = guard_of(), jobs_of(b="batch", n="normal", c="critical", moved="normal")
+    guard = guard_of()
+    jobs = jobs_of(b="batch", n="normal", c="critical", moved="normal")
     for job in jobs[:3]:
         job.unit = Mock()
     assert frozen(guard, jobs, 0) == frozen(guard, jobs, 5) == {"moved"}
@@ -59,7 +62,8 @@ def test_a_job_in_a_unit_is_never_frozen_but_others_are_frozen_for_it():
 
 
 def test_frozen_jobs_continue_one_at_a_time_when_alone_or_overdue():
-    guard, jobs = guard_of(), jobs_of(c="critical", small="batch", large="batch")
+    guard = guard_of()
+    jobs = jobs_of(c="critical", small="batch", large="batch")
     assert frozen(guard, jobs[1:], 0) == {"small"}
     assert frozen(guard, jobs, 1) == frozen(guard, jobs, 599) == {"small", "large"}
     assert frozen(guard, jobs, 600) == frozen(guard, jobs, 700) == {"large"}
@@ -74,7 +78,8 @@ def ended_entry(outbox, number, wall=0.0):
 
 
 def test_an_unreachable_api_costs_bounded_memory_and_the_newest_reports_survive_a_restart(tmp_path):
-    outbox, sizes = Outbox(), []
+    outbox = Outbox()
+    sizes = []
     tracemalloc.start()
     for number in range(3 * MAX_ENDED):
         ended_entry(outbox, number)
@@ -84,7 +89,8 @@ def test_an_unreachable_api_costs_bounded_memory_and_the_newest_reports_survive_
             sizes.append(tracemalloc.get_traced_memory()[0])
     tracemalloc.stop()
     assert sizes[-1] < min(1.1 * sizes[0], 4_000_000)
-    assert (outbox.unsent, outbox.dropped) == (MAX_ENDED, 2 * MAX_ENDED)
+    assert outbox.unsent == MAX_ENDED
+    assert outbox.dropped == 2 * MAX_ENDED
     with closing(StateFile(tmp_path)) as file:
         file.save(State(ended=list(outbox.ended)))
         assert [entry.reference.id for entry in file.load().ended] == list(
@@ -129,7 +135,9 @@ def test_failures_of_the_api_are_named_and_only_an_invalid_report_is_given_up(tm
 def test_an_invalid_option_gets_one_line(option, tmp_path):
     own = ["--no-exec", "--no-ebpf", f"--cgroup-fs={tmp_path}", f"--state={tmp_path}", "--url=http://127.0.0.1:1"]
     done = finality("agent", *own, option, folder=tmp_path)
-    assert (done.code, done.err.count("\n"), option.partition("=")[0] in done.err) == (2, 1, True), done
+    assert done.code == 2, done
+    assert done.err.count("\n") == 1, done
+    assert option.partition("=")[0] in done.err, done
 
 
 def test_the_agent_loads_no_large_library():

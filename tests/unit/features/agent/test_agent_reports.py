@@ -61,13 +61,11 @@ def test_a_summary_after_the_end_decides_the_outcome_and_changes_nothing_else(si
     assert answer == {"key": JOB, "has_ended": True, "policy": {"cpu_percent": 50, "hang_seconds": 60}}
     site.tick(31)
     said = site.jobs.job(JOB).said
-    assert (said.kind, said.outcome, said.phase, said.attempts, said.marks) == (
-        "outcome",
-        "SATISFIED",
-        "SUCCEEDED",
-        1,
-        (),
-    )
+    assert said.kind == "outcome"
+    assert said.outcome == "SATISFIED"
+    assert said.phase == "SUCCEEDED"
+    assert said.attempts == 1
+    assert said.marks == ()
     assert {name: getattr(said, name) for name in times} == times
 
 
@@ -78,7 +76,8 @@ def test_the_newest_summary_counts_but_no_zero_hides_a_fault(site):
         report(site, number=number, metrics={"usage_cpu_seconds": cpu, "usage_write_errors": errors})
     run(site, "SUCCEEDED")
     said = site.jobs.job(JOB).said
-    assert (said.outcome, said.metrics) == ("VIOLATED", {"usage_cpu_seconds": "3", "usage_write_errors": "7"})
+    assert said.outcome == "VIOLATED"
+    assert said.metrics == {"usage_cpu_seconds": "3", "usage_write_errors": "7"}
 
 
 def test_a_summary_after_the_outcome_amends_it(site):
@@ -86,7 +85,8 @@ def test_a_summary_after_the_outcome_amends_it(site):
     run(site, "SUCCEEDED")
     assert site.jobs.job(JOB).said.outcome == "UNPROVEN"
     report(site, number=1, metrics={"usage_write_errors": "0"})
-    assert (site.jobs.job(JOB).said.kind, site.jobs.job(JOB).said.outcome) == ("amendment", "SATISFIED")
+    assert site.jobs.job(JOB).said.kind == "amendment"
+    assert site.jobs.job(JOB).said.outcome == "SATISFIED"
 
 
 def test_a_summary_does_not_open_a_job_that_the_fold_has_forgotten(tmp_path):
@@ -94,13 +94,14 @@ def test_a_summary_does_not_open_a_job_that_the_fold_has_forgotten(tmp_path):
         for key in (JOB, JOB + "2", JOB + "3"):
             run(site, "SUCCEEDED", key, at=str(time.time_ns()))
         report(site, key=JOB, number=1, metrics={"usage_cpu_seconds": "1"})
-        assert "beyond-memory" in [entry["kind"] for entry in site.partition.said[-2:]]
+        assert "beyond-memory" in [entry["kind"] for entry in site.partition.entries[-2:]]
         assert not site.partition.fold.state.jobs
 
 
 def test_no_job_is_created_and_no_other_tenant_is_reached(site):
     run(site, "RUNNING")
-    before, stranger = site.partition.position, site.access.add("producer", ["acme"]).text
+    before = site.partition.position
+    stranger = site.access.add("producer", ["acme"]).text
     told = {
         "number": 1,
         "metrics": {"usage_cpu_seconds": "1"},
@@ -177,20 +178,23 @@ def test_invalid_reports_are_explained(site):
         {"node": "n1", "jobs": [{"reference": POD}] * 101},
     ]
     for answer in (post(site, body) for body in bodies):
-        assert (answer.status_code, "$." in answer.json()["detail"]) == (400, True)
+        assert answer.status_code == 400
+        assert "$." in answer.json()["detail"]
     assert post(site, {"node": "n1"}, site.access.add("reader").text).status_code == 403
     assert post(site, {"node": "n1"}, "wrong").status_code == 401
 
 
 def test_faults_are_found_as_causes_and_failed_writes_by_node_and_series(site):
     for number in range(120):
-        is_killed, is_full = number % 4 == 0, number in (1, 7)
+        is_killed = number % 4 == 0
+        is_full = number in (1, 7)
         metrics = {"usage_oom_kills": str(int(is_killed)), "usage_write_errors": "0"}
         metrics |= {"usage_write_errors": "7", "usage_write_errors_ENOSPC": "7"} if is_full else {}
         phase = "FAILED" if is_killed else "SUCCEEDED"
         run(site, phase, f"{JOB}{number}", metrics=metrics, labels={"host": f"n{number % 3}"})
     found = get(site, "causes")
-    assert (found["causes"][0]["when"], found["causes"][0]["missed"]) == ({"labels.usage.oom_killed": "true"}, 30)
+    assert found["causes"][0]["when"] == {"labels.usage.oom_killed": "true"}
+    assert found["causes"][0]["missed"] == 30
     assert len(get(site, "jobs?label=usage.oom_killed=true")["jobs"]) == 30
     cells = [(one["node"], one["series"], one["jobs"], one["codes"]) for one in found["write_errors"]["cells"]]
     assert cells == [("n1", "etl (default)", 2, {"ENOSPC": 14})]
@@ -238,4 +242,5 @@ def test_the_summaries_of_several_pods_are_combined_in_any_order(site):
         report(site, {**POD, "id": pod}, number=number, metrics=metrics)
     run(site, "SUCCEEDED")
     said = site.jobs.job(JOB).said
-    assert (said.outcome, said.metrics) == ("VIOLATED", {"usage_peak_memory_bytes": "8000", "usage_cpu_seconds": "7.5"})
+    assert said.outcome == "VIOLATED"
+    assert said.metrics == {"usage_peak_memory_bytes": "8000", "usage_cpu_seconds": "7.5"}

@@ -193,9 +193,12 @@ def test_jobs_are_found_in_the_usual_layouts(root, tmp_path):
 
 
 def test_the_node_reports_load_pressure_drift_and_shortage(tmp_path):
-    node, busy, stalled = Node(History(), 0.15, proc=str(tmp_path)), 0, 0
+    node = Node(History(), 0.15, proc=str(tmp_path))
+    busy = 0
+    stalled = 0
     for tick in range(0, 6 * 60 + 1, 10):
-        busy, stalled = busy + (200 if (tick - 1) // 60 % 2 else 600), stalled + 1_000_000
+        busy = busy + (200 if (tick - 1) // 60 % 2 else 600)
+        stalled = stalled + 1_000_000
         files = {
             "stat": f"cpu  {busy} 0 0 {100 * tick + 1000 - busy} 0 0 0 0 0 0",
             "pressure/io": PRESSURE.format(stalled),
@@ -203,19 +206,20 @@ def test_the_node_reports_load_pressure_drift_and_shortage(tmp_path):
         written(tmp_path, files | {"meminfo": "MemTotal:  1000 kB\nMemFree:  1 kB\nMemAvailable:  600 kB"})
         node.sample(tick, 10_000 + tick)
     report = node.report("n1", 10_360)
-    assert (report.cpu, report.memory, report.pressure.io, report.pressure.cpu, report.load) == (
-        0.4,
-        0.4,
-        0.1,
-        None,
-        None,
-    )
-    assert (len(report.history), report.stable_seconds, report.cpu_drift > 0) == (6, 360, True)
+    assert report.cpu == 0.4
+    assert report.memory == 0.4
+    assert report.pressure.io == 0.1
+    assert report.pressure.cpu is None
+    assert report.load is None
+    assert len(report.history) == 6
+    assert report.stable_seconds == 360
+    assert report.cpu_drift > 0
     for tick, available, is_short in ((361, 100, True), (366, 170, True), (367, 600, True), (370, 600, False)):
         written(tmp_path, {"meminfo": f"MemTotal:  1000 kB\nMemAvailable:  {available} kB"})
         node.sample(tick, 10_000 + tick)
         assert bool(node.shortage) == is_short
-    assert (node.report("n1", 10_370).disturbance, node.history.stability(10_370)) == ("memory was short", (0, 180, 1))
+    assert node.report("n1", 10_370).disturbance == "memory was short"
+    assert node.history.stability(10_370) == (0, 180, 1)
 
 
 def test_drift_and_stability_follow_their_definitions():
@@ -223,10 +227,12 @@ def test_drift_and_stability_follow_their_definitions():
     for minute, cpu in enumerate((0.2, 0.6) * 3):
         assert minute == 5 or history.cpu_drift(60 * minute) is None
         history.add(Point(60 * minute, cpu))
-    assert (history.cpu_drift(300), history.cpu_drift(9_000)) == (0.5, None)
+    assert history.cpu_drift(300) == 0.5
+    assert history.cpu_drift(9_000) is None
     for now, boot in ((100, "a"), (400, "a"), (500, "b"), (600, "b"), (1_000, "b"), (1_200, "b")):
         history.note(now, boot, "")
-    assert (history.stability(1_200), history.disturbance) == ((200, 200, 2), "the agent was not running")
+    assert history.stability(1_200) == (200, 200, 2)
+    assert history.disturbance == "the agent was not running"
     assert history.stability(8 * 86_400)[2] == 0
 
 

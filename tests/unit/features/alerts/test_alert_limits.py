@@ -41,7 +41,8 @@ def test_further_failing_series_share_a_record_and_are_still_notified(watched, m
     site = watched()
     for name in "abcde":
         fail(site, name)
-    assert (len(site.case.alerting.outbox.misses.all), site.bodies[0]["data"]["count"]) == (3, 3)
+    assert len(site.case.alerting.outbox.misses.all) == 3
+    assert site.bodies[0]["data"]["count"] == 3
 
 
 def test_the_limit_is_per_tenant_and_covers_conditions(monkeypatch):
@@ -62,5 +63,6 @@ def test_a_storm_beyond_the_limit_is_announced_in_full(watched, monkeypatch):
         case.run(1_000, 1_000)
     case.run(30_000, 1_000)
     counts = {body["data"]["alert"]: body["data"]["count"] for body in case.servers["webhook"].bodies}
-    assert (sum(counts.values()), len(open_series(case.alerting.outbox))) == (300, 31)
+    assert sum(counts.values()) == 300
+    assert len(open_series(case.alerting.outbox)) == 31
     assert all(miss.receipts["webhook"].at for miss in case.alerting.outbox.misses.all.values())

@@ -36,7 +36,8 @@ class Told:
 
     def breaks(self) -> None:
         """Some job, perhaps one that is broken already."""
-        cause, number = self.draw.choice(CAUSES), self.draw.randrange(4)
+        cause = self.draw.choice(CAUSES)
+        number = self.draw.randrange(4)
         row = problem(number, self.case.now, cause, proof=f"entry {len(self.log)}")
         if (cause, row.job) not in self.broken:
             self.broken[cause, row.job] = self.case.now

@@ -18,7 +18,7 @@ from finality.features.alerts.outbox.miss_records import Receipt, miss_of
 from finality.features.alerts.outbox.receipts import backlog_of
 from finality.runtime.service_log import SERVICE_LOG
 from support.api.alert_case import HOUR, KINDS, MINUTE, AlertCase, problem
-from support.waiting import PATIENCE_S, until
+from support.waiting import TIMEOUT_S, until
 from support.web.alert_receivers import Fault
 
 FAULTS = (Fault(429, after="30"), Fault(500), Fault(429), Fault(503), Fault(502))
@@ -98,7 +98,7 @@ def test_who_does_not_answer_delays_nobody_else(
     cases.append(case)
     silent = case.servers[kind]
     silent.faults.append(Fault(0))
-    monkeypatch.setattr(rate_limited_sender, "_TIMEOUT_S", 10 * PATIENCE_S)
+    monkeypatch.setattr(rate_limited_sender, "_TIMEOUT_S", 10 * TIMEOUT_S)
     case.alerting.broken(problem(1, case.now))
     until(lambda: words(case, other) == ["opened"], "the other receiver", case.alerting.step)
     until(lambda: silent.requests == 1, "the request that gets no response", case.alerting.step)
@@ -107,7 +107,8 @@ def test_who_does_not_answer_delays_nobody_else(
     case.settle()
     assert words(case, kind) == []
     case.run(MINUTE)
-    assert (words(case, kind), silent.requests) == (["opened"], 2)
+    assert words(case, kind) == ["opened"]
+    assert silent.requests == 2
 
 
 def test_a_request_that_gets_no_response_times_out(cases: list[AlertCase], monkeypatch: pytest.MonkeyPatch) -> None:
@@ -117,9 +118,10 @@ def test_a_request_that_gets_no_response_times_out(cases: list[AlertCase], monke
     monkeypatch.setattr(rate_limited_sender, "_TIMEOUT_S", 0.05)
     with closing(rate_limited_sender.SenderThread("silent")) as sender:
         sender.give(Post(silent.url, b"{}"))
-        answer = sender.answer(PATIENCE_S)
+        answer = sender.answer(TIMEOUT_S)
     assert answer is not None
-    assert (answer.status, answer.text) == (0, "timed out")
+    assert answer.status == 0
+    assert answer.text == "timed out"
 
 
 def test_what_pagerduty_refuses_is_not_sent_again_and_is_said(
@@ -165,7 +167,8 @@ def test_a_redirection_is_not_followed(cases: list[AlertCase]) -> None:
     """Who is told stands in the configuration."""
     case = AlertCase("webhook", "slack", causes=("PROBE",))
     cases.append(case)
-    server, other = case.servers["webhook"], case.servers["slack"]
+    server = case.servers["webhook"]
+    other = case.servers["slack"]
     server.faults.extend([Fault(307, location=other.url), Fault(302, location=other.url)])
     case.alerting.broken(problem(1, case.now, "PROBE"))
     case.run(MINUTE)
@@ -180,7 +183,8 @@ def test_slack_is_told_once_a_second_and_again_when_it_says(cases: list[AlertCas
     for number, cause in enumerate(("VIOLATED", "EXPIRED", "DRIFT")):
         case.alerting.broken(problem(number, case.now, cause))
     case.run(2_500, 100)
-    assert (len(server.texts), server.requests) == (3, 3), "none was refused for coming too soon"
+    assert len(server.texts) == 3, "none was refused for coming too soon"
+    assert server.requests == 3, "none was refused for coming too soon"
     server.faults.append(Fault(429, after="120"))
     case.alerting.broken(problem(3, case.now, "PROBE"))
     case.run(119_000)
@@ -199,7 +203,8 @@ def test_pagerduty_learns_of_more_jobs_rarely_and_others_never(cases: list[Alert
     assert len(incident) == 5, "every quarter of an hour"
     assert incident[-1]["summary"].startswith("60 jobs of nightly (acme) missed the contract")
     assert len(incident[-1]["custom_details"]["worst"]) == 5
-    assert (case.servers["slack"].requests, case.servers["webhook"].requests) == (1, 1)
+    assert case.servers["slack"].requests == 1
+    assert case.servers["webhook"].requests == 1
     assert "60 jobs" in case.servers["alertmanager"].bodies[-1][0]["annotations"]["summary"]
     assert all(words(case, kind) == ["opened"] for kind in case.servers)
 
@@ -304,8 +309,11 @@ def test_only_a_dependant_of_a_root_that_the_receiver_knows_waits_for_the_hourly
     now = 1_750_000_000_000
     heard, joining = (miss_of(problem(number, now)) for number in (1, 2))
     for miss, job, receipt in ((heard, "known", Receipt("sent", now)), (joining, root, Receipt("merged"))):
-        miss.upstream, miss.is_explained = BrokenJob(job, {}, {}, now, 0), True
-        miss.incident, miss.joined, miss.receipts = "one", now, {"team": receipt}
+        miss.upstream = BrokenJob(job, {}, {}, now, 0)
+        miss.is_explained = True
+        miss.incident = "one"
+        miss.joined = now
+        miss.receipts = {"team": receipt}
     heard.sequence = sequence
     if root == "open":
         heard.upstream = BrokenJob(root, {}, {}, now, 0, what=UNFINISHED)

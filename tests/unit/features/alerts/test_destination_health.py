@@ -5,6 +5,7 @@ from contextlib import closing
 import pytest
 
 from finality.features.alerts import smtp_post
+from finality.features.alerts.tenant_receivers import RECEIVER_TESTS, ReceiverTest
 from finality.settings import ReceiverOptions
 from support.api.alert_case import MINUTE
 from support.api.team_case import TeamCase
@@ -78,3 +79,37 @@ def test_a_fault_is_forgotten_when_nothing_is_left_to_send(case, error, recovers
     if recovers:
         case.recover("load")
     assert failing(case) == []
+
+
+def destinations(case):
+    case.run(MINUTE, 5_000)
+    return [row.name.split()[0] for row in case.alerting.receivers() if row.tenant]
+
+
+@pytest.mark.parametrize("error", ["is_archived", "ekm_access_denied"])
+@pytest.mark.parametrize("remedy", ["alert", "test", "removal"])
+def test_a_destination_fails_until_it_accepts_a_message_or_is_not_used(case, error, remedy):
+    case.slack.closed["#data"] = error
+    for change in (case.fail, case.recover, lambda _: case.restart(), case.fail, case.recover):
+        change("load")
+        assert destinations(case) == ["#data"]
+    case.slack.closed.clear()
+    if remedy == "alert":
+        case.notify("other", "#data")
+        case.fail("other")
+    elif remedy == "test":
+        RECEIVER_TESTS.put(case.kept.notes, "acme/#data", ReceiverTest("acme", "#data", case.now, True), case.wall_ns())
+    else:
+        case.notify("load")
+    assert destinations(case) == []
+    case.restart()
+    assert destinations(case) == []
+
+
+def test_one_failing_destination_neither_hides_nor_ends_another(case):
+    case.slack.closed |= dict.fromkeys(["#data", "#billing"], "is_archived")
+    case.notify("invoices", "#billing")
+    case.fail("invoices")
+    case.run(MINUTE, 5_000)
+    case.fail("load")
+    assert destinations(case) == ["#billing", "#data"]

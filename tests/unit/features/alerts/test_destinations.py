@@ -61,7 +61,8 @@ def test_destinations_add_to_the_receivers_and_each_has_its_receipt(case, inbox)
     assert states(case, other) == dict.fromkeys(["webhook", "#data", "#billing"], "sent")
     assert counts(case) == {"#data": 2, "#billing": 2}
     assert sorted(inbox.recipients) == [("a@example.com",), ("b@example.com",)]
-    assert (len(case.servers["webhook"].told), case.slack.throttled) == (2, 0)
+    assert len(case.servers["webhook"].told) == 2
+    assert case.slack.throttled == 0
 
 
 def test_in_an_alert_of_a_contract_a_destination_hears_only_of_its_own_series(case):
@@ -95,7 +96,8 @@ def test_a_condition_reaches_destinations_but_a_request_for_approval_does_not(ca
     assert message.colour == "amber"
     case.alerting.only("AT_RISK", ())
     case.run(10_000)
-    assert (message.colour, len(message.replies)) == ("green", 1)
+    assert message.colour == "green"
+    assert len(message.replies) == 1
 
 
 def test_a_stored_destination_outside_the_list_gets_nothing(case, inbox):
@@ -106,10 +108,11 @@ def test_a_stored_destination_outside_the_list_gets_nothing(case, inbox):
     case.fail("load", "DRIFT")
     case.fail("load", tenant="beta")
     case.run(10_000)
-    assert (case.slack.requests, inbox.messages) == ([], [])
+    assert case.slack.requests == []
+    assert inbox.messages == []
     assert states(case, job) == {"webhook": "sent", **dict.fromkeys(outside, "failed")}
     assert "does not allow tenant acme" in case.receipts(job)["#beta"].detail
-    assert sorted(tenant for _, tenant in faults(case)) == ["acme", "beta"]
+    assert sorted(tenant for _, tenant in faults(case)) == ["acme"] * 3 + ["beta"] * 2
 
 
 def test_after_the_list_shrinks_a_destination_gets_no_retry_update_edit_or_ending(case, inbox):
@@ -126,8 +129,10 @@ def test_after_the_list_shrinks_a_destination_gets_no_retry_update_edit_or_endin
     case.run(2 * MINUTE, 10_000)
     case.recover("load")
     case.run(MINUTE, 10_000)
-    assert (case.slack.requests, inbox.messages) == (["chat.postMessage"], [])
-    assert (states(case, first)["a@example.com"], states(case, second)["#data"]) == ("failed", "failed")
+    assert case.slack.requests == ["chat.postMessage"]
+    assert inbox.messages == []
+    assert states(case, first)["a@example.com"] == "failed"
+    assert states(case, second)["#data"] == "failed"
     assert "no longer allows" in problem_of(case, "#data")
 
 
@@ -141,7 +146,7 @@ def test_a_refused_destination_is_reported_and_holds_up_no_other(case, inbox):
     assert "channel_not_found" in problem_of(case, "#gone")
     assert "550 (the mail server does not know" in problem_of(case, "left@example.com")
     assert problem_of(case, "#data") == ""
-    assert faults(case) == [("#gone of tenant acme", "acme")]
+    assert sorted(faults(case)) == [("#gone of tenant acme", "acme"), ("left@example.com of tenant acme", "acme")]
     assert len(case.slack.requests) == 2
     case.notify("load", "#data")
     case.run(1_000)
@@ -180,14 +185,16 @@ def test_the_text_of_a_job_adds_no_mail_header_or_recipient(case, inbox):
     case.run(5_000)
     plain, hostile = inbox.messages
     assert hostile.keys() == plain.keys()
-    assert (hostile["To"], inbox.recipients) == ("a@example.com", [("a@example.com",)] * 2)
+    assert hostile["To"] == "a@example.com"
+    assert inbox.recipients == [("a@example.com",)] * 2
     assert hostile.get_content_type() == "text/plain"
 
 
 def test_a_route_to_a_receiver_without_recipients_falls_back_to_all_receivers(case):
     job = case.fail("load", receivers=("bot",))
     case.run(5_000)
-    assert (states(case, job), case.slack.requests) == ({"webhook": "sent"}, [])
+    assert states(case, job) == {"webhook": "sent"}
+    assert case.slack.requests == []
 
 
 def test_a_configuration_without_receivers_makes_no_claim_about_the_site(case):

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import ssl
 import subprocess
+from email import message_from_bytes
 
 import pytest
 from aiosmtpd.controller import Controller
@@ -11,7 +12,9 @@ from aiosmtpd.smtp import AuthResult
 
 from finality.core.errors import UsageError
 from finality.features.alerts import smtp_post
-from finality.features.alerts.try_receivers import try_receivers
+from finality.features.alerts.http_post import http_post
+from finality.features.alerts.receivers.mail import Mail
+from finality.features.alerts.try_receivers import sample_news, try_receivers
 from finality.lab.stack.tcp_ports import choose_ports
 from finality.settings import AlertOptions, ReceiverOptions, load_context
 from support.api.alert_case import AlertCase, problem
@@ -35,7 +38,8 @@ def server():
 
 
 def test_an_alert_and_its_resolution_form_one_thread_and_a_busy_server_is_asked_again(server):
-    mail, case = server(), AlertCase()
+    mail = server()
+    case = AlertCase()
     case.receivers["mail"] = ReceiverOptions("email", f"smtp://127.0.0.1:{mail.port}", **ADDRESSES)
     case.restart()
     mail.handler.replies.append("451 try again later")
@@ -51,11 +55,14 @@ def test_an_alert_and_its_resolution_form_one_thread_and_a_busy_server_is_asked_
     assert "Bcc" not in opened
     for text in ("Überweisung", "Run: https://ci.example.com/7", "Attempt: 3", "accuracy was 0.901; the contract"):
         assert text in opened.get_content()
-    assert ("Recovered" in resolved["Subject"], resolved["In-Reply-To"]) == (True, opened["Message-ID"])
+    assert "Recovered" in resolved["Subject"]
+    assert resolved["In-Reply-To"] == opened["Message-ID"]
 
 
 def test_the_password_is_sent_only_to_a_server_with_a_trusted_certificate(server, tmp_path, monkeypatch):
-    cert, key, logins = tmp_path / "cert.pem", tmp_path / "key.pem", []
+    cert = tmp_path / "cert.pem"
+    key = tmp_path / "key.pem"
+    logins = []
     request = "req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=test"
     request += " -addext subjectAltName=IP:127.0.0.1"
     subprocess.run(["openssl", *request.split(), "-keyout", key, "-out", cert], check=True, capture_output=True)
@@ -103,7 +110,8 @@ def test_wrong_settings_are_named(tmp_path, settings, said):
 
 
 def test_a_stored_tenant_with_a_carriage_return_gets_its_mail(server):
-    mail, case = server(), AlertCase()
+    mail = server()
+    case = AlertCase()
     case.receivers = {"mail": ReceiverOptions("email", f"smtp://127.0.0.1:{mail.port}", **ADDRESSES)}
     case.restart()
     case.alerting.broken(problem(1, case.now)._replace(tenant="acme\r"))
@@ -164,3 +172,58 @@ def test_a_traceback_keeps_its_lines_and_stays_out_of_the_subject(server):
     (message,) = mail.handler.messages
     assert message["Subject"] == "[Finality] load (acme) failed: OSError: disk full"
     assert {f"    {line}" for line in lines} <= set(message.get_content().splitlines())
+
+
+@pytest.mark.parametrize(
+    ("reply", "is_retried"),
+    [
+        ("554 5.7.1 <finality@example.com>: Sender address rejected: Access denied", True),
+        ("550 5.1.0 <finality@example.com>: Sender address rejected: User unknown", True),
+        ("554 5.2.252 SendAsDenied", True),
+        ("554 Message rejected: Email address is not verified", True),
+        ("550 relay not permitted", True),
+        ("530 5.7.0 Authentication required", True),
+        ("550 5.1.1 <sender@example.com>: Recipient address rejected: User unknown", False),
+        ("550 No such user: sender@example.com", False),
+        ("552 5.3.4 Message size exceeds fixed limit", False),
+        ("554 5.6.0 Invalid message content", False),
+    ],
+)
+@pytest.mark.parametrize("stage", ["recipient", "message"])
+def test_only_a_bad_recipient_or_message_is_final(server, stage, reply, is_retried):
+    mail = server()
+    case = mailing(mail)
+    if stage == "recipient":
+        mail.handler.refusals |= dict.fromkeys(ADDRESSES["recipients"], reply)
+    else:
+        mail.handler.replies.append(reply)
+    case.alerting.broken(problem(1, case.now))
+    case.run(2_000)
+    assert reply[:20] in case.alerting.receivers()[0].fault
+    mail.handler.refusals.clear()
+    case.run(30_000, 5_000)
+    case.close()
+    assert len(mail.handler.messages) == is_retried
+
+
+def test_each_audience_has_its_own_message_id_and_long_ids_are_not_encoded():
+    sender = f"finality@{'a' * 50}.example.com"
+    opening = sample_news("", 0)
+
+    def headers(address, news):
+        body = Mail("smtp://127.0.0.1", "", sender, [address]).post(news, 0).body
+        return message_from_bytes(body)  # Its default policy decodes nothing.
+
+    first = headers("a@example.com", opening)["Message-ID"]
+    assert first == headers("a@example.com", opening)["Message-ID"] != headers("b@example.com", opening)["Message-ID"]
+    ending = headers("a@example.com", opening._replace(turn=2, is_open=False))
+    assert ending["In-Reply-To"] == ending["References"] == first
+
+
+@pytest.mark.parametrize(("host", "greeting"), [("box", "example.com"), ("box.example.org", "box.example.org")])
+def test_the_greeting_is_a_domain_name(server, monkeypatch, host, greeting):
+    mail = server()
+    monkeypatch.setattr("socket.getfqdn", lambda name="": host)
+    post = Mail(f"smtp://127.0.0.1:{mail.port}", "", *ADDRESSES.values()).post(sample_news("", 0), 0)
+    assert http_post(post, 30).status == 250
+    assert mail.handler.greeting == greeting

@@ -30,7 +30,8 @@ def kinds(site, wait=10 * SECOND):
 
 
 def receipt(site, run):
-    row, notes = site.jobs.job(run.job), site.case.kept.notes
+    row = site.jobs.job(run.job)
+    notes = site.case.kept.notes
     MISSES_OF_JOB.attach(notes)
     found = notifications_of(row.said, 0, position_of(row.epoch, row.number), notes, "1h", site.case.wall_ns())
     return found.notifications[0]
@@ -56,7 +57,8 @@ def test_thirty_dependants_give_each_receiver_one_opening_one_update_and_one_rec
         day.use_receivers(**{team: ReceiverOptions("webhook", servers[team].url, SECRET) for team in TEAMS[1:]})
         day.bad_morning()
         (incident,) = [alert for alert in day.case.alerting.outbox.alerts.values() if not alert.incident]
-        assert (incident.root.series, incident.affected_count) == ("import", 31)
+        assert incident.root.series == "import"
+        assert incident.affected_count == 31
         first_hour = {team: len(servers[team].bodies) for team in TEAMS}
         day.good_morning()
     for team in TEAMS:
@@ -64,7 +66,8 @@ def test_thirty_dependants_give_each_receiver_one_opening_one_update_and_one_rec
         assert sent[: first_hour[team]] == ["opened", "reminder"]
         assert sent[first_hour[team] :] in (["resolved"], ["reminder", "resolved"]), "the second hour has an update too"
         opening, *_, ending = (body["data"] for body in servers[team].bodies)
-        assert (opening["summary"].startswith("import (default) failed"), ending["why"]) == (True, "recovered")
+        assert opening["summary"].startswith("import (default) failed")
+        assert ending["why"] == "recovered"
         assert set(ending["affected"]) - {"import"} == {f"{team}-{number}" for number in range(10)}
 
 
@@ -79,7 +82,8 @@ def test_a_receiver_that_does_not_hear_of_the_root_hears_of_its_own_series(watch
     assert messages(site) == []
     report = site.run("report")
     assert messages(site) == [("opened", "import (default) failed (1 more series affected): no input")]
-    assert (site.bodies[0]["data"]["contract"], receipt(site, report).state) == ("report", "merged")
+    assert site.bodies[0]["data"]["contract"] == "report"
+    assert receipt(site, report).state == "merged"
     reason = {"filter": "webhook: its contracts do not match import", "silence": "s1 held it back (on-call"}[hidden_by]
     assert reason in receipt(site, root).text
 
@@ -200,13 +204,15 @@ def test_each_series_of_a_contract_is_announced_and_must_recover(watched):
 
 
 def test_updates_become_hourly_and_one_off_series_leave_after_the_quiet_period(watched):
-    site, sent = watched(fleet=FLEET), []
+    site = watched(fleet=FLEET)
+    sent = []
     for number in range(12):
         site.run(f"fleet.{number}", "FAILED")
         sent += kinds(site, MINUTE)
     assert sent == ["opened"] + ["reminder"] * 5
     assert kinds(site, 55 * MINUTE) == ["reminder"]
-    assert (kinds(site, 10 * MINUTE), site.bodies[0]["data"]["why"]) == (["resolved"], "aged")
+    assert kinds(site, 10 * MINUTE) == ["resolved"]
+    assert site.bodies[0]["data"]["why"] == "aged"
 
 
 def test_a_silenced_failure_is_sent_afterwards_although_another_series_succeeded(watched):

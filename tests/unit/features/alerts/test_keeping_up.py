@@ -7,7 +7,7 @@ import pytest
 
 from finality.features.alerts.receivers import alertmanager
 from support.api.alert_case import MINUTE, AlertCase, open_many
-from support.web.alert_receivers import Fault, Refused
+from support.web.alert_receivers import Fault, RequestRejected
 
 
 def step_slowly(case, span):
@@ -39,11 +39,13 @@ def test_a_batch_is_repeated_after_an_outage_and_ends_its_alerts_together():
         server.faults.append(Fault(503))
         open_many(case.alerting, 50, case.now)
         case.run(10_000)
-        assert (server.requests, len(server.ends)) == (2, 50)
+        assert server.requests == 2
+        assert len(server.ends) == 50
         for problem in open_many(case.alerting, 50, case.now):
             case.alerting.mended("VIOLATED", problem.job)
         case.run(2_000)
-        assert (server.requests, server.ends) == (3, {})
+        assert server.requests == 3
+        assert server.ends == {}
 
 
 @pytest.mark.parametrize("status", [400, 413])
@@ -54,7 +56,7 @@ def test_a_rejected_batch_is_halved_until_the_others_arrive(status):
 
         def take_some(body, headers):
             if b'"t7"' in body if status == 400 else len(json.loads(body)) > 10:
-                raise Refused(status, "no")
+                raise RequestRejected(status, "no")
             take(body, headers)
 
         server.take = take_some
@@ -92,7 +94,9 @@ def test_a_storm_is_one_summary_in_teams_that_counts_what_it_cannot_list():
         case.run(MINUTE, 5_000)
         (text,) = case.servers["teams"].texts
         lines = text.splitlines()
-        assert (lines[0], len(lines), lines[-1]) == ("300 alerts have changed: 300 open, 0 ended", 42, "and 260 more")
+        assert lines[0] == "300 alerts have changed: 300 open, 0 ended"
+        assert len(lines) == 42
+        assert lines[-1] == "and 260 more"
 
 
 def test_an_alert_that_cannot_be_rendered_leaves_the_batch(monkeypatch):
@@ -101,4 +105,5 @@ def test_an_alert_that_cannot_be_rendered_leaves_the_batch(monkeypatch):
     with closing(AlertCase("alertmanager")) as case:
         open_many(case.alerting, 20, case.now)
         case.run(2_000)
-        assert (case.servers["alertmanager"].requests, len(case.servers["alertmanager"].ends)) == (1, 19)
+        assert case.servers["alertmanager"].requests == 1
+        assert len(case.servers["alertmanager"].ends) == 19

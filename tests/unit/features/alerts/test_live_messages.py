@@ -66,10 +66,13 @@ def pass_minutes(site, minutes):
 def test_one_message_follows_its_incident_and_its_thread_has_the_rest(case, restarts):
     between = case.restart if restarts else lambda: None
     _, message = open_incident(case, by_series=False, profile=Profile("data", runbook=RUNBOOK))
-    assert (message.colour, "OSError: disk full" in message.text) == ("red", True)
+    assert message.colour == "red"
+    assert "OSError: disk full" in message.text
     between()
     alert = acknowledge(case)
-    assert (message.colour, "Acknowledged by: dana" in message.text, message.replies) == ("blue", True, [])
+    assert message.colour == "blue"
+    assert "Acknowledged by: dana" in message.text
+    assert message.replies == []
     page = f"https://finality.example.com/alerts?id={alert.id}"
     assert message.buttons == {"Open the incident": page, "Runbook": RUNBOOK}
     between()
@@ -77,16 +80,22 @@ def test_one_message_follows_its_incident_and_its_thread_has_the_rest(case, rest
     case.run(MINUTE, 5_000)
     (update,) = message.replies
     assert "KeyError: day" in update.text
-    assert (message.colour, "report" in message.text, message.text.startswith("Update")) == ("blue", True, False)
+    assert message.colour == "blue"
+    assert "report" in message.text
+    assert not message.text.startswith("Update")
     between()
     case.recover("load")
     case.recover("report")
     case.run(5_000)
-    assert (message.colour, "dana" in message.text, "Error: " in message.text) == ("green", False, True)
+    assert message.colour == "green"
+    assert "dana" not in message.text
+    assert "Error: " in message.text
     assert [reply.colour for reply in message.replies] == ["red", "green"]
     between()
     case.run(HOUR, 10 * MINUTE)
-    assert (case.slack.channels["#all"], message.edits, case.slack.throttled) == ([message], 3, 0)
+    assert case.slack.channels["#all"] == [message]
+    assert message.edits == 3
+    assert case.slack.throttled == 0
 
 
 def test_an_incident_that_returns_gets_a_new_message_and_needs_a_new_acknowledgement(case):
@@ -117,7 +126,8 @@ def test_a_flapping_job_sends_few_messages_and_none_stays_green_while_it_fails(c
     assert ["number 2" in reply.text for reply in returned.replies] == [True]
     case.run(HOUR, 5 * MINUTE)
     case.run(5_000)
-    assert (returned.colour, [reply.colour for reply in returned.replies]) == ("green", ["red", "green"])
+    assert returned.colour == "green"
+    assert [reply.colour for reply in returned.replies] == ["red", "green"]
 
 
 def test_a_job_that_fails_again_beside_another_is_announced_once(case):
@@ -143,7 +153,8 @@ def test_a_redaction_edits_the_message_its_replies_and_its_note(case, is_over):
     case.run(10_000)
     assert "hunter2" not in str([one.arguments for one in (message, *message.replies)])
     assert "hunter2" not in str(MESSAGES.all(case.kept.notes, case.wall_ns()))
-    assert ("load" in message.text, message.colour) == (True, "green" if is_over else "red")
+    assert "load" in message.text
+    assert message.colour == ("green" if is_over else "red")
 
 
 def test_the_text_of_a_job_adds_no_mention_link_or_button(case):
@@ -158,7 +169,8 @@ def test_the_text_of_a_job_adds_no_mention_link_or_button(case):
     for one in (message, *message.replies):
         assert one.mentions_and_links == []
         assert list(one.buttons) == ["Open the incident"]
-    assert (message.colour, len(message.replies)) == ("green", 1)
+    assert message.colour == "green"
+    assert len(message.replies) == 1
 
 
 @pytest.mark.parametrize("fault", [429, 503, "service_unavailable", "internal_error", "token_revoked"])
@@ -173,7 +185,8 @@ def test_posts_and_edits_are_retried_after_a_passing_fault(case, fault):
     acknowledge(case)
     assert message.colour == "red"
     case.run(40_000)
-    assert (message.colour, len(case.slack.requests)) == ("blue", 4)
+    assert message.colour == "blue"
+    assert len(case.slack.requests) == 4
 
 
 def test_an_edit_that_slack_rejects_is_not_repeated_and_the_thread_continues(case):
@@ -224,10 +237,14 @@ def test_a_message_turns_green_while_its_alert_stays_open_for_another_team(case)
     (own,) = case.slack.channels["#data"]
     case.recover("load")
     case.run(10_000)
-    assert (own.colour, own.text.startswith("Recovered"), own.replies, everything.colour) == ("green", True, [], "red")
+    assert own.colour == "green"
+    assert own.text.startswith("Recovered")
+    assert own.replies == []
+    assert everything.colour == "red"
     case.fail("load", by_series=False, message="KeyError: day")
     case.run(10_000)
-    assert (own.colour, "KeyError: day" in own.text) == ("red", True)
+    assert own.colour == "red"
+    assert "KeyError: day" in own.text
     edits = own.edits
     case.run(MINUTE)
     assert own.edits <= edits + 1
@@ -242,7 +259,8 @@ def test_the_bot_takes_a_test_alert_and_an_audit_entry_without_a_thread():
         )
         http_post(kind_of("bot", bot, "#audit").post(news_of_change(change), 1), 30)
         (message,) = slack.channels["#audit"]
-        assert ("<!here>" in message.text, message.mentions_and_links) == (True, [])
+        assert "<!here>" in message.text
+        assert message.mentions_and_links == []
 
 
 def test_the_message_turns_to_the_series_that_still_fails(case):
@@ -255,8 +273,11 @@ def test_the_message_turns_to_the_series_that_still_fails(case):
     case.recover("b")
     case.run(10_000)
     title, _, owner = message.text.splitlines()
-    assert (title, owner) == ("a (acme) failed: KeyError: a", "Owner: team-a")
-    assert (message.colour, message.buttons["Runbook"], message.replies) == ("red", RUNBOOK, [])
+    assert title == "a (acme) failed: KeyError: a"
+    assert owner == "Owner: team-a"
+    assert message.colour == "red"
+    assert message.buttons["Runbook"] == RUNBOOK
+    assert message.replies == []
     case.fail("c", by_series=False, message="KeyError: c")
     case.run(MINUTE)
     assert f"Also: a failed: KeyError: a (owner: team-a, runbook: {RUNBOOK})" in message.text
@@ -277,7 +298,8 @@ def test_the_recovery_keeps_the_value_that_missed(case):
     case.recover("load")
     case.run(5_000)
     problem = "The problem was: failed: wrote 0 rows; the contract requires more than 0"
-    assert (message.colour, message.text.splitlines()[1:]) == ("green", [problem])
+    assert message.colour == "green"
+    assert message.text.splitlines()[1:] == [problem]
 
 
 @pytest.mark.parametrize("name", ["two\nlines", "x" * 200])
@@ -288,7 +310,8 @@ def test_a_series_with_an_unusual_name_does_not_affect_itself(case, name):
     assert "ffect" not in message.text
     case.recover(name)
     case.run(5_000)
-    assert (message.colour, "ffect" in message.text) == ("green", False)
+    assert message.colour == "green"
+    assert "ffect" not in message.text
 
 
 def test_a_redaction_keeps_the_error_of_another_job(case):
@@ -316,10 +339,14 @@ def test_a_dependant_has_its_own_error_and_leads_once_the_root_has_recovered(wat
     pass_minutes(site, 1)
     title = "src (default) is OK again, but dep is still failing: KeyError: day"
     lines = message.text.splitlines()
-    assert (lines[0], lines[-1], message.buttons["Runbook"]) == (title, "Owner: analytics", RUNBOOK)
+    assert lines[0] == title
+    assert lines[-1] == "Owner: analytics"
+    assert message.buttons["Runbook"] == RUNBOOK
     (alert,) = site.case.alerting.outbox.alerts.values()
     row = alert_row(Listed(alert, ""))
-    assert (row["title"], row["error"], row["root"]["series"]) == (title, "KeyError: day", "src")
+    assert row["title"] == title
+    assert row["error"] == "KeyError: day"
+    assert row["root"]["series"] == "src"
     site.run("src", "FAILED", message="OSError: disk full")
     pass_minutes(site, 1)
     assert "OK again" not in message.text
@@ -344,6 +371,7 @@ def test_programs_keep_a_recovered_root_but_their_title_names_what_still_fails()
     news = news._replace(root=root, is_incident=True, is_root_ok=True, affected=("dep",), affected_count=1)
     title = "src (acme) is OK again, but dep is still failing: KeyError: day"
     data = json.loads(webhook_body(news))["data"]
-    assert (data["summary"], data["root"]["series"]) == (title, "src")
+    assert data["summary"] == title
+    assert data["root"]["series"] == "src"
     assert json.loads(PagerDuty("", "key").post(news, 0).body)["payload"]["summary"] == title
     assert json.loads(Alertmanager("http://127.0.0.1:9").post(news, 0).body)[0]["annotations"]["summary"] == title

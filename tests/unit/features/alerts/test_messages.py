@@ -40,7 +40,8 @@ def test_a_message_says_which_job_owes_what_since_when_and_where_the_proof_is(ca
     event = case.servers["pagerduty"].bodies[0]
     assert event["payload"]["summary"] == title
     assert event["payload"]["custom_details"]["worst"] == {JOB: line}
-    assert (event["client_url"], event["links"][0]["href"]) == (jobs, page)
+    assert event["client_url"] == jobs
+    assert event["links"][0]["href"] == page
 
     (alert,) = case.servers["alertmanager"].bodies[0]
     assert alert["annotations"] == {"summary": title, "description": f"{JOB}: {line}"}
@@ -50,10 +51,15 @@ def test_a_message_says_which_job_owes_what_since_when_and_where_the_proof_is(ca
     assert text.splitlines() == [title, f"Run: `{JOB}`", "Open in Finality"]
 
     event = case.servers["webhook"].bodies[0]
-    assert (event["type"], event["data"]["count"], event["data"]["summary"]) == ("finality.alert.opened", 1, title)
+    assert event["type"] == "finality.alert.opened"
+    assert event["data"]["count"] == 1
+    assert event["data"]["summary"] == title
     (job,) = event["data"]["jobs"]
-    assert (job["owed"], job["got"]) == ({"metrics.accuracy": ">= 0.92"}, {"metrics.accuracy": "0.907"})
-    assert (job["link"], job["attempts"], job["since"]) == (page, 3, "2025-06-15T15:06:40.000Z")
+    assert job["owed"] == {"metrics.accuracy": ">= 0.92"}
+    assert job["got"] == {"metrics.accuracy": "0.907"}
+    assert job["link"] == page
+    assert job["attempts"] == 3
+    assert job["since"] == "2025-06-15T15:06:40.000Z"
 
 
 @pytest.mark.parametrize(("cause", "name"), [("DRIFT", "ContractDriftAlert"), ("VIOLATED", "FinalityJobs")])
@@ -66,7 +72,9 @@ def test_receivers_can_route_drift_by_its_name(case: AlertCase, cause: str, name
 
 
 def test_the_manuals_example_has_the_members_of_a_real_message(case: AlertCase) -> None:
-    (example,) = re.findall(r"^```json\n(.*?)^```$", (ROOT / "docs/monitor/ALERTS.md").read_text("utf-8"), re.M | re.S)
+    (example,) = re.findall(
+        r"^```json\n(.*?)^```$", (ROOT / "docs/monitor/RECEIVERS.md").read_text("utf-8"), re.M | re.S
+    )
     case.alerting.broken(problem(7, case.now, job=JOB))
     case.run(MINUTE)
 
@@ -111,7 +119,8 @@ def test_a_webhook_never_grows_over_its_limit(case: AlertCase) -> None:
         case.alerting.broken(problem(number, case.now, owed=long, got=long, job="%" * 500 + str(number), text="€" * 99))
     case.run(MINUTE)
     (event,) = case.servers["webhook"].bodies
-    assert (event["data"]["count"], 0 < len(event["data"]["jobs"]) < 5) == (5, True)
+    assert event["data"]["count"] == 5
+    assert 0 < len(event["data"]["jobs"]) < 5
 
 
 def test_pagerduty_has_its_providers_address_unless_another_is_configured() -> None:

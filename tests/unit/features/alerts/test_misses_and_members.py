@@ -93,8 +93,11 @@ def test_only_the_member_that_failed_can_recover(watched, group, other):
     site.run("load", **other)
     site.wait(2 * HOUR)
     shown = site.series("load")
-    assert (site.sent(), shown.status) == ([], "failing")
-    assert (shown.member, shown.status_run.key, shown.last_run.state) == ("prod, host=a", failed.job, "succeeded")
+    assert site.sent() == []
+    assert shown.status == "failing"
+    assert shown.member == "prod, host=a"
+    assert shown.status_run.key == failed.job
+    assert shown.last_run.state == "succeeded"
     site.run("load", labels={"host": "a"})
     assert (site.sent(), site.series("load").status) == (["recovered"], "ok")
 
@@ -136,7 +139,7 @@ def test_a_missed_slot_belongs_to_the_selected_instance_or_to_all(watched, selec
 def test_a_marked_job_alerts_unless_it_counts_as_an_attempt(watched):
     site = watched(load={"compensations": [{"on": "VIOLATED", "action": "again", "backoff": "1s"}]})
     original = site.run("load", "FAILED")
-    (order,) = [entry["id"] for entry in site.parts[0].said if entry["kind"] == "command"]
+    (order,) = [entry["id"] for entry in site.parts[0].entries if entry["kind"] == "command"]
     first, second = (site.start("load", labels={ORDER_LABEL: order}) for _ in range(2))
     for started, phase in ((first, "SUCCEEDED"), (second, "FAILED")):
         site.end(started, phase, repairs=order)
@@ -154,7 +157,8 @@ def test_imported_misses_use_the_budget_without_an_alert(watched):
     site.wait(MINUTE)
     assert (site.sent(), counted(site)) == ([], (0, 6))
     site.run("load", "FAILED")
-    assert (site.sent(), site.bodies[0]["data"]["budgets"]) == (["VIOLATED"], ["load"])
+    assert site.sent() == ["VIOLATED"]
+    assert site.bodies[0]["data"]["budgets"] == ["load"]
 
 
 def test_a_spooled_failure_notifies_even_after_the_next_success(watched):
@@ -189,7 +193,8 @@ def test_a_failed_rerun_does_not_reopen_an_aged_alert_but_a_new_attempt_does(rer
     with closing(AlertCase("webhook")) as case:
         for number, started in enumerate(("", rerun), 1):
             miss = miss_of(problem(1, case.now, attempts=number, series="load"))
-            miss.entry, miss.rerun = number, started
+            miss.entry = number
+            miss.rerun = started
             case.alerting.outbox.add(miss, case.now)
             case.run(70 * 60_000, 60_000)
         assert [word for word, _ in case.servers["webhook"].told] == ["opened", "resolved"] * openings
@@ -223,7 +228,8 @@ def test_a_slot_that_is_decided_after_its_late_run_has_alerted_opens_no_second_a
     site.schedules._known_until = lambda contract, log_time: log_time
     site.wait(MINUTE)
     site.wait(MINUTE)
-    assert (len(site.missed()), site.sent()) == (1, [])
+    assert len(site.missed()) == 1
+    assert site.sent() == []
 
 
 @pytest.mark.parametrize(

@@ -19,14 +19,16 @@ class Killed(BaseException):
 
 def play_with_a_crash(site, writes_left):
     """The validator dies before its nth write to the notes. Returns whether it got that far."""
-    write, writes = site.case.kept.notes.say, count(writes_left, -1)
+    write = site.case.kept.notes.say
+    writes = count(writes_left, -1)
 
     def dying(key, *rest):
         if key.startswith(b"alert") and next(writes) == 0:
             raise Killed
         write(key, *rest)
 
-    site.case.kept.notes.say, has_died = dying, False
+    site.case.kept.notes.say = dying
+    has_died = False
     story = [("import", "FAILED"), ("report", "FAILED"), ("other", "FAILED")]
     for name, phase in [*story, *((name, "SUCCEEDED") for name, _ in story)]:
         site.run(name, phase)
@@ -90,7 +92,8 @@ def test_a_cursor_from_a_lost_history_skips_nothing_and_repeats_nothing(
 def test_an_open_alert_of_an_earlier_release_keeps_its_id_and_is_not_sent_again(watched, monkeypatch):
     site = watched(fleet={"selector": {"job": "fleet.*"}})
     monkeypatch.setattr(site.problems, "step", list)
-    alert, names = StoredAlert("default", "fleet", "VIOLATED"), [f"fleet.{number}" for number in range(7)]
+    alert = StoredAlert("default", "fleet", "VIOLATED")
+    names = [f"fleet.{number}" for number in range(7)]
     for name in names:
         alert.add(site.problems.problem("VIOLATED", site.jobs.job(site.run(name, "FAILED").job)), site.case.now, 0)
     alert = replace(alert, id="earlier", told={"webhook": DeliveryState(True, "taken", 1, 7, site.case.now)})
@@ -105,7 +108,8 @@ def test_an_open_alert_of_an_earlier_release_keeps_its_id_and_is_not_sent_again(
 
 def test_storage_grows_only_with_misses_up_to_its_limit_and_expires(watched, monkeypatch):
     monkeypatch.setattr(state_machine, "MAX_MISSES", 3)
-    site, sent = watched(), []
+    site = watched()
+    sent = []
 
     def stored():
         return [len(kind.all(site.case.kept.notes, site.case.wall_ns())) for kind in (MISSES, ALERTS)]
@@ -115,7 +119,8 @@ def test_storage_grows_only_with_misses_up_to_its_limit_and_expires(watched, mon
             site.run("poll", phase)
             sent += site.sent()
         assert stored() == sizes
-    assert (sent, [alert.count for alert in site.case.alerting.outbox.alerts.values()]) == (["VIOLATED"], [8])
+    assert sent == ["VIOLATED"]
+    assert [alert.count for alert in site.case.alerting.outbox.alerts.values()] == [8]
     site.run("other", "FAILED")
     assert site.sent() == ["VIOLATED"], "a new series is never dropped"
     site.run("poll")

@@ -76,7 +76,8 @@ def test_missed_slots_and_thresholds_still_count_all_hosts(watched):
     slot(site, 6.5)
     assert site.series("load").status == "late"
     slot(site, 7, "db2")
-    assert (site.series("load").status, len(site.missed())) == ("ok", 1)
+    assert site.series("load").status == "ok"
+    assert len(site.missed()) == 1
 
 
 def test_the_failure_of_a_host_that_has_left_ages_out(watched):

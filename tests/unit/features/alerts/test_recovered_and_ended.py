@@ -106,7 +106,10 @@ def test_a_condition_that_returned_is_recovered_and_is_then_listed_for_seven_day
         case.run(QUIET_MS, QUIET_MS)
         case.run(6 * 24 * QUIET_MS, 24 * QUIET_MS)
         (row,) = ended(case, "acme")
-        assert (row["cause"], row["why"], row["jobs"], row["notified"]) == ("DRIFT", "recovered", 1, ["webhook"])
+        assert row["cause"] == "DRIFT"
+        assert row["why"] == "recovered"
+        assert row["jobs"] == 1
+        assert row["notified"] == ["webhook"]
         case.run(24 * QUIET_MS, 24 * QUIET_MS)
         assert ended(case, "acme") == []
 

@@ -26,16 +26,19 @@ def test_a_refused_opening_and_a_refused_resolution_are_each_retried_once():
     case.alerting.broken(problem(1, case.now))
     case.run(MINUTE, 10_000)
     reload()
-    assert (server.requests, server.told) == (2, [])
+    assert server.requests == 2
+    assert server.told == []
     reload()
     assert [kind for kind, _ in server.told] == ["opened"]
 
     server.faults.append(Fault(400))
     case.alerting.mended("VIOLATED", problem(1, case.now).job)
     case.run(2 * HOUR, 10 * MINUTE)
-    assert (server.requests, len(server.open)) == (4, 1)
+    assert server.requests == 4
+    assert len(server.open) == 1
     reload()
-    assert (server.requests, server.open) == (5, {})
+    assert server.requests == 5
+    assert server.open == {}
     case.close()
 
 

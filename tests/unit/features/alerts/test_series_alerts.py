@@ -18,7 +18,8 @@ from finality.index.read_index import IndexReader
 from support.api.alert_case import HOUR, MINUTE, AlertCase
 from support.api.written_runs import T0, index_runs, run_entry
 
-NONE, NIGHTLY = ["default", ""], ["nightly", "v1"]
+NONE = ["default", ""]
+NIGHTLY = ["nightly", "v1"]
 
 
 class Site:
@@ -32,7 +33,8 @@ class Site:
         contract = compile_contract(json.dumps({**head, "spec": spec}).encode())
         self.outages = Outages(self.case.kept.notes)
         self.caught_up = 0
-        self._path, self._number = path, 0
+        self._path = path
+        self._number = 0
         index_runs(path, [])
         self._jobs = IndexReader(path)
         self._problems = Problems(
@@ -138,7 +140,8 @@ def test_a_contract_keeps_its_grouping_unless_it_asks_for_series(site, alerts, c
 
 @pytest.mark.parametrize("group", ["contract", "series"])
 def test_only_the_third_failure_in_a_row_opens_an_alert(site, group):
-    here, opened = site(failureThreshold=3, groupBy=group), []
+    here = site(failureThreshold=3, groupBy=group)
+    opened = []
     for number, letter in enumerate("+-+--+---+", 1):
         here.ends("poll", "SATISFIED" if letter == "+" else "VIOLATED", contract=NIGHTLY)
         opened += [number for kind, _ in here.sent() if kind == "opened"]
@@ -168,7 +171,8 @@ def test_a_summary_survives_a_restart_resolves_last_and_hides_no_later_failure(s
     assert here.sent() == []
     here.case.recover("series-11")
     ((kind, text),) = here.sent()
-    assert (kind, text.endswith("12 series of acme are OK again")) == ("resolved", True)
+    assert kind == "resolved"
+    assert text.endswith("12 series of acme are OK again")
 
 
 def test_reminders_come_until_somebody_acknowledges(site):
@@ -189,9 +193,11 @@ def test_labels_route_an_alert_and_an_unknown_receiver_loses_none(site):
     routes = [{"labels": {"team": team}, "receivers": [name]} for team, name in (("data", "slack"), ("web", "typo"))]
     here = site("webhook", "slack", routes=routes)
     here.ends("billing", "VIOLATED", contract=NIGHTLY, labels={"team": "data"})
-    assert (here.sent(), len(here.case.servers["slack"].texts)) == ([], 1)
+    assert here.sent() == []
+    assert len(here.case.servers["slack"].texts) == 1
     here.ends("site", "VIOLATED", contract=NIGHTLY, labels={"team": "web"})
-    assert (len(here.sent()), len(here.case.servers["slack"].texts)) == (1, 2)
+    assert len(here.sent()) == 1
+    assert len(here.case.servers["slack"].texts) == 2
 
 
 def test_a_silence_of_one_series_leaves_the_others_alone(site):
@@ -265,7 +271,8 @@ def test_every_receiver_gets_the_name_the_error_the_link_and_the_attempt(site, k
     ],
 )
 def test_an_error_in_one_alert_delays_only_that_alert(site, place, monkeypatch, failures):
-    original, made = resolve_name(f"finality.features.alerts.{place}"), site()
+    original = resolve_name(f"finality.features.alerts.{place}")
+    made = site()
 
     def faulty(*arguments):
         if "cursed" in repr(arguments):

@@ -57,11 +57,13 @@ def test_drift_is_over_when_every_job_is_mended() -> None:
 
 def test_one_that_comes_back_soon_keeps_its_id_and_does_not_flap() -> None:
     alert = opened("PROBE")
-    first, job = alert.id, problem(0, T).job
+    first = alert.id
+    job = problem(0, T).job
     alert.mend(job, T + MINUTE)
     assert alert.look(T + MINUTE, HOUR)
     assert alert.add(problem(0, T + 2 * MINUTE, "PROBE"), T + 2 * MINUTE, HOUR)
-    assert (alert.id, alert.turn) == (first, 3)
+    assert alert.id == first
+    assert alert.turn == 3
     for minute in range(3, 60, 2):
         assert alert.mend(job, T + minute * MINUTE)
         assert not alert.look(T + minute * MINUTE, HOUR)

@@ -11,7 +11,7 @@ import pytest
 from finality.features.alerts.try_receivers import try_receivers
 from finality.settings import AlertOptions, ReceiverOptions
 from support.api.alert_case import KEYS, KINDS, PATHS
-from support.command import Ended, faults_of, finality
+from support.command import CommandResult, faults_of, finality
 from support.web.alert_receivers import Fault, Receiver
 
 SITE = '[sites.primary.kafka]\n"bootstrap.servers" = "127.0.0.1:1"\n'
@@ -25,7 +25,7 @@ def servers() -> Iterator[dict[str, Receiver]]:
         server.close()
 
 
-def tried(folder: Path, servers: dict[str, Receiver], *words: str) -> Ended:
+def tried(folder: Path, servers: dict[str, Receiver], *words: str) -> CommandResult:
     """Every receiver has the address of its own server."""
     rows = [
         f'[alerts.receivers.my-{kind}]\nkind = "{kind}"\nurl = "{server.url}{PATHS.get(kind, "")}"\n'
@@ -51,10 +51,8 @@ def test_each_receiver_takes_a_test_and_its_end(servers: dict[str, Receiver], tm
 def test_one_that_refuses_is_named(servers: dict[str, Receiver], tmp_path: Path) -> None:
     servers["pagerduty"].faults.extend([Fault(403), Fault(403)])
     done = tried(tmp_path, servers, "my-pagerduty")
-    assert (done.code, done.err) == (
-        1,
-        "finality: my-pagerduty did not accept the test alert; check url and key in the configuration\n",
-    )
+    assert done.code == 1
+    assert done.err == "finality: my-pagerduty did not accept the test alert; check url and key in the configuration\n"
     assert "403 not now" in done.out
     assert all(server.requests == 0 for kind, server in servers.items() if kind != "pagerduty")
 
@@ -68,9 +66,11 @@ def test_a_rate_limit_is_not_blamed_on_the_configuration(servers: dict[str, Rece
 
 def test_an_unknown_one_and_none_at_all_are_wrong_usage(servers: dict[str, Receiver], tmp_path: Path) -> None:
     done = tried(tmp_path, servers, "oncall")
-    assert (done.code, "use one of my-pagerduty, my-alertmanager" in done.err) == (2, True), done
+    assert done.code == 2, done
+    assert "use one of my-pagerduty, my-alertmanager" in done.err, done
     done = tried(tmp_path, {})
-    assert (done.code, "add a table [alerts.receivers.NAME]" in done.err) == (2, True), done
+    assert done.code == 2, done
+    assert "add a table [alerts.receivers.NAME]" in done.err, done
     assert all(server.requests == 0 for server in servers.values())
 
 
@@ -83,4 +83,13 @@ def test_a_short_rate_limit_is_waited_for_twice(servers, monkeypatch, after, wai
     monkeypatch.setattr("finality.features.alerts.try_receivers.time.sleep", slept.append)
     servers["slack"].faults.extend(Fault(429, after=seconds) for seconds in after)
     options = AlertOptions(receivers={"chat": ReceiverOptions("slack", servers["slack"].url)})
-    assert (next(try_receivers(options)).is_taken, slept) == (is_taken, waits)
+    assert next(try_receivers(options)).is_taken == is_taken
+    assert slept == waits
+
+
+def test_a_receiver_named_like_a_channel_id_is_tested_as_a_receiver(servers, tmp_path):
+    table = f'[alerts.receivers.C0123456789]\nkind = "slack"\nurl = "{servers["slack"].url}{PATHS["slack"]}"\n'
+    (tmp_path / "finality.toml").write_text(SITE + table)
+    done = finality("--config", "finality.toml", "alerts", "test", "C0123456789", folder=tmp_path)
+    assert done.code == 0, done
+    assert servers["slack"].requests == 2, done

@@ -16,7 +16,7 @@ from finality.index.timeline.adapter.version_4.attempt_metrics import decode_res
 from finality.index.timeline.adapter.version_4.inherited_results import apply_earlier_result
 from finality.index.waiting_reasons import standing_miss_of
 from support.across_runs.dependent_runs import MINUTE, SECOND
-from support.across_runs.run_counts import seen
+from support.across_runs.run_counts import alerts_status_and_report
 from support.across_runs.watched_site import DAY
 
 BY_SERIES = {"alerts": {"groupBy": "series"}}
@@ -71,9 +71,12 @@ def test_a_failure_keeps_its_own_error(watched, order, style, settle):
     reports = attempts(site, FAILED, CANCELLED | {"message": "stopped by hand", "reason": "KILLED"}, style=style)
     reports[2]["start"] = reports[1]["start"]
     run = deliver(site, *(reports[at] for at in order))
-    assert seen(site) == MISSED
+    assert alerts_status_and_report(site) == MISSED
     assert "failed: disk full" in summary(site)
-    assert (run.outcome, run.reason, run.end, run.marks) == ("CANCELLED", "KILLED", reports[2]["at"], ())
+    assert run.outcome == "CANCELLED"
+    assert run.reason == "KILLED"
+    assert run.end == reports[2]["at"]
+    assert run.marks == ()
 
 
 @pytest.mark.parametrize("order", [(0, 1, 2), (1, 0, 2), (2, 1, 0)])
@@ -92,7 +95,7 @@ def test_each_kind_of_miss_counts(watched, order, terms, ending, cause, actual):
     site = watched(db=BY_SERIES | terms)
     reports = attempts(site, ending, CANCELLED | {"message": "stopped by hand"})
     failure = deliver(site, *(reports[at] for at in order)).standing_failure
-    assert seen(site) == ([cause], "failing", ["missed"])
+    assert alerts_status_and_report(site) == ([cause], "failing", ["missed"])
     assert {item: failure.actual[item] for item in failure.delta} == actual
     assert "stopped by hand" not in summary(site)
     assert unmet_text(site.jobs.job(reports[0]["job"])).endswith(f"got {''.join(actual.values())}")
@@ -106,7 +109,7 @@ def test_an_attempt_that_took_too_long_has_missed_at_its_limit(watched):
     site.end(retry, "CANCELLED")
     slow = {"job": retry["job"], "attempt": 1, "start": str(start), "at": str(start + 2 * MINUTE)}
     assert deliver(site, slow | SUCCEEDED).standing_failure.missed_ns == start + MINUTE
-    assert seen(site) == MISSED
+    assert alerts_status_and_report(site) == MISSED
 
 
 @pytest.mark.parametrize(
@@ -119,7 +122,7 @@ def test_an_attempt_that_took_too_long_has_missed_at_its_limit(watched):
 def test_a_success_counts_although_its_cancelled_retry_was_reported_first(watched, terms, ending):
     site = watched(db=BY_SERIES | terms)
     deliver(site, *reversed(attempts(site, ending, CANCELLED)))
-    assert seen(site) == ([], "ok", ["met"])
+    assert alerts_status_and_report(site) == ([], "ok", ["met"])
 
 
 @pytest.mark.parametrize(
@@ -128,7 +131,7 @@ def test_a_success_counts_although_its_cancelled_retry_was_reported_first(watche
 def test_an_attempt_that_is_neither_met_nor_missed_adds_nothing(watched, terms, ending):
     site = watched(db=BY_SERIES | terms)
     assert deliver(site, *reversed(attempts(site, ending, CANCELLED))).metrics == {}
-    assert seen(site) == NO_MISS
+    assert alerts_status_and_report(site) == NO_MISS
 
 
 @pytest.mark.parametrize("order", [(0, 1, 2), (1, 0, 2)])
@@ -152,9 +155,9 @@ def test_the_last_success_or_miss_of_several_attempts_counts(watched, order, set
     deliver(site, *(endings[at] for at in order))
     if second == SUCCEEDED:
         assert site.sent() + site.sent() in ([], ["VIOLATED", "recovered"])
-        assert seen(site) in (([], "ok", ["met"]), ([], "ok", ["repaired"]))
+        assert alerts_status_and_report(site) in (([], "ok", ["met"]), ([], "ok", ["repaired"]))
     else:
-        assert seen(site) == MISSED
+        assert alerts_status_and_report(site) == MISSED
 
 
 @pytest.mark.parametrize(("later", "category"), [({"metrics": {"rows": "7"}}, "repaired"), (CANCELLED, "cancelled")])
@@ -164,7 +167,7 @@ def test_a_later_report_can_withdraw_the_miss(watched, later, category):
     deliver(site, *retry, ending)
     assert site.sent() == ["VIOLATED"]
     deliver(site, ending | {"at": str(int(ending["at"]) + SECOND)} | later)
-    assert seen(site) == (["recovered"], "ok", [category])
+    assert alerts_status_and_report(site) == (["recovered"], "ok", [category])
 
 
 @pytest.mark.parametrize("style", ["numbers", "times", "revisions"])
@@ -172,10 +175,12 @@ def test_a_miss_that_is_found_during_a_third_attempt_alerts_and_leaves_that_atte
     site = watched(db=BY_SERIES)
     failure, *retries, success = attempts(site, FAILED, CANCELLED, SUCCEEDED, style=style)
     deliver(site, *retries, failure)
-    assert seen(site) == MISSED
+    assert alerts_status_and_report(site) == MISSED
     assert standing_miss_of(site.jobs.job(failure["job"])) == "VIOLATED"
     run = deliver(site, success)
-    assert (run.outcome, run.message, site.sent()) == ("SATISFIED", "", ["recovered"])
+    assert run.outcome == "SATISFIED"
+    assert run.message == ""
+    assert site.sent() == ["recovered"]
 
 
 def test_a_cancelled_retry_alerts_even_if_the_validator_first_sees_its_third_attempt(watched):
@@ -184,7 +189,7 @@ def test_a_cancelled_retry_alerts_even_if_the_validator_first_sees_its_third_att
     with patch.object(site.problems, "step"):
         deliver(site, *reports)
     deliver(site, third)
-    assert seen(site) == MISSED
+    assert alerts_status_and_report(site) == MISSED
 
 
 @pytest.mark.parametrize("order", [(1, 0, 2), (1, 2, 0)])
@@ -198,7 +203,7 @@ def test_days_may_pass_between_the_reports(watched, order, restarts):
         if restarts:
             site.use_receivers()
         deliver(site)
-    assert seen(site) == MISSED
+    assert alerts_status_and_report(site) == MISSED
 
 
 @pytest.mark.parametrize(
@@ -220,7 +225,7 @@ def test_a_failed_step_loses_no_miss(watched, part, method, error):
     with patch.object(getattr(site, part, site), method, side_effect=error), pytest.raises(Retry):
         deliver(site)
     deliver(site)
-    assert seen(site) == MISSED
+    assert alerts_status_and_report(site) == MISSED
 
 
 def test_another_tenant_cannot_displace_a_watched_run(watched, monkeypatch):
@@ -232,7 +237,7 @@ def test_another_tenant_cannot_displace_a_watched_run(watched, monkeypatch):
     site.wait(10 * MINUTE)
     deliver(site)
     deliver(site, failure)
-    assert seen(site) == MISSED
+    assert alerts_status_and_report(site) == MISSED
 
 
 @pytest.mark.parametrize(("ending", "wanted"), [(SUCCEEDED, NO_MISS), (FAILED, MISSED)])
@@ -243,7 +248,7 @@ def test_only_the_phase_counts_if_a_run_has_too_many_reports(watched, monkeypatc
     for rows in range(-20, 2):
         site.event(first | {"phase": "RUNNING", "at": str(int(first["at"]) + rows), "metrics": {"rows": str(rows)}})
     deliver(site, *retry, first)
-    assert seen(site) == wanted
+    assert alerts_status_and_report(site) == wanted
 
 
 def test_the_result_is_sent_once_and_is_the_same_when_entries_are_read_backwards(watched):
@@ -259,7 +264,9 @@ def test_the_result_is_sent_once_and_is_the_same_when_entries_are_read_backwards
         backwards.inherit(entry)
     apply_earlier_result(backwards)
     for one in (run, backwards, merge_entries(entries)):
-        assert (one.miss, one.message, one.earlier) == ("VIOLATED", "disk full", run.earlier)
+        assert one.miss == "VIOLATED"
+        assert one.message == "disk full"
+        assert one.earlier == run.earlier
 
 
 @pytest.mark.parametrize("name", ["x.v1.FAILED.VIOLATED", "1.v1.RUNNING.VIOLATED", "1.v1.FAILED.SATISFIED", ""])
@@ -274,7 +281,7 @@ def test_a_correction_after_the_cancellation_repairs_a_certified_miss(watched, e
     deliver(site, first, *retry)
     assert len(site.sent()) == 1
     deliver(site, first | SUCCEEDED | {"at": str(int(first["at"]) + 7 * SECOND), "metrics": {"rows": "5"}})
-    assert seen(site) == (["recovered"], "ok", ["repaired"])
+    assert alerts_status_and_report(site) == (["recovered"], "ok", ["repaired"])
     assert summary(site).startswith("Recovered after 7 s")
 
 
@@ -297,7 +304,9 @@ def test_a_cancellation_without_a_time_never_lends_its_message_to_the_failure(wa
     site = watched(db=BY_SERIES)
     failure, *retry = attempts(site, FAILED, CANCELLED | {"at": "", "message": own})
     run = deliver(site, *retry, failure)
-    assert (run.miss, run.message, run.end) == ("VIOLATED", shown, "")
+    assert run.miss == "VIOLATED"
+    assert run.message == shown
+    assert run.end == ""
 
 
 LIMITS = [{"limits": {"runTime": "5m"}}, {"deadline": "5m"}]
@@ -316,7 +325,7 @@ def test_a_retry_that_only_seemed_overdue_does_not_hide_the_failure(watched, lim
         site.wait(10 * MINUTE if at is None else 10 * SECOND)
     deliver(site)
     assert sent == (["EXPIRED", "recovered"] if order[-1] == 0 else ["EXPIRED"])
-    assert seen(site)[1:] == ("failing", ["missed"])
+    assert alerts_status_and_report(site)[1:] == ("failing", ["missed"])
     assert sum(b"finality.attempt." in value for _, _, value in site.log) == 1
 
 
@@ -331,9 +340,9 @@ def test_a_late_ending_within_the_limit_withdraws_the_overdue_miss(watched, limi
         site.end({"job": ending["job"], "attempt": 2, "start": str(site.time)}, "CANCELLED")
     deliver(site, ending)
     category = "repaired" if is_retried else "cancelled"
-    assert seen(site) == (["recovered"], "ok", [category])
+    assert alerts_status_and_report(site) == (["recovered"], "ok", [category])
     site.end({"job": ending["job"], "attempt": 3, "start": str(site.time)}, "CANCELLED")
-    assert seen(site) == ([], "ok", [category])
+    assert alerts_status_and_report(site) == ([], "ok", [category])
 
 
 def test_a_rerun_that_only_seemed_overdue_does_not_hide_the_failure(watched):
@@ -344,4 +353,4 @@ def test_a_rerun_that_only_seemed_overdue_does_not_hide_the_failure(watched):
     site.wait(10 * MINUTE)
     site.event(started | CANCELLED)
     deliver(site)
-    assert seen(site) == (["EXPIRED"], "failing", ["missed"])
+    assert alerts_status_and_report(site) == (["EXPIRED"], "failing", ["missed"])

@@ -42,7 +42,8 @@ def test_a_metric_is_given_with_its_value_and_its_recovery_is_good_news(watched)
     assert titles(site) == ["load (default) failed: wrote 0 rows; the contract requires more than 0"]
     site.end(site.start("load"), metrics={"rows": "7"})
     (title,) = titles(site)
-    assert (title.startswith("Recovered after "), title.endswith(": load (default) is OK again")) == (True, True)
+    assert title.startswith("Recovered after ")
+    assert title.endswith(": load (default) is OK again")
 
 
 def test_a_failed_run_has_its_host_and_no_requirement_that_only_follows(watched):
@@ -72,6 +73,32 @@ def test_a_run_that_is_open_at_its_deadline_names_the_time(watched, deadline, ti
     site.start("load")
     site.wait(HOUR + MINUTE)
     assert titles(site, 2 * MINUTE) == [f"load (default) timed out: had not ended by its {time} UTC deadline"]
+
+
+def test_the_deadline_of_a_run_that_started_late_counts_from_its_slot(watched):
+    site = watched(load={"deadline": "70s", "expect": {"cron": "13 3 * * *", "grace": "1m"}})
+    site.until(MIDNIGHT + 3 * HOUR + 13 * MINUTE + 45 * SECOND)
+    site.start("load")
+    site.wait(2 * MINUTE)
+    assert titles(site, 2 * MINUTE) == ["load (default) timed out: had not ended by its 03:14:10 UTC deadline"]
+
+
+def test_people_get_the_zone_of_the_schedule_and_no_tenant_while_programs_keep_both(watched):
+    site = watched(load={"expect": {"cron": "0 3 * * *", "zone": "Europe/Zurich", "grace": "90s"}})
+    texts = add_slack(site)
+    site.case.alerting.only_tenant = "default"
+    (data,) = sent(site, 4 * HOUR)
+    assert texts == ["load missed its 03:00 CEST slot: no run had started by 03:01:30 CEST\nOpen in Finality"]
+    assert data["summary"] == "load (default) missed its 01:00 UTC slot: no run had started by 01:01:30 UTC"
+    assert data["jobs"][0].keys().isdisjoint({"zone", "gist", "downstream", "wordings"})
+
+
+def test_a_missed_interval_says_what_was_expected(watched):
+    site = watched(load={"expect": {"successEvery": "2h", "grace": "1m"}})
+    (title,) = titles(site, 3 * HOUR)
+    assert re.fullmatch(
+        r".* missed its slot: no run had succeeded by 02:01.* UTC; the contract expects one every 2 h", title
+    )
 
 
 def test_a_run_that_is_open_at_its_finish_time_names_the_time(watched):
@@ -119,7 +146,8 @@ def test_a_root_that_has_not_finished_gives_its_own_owner(watched):
     site.wait(MINUTE)
     site.run("report")
     (opening,) = sent(site, MINUTE)
-    assert (opening["summary"].startswith("import (default) had not finished"), opening["owner"]) == (True, "ingest")
+    assert opening["summary"].startswith("import (default) had not finished")
+    assert opening["owner"] == "ingest"
 
 
 @pytest.mark.parametrize("path", sorted((ROOT / "tests/data/error-output").glob("*.txt")), ids=lambda path: path.stem)
@@ -146,7 +174,8 @@ def test_a_summary_gives_an_example_of_the_error(watched):
         site.event(site.start(f"copy-{number}", "default") | {"phase": "FAILED", "message": "disk full"})
     sent(site, MINUTE)
     title, example, *_ = texts[0].splitlines()
-    assert (title, example.endswith(" failed: disk full")) == ("12 series of default have failed", True)
+    assert title == "12 series of default have failed"
+    assert example.endswith(" failed: disk full")
 
 
 def test_an_alert_that_is_only_held_against_flapping_sends_no_reminder():
@@ -171,7 +200,7 @@ def test_an_alert_that_is_only_held_against_flapping_sends_no_reminder():
         ("metrics.loss", "<= 0.5", "0.50000001", "loss was 0.50000001; the contract requires at most 0.5"),
         ("runTime", "<= 10m", "14m3s12ms", "ran 14 min; the contract allows 10 min"),
         ("runTime", "<= 1m30s", "1m30s324ms510us", "ran 0.3 s longer than the 1 min 30 s that the contract allows"),
-        ("runTime", "<= 10m", "-3s", "its run time was -3s; the contract requires at most 10 min"),
+        ("runTime", "<= 10m", "-3s46ms640us53ns", "its run time was -3 s; the contract requires at most 10 min"),
         ("deadline", "<= 1m30s", "1m42s324ms", "ended 12 s after its 1 min 30 s deadline"),
         ("finishBy", "06:00", "4m2s late", "ended 4 min after its 06:00 deadline"),
         ("retries", "<= 2", "3", "needed 3 retries; the contract allows at most 2"),

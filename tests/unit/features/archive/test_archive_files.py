@@ -28,7 +28,9 @@ class Archive:
     """The history in a folder, with the input in segments of 30 records."""
 
     def __init__(self, folder: Path) -> None:
-        self.folder, self.store, self.history = folder, FolderStore(folder), AgedHistory()
+        self.folder = folder
+        self.store = FolderStore(folder)
+        self.history = AgedHistory()
         self.stream = Stream(FORMAT, *HOME, "0123abcd", 1, self.history.genesis.decode())
         self.stream.save(self.store)
         self.add("control", [self.history.input[0], Record(0, 1, None, self.history.command, ((KIND, COMMAND),))])
@@ -110,7 +112,9 @@ def test_a_newer_format_is_refused(archive: Archive) -> None:
 )
 def test_wrong_usage_gets_one_line(archive: Archive, words: tuple[str, ...], text: str) -> None:
     done = finality("verify", *words, folder=archive.folder)
-    assert (done.code, text in done.err, done.err.count("\n")) == (2, True, 1), done
+    assert done.code == 2, done
+    assert text in done.err, done
+    assert done.err.count("\n") == 1, done
 
 
 def test_a_bucket_needs_a_name_and_the_extra(monkeypatch: pytest.MonkeyPatch) -> None:

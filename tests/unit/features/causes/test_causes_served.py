@@ -53,12 +53,15 @@ def get(case, path, who="acme"):
 
 def test_the_api_answers_within_the_callers_tenants(case):
     own, other = (get(case, "/causes", who) for who in ("acme", "other"))
-    assert (own.json()["jobs"], own.json()["causes"][0]["when"]) == (646, N3)
+    assert own.json()["jobs"] == 646
+    assert own.json()["causes"][0]["when"] == N3
     assert [word for word in ("secret", "hidden") if word in own.text] == []
-    assert (other.json()["jobs"], other.json()["labels"]) == (1, ["hidden"])
+    assert other.json()["jobs"] == 1
+    assert other.json()["labels"] == ["hidden"]
     assert get(case, "/causes?tenant=acme", "other").json()["jobs"] == 0
     graph = get(case, f"/jobs/{SLOW}/explanation")
-    assert (graph.json()["scheduling"][0]["kind"], "secret" in graph.text) == ("queue blocking", False)
+    assert graph.json()["scheduling"][0]["kind"] == "queue blocking"
+    assert "secret" not in graph.text
     assert get(case, f"/jobs/{SLOW}/explanation", "other").status_code == 404
     assert get(case, "/causes", "stranger").status_code == 401
 
@@ -84,7 +87,8 @@ def test_the_graph_is_served_without_kafka(tmp_path):
 
     with closing(incident_case(tmp_path, run_events(SLOW, (0, 1, 2)), history=away)) as made:
         graph = get(made, f"/jobs/{SLOW}/explanation", "").json()
-    assert (len(graph["nodes"]), "Kafka is unreachable" in graph["unknown"][-1]) == (3, True)
+    assert len(graph["nodes"]) == 3
+    assert "Kafka is unreachable" in graph["unknown"][-1]
 
 
 @pytest.mark.slow
@@ -96,7 +100,8 @@ def test_files_and_the_api_give_the_same_documents(case, folder):
             finality("causes", *how, "--tenant", "acme", "--json", folder=folder).document for how in (offline, api)
         ]
         graphs = [finality("jobs", "explain", SLOW, *how, "--json", folder=folder).document for how in (offline, api)]
-    assert (reports[0]["causes"], reports[0]["unexplained"]) == (reports[1]["causes"], reports[1]["unexplained"])
+    assert reports[0]["causes"] == reports[1]["causes"]
+    assert reports[0]["unexplained"] == reports[1]["unexplained"]
     assert reports[0]["causes"][0]["when"] == N3
     assert graphs[0] == graphs[1]
     assert faults_of("causes", reports[0]) + faults_of("jobs-explain", graphs[0]) == []
@@ -125,7 +130,9 @@ def test_the_commands_print_for_people(folder):
 )
 def test_bad_input_gets_one_line(folder, words, text):
     ended = finality(*words, folder=folder)
-    assert (ended.code, ended.err.count("\n"), text in ended.err) == (2, 1, True)
+    assert ended.code == 2
+    assert ended.err.count("\n") == 1
+    assert text in ended.err
 
 
 @pytest.mark.parametrize(("runs", "has_index", "has_line"), [(20, True, True), (2, True, False), (20, False, False)])

@@ -95,12 +95,17 @@ def fold(recording, events):
 @pytest.mark.parametrize("history", HISTORIES, ids=lambda history: history.__name__)
 def test_only_the_planted_pattern_explains_a_history(history):
     pattern, evidence, spec = HISTORIES[history]
-    dice, recording = Random(1), Recording([contract(**spec)])
+    dice = Random(1)
+    recording = Recording([contract(**spec)])
     for number in range(30):
-        at, key, wait = 2_000 * number, key_of(str(number)), dice.uniform(0.1, 20)
+        at = 2_000 * number
+        key = key_of(str(number))
+        wait = dice.uniform(0.1, 20)
         fold(recording, history(key, at, wait) if number % 3 == 0 else run_events(key, (at, at + wait, at + 60)))
     (found,) = report_of(recording.latest()).patterns
-    assert (found.pattern, found.missed, found.share) == (pattern, 10, 1)
+    assert found.pattern == pattern
+    assert found.missed == 10
+    assert found.share == 1
     assert all(evidence in group.text for group in found.evidence)
     assert found.examples[0] == key_of("0")
 

@@ -25,7 +25,8 @@ def test_other_text_stays_one_value(text):
 
 
 def table_of(seed, bad):
-    dice, runs = Random(seed), []
+    dice = Random(seed)
+    runs = []
     for number in range(200):
         nodes = sorted(dice.sample(range(1, 17), 3))
         miss = Miss(str(number)) if bad in nodes or dice.random() < 0.06 else None

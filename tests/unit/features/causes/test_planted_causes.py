@@ -43,7 +43,8 @@ def test_at_most_5_of_100_histories_without_a_cause_report_one(kind):
 def test_the_label_of_a_bad_series_is_a_cause_only_if_the_series_are_hidden():
     runs = list(planted_runs("bad series", 0, 1_500))
     report = report_of(runs)
-    assert (report.causes, report.unexplained) == ([], report.missed)
+    assert report.causes == []
+    assert report.unexplained == report.missed
     assert "no common cause" in report.summary
     assert report.series[0].text == "load-0 (acme)"
     assert whens(replace(said, series="") for said in runs) == [{"labels.team": "legacy"}]
@@ -60,13 +61,18 @@ def test_the_figures_are_exact_counts(is_sampled, monkeypatch):
     report = report_of(runs, by="")
     (cause,) = report.causes
     without = (len(misses) - len(hits)) / (len(runs) - len(inside))
-    assert (cause.jobs, cause.missed, report.unexplained) == (len(inside), len(hits), len(misses) - len(hits))
+    assert cause.jobs == len(inside)
+    assert cause.missed == len(hits)
+    assert report.unexplained == len(misses) - len(hits)
     assert cause.share == pytest.approx(len(hits) / len(misses), abs=1e-4)
     assert cause.risk_ratio == pytest.approx(len(hits) / len(inside) / without, abs=0.01)
     assert cause.adjusted_risk_ratio == pytest.approx(cause.risk_ratio, rel=0.3)
     assert cause.examples == hits[:-6:-1]
     top = report.heat_map.rows[0]
-    assert (report.heat_map.label, top.value, sum(top.jobs), sum(top.missed)) == ("node", "n3", len(inside), len(hits))
+    assert report.heat_map.label == "node"
+    assert top.value == "n3"
+    assert sum(top.jobs) == len(inside)
+    assert sum(top.missed) == len(hits)
 
 
 def test_a_cause_that_starts_midway_says_when_it_began():
@@ -134,7 +140,8 @@ def test_six_misses_on_one_node_are_enough():
 @pytest.mark.parametrize("end", ["", str(START), str(2**63 - 1), str(-(2**63) + 1)])
 def test_runs_that_all_ended_alike_have_no_cause(fields, count, end):
     report = report_of((replace(said, end=end, **fields) for said in planted_runs("none", 0, count)), by="node")
-    assert (report.jobs, report.causes) == (count, [])
+    assert report.jobs == count
+    assert report.causes == []
 
 
 def test_open_and_cancelled_runs_and_reruns_do_not_count():

@@ -34,7 +34,8 @@ def pipeline(upstream, downstream, gap=100):
 @pytest.mark.parametrize("phase", ["SUCCEEDED", "FAILED", "SKIPPED"])
 def test_misses_that_follow_from_an_upstream_failure_are_left_out(phase):
     report = pipeline("FAILED", phase)
-    assert (report.missed, report.dependants) == (1, 30)
+    assert report.missed == 1
+    assert report.dependants == 30
     assert [row.text for row in report.series] == ["extract (default)"]
     assert "30 further misses" in report.summary
 

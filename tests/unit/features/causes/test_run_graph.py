@@ -58,7 +58,7 @@ def test_the_wait_is_split_at_the_schedule_and_at_the_binding():
     found = explained(run_events(KEY, (10, 40.5, 100), slot=str(START), metrics=bound))
     assert [node.kind for node in found.nodes] == ["scheduled", "created", "bound", "started", "ended"]
     assert gaps_of(found) == [
-        ("waiting to be created", "drift", "unclassified"),
+        ("waiting for its scheduler", "drift", "unclassified"),
         ("waiting for a node", "drift", "unclassified"),
         ("starting on the node", "none", ""),
     ]

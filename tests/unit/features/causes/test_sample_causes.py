@@ -17,13 +17,15 @@ PAGE = (ROOT / "docs/monitor/CAUSES.md").read_text("utf-8")
 
 def borg_runs():
     """A job must finish within an hour of its last start. A killed or running job counts only beyond that hour."""
-    events, times = defaultdict(list), set()
+    events = defaultdict(list)
+    times = set()
     for line in gzip.decompress(packaged("borg-jobs.csv.gz").read_bytes()).decode().splitlines():
         time, _, job, code, kind = line.split(",")
         times.add(int(time))
         if int(code) <= 6:
             events[job].append((int(time), int(code), kind))
-    last, hour = max(times), 3_600 * 10**6
+    last = max(times)
+    hour = 3_600 * 10**6
     noticed = min(time for time in times if time > hour)  # for the jobs that started before the trace, at the time 0
     for rows in events.values():
         end, code, kind = max(rows)
@@ -52,7 +54,8 @@ def matches(when, labels, ended):
 
 def check(report, runs, causes=2):
     misses = sum(missed for *_, missed in runs)
-    assert (report["jobs"], report["missed"]) == (len(runs), misses)
+    assert report["jobs"] == len(runs)
+    assert report["missed"] == misses
     assert f"{misses:,} of {len(runs):,} runs" in PAGE
     assert len(report["causes"]) == causes
     left = runs

@@ -15,7 +15,8 @@ from support.records.folded import folded
 from support.systems.ci_stand_ins import GitHubApi, GitLabApi, JenkinsApi
 from support.systems.polling import NOW, Polling
 
-HOUR, DAY = 3_600, 86_400
+HOUR = 3_600
+DAY = 86_400
 
 
 def events(kind: str, records: list[RawRecord]) -> list[Event]:

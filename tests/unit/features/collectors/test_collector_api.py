@@ -39,13 +39,15 @@ def test_a_rate_limit_delays_the_next_request(server, replies, pauses) -> None:
 
 @pytest.mark.parametrize("header", ['Link: <{}>; rel="next"', "Location: {}"])
 def test_links_and_redirects_are_followed_only_below_the_configured_url(server, header: str) -> None:
-    other, status = RawServer(), 200 if "Link" in header else 301
+    other = RawServer()
+    status = 200 if "Link" in header else 301
     try:
         for target in (f"{other.url}/base/runs", f"{server.url}/elsewhere", "../elsewhere"):
             made = polling(server, response(status, b"[]", header.format(target)))
             with pytest.raises(DependencyError, match="outside that URL"):
                 list(made.api.pages("runs", {}, list))
-        assert (other.received, len(server.received)) == ([], 3)
+        assert other.received == []
+        assert len(server.received) == 3
     finally:
         other.close()
     made = polling(server, response(status, b"[]", header.format("/base/second")), response(200, b"[2]"))

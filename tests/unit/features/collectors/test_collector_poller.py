@@ -18,7 +18,8 @@ class Ledger:
     """A system with runs that ended at given times. fails_after: how many details it serves before an error."""
 
     def __init__(self, lists_late: bool = False) -> None:
-        self.max_window_s, self.lists_late = HOUR, lists_late
+        self.max_window_s = HOUR
+        self.lists_late = lists_late
         self.ended: dict[str, float] = {}
         self.fails_after = 10**6
 
@@ -47,7 +48,8 @@ def names(records: list[RawRecord]) -> list[str]:
 
 def test_the_position_waits_for_kafka_and_lost_records_are_written_again() -> None:
     made = started(ledger := Ledger())
-    ledger.ended["a"], made.outlet.is_down = NOW + 1, True
+    ledger.ended["a"] = NOW + 1
+    made.outlet.is_down = True
     with pytest.raises(DependencyError):
         made.poll(600)
     assert made.poller.position.until == NOW * 1000
@@ -58,7 +60,8 @@ def test_the_position_waits_for_kafka_and_lost_records_are_written_again() -> No
 
 def test_a_poll_that_fails_halfway_keeps_its_progress_but_not_its_position() -> None:
     made = started(ledger := Ledger())
-    ledger.ended, ledger.fails_after = dict.fromkeys("abc", NOW + 1), 2
+    ledger.ended = dict.fromkeys("abc", NOW + 1)
+    ledger.fails_after = 2
     with pytest.raises(DependencyError):
         made.poll(60)
     assert made.poller.position.until == NOW * 1000
@@ -81,7 +84,8 @@ def test_a_backfill_is_no_gap() -> None:
     ledger = Ledger()
     ledger.ended = {"older": NOW - 50 * HOUR, "old": NOW - 40 * HOUR}
     made = started(ledger, backfill="2d")
-    assert (names(made.outlet.records), made.poller.position.gaps) == (["old"], ())
+    assert names(made.outlet.records) == ["old"]
+    assert made.poller.position.gaps == ()
 
 
 def test_a_backlog_that_is_stored_after_an_outage_is_still_read() -> None:

@@ -31,7 +31,9 @@ JENKINS = '[collectors.a]\nkind = "jenkins"\nurl = "https://ci.example.com"\n'
 def test_only_the_active_site_polls_and_it_alerts_when_it_is_behind(server, monkeypatch) -> None:
     monkeypatch.setattr(service, "_STEP_S", 0)
     server.reply = lambda request: response(200, b'{"jobs": []}')
-    state, notes, outlet = SimpleNamespace(epoch=None, now=NOW * 10**9, alerts=[]), KeptNotes(), MemoryOutlet()
+    state = SimpleNamespace(epoch=None, now=NOW * 10**9, alerts=[])
+    notes = KeptNotes()
+    outlet = MemoryOutlet()
     alerts = SimpleNamespace(show=lambda opened, sure: setattr(state, "alerts", opened), close=lambda: None)
     connections = Connections("dr", notes, lambda: state.epoch, lambda name: outlet, {"ci": alerts})
     options = CollectorOptions("jenkins", url=server.url, interval="10ms")
@@ -54,7 +56,8 @@ def test_only_the_active_site_polls_and_it_alerts_when_it_is_behind(server, monk
     state.now += 601 * 10**9
     loop.step()
     (alert,) = state.alerts
-    assert (alert.key, alert.cause) == ("dr/0/COLLECTOR_BEHIND/collector:ci", "ERROR")
+    assert alert.key == "dr/0/COLLECTOR_BEHIND/collector:ci"
+    assert alert.cause == "ERROR"
     assert "status 401; check the token" in alert.text
     assert [figure.value for figure in loop.figures()[:2]] == [601, 1]
 
@@ -75,11 +78,14 @@ def test_another_tenant_gets_canonical_events_with_the_redaction_of_the_source(t
     context = configured(tmp_path, tables + JENKINS.replace(".a]", ".b]") + 'tenant = "acme"')
     record = json_record({"build": {"phase": "STARTED", "url": "job/etl/1/", "scm": {"branch": "secret"}}})
     shared, own = (Routing(context, row) for row in context.collectors.values())
-    assert (shared.source, shared.route(record)) == ("jenkins", [(b"default/jenkins/default/build/etl%2F1", record)])
+    assert shared.source == "jenkins"
+    assert shared.route(record) == [(b"default/jenkins/default/build/etl%2F1", record)]
     assert [raw for _, raw in shared.route(RawRecord(b"{}"))] == [RawRecord(b"{}")], "it becomes a dead letter"
     ((_, routed),) = own.route(record)
     event = json.loads(routed.value)
-    assert (own.source, event["job"], event.get("labels")) == ("canonical", "acme/jenkins/default/build/etl%2F1", None)
+    assert own.source == "canonical"
+    assert event["job"] == "acme/jenkins/default/build/etl%2F1"
+    assert event.get("labels") is None
 
 
 @pytest.mark.parametrize(
@@ -132,12 +138,15 @@ def test_a_history_that_is_too_long_for_kafka_keeps_its_ending_and_has_no_metric
     options = CollectorOptions("temporal", url=server.url)
     (record,) = next(system_of("t", options, lambda seconds, why: None).runs(Window(NOW, NOW + 1))).records()
     ending = build({})["temporal"].map(*record).events[-1]
-    assert (ending.phase, ending.metrics, len(record.value) < 1_000) == ("SUCCEEDED", {}, True)
+    assert ending.phase == "SUCCEEDED"
+    assert ending.metrics == {}
+    assert len(record.value) < 1_000
 
 
 def test_a_later_position_is_saved_although_the_clock_has_not_moved(monkeypatch) -> None:
     monkeypatch.setattr(service, "_STEP_S", 0)
-    poller, notes = SimpleNamespace(position=None), KeptNotes()
+    poller = SimpleNamespace(position=None)
+    notes = KeptNotes()
     monkeypatch.setattr(service, "Worker", lambda *given: SimpleNamespace(poller=poller))
     connections = Connections("primary", notes, lambda: 1, lambda name: None, {})
     loop = Collectors({"ci": CollectorOptions("jenkins")}, connections, SimpleNamespace(wall_ns=lambda: NOW * 10**9))

@@ -27,7 +27,9 @@ class Watching:
     """A collector whose items in `down` fail, and the validator's view of it."""
 
     def __init__(self, kind: str, *watch: str) -> None:
-        self.now, self.down, self._notes = NOW * 1000, set(), KeptNotes().notes
+        self.now = NOW * 1000
+        self.down = set()
+        self._notes = KeptNotes().notes
         self._options = CollectorOptions(kind, watch=watch)
         self._lag = CollectorLag(Context({}, collectors={"ci": self._options}), self._notes)
         self._position = starting_position(None, self._options, 1, self.now)
@@ -80,7 +82,8 @@ def test_a_contract_that_names_an_item_waits_only_for_it(kind: str, selector) ->
 
 
 def test_any_other_contract_waits_for_six_hours() -> None:
-    made, spec = Watching("temporal", "gone", "shop"), {"selector": {"job": "nightly"}}
+    made = Watching("temporal", "gone", "shop")
+    spec = {"selector": {"job": "nightly"}}
     made.down = {"gone"}
     made.pass_hours(7)
     assert made.hours_behind(spec) == 7
@@ -109,4 +112,5 @@ def test_each_slurm_cluster_has_its_own_position() -> None:
     items = WatchedItems(Slurm, MemoryOutlet(), options, start, lambda: NOW * 1000)
     with pytest.raises(DependencyError, match="1 of 2 watched items cannot be read: gone"):
         items.poll()
-    assert (items.position.until, items.position.ahead) == (start.until, {"birch": NOW * 1000})
+    assert items.position.until == start.until
+    assert items.position.ahead == {"birch": NOW * 1000}

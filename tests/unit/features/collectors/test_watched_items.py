@@ -50,14 +50,17 @@ def test_a_failing_repository_holds_only_its_own_position_across_a_restart(serve
         with pytest.raises(DependencyError, match=r"1 of 2 watched items cannot be read: acme/gone: .* 404"):
             items.poll()
     assert idents(made.outlet.records) == [1, 2, 3, 4, 5]
-    assert (items.position.until, items.position.ahead) == (first, {"acme/shop": made.now * 1000})
+    assert items.position.until == first
+    assert items.position.ahead == {"acme/shop": made.now * 1000}
 
     gone = json.dumps({"workflow_runs": [run(9, NOW + 60)]}).encode()
     server.reply = lambda request: response(200, gone) if "/gone/" in request.target else api(request)
     items = watched(made, items.position)
     assert items.poll()
     assert idents(made.outlet.records[5:]) == [9]
-    assert (items.position.until, items.position.ahead, items.errors) == (made.now * 1000, {}, {})
+    assert items.position.until == made.now * 1000
+    assert items.position.ahead == {}
+    assert items.errors == {}
 
 
 def test_an_idle_repository_with_a_waiting_run_costs_no_quota(server) -> None:

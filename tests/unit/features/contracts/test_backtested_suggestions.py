@@ -14,7 +14,8 @@ from typer.testing import CliRunner
 from finality.cli.contracts import app
 from finality.core.errors import UsageError
 
-MONDAY, DAY = 1_699_833_600, 86_400
+MONDAY = 1_699_833_600
+DAY = 86_400
 
 
 def command(*words):
@@ -38,7 +39,8 @@ def run(day, delay=0, took=600, phase="SUCCEEDED", has_slot=False, **more):
 def test_runs_that_report_their_slot_get_a_cron_line(tmp_path, days, cron):
     dice = random.Random(1)
     found = suggested(tmp_path, [run(n, dice.randrange(90), has_slot=True) for n in range(14) if n % 7 in days])["s"]
-    assert (found["expect"]["cron"], found["missed_runs"]) == (f"0 5 * * {cron}", 0)
+    assert found["expect"]["cron"] == f"0 5 * * {cron}"
+    assert found["missed_runs"] == 0
     assert found["alerts"] == {"groupBy": "series"}
 
 
@@ -53,24 +55,29 @@ def test_a_weekly_full_load_is_healthy_but_one_extreme_run_is_not(tmp_path):
 
 def test_a_late_start_widens_the_grace_and_an_absent_run_stays_missed(tmp_path):
     found = suggested(tmp_path, [run(n, 3_000 if n == 9 else 5) for n in range(30) if n != 20])["s"]
-    assert (found["flagged"], found["missed_runs"], found["expect"]["cron"]) == (0, 1, "0 5 * * *")
+    assert found["flagged"] == 0
+    assert found["missed_runs"] == 1
+    assert found["expect"]["cron"] == "0 5 * * *"
 
 
 def test_an_interval_that_would_miss_every_sunday_is_not_suggested(tmp_path):
     found = suggested(tmp_path, [run(day) for n in range(200) if int((day := n * 0.13) + 5 / 24) % 7 != 6])["s"]
-    assert ("expect" in found, found["missed_runs"]) == (False, 0)
+    assert "expect" not in found
+    assert found["missed_runs"] == 0
 
 
 def test_a_history_that_ends_before_the_recording_keeps_its_schedule(tmp_path):
     found = suggested(tmp_path, [*(run(n) for n in range(8)), run(12, labels={"trigger": "manual"})])["s"]
-    assert (found["expect"]["cron"], found["missed_runs"] > 2) == ("0 5 * * *", True)
+    assert found["expect"]["cron"] == "0 5 * * *"
+    assert found["missed_runs"] > 2
 
 
 def test_skipped_runs_are_allowed_only_where_the_history_has_them(tmp_path):
     runs = [run(n, metrics={"rows": str(900 + n)}) for n in range(14)]
     assert list(suggested(tmp_path, runs)["s"]["targetState"]) == ["metrics"]
     found = suggested(tmp_path, [*runs, run(14, took=0, phase="SKIPPED")])["s"]
-    assert (found["targetState"], found["flagged"]) == ({"phase": ["SUCCEEDED", "SKIPPED"]}, 0)
+    assert found["targetState"] == {"phase": ["SUCCEEDED", "SKIPPED"]}
+    assert found["flagged"] == 0
 
 
 def lineage(name, day, minute, inputs, outputs, ending="COMPLETE"):
@@ -97,7 +104,8 @@ def test_dependencies_follow_the_datasets_if_the_history_keeps_them(tmp_path):
     found = suggested(tmp_path, records, "--dependencies")
     after = {name: [term["series"] for term in one["after"]] for name, one in found.items() if "after" in one}
     assert after == {"etl.mart": ["etl.load"]}
-    assert (found["etl.mart"]["flagged"], found["etl.eager"]["flagged"]) == (1, 0)
+    assert found["etl.mart"]["flagged"] == 1
+    assert found["etl.eager"]["flagged"] == 0
     assert "does not always wait" in found["etl.eager"]["text"]
     assert not any("after" in one for one in suggested(tmp_path, records).values())
     with pytest.raises(UsageError, match="needs files"):

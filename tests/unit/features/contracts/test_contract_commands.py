@@ -31,7 +31,8 @@ from support.histories.control_in_memory import ControlInMemory as Control
 from support.histories.small_partition import BASE
 
 SITE: Any = SimpleNamespace(name="primary", kafka=KAFKA, names=Names(), home=None, is_mirrored=False)
-SITE.genesis, SITE.genesis_value = SimpleNamespace(partitions=1, fold_version=4), b""
+SITE.genesis = SimpleNamespace(partitions=1, fold_version=4)
+SITE.genesis_value = b""
 SITE.genesis.parameters, SITE.context = SimpleNamespace(log_time="ticks"), SimpleNamespace(sites={})
 
 
@@ -76,7 +77,8 @@ def test_only_the_latest_version_of_a_contract_is_compiled(control: Control) -> 
     control.fetched = 0
     for _ in range(3):
         (applied,) = contracts.applied_contracts(SITE).values()
-    assert (applied.number, applied.contract.deadline) == (50, 50 * 60 * 10**9)
+    assert applied.number == 50
+    assert applied.contract.deadline == 50 * 60 * 10**9
     assert compilations() == 1
     assert control.fetched == 3, "each call reads only the last record again"
 
@@ -100,7 +102,8 @@ def test_a_removal_is_stored_once_while_its_partition_is_stalled(
         stalled = CliRunner().invoke(cli.app, ["remove", "slow"])
         assert isinstance(stalled.exception, DependencyError)
         assert "it is stored and takes effect" in str(stalled.exception)
-    assert (len(control.records), contracts.applied_contracts(SITE)) == (2, {})
+    assert len(control.records) == 2
+    assert contracts.applied_contracts(SITE) == {}
     monkeypatch.setattr(
         "finality.api.backend.control_commands.await_command",
         lambda site, place, wait, enough: {0: {}} if place == (1, 2) else {},
@@ -124,7 +127,8 @@ def test_a_command_whose_entry_has_expired_counts_as_processed(monkeypatch: pyte
 
 
 def test_rollouts_and_the_audit_trail_notice_a_replaced_control_topic(control):
-    ledger, trail = Ledger(), Trail(SITE)
+    ledger = Ledger()
+    trail = Trail(SITE)
     for names in (["a", "b"], ["c"], ["d", "e"], ["d", "e", "f"]):
         control.records.clear()
         for name in names:
@@ -132,7 +136,8 @@ def test_rollouts_and_the_audit_trail_notice_a_replaced_control_topic(control):
         assert [name for _, name in ledger.read(SITE).contracts] == names
         assert [change.name for change in trail.changes(Notes(), 0)] == names
     fetched = control.fetched
-    assert (len(ledger.read(SITE).contracts), control.fetched) == (3, fetched)
+    assert len(ledger.read(SITE).contracts) == 3
+    assert control.fetched == fetched
 
 
 @pytest.mark.parametrize("existing", [20, 600])
@@ -143,7 +148,8 @@ def test_ten_contracts_cost_the_same_however_many_exist(control: Control, existi
     control.fetched = control.flushes = 0
     done = contracts.apply_all(SITE, new)
     assert [row.place for row in done] == [(1, existing + 1 + number) for number in range(10)]
-    assert (control.flushes, compilations()) == (1, 0)
+    assert control.flushes == 1
+    assert compilations() == 0
     assert control.fetched <= 10 + 5
     assert contracts.applied_set(SITE)["default", "old-7"].name == "old-7"
     assert compilations() == 1
@@ -173,7 +179,8 @@ def test_admission_finds_the_same_faults_as_a_comparison_with_every_contract(con
         for job in patterns
         for series in patterns
     ][1:]
-    expect, faulty = {"cron": "0 2 * * *", "per": "contract"}, 0
+    expect = {"cron": "0 2 * * *", "per": "contract"}
+    faulty = 0
     for other in (contract({"selector": selector}, "a") for selector in selectors):
         for own in (contract({"selector": selector, "expect": expect}, "b") for selector in selectors):
             wanted: list[Fault] = admission.faults_beside(own, [other])

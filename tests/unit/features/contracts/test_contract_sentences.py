@@ -105,6 +105,7 @@ EXAMPLES = {
     "owner": ({}, "payments", "payments"),
     "description": ({}, "Sends\ninvoices", "Sends invoices"),
     "runbook": ({}, "https://wiki.example.com/a", "https://wiki.example.com/a"),
+    "pingId": ({}, "7" * 40, "7" * 40),
     "severity": ({}, "critical", "critical"),
 }
 
@@ -152,7 +153,8 @@ def test_every_field_has_an_example():
 def test_every_field_has_a_sentence(path, has_starts):
     spec, value, words = EXAMPLES[path]
     before, after = (sentences_of(compiled(one), has_starts).notices for one in (spec, with_value(spec, path, value)))
-    assert (words in " ".join(before), words in " ".join(after)) == (False, True), after
+    assert words not in " ".join(before), after
+    assert words in " ".join(after), after
     assert all(sentence.isprintable() for sentence in after)
 
 

@@ -35,6 +35,15 @@ def suggested(tmp_path, *lines):
         (". ~/conda.sh && conda activate prod && python ~/jobs/forecast.py", "forecast"),
         ("module load gcc; ./simulate", "simulate"),
         ("$PYTHON /srv/etl.py --date yesterday", "etl"),
+        ("$RUN $LAB/scripts/align --key s3cret", "align"),
+        ("${WITH_ENV} /opt/lab/align", "align"),
+        ("$LOCK -n /run/x.lock ./mirror.sh", "mirror"),
+        ("$NICE python3 -m app.sync", "app-sync"),
+        ("/opt/lab/with-env /opt/lab/bin/align s3cret", "align"),
+        ("$RSYNC /srv/data /mnt/copy", "rsync"),
+        ("$BACKUP --to /mnt/s3cret", "backup"),
+        ("$FETCH https://example.com/s3cret.php", "fetch"),
+        ("/opt/backup.sh /srv/data", "backup"),
         ("poetry run python etl/load.py", "load"),
         ("{ cd / && run-parts --report /etc/cron.daily; }", "cron-daily"),
         ("perl -e 'sleep int(rand(600))' && certbot -q renew", "certbot-renew"),
@@ -47,7 +56,8 @@ def suggested(tmp_path, *lines):
 )
 def test_a_job_is_named_after_its_task(tmp_path, command, name):
     (one,) = suggested(tmp_path, f"0 3 * * * {command}")
-    assert (one.series, "CHECK" in one.text) == (name, False)
+    assert one.series == name
+    assert "CHECK" not in one.text
 
 
 def test_jobs_that_only_a_counter_tells_apart_ask_for_a_name(tmp_path):
@@ -112,7 +122,8 @@ def test_a_contract_says_what_it_cannot_notice(tmp_path, lines, words):
 def test_a_suggested_line_is_not_wrapped_again(tmp_path):
     (first,) = suggested(tmp_path, "0 3 * * * cd / && a | logger")
     (second,) = suggested(tmp_path, first.text.splitlines()[1].removeprefix("#"))
-    assert ("already reports" in second.text, "WARNING" in second.text) == (True, False)
+    assert "already reports" in second.text
+    assert "WARNING" not in second.text
 
 
 def session(request):
@@ -152,6 +163,48 @@ def test_suggestions_carry_the_tenant_of_the_token(tmp_path, monkeypatch, token,
 def test_a_command_that_cron_cuts_at_a_percent_sign_gets_a_warning(tmp_path, command, is_cut):
     (contract,) = suggested(tmp_path, f"0 2 * * * {command}")
     assert ("WARNING: Cron ends this command at its first %" in contract.text) == is_cut
+    assert ("Replace line 1" in contract.text) != is_cut
+    assert ("passes % to the shell" in contract.text) == ("\\%" not in command)
+
+
+@pytest.mark.parametrize(
+    ("command", "wrapped"),
+    [
+        ("dump $(date +%F)", "'dump $(date +%F)'"),
+        ("check 90% --quiet", "'check 90% --quiet'"),
+        ("cd / && dump '#' a#b  # it's nightly", """'cd / && dump '"'"'#'"'"' a#b'  # it's nightly"""),
+        ("for x in a b; do dump $x; done # 100% safe", "'for x in a b; do dump $x; done' # 100% safe"),
+    ],
+)
+def test_the_line_for_busybox_quotes_a_percent_sign_but_no_comment(tmp_path, command, wrapped):
+    (contract,) = suggested(tmp_path, f"0 2 * * * {command}")
+    assert re.findall(r"(?m)^#   0 2 .* -- /bin/sh -c (.*)", contract.text)[-1] == wrapped
+
+
+@pytest.mark.parametrize(
+    ("setting", "advised"),
+    [
+        ("", ["/usr/bin:/bin:/usr/sbin:/sbin:/usr/local/bin"]),
+        ("PATH=/opt/lab/bin:/bin", ["/opt/lab/bin:/bin:/usr/local/bin"]),
+        ("PATH = '/usr/local/bin:/bin'", []),
+        ("PATH=/opt/finality/bin:/bin", []),
+    ],
+)
+def test_a_path_that_lacks_the_wrapper_is_extended(tmp_path, setting, advised):
+    (contract,) = suggested(tmp_path, setting, "0 2 * * * dump")
+    assert re.findall(r"(?m)^#   PATH=(.*)", contract.text) == advised
+
+
+@pytest.mark.parametrize("ends", ["\r\r\r\r\r", "\r\r\r\r\n", "\n\r\n\r\n", ["\r\n"] * 5])
+def test_cr_line_ends_are_read_with_a_note(tmp_path, ends):
+    lines = ("# jobs", "CRON_TZ=Asia/Tokyo", "0 2 * * * dump", "@daily load", "0 4 * * * tr -d '\r' < a > b")
+    expected = [one.text for one in suggested(tmp_path, *lines)]
+    (tmp_path / "tab").write_bytes("".join(map(str.__add__, lines, ends)).encode())
+    found = suggest_from_crontab(tmp_path / "tab", "default", "UTC")
+    assert len(expected) == 2
+    assert [one.text for one in found.contracts] == expected
+    assert [one.series for one in found.skipped] == ["line 5"]
+    assert "save it with LF" in found.notes[0]
 
 
 def test_a_test_that_can_skip_the_job_is_marked(tmp_path):

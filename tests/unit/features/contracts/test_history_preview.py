@@ -74,7 +74,8 @@ def test_the_applied_contracts_change_nothing_wherever_the_period_begins(stored,
 def test_a_new_schedule_finds_the_missed_runs_of_the_period_up_to_now(stored):
     found = stored([], nights(0, 2, 4), FIRST + 5 * DAY + 2 * HOUR)(contract("night", DAILY), since=FIRST + 2 * DAY + 1)
     assert changes(found) == {f"night@2024-10-{day}T00:00Z": ("NONE", "VIOLATED") for day in ("07", "09")}
-    assert (found.comparison.newly_missed, found.comparison.before) == (2, {"SATISFIED": 1})
+    assert found.comparison.newly_missed == 2
+    assert found.comparison.before == {"SATISFIED": 1}
 
 
 def test_placeholders_and_marked_jobs_fill_no_slot_in_a_replay(stored):
@@ -132,7 +133,8 @@ def test_the_limits_shorten_the_period_or_stop_the_work(stored):
 def test_the_api_answers_within_the_tenants_of_the_caller(tmp_path):
     body = {"contract": yaml.safe_dump(document("import", {"deadline": "2h"})), "history": "30d"}
     with closing(StoredWeek(tmp_path)) as site, TestClient(site.app()) as client:
-        path, other = "/api/v1/contracts/dry-run", {"x-other": "1"}
+        path = "/api/v1/contracts/dry-run"
+        other = {"x-other": "1"}
         assert client.post(path, json=body).json()["history"]["no_longer_missed"] == 4
         assert client.post(path, json=body, headers=other).status_code == 403
         for wrong in ({"events": ""}, {"history": ""}, {"history": "soon"}, {"history": "2999-01-01"}):
@@ -153,7 +155,8 @@ def test_the_commands_ask_a_running_api(tmp_path):
     file.write_text(yaml.safe_dump(document("import", {"limits": {"runTime": "10m"}, "objective": {"met": "90%"}})))
     with served_week(tmp_path) as address:
         words = ("dry-run", file, "--history", "30d", "--api", address)
-        shown, found = command(*words, "--fail-on", "VIOLATED"), json.loads(command(*words, "--json").stdout)
+        shown = command(*words, "--fail-on", "VIOLATED")
+        found = json.loads(command(*words, "--json").stdout)
         suggested = command("suggest", "--history", "30d", "--api", address).stdout
     assert shown.exit_code == 1
     assert "2 runs would newly miss, 0 would no longer" in shown.stdout

@@ -36,13 +36,18 @@ def on(*hosts):
 @pytest.mark.parametrize("stagger", [0, 20, 400])
 def test_each_host_is_expected_and_the_grace_covers_the_last(stagger):
     found, spec = suggested(lambda day: on(*HOSTS), stagger)
-    assert (spec["splitBy"], spec["expect"]["per"], spec["expect"]["cron"]) == (["host"], "series", "0 2 * * *")
-    assert (found.flagged, found.missed_runs) == (0, 0)
+    assert spec["splitBy"] == ["host"]
+    assert spec["expect"]["per"] == "series"
+    assert spec["expect"]["cron"] == "0 2 * * *"
+    assert found.flagged == 0
+    assert found.missed_runs == 0
 
 
 def test_a_host_that_has_stopped_keeps_the_schedule_and_is_reported():
     found, spec = suggested(lambda day: on(*HOSTS[: 3 if day < 9 else 2]))
-    assert (spec["splitBy"], spec["expect"]["cron"], found.missed_runs >= 4) == (["host"], "0 2 * * *", True)
+    assert spec["splitBy"] == ["host"]
+    assert spec["expect"]["cron"] == "0 2 * * *"
+    assert found.missed_runs >= 4
     assert "--label host=db3" in found.text
 
 
@@ -67,7 +72,8 @@ def test_containers_are_split_only_by_their_regions():
 )
 def test_other_jobs_are_not_split(labels_of):
     _, spec = suggested(labels_of)
-    assert ("splitBy" in spec, "per" in spec["expect"]) == (False, False)
+    assert "splitBy" not in spec
+    assert "per" not in spec["expect"]
 
 
 @pytest.mark.parametrize("gap", [60, 300, 3_600])

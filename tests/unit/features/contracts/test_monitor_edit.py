@@ -92,7 +92,9 @@ def test_a_split_is_offered_unless_the_contract_states_a_choice(spec, is_offered
 def test_a_new_monitor_may_decline_the_split_and_fits_its_deadline_to_the_given_values():
     given = Given(**DAILY, split_by="none", grace="2h", run_time="20h")
     made = draft_series("default", "dump", "dump", runs_on("a", "b"), {}, given).load()
-    assert (made.split_by, made.expect.per, made.expect.grace) == ((), None, "2h")
+    assert made.split_by == ()
+    assert made.expect.per is None
+    assert made.expect.grace == "2h"
     assert made.deadline > made.run_time + 2 * 3_600 * 10**9
 
 

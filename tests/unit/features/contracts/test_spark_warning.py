@@ -48,13 +48,14 @@ def test_the_check_warns_if_the_selector_shows_spark(tmp_path):
     )
     done = finality("contracts", "check", "contracts.yaml", "--json", folder=tmp_path)
     assert done.code == 0, done.out
-    assert [WARNING in json.dumps(row) for row in done.document["files"]] == [True] * 3 + [False] * 4
+    assert [WARNING in json.dumps(row) for row in done.document["files"]] == [True] * 4 + [False] * 3
 
 
 @pytest.mark.parametrize(
-    ("name", "warned"), [("plain-four-writes", ["application", "totals"]), ("wrapped-four-writes", ["totals"])]
+    ("name", "warned"),
+    [("plain-four-writes", ["application", "totals", "orders"]), ("wrapped-four-writes", ["totals", "orders"])],
 )
-def test_a_dry_run_names_the_contracts_and_a_row_count_exposes_the_failed_writes(tmp_path, name, warned):
+def test_a_dry_run_names_the_contracts_even_if_they_require_a_row_count(tmp_path, name, warned):
     write_events(tmp_path, name)
     write_contracts(
         tmp_path,
@@ -87,4 +88,5 @@ def test_a_suggestion_does_not_claim_to_notice_failures(tmp_path):
     assert "It notices a run that fails." in finality(*words, folder=tmp_path).out
     events.write_text(events.read_text().replace("finality-exec", "airflow"))
     text = finality(*words, folder=tmp_path).out
-    assert (WARNING in text, "It notices a run that fails." in text) == (True, False)
+    assert WARNING in text
+    assert "It notices a run that fails." not in text

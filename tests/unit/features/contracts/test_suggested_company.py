@@ -11,9 +11,11 @@ from finality.core.contracts.quantity import parse_duration
 from finality.core.contracts.read_yaml import load_contract
 from finality.features.schedules.validation_and_slots import next_slots
 from finality.index.miss_definition import miss_of_result
-from promises.plan import GOOD, draw_company
+from promises.plan import GOOD_METRICS, draw_company
 
-BEGIN, HOUR, FORTNIGHT = 1_699_833_600, 3_600, 14 * 86_400
+BEGIN = 1_699_833_600
+HOUR = 3_600
+FORTNIGHT = 14 * 86_400
 PHASES = {"killed": "CANCELLED", "hung": "RUNNING"}
 
 
@@ -56,7 +58,7 @@ def command(*words):
 def is_healthy(run):
     """Usual runs take at most 26 minutes, and the slow ones at least 29."""
     last = run.attempts[-1] if run.attempts else None
-    return bool(last) and (last.ending, last.metrics) == ("succeeded", GOOD) and last.seconds < 27 * 60
+    return bool(last) and (last.ending, last.metrics) == ("succeeded", GOOD_METRICS) and last.seconds < 27 * 60
 
 
 def has_schedule(contract, runs):

@@ -23,10 +23,11 @@ from finality.features.contracts.stored_runs import Effort
 from finality.features.contracts.suggest import suggest_from_events
 from finality.features.schedules.validation_and_slots import slots
 from finality.index.runs import Run
-from support.across_runs.planted_series import BEGIN, DAY, Planted, planted
+from support.across_runs.planted_series import DAY, START, GeneratedSeries, generate_series
 from support.command import faults_of
 
-LEARNED, TRIED = BEGIN + 45 * DAY, BEGIN + 66 * DAY
+LEARNED = START + 45 * DAY
+TRIED = START + 66 * DAY
 
 
 def is_recovered(series, expect):
@@ -41,8 +42,8 @@ def is_recovered(series, expect):
 
 @pytest.mark.slow
 def test_planted_schedules_are_recovered_and_fresh_runs_are_rarely_flagged():
-    series = planted(200)
-    past = [event for one in series for event in one.events(1, BEGIN, LEARNED, faults=0.03)]
+    series = generate_series(200)
+    past = [event for one in series for event in one.events(1, START, LEARNED, faults=0.03)]
     found = suggest_from_events(sorted(past, key=lambda event: event.at), "UTC", Effort(10**6, 10**6))
     contracts = {one.series: load_contract(one.text, "")[0] for one in found.contracts}
     wrong = [one for one in series if one.name not in contracts or not is_recovered(one, contracts[one.name].expect)]
@@ -67,14 +68,17 @@ def test_planted_schedules_are_recovered_and_fresh_runs_are_rarely_flagged():
     ],
 )
 def test_the_line_is_written_in_the_given_zone(kind, zone, cron):
-    starts = [int(event.start) / 1e9 for event in Planted("a", kind, zone, 330, 90, 60).events(1, BEGIN, LEARNED, 0.03)]
+    starts = [
+        int(event.start) / 1e9
+        for event in GeneratedSeries("a", kind, zone, 330, 90, 60).events(1, START, LEARNED, 0.03)
+    ]
     assert cadence_of(zip(starts, starts, strict=True), zone).expect == {"cron": cron, "zone": zone, "grace": "5m"}
 
 
 @pytest.mark.parametrize(("step", "cron"), [(60, "* * * * *"), (300, "*/5 * * * *"), (3600, "0 * * * *")])
 def test_frequent_runs_need_only_a_short_history(step, cron):
     rng = random.Random(step)
-    starts = [BEGIN + number * step + rng.random() * 4 for number in range(200)]
+    starts = [START + number * step + rng.random() * 4 for number in range(200)]
     assert cadence_of(zip(starts, starts, strict=True)).expect["cron"] == cron
 
 
@@ -85,17 +89,17 @@ def test_frequent_runs_need_only_a_short_history(step, cron):
 )
 def test_six_runs_show_a_line_with_a_step(count, step, offset, cron):
     rng = random.Random(count)
-    starts = [BEGIN + offset + number * step + rng.uniform(1, 2) for number in range(count)]
+    starts = [START + offset + number * step + rng.uniform(1, 2) for number in range(count)]
     assert cadence_of(zip(starts, starts, strict=True)).expect["cron"] == cron
 
 
 def test_long_delays_widen_the_grace_but_a_steady_drift_is_an_interval():
     rng = random.Random(5)
-    late = [BEGIN + number * 8 * 3600 + rng.uniform(60, 4200) for number in range(60)]
+    late = [START + number * 8 * 3600 + rng.uniform(60, 4200) for number in range(60)]
     found = cadence_of(zip(late, late, strict=True))
     assert found.expect["cron"] == "0 */8 * * *"
     assert found.grace >= 4200
-    drifting = [BEGIN + number * (6 * 3600 + 120) + rng.random() for number in range(24)]
+    drifting = [START + number * (6 * 3600 + 120) + rng.random() for number in range(24)]
     assert cadence_of(zip(drifting, drifting, strict=True)).expect["every"] == "6h2m"
 
 
@@ -108,9 +112,14 @@ def test_only_a_derived_deadline_is_explained(deadline, is_derived):
 
 def test_a_series_that_has_stopped_gets_no_schedule():
     ends = {"going": 30, "stopped": 10}
-    events = [Planted(name, "daily", "UTC", 0, 3, 60).events(1, BEGIN, BEGIN + end * DAY) for name, end in ends.items()]
+    events = [
+        GeneratedSeries(name, "daily", "UTC", 0, 3, 60).events(1, START, START + end * DAY)
+        for name, end in ends.items()
+    ]
     going, stopped = suggest_from_events([*events[0], *events[1]], "UTC", Effort(100, 600)).contracts
-    assert ("cron:" in going.text, "cron:" in stopped.text, stopped.missed_runs) == (True, False, 0)
+    assert "cron:" in going.text
+    assert "cron:" not in stopped.text
+    assert stopped.missed_runs == 0
     assert "but then stopped" in stopped.text
 
 
@@ -142,11 +151,12 @@ def test_any_series_gets_a_valid_contract_whose_comment_is_that_of_a_dry_run(tmp
     ]
     lines = []
     for number, name in enumerate(names):
-        events = Planted(f"s{number}", "daily", "UTC", 300, 30, 600).events(3, BEGIN, BEGIN + 20 * DAY, 0.05)
+        events = GeneratedSeries(f"s{number}", "daily", "UTC", 300, 30, 600).events(3, START, START + 20 * DAY, 0.05)
         lines += [
             {**json.loads(encode_event(event)), "series": name} for event in events[: 3 if name == "rare" else 99]
         ]
-    file, folder = tmp_path / "events.ndjson", tmp_path / "out"
+    file = tmp_path / "events.ndjson"
+    folder = tmp_path / "out"
     file.write_text("".join(json.dumps(line) + "\n" for line in lines))
     found = json.loads(command("suggest", file, "--json", "--output", folder).stdout)
     assert not faults_of("contracts-suggest", found)

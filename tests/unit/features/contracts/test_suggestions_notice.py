@@ -108,9 +108,12 @@ def test_a_given_schedule_is_kept_and_shows_what_would_have_paged(watched):
     period = Period(MIDNIGHT, site.time + 10 * MINUTE)
     runs = stored_runs_of(site.jobs, "default", "job", period, effort())
     found = propose_contract("default", "job", Given("0 * * * *"), runs, [], period, effort())
-    assert (found.suggestion.runs, found.suggestion.flagged, found.suggestion.missed_runs) == (3, 1, 2)
+    assert found.suggestion.runs == 3
+    assert found.suggestion.flagged == 1
+    assert found.suggestion.missed_runs == 2
     assert [(run.began - MIDNIGHT) // HOUR for run in found.misses] == [4, 3, 2]
-    assert (sum("It notices" in one for one in found.sentences.notices), found.sentences.blind_spots) == (3, [])
+    assert sum("It notices" in one for one in found.sentences.notices) == 3
+    assert found.sentences.blind_spots == []
     unscheduled = propose_contract("default", "job", Given(), runs, [], period, effort())
     assert unscheduled.sentences.blind_spots == [
         "It cannot notice a run that never starts. Add a schedule as expect.cron."
@@ -137,7 +140,8 @@ def test_an_array_counts_once(source):
             fields |= {"created": str(submitted + task * 10**6)} if source == "batch" else {}
             events += events_of(submitted + SECOND + task * (20 + day) * MINUTE, **fields)
     text = from_events(events)
-    assert (yaml.safe_load(text)["spec"]["expect"]["cron"], "flagged 0 of 72 past runs." in text) == ("0 1 * * *", True)
+    assert yaml.safe_load(text)["spec"]["expect"]["cron"] == "0 1 * * *"
+    assert "flagged 0 of 72 past runs." in text
 
 
 def test_check_warns_about_each_schedule_without_a_time_limit(tmp_path):

@@ -137,7 +137,8 @@ def test_a_wrapped_line_does_the_same_and_reports_a_failure_or_warns(folder, she
         for failing in ([], [dice.choice(jobs)]):
             before = run_as_cron(line, shell, folder, failing)
             after = run_as_cron(wrapped, shell, folder, failing)
-            assert (after.output, after.files) == (before.output, before.files), wrapped
+            assert after.output == before.output, wrapped
+            assert after.files == before.files, wrapped
             code = next((CODES[name] for name in failing if f"{name}.calls" in before.files), 0)
             if not has_warning or (not failing and line != "! one"):
                 assert after.reports == [code], (wrapped, failing)

@@ -43,7 +43,9 @@ def test_a_drill_has_its_own_voters_and_names_files_from_anywhere(tmp_path: Path
     real = written(tmp_path / "a.toml", TEXT)
     with clusters(tmp_path / "runs", "acme-drill-1", read_scenario("planned").scenario, real, "us") as ground:
         place = ground.place
-        assert (place.first, place.second, place.context.namespace) == ("us", "eu", "acme-drill-1")
+        assert place.first == "us"
+        assert place.second == "eu"
+        assert place.context.namespace == "acme-drill-1"
         for site in ("eu", "us"):
             own = load_context(str(place.config_at(site)))
             assert place.config_at(site).stat().st_mode & 0o077 == 0

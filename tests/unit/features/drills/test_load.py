@@ -13,7 +13,8 @@ from finality.features.drills import load
 def test_the_rate_is_kept_in_batches_of_at_most_ten_events(rate, largest, monkeypatch):
     clock = SimpleNamespace(monotonic=lambda: 0.0)
     monkeypatch.setattr(load, "time", clock)
-    sender, batches = load.Load(rate), []
+    sender = load.Load(rate)
+    batches = []
     for tick in range(1, 4 * 1024 + 1):
         clock.monotonic = lambda tick=tick: tick / 1024
         before = len(sender._waiting)

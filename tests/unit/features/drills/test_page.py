@@ -86,7 +86,8 @@ def test_a_page_is_well_built(name: str) -> None:
 
 @each_page
 def test_a_page_loads_and_runs_nothing(name: str) -> None:
-    text, page = page_of(REPORTS[name]), PAGES[name]
+    text = page_of(REPORTS[name])
+    page = PAGES[name]
     wrong = [(tag, row) for tag, row in page.elements if tag in {"script", "link", "iframe", "img", "object", "base"}]
     wrong += [(tag, row) for tag, row in page.elements if LOADING & set(row) or any(key[:2] == "on" for key in row)]
     wrong += [(tag, row) for tag, row in page.elements if not row.get("href", "#").startswith("#")]
@@ -100,7 +101,8 @@ def test_a_page_loads_and_runs_nothing(name: str) -> None:
 
 def test_text_of_users_stays_text() -> None:
     """Wherever it stands: title, heading, table, drawing, attribute; and it turns no text around it."""
-    page, shown = PAGES["hostile"], " ".join(plain(HOSTILE).split())
+    page = PAGES["hostile"]
+    shown = " ".join(plain(HOSTILE).split())
     assert "\\u202e" in shown
     for place in ("title", "h1", "td", "th", "pre", "figcaption", "svg", "dd"):
         assert shown in page.text(place), place
@@ -187,8 +189,10 @@ def test_failures_are_said_as_plainly_as_successes() -> None:
         ("All of the drill's resources were removed.", "Some of the drill's resources could not be removed"),
         ("Both sites' logs agree with each other", "The logs disagree"),
     ]:
-        assert (well in good, ill in good) == (True, False), well
-        assert (well in bad, ill in bad) == (False, True), ill
+        assert well in good, well
+        assert ill not in good, well
+        assert well not in bad, ill
+        assert ill in bad, ill
 
 
 @pytest.mark.parametrize(

@@ -49,5 +49,6 @@ def test_a_report_that_cannot_be_read_is_in_the_list(tmp_path: Path) -> None:
 def test_the_list_has_the_shape_of_its_schema(tmp_path: Path) -> None:
     report(tmp_path, 1, 100)
     done = finality("drills", "list", "--out", tmp_path, "--json", folder=tmp_path)
-    assert (done.code, faults_of("drills-list", done.document)) == (0, [])
+    assert done.code == 0
+    assert faults_of("drills-list", done.document) == []
     assert [row["certified_ms"] for row in done.document["drills"]] == [100]

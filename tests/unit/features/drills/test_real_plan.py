@@ -76,6 +76,8 @@ def test_what_cannot_be_meant_is_refused_in_one_line(tmp_path: Path, words: list
     """These servers do not exist: nobody was asked."""
     (tmp_path / "sites.toml").write_text(SITES)
     done = finality("--config", "sites.toml", "drills", "run", *words, folder=tmp_path)
-    assert (done.code, done.out, done.err.count("\n")) == (2, "", 1), done
+    assert done.code == 2, done
+    assert done.out == "", done
+    assert done.err.count("\n") == 1, done
     assert line in done.err
     assert not (tmp_path / ".finality").exists()

@@ -12,7 +12,8 @@ from finality.site.changes.process_reports import ProcessReport
 from finality.verify.drill_report.journal import Witnessed
 
 START = [{"do": "witness"}, {"do": "trial", "failing": "bad", "healthy": "good", "since": 1_000}]
-RERUN, NOTIFIED = {"do": "rerun", "job": "bad"}, {"do": "notified", "job": "bad", "received": 8_000}
+RERUN = {"do": "rerun", "job": "bad"}
+NOTIFIED = {"do": "notified", "job": "bad", "received": 8_000}
 
 
 @pytest.mark.parametrize(

@@ -16,7 +16,7 @@ from finality.features.alerts.rules.risk_alerts import warn_of_risks
 from finality.features.forecast.at_risk import Durations, Forecast
 from finality.features.forecast.dependencies import dependencies_of
 from support.across_runs.dependent_runs import MINUTE, SECOND, contract, key, run
-from support.across_runs.morning import DAY, Morning, slow_morning
+from support.across_runs.morning import DAY, MorningPipelineSite, slow_morning
 from support.api.alert_case import AlertCase
 from support.tree import ROOT
 
@@ -25,7 +25,7 @@ TODAY = 20_577 * DAY + 300 * MINUTE  # 2026-05-04T05:00Z
 
 @pytest.fixture
 def site(tmp_path):
-    with closing(Morning(tmp_path, TODAY)) as made:
+    with closing(MorningPipelineSite(tmp_path, TODAY)) as made:
         yield made
 
 
@@ -79,7 +79,7 @@ def test_a_run_is_at_risk_if_its_upstream_run_failed_or_it_started_without_it(si
     ],
 )
 def test_without_history_the_warning_comes_at_80_percent_of_the_nearest_limit(tmp_path, spec, minutes, item, due):
-    with closing(Morning(tmp_path, TODAY, new=spec)) as site:
+    with closing(MorningPipelineSite(tmp_path, TODAY, new=spec)) as site:
         site.send_all(run("new", 0, TODAY, None))
         assert (risks(site, minutes - 1), risks(site, minutes)) == ({}, {"new": ("little time", item, due, "")})
 
@@ -93,7 +93,7 @@ def test_without_history_the_warning_comes_at_80_percent_of_the_nearest_limit(tm
     ],
 )
 def test_a_push_has_the_limits_of_a_slot_only_in_a_series_without_scheduled_runs(tmp_path, spec, earlier, is_at_risk):
-    with closing(Morning(tmp_path, TODAY, new=spec)) as site:
+    with closing(MorningPipelineSite(tmp_path, TODAY, new=spec)) as site:
         site.send_all(run("new", 0, TODAY - DAY, TODAY - DAY + MINUTE, labels={"trigger": earlier}))
         site.send_all(run("new", 1, TODAY, None, labels={"trigger": "push"}))
         assert ("new" in risks(site, 41)) == is_at_risk
@@ -111,16 +111,17 @@ def test_only_contracts_that_ask_for_it_alert_and_the_alert_resolves(site):
             return bodies
 
         (body,) = sent(12)
-        assert (body["data"]["cause"], body["data"]["summary"]) == (
-            "AT_RISK",
-            "import (default) is at risk: it is likely to end at 06:20 UTC, after its 06:00 UTC deadline",
+        assert body["data"]["cause"] == "AT_RISK"
+        assert (
+            body["data"]["summary"]
+            == "import (default) is at risk: it is likely to end at 06:20 UTC, after its 06:00 UTC deadline"
         )
         assert "a forecast of 2026-05-04 06:20 UTC" in json.dumps(body)
         assert sent(13) == []
         site.send_all(run("import", "today", TODAY, TODAY + 14 * MINUTE))
         site.run_until(TODAY + 15 * MINUTE, 60 * SECOND)
         assert [body["data"]["summary"][:8] for body in sent(15)] == ["Resolved"]
-        assert site.said[key("import", "today")]["outcome"] == "SATISFIED"
+        assert site.latest_entries[key("import", "today")]["outcome"] == "SATISFIED"
 
 
 def test_the_api_shows_risks_and_dependencies_within_the_callers_tenants(tmp_path):

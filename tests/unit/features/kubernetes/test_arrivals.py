@@ -18,7 +18,9 @@ class Input:
     """Two partitions. read: how many records were read. certified: what the certified log answers."""
 
     def __init__(self):
-        self.records, self.read, self.certified = {0: [], 1: []}, 0, {}
+        self.records = {0: [], 1: []}
+        self.read = 0
+        self.certified = {}
 
     def add(self, partition, number=0):
         """Append a command with this number, or a tick."""
@@ -56,7 +58,8 @@ def after_a_pass(newest, waiting=None):
 
 def test_each_contract_waits_for_the_last_partition_and_each_record_is_read_once(topic):
     topic.add(0)
-    waiting, results = after_a_pass(4), [applied(5), applied(6)]
+    waiting = after_a_pass(4)
+    results = [applied(5), applied(6)]
     topic.add(0, 5)
     topic.add(1)
     assert waiting.in_force(SITE, results) == []
@@ -75,7 +78,8 @@ def test_nothing_else_waits(topic):
 
 
 def test_a_new_leader_asks_the_certified_log_about_the_contract_of_its_predecessor(topic):
-    waiting, results = after_a_pass(5), [applied(5)]
+    waiting = after_a_pass(5)
+    results = [applied(5)]
     topic.certified = {0: {}}
     assert waiting.in_force(SITE, results) == []
     topic.certified = {0: {}, 1: {}}

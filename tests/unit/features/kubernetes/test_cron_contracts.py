@@ -51,7 +51,9 @@ def test_a_step_in_a_day_field_is_combined_with_the_weekday_by_or():
 def test_annotations_the_zone_and_suspension_shape_the_contract():
     notes = {"finality.dev/run-time": "30m", "finality.dev/retries": "2", "finality.dev/grace": "1m"}
     made = generated(cron_job(notes, timeZone="Europe/Zurich"))
-    assert (made.run_time, made.expect.zone, made.expect.grace) == (1_800 * 10**9, "Europe/Zurich", "1m")
+    assert made.run_time == 1_800 * 10**9
+    assert made.expect.zone == "Europe/Zurich"
+    assert made.expect.grace == "1m"
     assert made.selects("kubernetes", "job", "backup-29000000", {}, "batch/backup")
     assert generated(cron_job(suspend=True)).expect is None
     assert generated(cron_job({"finality.dev/contract": "false"})) is None
@@ -62,7 +64,8 @@ def test_annotations_the_zone_and_suspension_shape_the_contract():
 def test_a_written_contract_keeps_its_terms_for_the_runs_of_a_cron_job():
     broad = contract({"selector": {"source": "kubernetes"}, "limits": {"runTime": "1h"}}, "broad")
     made = generated(cron_job(), broad)
-    assert (made.run_time, made.expect.cron) == (3_600 * 10**9, "0 5 * * *")
+    assert made.run_time == 3_600 * 10**9
+    assert made.expect.cron == "0 5 * * *"
     assert generated(cron_job(), contract({"selector": {"series": "batch/backup"}}, "own")) is None
 
 

@@ -62,7 +62,8 @@ def test_unchanged_nodes_end_when_their_workflow_is_deleted_or_vanishes(report):
 
 
 def test_a_failed_send_loses_no_change(tmp_path):
-    sent, failures = [], [DependencyError("away")]
+    sent = []
+    failures = [DependencyError("away")]
 
     def send(events):
         if failures:
@@ -100,7 +101,9 @@ def test_a_list_is_complete_and_its_pages_are_limited_by_size(tmp_path, sizes, m
 
 @pytest.mark.parametrize("found", [workflow(0, 100), orjson.loads('{"a":' * 300 + "1" + "}" * 300)])
 def test_a_large_or_deep_object_fills_the_queue_until_it_is_taken(found):
-    items, small, large = ItemQueue(4), Item(STREAM, "BOOKMARK", {}), Item(STREAM, "ADDED", found)
+    items = ItemQueue(4)
+    small = Item(STREAM, "BOOKMARK", {})
+    large = Item(STREAM, "ADDED", found)
     items.put_nowait(large)
     assert items.full()
     assert (items.get_nowait(), items.empty()) == (large, True)

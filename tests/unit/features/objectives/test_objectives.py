@@ -40,7 +40,9 @@ def objective(met="99%", **more):
 @pytest.fixture
 def index(tmp_path):
     """Adds runs as (hours before NOW, outcome), and returns the reader."""
-    writer, jobs, count = IndexWriter(open_tables(tmp_path / "index", "h")), IndexReader(tmp_path / "index"), [0]
+    writer = IndexWriter(open_tables(tmp_path / "index", "h"))
+    jobs = IndexReader(tmp_path / "index")
+    count = [0]
 
     def add(runs, **more):
         changes = []
@@ -75,12 +77,18 @@ def test_the_budget_counts_current_outcomes_in_the_window(index):
     jobs = index([(100, "SATISFIED")], ident="late", fields={"kind": "amendment"})
     index([(100, "SATISFIED")], fields={"reruns": ["acme/airflow/prod/run/again"]})
     status = status_of(jobs, objective("98%"), NOW)
-    assert (status.met, status.missed, status.attained, status.budget, status.remaining) == (198, 2, 99.0, 4.0, 0.5)
+    assert status.met == 198
+    assert status.missed == 2
+    assert status.attained == 99.0
+    assert status.budget == 4.0
+    assert status.remaining == 0.5
 
 
 def test_without_runs_nothing_is_attained(index):
     status = status_of(index([]), objective(), NOW)
-    assert (status.attained, status.remaining, [burn.firing for burn in status.burns]) == (None, None, [False] * 3)
+    assert status.attained is None
+    assert status.remaining is None
+    assert [burn.firing for burn in status.burns] == [False] * 3
 
 
 @pytest.mark.slow
@@ -108,7 +116,8 @@ def test_a_lenient_objective_fires_when_everything_fails(index):
 
 
 def test_the_alert_opens_once_and_resolves_when_runs_recover(index):
-    case, now = AlertCase("webhook"), [NOW]
+    case = AlertCase("webhook")
+    now = [NOW]
     jobs = index(steady(10) + [(0.01, "VIOLATED")] * 3)
 
     def look():
@@ -174,10 +183,8 @@ def test_every_figure_of_a_report_leads_to_its_runs(index):
         ("nightly", "neither"): 1,
         ("removed", "met"): 1,
     }
-    assert (runs[-1]["name"], runs[-1]["url"]) == (
-        "'=1+<script>x</script>",
-        "https://f.example/jobs/acme/airflow/prod/run/run-12",
-    )
+    assert runs[-1]["name"] == "'=1+<script>x</script>"
+    assert runs[-1]["url"] == "https://f.example/jobs/acme/airflow/prod/run/run-12"
     page = Page(files["html"])
     assert page.links == {"c0-met": 7, "c0-missed": 2, "c0-cancelled": 1, "c1-met": 1}
     assert page.links == {name: page.rows[name] for name in page.links}
@@ -233,5 +240,6 @@ def test_the_api_serves_proofs_that_hold_and_only_the_callers_tenants(tmp_path):
 def test_an_early_miss_is_measured_against_the_budget_of_a_whole_window(index, expect):
     jobs = index([(1.01, "SATISFIED"), (0.01, "VIOLATED")])
     status = status_of(jobs, objective("90%", expect=expect, selector={"series": "load"}), NOW)
-    assert (status.expected, status.budget) == (720, 72)
+    assert status.expected == 720
+    assert status.budget == 72
     assert not any(burn.firing for burn in status.burns)

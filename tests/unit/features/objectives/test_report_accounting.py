@@ -31,11 +31,13 @@ from finality.index.runs import Run
 from finality.index.tables import open_tables
 from finality.index.write_index import IndexWriter, Mark
 from support.api.reports import report_and_files
-from support.api.written_runs import HOUR, T0, back_to_form_4, change_of_entry, index_runs, run_entry
+from support.api.written_runs import HOUR, T0, change_of_entry, downgrade_to_schema_4, index_runs, run_entry
 
 END = T0 + 720 * HOUR
-MONTH, NEXT = (T0, END), (END, END + 720 * HOUR)
-GOOD, BAD = run_entry("good", 1), run_entry("bad", 2, "VIOLATED")
+MONTH = (T0, END)
+NEXT = (END, END + 720 * HOUR)
+GOOD = run_entry("good", 1)
+BAD = run_entry("bad", 2, "VIOLATED")
 LOST = run_entry("lost", 3, "UNPROVEN", marks=["GAP_IN_REPORTS"], delta={"after.load": "UNKNOWN"})
 NIGHTLY = {"expect": {"cron": "0 2 * * *"}, "selector": {"series": "load"}}
 
@@ -57,7 +59,9 @@ def categories(row):
 
 class Index:
     def __init__(self, path):
-        self.path, self.count, self.notes = path, 0, Notes()
+        self.path = path
+        self.count = 0
+        self.notes = Notes()
         self.contracts = []
 
     def add(self, *entries):
@@ -90,17 +94,19 @@ def test_every_run_is_in_one_category(index):
     EXCUSES.put(index.notes, excused["job"], Excuse("acme", "", "", 0, 1, "operator", "=<b>holiday", END // 10**6), T0)
     row = index.row(notices={BAD["job"]: Notice("notified", 12.0), excused["job"]: Notice("silenced")})
     assert set(asdict(row.runs).values()) == {1}
-    assert (row.met, row.missed, [one.runs for one in index.report.without_contract]) == (2, 2, [1])
+    assert row.met == 2
+    assert row.missed == 2
+    assert [one.runs for one in index.report.without_contract] == [1]
     (amended,) = row.amendments
-    assert (amended.before, amended.sender, amended.arrived) == ("VIOLATED", "<ci>", "2026-04-01T00:00:00Z")
+    assert amended.before == "VIOLATED"
+    assert amended.sender == "<ci>"
+    assert amended.arrived == "2026-04-01T00:00:00Z"
     told = row.notifications
-    assert (told.misses, told.notified, told.unknown, told.not_notified, told.median_s) == (
-        4,
-        1,
-        2,
-        {"silenced": 1},
-        12,
-    )
+    assert told.misses == 4
+    assert told.notified == 1
+    assert told.unknown == 2
+    assert told.not_notified == {"silenced": 1}
+    assert told.median_s == 12
     assert all(text in index.files["html"] for text in ("&lt;ci&gt;", "&lt;b&gt;holiday", "no receipt", "run/stray"))
     assert all(text in index.files["runs-csv"] for text in ("'=<b>holiday", "without_contract", "<ci>"))
 
@@ -110,7 +116,8 @@ def test_every_run_is_in_one_category(index):
 )
 def test_a_rerun_leaves_the_run_and_its_first_outcome_in_their_period(index, outcome, category):
     row = index.add(GOOD, BAD, amendment("bad", 800, outcome, slot=str(END))).row()
-    assert (categories(row), row.first_outcomes) == ({"met": 1, category: 1}, {"SATISFIED": 1, "VIOLATED": 1})
+    assert categories(row) == {"met": 1, category: 1}
+    assert row.first_outcomes == {"SATISFIED": 1, "VIOLATED": 1}
     assert categories(index.row(NEXT)) == {}
 
 
@@ -151,7 +158,8 @@ def test_an_excuse_does_not_cover_a_later_run_with_the_same_key(index):
     ],
 )
 def test_a_missed_slot_and_its_late_run_count_once(index, hour, outcome, more, expected):
-    shared, key = {"slot": str(T0 + 2 * HOUR), "series": "load"}, "acme/airflow/expected/run/nightly@02:00Z~abc"
+    shared = {"slot": str(T0 + 2 * HOUR), "series": "load"}
+    key = "acme/airflow/expected/run/nightly@02:00Z~abc"
     index.add(run_entry("", 2, "VIOLATED", job=key, reason="NEVER_BEGAN", **shared))
     assert categories(index.add(run_entry("late", hour, outcome, **shared | more)).row()) == expected
 
@@ -239,11 +247,16 @@ def test_a_schedule_sizes_the_budget_in_the_first_week(index):
     nightly = contract("96%", **NIGHTLY)
     index.add(*(run_entry(str(day), 24 * day + 2, "SATISFIED" if day > 23 else "VIOLATED") for day in range(23, 30)))
     row = index.row(changes=[(T0 + 23 * 24 * HOUR, nightly)])
-    assert (row.verdict, row.expected, row.budget, row.remaining) == ("incomplete", 30, 1.2, 0.1667)
+    assert row.verdict == "incomplete"
+    assert row.expected == 30
+    assert row.budget == 1.2
+    assert row.remaining == 0.1667
     assert "the runs so far fall short" in index.files["html"]
     with closing(IndexReader(index.path)) as jobs:
         status = status_of(jobs, nightly, END)
-    assert (status.expected, status.budget, status.remaining) == (30, 1.2, 0.1667)
+    assert status.expected == 30
+    assert status.budget == 1.2
+    assert status.remaining == 0.1667
 
 
 @pytest.mark.parametrize(
@@ -261,15 +274,18 @@ def test_runs_that_fall_short_never_meet_the_objective(index, applied_day, start
     outcomes = {"S": "SATISFIED", "F": "VIOLATED"}
     index.add(*(run_entry(str(day), 24 * day + 2, outcomes[phase]) for day, phase in enumerate(phases, 26)))
     row = index.row(changes=[(T0 + applied_day * 24 * HOUR, nightly)])
-    assert (row.verdict, row.remaining < 0) == (verdict, verdict == "missed")
+    assert row.verdict == verdict
+    assert (row.remaining < 0) == (verdict == "missed")
 
 
 def test_slots_in_a_gap_and_slots_that_no_validator_checked_are_not_judged(index):
-    nightly, slot = contract("99%", **NIGHTLY), (T0 + 26 * HOUR) // 10**6
+    nightly = contract("99%", **NIGHTLY)
+    slot = (T0 + 26 * HOUR) // 10**6
     TIMETABLES.put(index.notes, "acme/nightly", Decided("acme", "nightly", (END - 48 * HOUR) // 10**6), T0)
     record_unjudged(index.notes, nightly, {slot: 3}, T0)
     row = index.add(run_entry("last", 698)).row(changes=[(T0, nightly)])
-    assert (row.verdict, [one.runs for one in row.unjudged_slots]) == ("incomplete", [3, 1])
+    assert row.verdict == "incomplete"
+    assert [one.runs for one in row.unjudged_slots] == [3, 1]
     record_unjudged(index.notes, nightly, {slot: 0}, T0 + HOUR)
     assert index.add(run_entry("other", 674)).row(changes=[(T0, nightly)]).verdict == "met"
 
@@ -284,7 +300,9 @@ def test_a_miss_that_retention_removed_does_not_leave_the_objective_met(index):
 
 def test_harmless_amendments_cannot_displace_a_changed_outcome(index):
     row = index.add(GOOD, *[amendment("good", 1, "SATISFIED")] * 2_100, BAD, amendment("bad", 3, "SATISFIED")).row()
-    assert (row.amended, len(row.amendments), row.amendments[0].job) == (2_101, MAX_AMENDMENTS, BAD["job"])
+    assert row.amended == 2_101
+    assert len(row.amendments) == MAX_AMENDMENTS
+    assert row.amendments[0].job == BAD["job"]
 
 
 def test_an_index_that_was_filled_backwards_gives_the_same_report(index, tmp_path):
@@ -303,7 +321,7 @@ def test_an_index_that_was_filled_backwards_gives_the_same_report(index, tmp_pat
 @pytest.mark.sqlite_only
 def test_a_converted_index_admits_that_it_lacks_a_first_outcome(index):
     index.add(GOOD, BAD, amendment("bad", 3, "SATISFIED"))
-    back_to_form_4(index.path, "drop table past; drop index jobs_by_period; alter table jobs drop counted")
+    downgrade_to_schema_4(index.path, "drop table past; drop index jobs_by_period; alter table jobs drop counted")
     assert index.add().row().first_outcomes == {"SATISFIED": 1, "UNKNOWN": 1}
 
 

@@ -15,7 +15,7 @@ from finality.features.scaling.decide_fleet_size import Governor, Limits
 from finality.features.scaling.pools import Pools
 from finality.options import FleetOptions
 from finality.settings.placement_table import PlacementOptions
-from support.placement.modelled_cluster import Modelled
+from support.placement.modelled_cluster import ModelledCluster
 
 CLASSES = {"g": "gold", "s": "silver", "b": "bronze"}
 EIGHT = {f"n{number}": {} for number in range(8)}  # 32 cores, so the quotas are 15, 10 and 7
@@ -23,7 +23,7 @@ EIGHT = {f"n{number}": {} for number in range(8)}  # 32 cores, so the quotas are
 
 def test_a_claim_must_fit_the_ratio_of_its_node_and_the_quota_of_its_zone():
     zones = {"half": {"ratio": 0.5}, "c/small": {"cpu": 5, "memory": "20Gi"}}
-    own = Modelled({"h": {"zone": "half"}, "x": {"zone": "small"}, "y": {"zone": "small"}}, zones=zones)
+    own = ModelledCluster({"h": {"zone": "half"}, "x": {"zone": "small"}, "y": {"zone": "small"}}, zones=zones)
     assert [own.claim(cpu, nodes=["h"]) for cpu in (2.001, 1.5, 0.501, 0.5)] == [None, "h", None, "h"]
     assert own.claim(3, memory=16 << 30) == "x"
     assert own.reasons(2.001)["y"] == own.reasons(memory=5 << 30)["y"] == "the quota of zone small is used up"
@@ -31,7 +31,7 @@ def test_a_claim_must_fit_the_ratio_of_its_node_and_the_quota_of_its_zone():
 
 
 def test_a_pod_between_filter_and_bind_holds_its_room():
-    own = Modelled({"a": {}, "b": {}}, zones={"z": {"cpu": 5}})
+    own = ModelledCluster({"a": {}, "b": {}}, zones={"z": {"cpu": 5}})
     first = own.rank(3)
     own.engine.hold(first)
     assert own.claim(3) is None
@@ -43,12 +43,17 @@ def test_a_pod_between_filter_and_bind_holds_its_room():
 
 
 def test_the_sums_follow_any_order_of_claims_pods_and_nodes():
-    own, chance = Modelled({"a": {}, "b": {"zone": "y"}}), Random(1)
-    book, claims, pods = own.engine.book, {}, {}
+    own = ModelledCluster({"a": {}, "b": {"zone": "y"}})
+    chance = Random(1)
+    book = own.engine.book
+    claims = {}
+    pods = {}
     nodes = list(book.every_node())
     for _ in range(3_000):
         use = Claim("t", chance.choice("123"), "c", chance.choice("ab"), chance.randrange(1, 9), 1)
-        uid, node, step = chance.choice("uvw"), chance.choice(nodes), chance.randrange(6)
+        uid = chance.choice("uvw")
+        node = chance.choice(nodes)
+        step = chance.randrange(6)
         if step == 0:
             book.put(claims.__setitem__(use.key, use) or use)
         elif step == 1:
@@ -105,7 +110,7 @@ def test_one_rebalancing_stays_within_its_cap(giver, taker, cap):
 
 
 def test_fragmentation_is_the_free_cpu_in_which_a_typical_request_does_not_fit():
-    own = Modelled({"a": {}, "b": {}, "c": {}}, tenants=CLASSES)
+    own = ModelledCluster({"a": {}, "b": {}, "c": {}}, tenants=CLASSES)
     assert {own.claim(3, tenant="g"), own.claim(3, tenant="s")} == {"a", "b"}
     own.engine.sharing.sample({"b": 0.0}, own.now)
     assert own.engine.sharing.fragmentation == pytest.approx(2 / 6)
@@ -113,7 +118,7 @@ def test_fragmentation_is_the_free_cpu_in_which_a_typical_request_does_not_fit()
 
 
 def test_idle_quota_is_lent_and_returns_to_a_tenant_that_waits():
-    own = Modelled(EIGHT, tenants=CLASSES)
+    own = ModelledCluster(EIGHT, tenants=CLASSES)
     assert all(own.claim(tenant="b", id=f"{number}") for number in range(32))
     assert own.claim(2, tenant="g", id="waits") is None
     for number in (0, 8):
@@ -127,7 +132,8 @@ def test_idle_quota_is_lent_and_returns_to_a_tenant_that_waits():
 
 
 def test_under_constant_pressure_every_tenant_reaches_its_quota_even_an_unlisted_one():
-    own, running = Modelled(EIGHT, tenants={"g": "gold", "s": "silver"}), []
+    own = ModelledCluster(EIGHT, tenants={"g": "gold", "s": "silver"})
+    running = []
     for turn in range(120):
         own.now += 1
         for key in running[:1]:
@@ -142,7 +148,9 @@ def test_under_constant_pressure_every_tenant_reaches_its_quota_even_an_unlisted
 
 
 def test_small_jobs_do_not_starve_a_large_one():
-    own, running, granted = Modelled({"a": {}, "b": {}}), [], None
+    own = ModelledCluster({"a": {}, "b": {}})
+    running = []
+    granted = None
     for turn in range(40):
         own.now += 5
         if running:
@@ -163,5 +171,7 @@ def test_fleets_in_a_pool_get_their_quotas_and_lend_what_they_do_not_need():
     governors["g"].size = 1
     decisions = pools.apply(0.0, dict.fromkeys(fleets))
     assert pools.sizes == {"g": 1, "s": 18, "b": 13, "alone": 50}
-    assert (decisions["s"].before, decisions["s"].after, decisions["alone"]) == (10, 18, None)
+    assert decisions["s"].before == 10
+    assert decisions["s"].after == 18
+    assert decisions["alone"] is None
     assert decisions["s"].rules[0].why == "it needs 50 and gets 18 of pool all, where its quota is 10.0"

@@ -74,7 +74,8 @@ def test_a_policy_is_checked_only_against_the_contracts_that_it_covers():
 
 
 def test_the_capacity_the_fallback_and_delivered_values_are_part_of_the_check():
-    delay, waits = policy(max_end_to_end_delay_ms=42), [{"type": "preemptible_fallback", "timeout_sec": 3}]
+    delay = policy(max_end_to_end_delay_ms=42)
+    waits = [{"type": "preemptible_fallback", "timeout_sec": 3}]
     assert conflict([delay]) == []
     assert "policy w waits 3 s before it uses the preemptible class quick" in conflict(
         [delay, policy("w", actions=waits)]

@@ -36,7 +36,8 @@ def test_records_of_a_replaced_writer_and_records_after_a_gap_do_not_count():
     for writer, number, ident in (("a", 7, "1"), ("b", 0, ""), ("a", 8, "2"), ("b", 1, "3"), ("b", 3, "4")):
         replay.read(Entry(writer, number, Claim("t", ident, "c", "n", 1, 1) if ident else None))
     replay.read(Entry("a", 9, release="t/1"))
-    assert (list(replay.claims), replay.numbers) == (["t/1", "t/3"], {"a": 7, "b": 1})
+    assert list(replay.claims) == ["t/1", "t/3"]
+    assert replay.numbers == {"a": 7, "b": 1}
 
 
 def test_quantities_and_the_size_of_a_pod_follow_kubernetes():
@@ -81,7 +82,8 @@ def test_the_port_is_not_opened_to_other_machines_without_certificates():
 
 
 def test_decisions_show_prints_scaling_decisions(tmp_path, monkeypatch):
-    notes, decision = Notes(), Decision(mode="STEADY", before=1, after=2, rules=())
+    notes = Notes()
+    decision = Decision(mode="STEADY", before=1, after=2, rules=())
     notes.say(note_key(DECISION, "primary/etl/1000"), msgspec.to_builtins(decision), 1)
     monkeypatch.setattr(decisions, "read_notes", lambda *_: (notes, {}))
     (tmp_path / "f.toml").write_text(SITE)
@@ -91,7 +93,8 @@ def test_decisions_show_prints_scaling_decisions(tmp_path, monkeypatch):
 
 @pytest.fixture
 def api(tmp_path):
-    notes, noted = Notes(), NoteStore()
+    notes = Notes()
+    noted = NoteStore()
 
     def say(kind, ident, says, ends):
         notes.say(note_key(kind, ident), says, time.time_ns(), ends)
@@ -119,7 +122,9 @@ def test_claims_quotas_and_decisions_stay_within_the_callers_tenants(api):
         assert {row["tenant"] for row in ask("r", "GET", f"/api/v1/{path}").json()} == {"shop"}
         assert {row["tenant"] for row in ask("", "GET", f"/api/v1/{path}").json()} > {"shop"}
     quotas = ask("r", "GET", "/api/v1/quotas").json()
-    assert ([row["tenant"] for row in quotas["quotas"]], quotas["zones"], quotas["rebalancings"]) == (["shop"], [], [])
+    assert [row["tenant"] for row in quotas["quotas"]] == ["shop"]
+    assert quotas["zones"] == []
+    assert quotas["rebalancings"] == []
     for change, status, words in (
         ({"cpu": 1}, 409, "exists with another size"),
         ({"id": "x", "cpu": "lots"}, 400, "not a usable quantity"),
@@ -137,14 +142,16 @@ def test_claims_quotas_and_decisions_stay_within_the_callers_tenants(api):
 
 
 def test_an_operator_applies_and_removes_policies_of_its_own_tenant_only(api):
-    (ask, notes), path = api, "/v1/policy/elastic"
+    (ask, notes) = api
+    path = "/v1/policy/elastic"
     assert ask("nobody", "POST", path, POLICY).status_code == 401
     assert ask("r", "POST", path, POLICY).status_code == 403
     assert ask("op", "POST", path, POLICY | {"scope": ["namespace:lab"]}).status_code == 403
     assert ask("op", "POST", path, POLICY | {"scope": ["namespace:shop", "tenant:lab"]}).status_code == 400
     assert ask("op", "POST", path, POLICY | {"constraint": {}}).status_code == 400
     impossible = ask("op", "POST", path, POLICY | {"constraints": {"max_end_to_end_delay_ms": 1}})
-    assert (impossible.status_code, "declares a delay of 30 ms" in impossible.text) == (400, True)
+    assert impossible.status_code == 400
+    assert "declares a delay of 30 ms" in impossible.text
     assert ask("", "GET", path).json() == []
     assert ask("op", "POST", path, POLICY).json() == POLICY | {"tenant": "shop", "actions": [], "warnings": []}
     assert ask("", "POST", path, POLICY | {"scope": ["tenant:lab"]}).is_success

@@ -83,14 +83,17 @@ def test_a_large_change_is_cut_and_says_so():
     notes = Notes()
     record_change(notes, "source", "shop", None, {f"field{n}": "x" * 10_000 for n in range(80)})
     (change,) = noted_changes(notes, time.time_ns())
-    assert (len(change.lines), change.lines[-1], len(change.differences[0].new)) == (51, "and 30 more", 200)
+    assert len(change.lines) == 51
+    assert change.lines[-1] == "and 30 more"
+    assert len(change.differences[0].new) == 200
 
 
 def test_each_change_arrives_once_through_errors_and_a_restart():
     def change(name, at, tenant="acme"):
         return change_of(None, {"a": 1}, id=name, at=at, by="ops", kind="contract", tenant=tenant, name=name)
 
-    clock, kept = FastClock(), KeptNotes()
+    clock = FastClock()
+    kept = KeptNotes()
     now = clock.now // 10**6
     trail = [change("before", now - 5), change("one", now + 9_000), change("foreign", now + 9_000, "other")]
     with closing(AnyReceiver(lambda: 0)) as hook:
@@ -103,7 +106,8 @@ def test_each_change_arrives_once_through_errors_and_a_restart():
             with closing(ChangeSender(options, kept.notes, clock, lambda: trail, Senders())) as sender:
                 until(lambda: len(hook.told) == count and not sender.figures()[0].value, "the changes", sender.step)  # noqa: B023
         assert hook.told == ["change-one-1", "change-two-1", "change-from-a-slow-clock-1"]
-        assert (hook.bodies[0]["type"], hook.bodies[0]["data"]["by"]) == ("finality.change", "ops")
+        assert hook.bodies[0]["type"] == "finality.change"
+        assert hook.bodies[0]["data"]["by"] == "ops"
 
 
 @pytest.mark.parametrize("kind", ["slack", "teams", "email"])
@@ -119,9 +123,11 @@ def test_a_message_shows_the_difference_as_text(kind):
 
 
 def test_a_source_is_audited_against_its_previous_version_and_not_while_pending():
-    notes, last = Notes(), None
+    notes = Notes()
+    last = None
     for number, document in enumerate([{"a": 1}, {"a": 1}, {"a": 2}, None]):
-        version, ident = Version("t", "shop", number, number, 0, document), f"t/shop/{number}"
+        version = Version("t", "shop", number, number, 0, document)
+        ident = f"t/shop/{number}"
         VERSIONS.put(notes, ident, Version("t", "shop", number, number, 0, is_pending=True), 1)
         VERSIONS.put(notes, ident, version, 1, replaces=last)
         last = version

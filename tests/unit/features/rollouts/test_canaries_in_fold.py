@@ -21,7 +21,7 @@ def rolling(rows=">= 10", percent=100, **more):
     part = Partition(STABLE, 3)
     spec = {**STABLE, "targetState": {"metrics": {"rows": rows}}, **more}
     (entry,) = part.command(op="rollout", document=document(spec), upto=percent)
-    return part, part.said[0]["version"], entry["version"]
+    return part, part.entries[0]["version"], entry["version"]
 
 
 def test_each_step_adds_runs_and_takes_none_away():
@@ -30,7 +30,7 @@ def test_each_step_adds_runs_and_takes_none_away():
         part = Partition({"settle": "none"}, 3)
         part.command(op="rollout", document=document({"settle": "none", "deadline": "1h"}), upto=percent)
         ends = [part.event("SUCCEEDED", f"{JOB}-{number}", at=1, end=1)[0] for number in range(1_000)]
-        chosen.append({row["job"] for row in ends if row["contract"][1] != part.said[0]["version"]})
+        chosen.append({row["job"] for row in ends if row["contract"][1] != part.entries[0]["version"]})
         assert chosen[-1] == {row["job"] for row in ends if row.get("marks") == ["CANARY"]}
     assert chosen[0] < chosen[1] < chosen[2] < chosen[3]
     assert [len(jobs) for jobs in chosen] == pytest.approx([50, 200, 500, 1_000], abs=25)
@@ -39,28 +39,35 @@ def test_each_step_adds_runs_and_takes_none_away():
 def test_a_miss_that_only_the_new_version_finds_is_in_no_entry():
     part, stable, _ = rolling(">= 100")
     (entry,) = part.event("SUCCEEDED", metrics={"rows": "50"})
-    assert (entry["outcome"], entry["contract"][1]) == ("SATISFIED", stable)
+    assert entry["outcome"] == "SATISFIED"
+    assert entry["contract"][1] == stable
 
 
 def test_a_miss_under_both_versions_triggers_the_action_of_the_stable_one():
     part, stable, _ = rolling(">= 100", compensations=[{"on": "VIOLATED", "action": "other"}])
     command = part.event("SUCCEEDED", metrics={"rows": "5"})[-1]
-    assert (command["kind"], command["action"], command["contract"][1]) == ("command", "rerun", stable)
+    assert command["kind"] == "command"
+    assert command["action"] == "rerun"
+    assert command["contract"][1] == stable
 
 
 def test_a_canary_gets_a_more_lenient_version_until_late_evidence_fails_it():
     part, stable, new = rolling(">= 1", limits={"retries": 0})
     (entry,) = part.event("SUCCEEDED", at=1, attempt=1, start=1, metrics={"rows": "5"})
-    assert (entry["outcome"], entry["contract"][1]) == ("SATISFIED", new)
+    assert entry["outcome"] == "SATISFIED"
+    assert entry["contract"][1] == new
     (late,) = part.event("SUCCEEDED", at=9, attempt=2, start=8, metrics={"rows": "50"})
-    assert (late["kind"], late["outcome"], late["contract"][1]) == ("amendment", "SATISFIED", stable)
+    assert late["kind"] == "amendment"
+    assert late["outcome"] == "SATISFIED"
+    assert late["contract"][1] == stable
 
 
 @pytest.mark.parametrize("change", [{"deadline": "5ns"}, {"settle": "1s"}, {"selector": {"job": "other"}}])
 def test_a_canary_keeps_the_stable_version_unless_it_is_proven_to_satisfy_the_new_one(change):
     part, stable, _ = rolling(**change)
     (entry,) = part.event("SUCCEEDED", created=1, at=9, metrics={"rows": "50"})
-    assert (entry["outcome"], entry["contract"][1]) == ("SATISFIED", stable)
+    assert entry["outcome"] == "SATISFIED"
+    assert entry["contract"][1] == stable
 
 
 def test_a_run_that_was_open_before_the_rollout_is_no_canary():

@@ -7,7 +7,7 @@ import pytest
 from finality.core.errors import UsageError
 from finality.features.rollouts import commands
 from support.across_runs.dependent_runs import MINUTE, run
-from support.across_runs.rolling_site import DAY, HOUR, RollingSite
+from support.across_runs.rolling_site import DAY, HOUR, RolloutTestSite
 
 MIDNIGHT = 20_000 * DAY
 NIGHTLY = {"settle": "none", "expect": {"cron": "0 2 * * *", "grace": "20m"}}
@@ -19,7 +19,7 @@ def site_of(tmp_path, monkeypatch):
     made = []
 
     def make(spec):
-        made.append(RollingSite(tmp_path, spec, MIDNIGHT))
+        made.append(RolloutTestSite(tmp_path, spec, MIDNIGHT))
         monkeypatch.setattr(commands, "time", made[0])
         return made[0]
 
@@ -44,7 +44,8 @@ def test_a_schedule_in_the_wrong_time_zone_is_rolled_back_by_its_slots(site_of):
     site = site_of(NIGHTLY)
     site.start({**NIGHTLY, "expect": {**NIGHTLY["expect"], "zone": "America/New_York"}})
     rollout = site.night()
-    assert (rollout.state, rollout.percent) == ("rolled-back", 5)
+    assert rollout.state == "rolled-back"
+    assert rollout.percent == 5
     (miss,) = rollout.measurement.new_misses
     assert miss.reason.startswith("The run scheduled for 2024-10-04T06:00Z had not started")
     assert [row.name for row in site.controller.figures()] == ["finality_rollout_rolled_back"]
@@ -59,9 +60,13 @@ def test_misses_under_both_versions_do_not_count_against_the_new_one(site_of):
         site.load(40, slow=4, failed=2)
         assert site.wait(MINUTE).percent == percent
     found = site.rollout.measurement
-    assert (site.rollout.state, found.runs, found.stable_missed, found.new_missed) == ("promoted", 400, 20, 20)
-    assert (found.canary_p95_seconds, found.other_p95_seconds) == (540, 540)
-    assert found.canary_runs == sum("CANARY" in row.get("marks", ()) for row in site.said.values())
+    assert site.rollout.state == "promoted"
+    assert found.runs == 400
+    assert found.stable_missed == 20
+    assert found.new_missed == 20
+    assert found.canary_p95_seconds == 540
+    assert found.other_p95_seconds == 540
+    assert found.canary_runs == sum("CANARY" in row.get("marks", ()) for row in site.latest_entries.values())
 
 
 @pytest.mark.parametrize(("slow", "states"), [(10, ["running", "promoted"]), (11, ["rolled-back"] * 2)])
@@ -72,7 +77,7 @@ def test_a_stricter_version_may_miss_as_much_more_as_its_tolerance_allows(site_o
     first = site.wait(MINUTE).state
     site.load(80)
     assert [first, site.wait(MINUTE).state] == states
-    assert {row["outcome"] for row in site.said.values()} == {"SATISFIED"}
+    assert {row["outcome"] for row in site.latest_entries.values()} == {"SATISFIED"}
 
 
 def test_a_wider_selector_is_judged_on_the_runs_that_it_would_take_over(site_of):
@@ -107,7 +112,8 @@ def test_a_validator_cannot_overrule_an_operator_and_reports_when_it_cannot_act(
     site.give(commands.abort(PLACE, "by hand"))
     with pytest.raises(UsageError, match="has no running rollout"):
         site.give(commands.advance(PLACE, "late", seen=seen))
-    assert (site.rollout.state, site.rollout.percent) == ("aborted", 20)
+    assert site.rollout.state == "aborted"
+    assert site.rollout.percent == 20
 
 
 def test_a_contract_that_does_not_fit_into_a_command_is_rejected(site_of):

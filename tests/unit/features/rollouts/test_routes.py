@@ -28,7 +28,7 @@ from finality.features.rollouts.rollout_state import Ledger
 from finality.site.audit.actor import actor
 from finality.site.audit.control_tail import GivenCommand
 from support.across_runs.dependent_runs import contract
-from support.api.api_case import given_of
+from support.api.api_case import api_dependencies
 
 VISITORS = {
     "operator": Visitor("ops", "operator", frozenset({"default"})),
@@ -43,14 +43,18 @@ class Access:
 
 
 def write_key(file):
-    key, form = ec.generate_private_key(ec.SECP256R1()), serialization.PrivateFormat.PKCS8
+    key = ec.generate_private_key(ec.SECP256R1())
+    form = serialization.PrivateFormat.PKCS8
     file.write_bytes(key.private_bytes(serialization.Encoding.PEM, form, serialization.NoEncryption()))
     return key.public_key()
 
 
 @pytest.fixture(scope="module")
 def api(tmp_path_factory):
-    ledger, noted, notes, key_file = Ledger(), NoteStore(), Notes(), tmp_path_factory.mktemp("key") / "key.pem"
+    ledger = Ledger()
+    noted = NoteStore()
+    notes = Notes()
+    key_file = tmp_path_factory.mktemp("key") / "key.pem"
 
     def give(build):
         ledger.take(GivenCommand(build(ledger.standing()), 1, actor()))
@@ -62,8 +66,10 @@ def api(tmp_path_factory):
     write_key(key_file)
     give(lambda _: CommandRecord(1, 1, "contract", document=msgspec.Raw(contract("load", {}).document)))
     parts = {"standing": ledger.standing, "change_rollout": give, "bundle_key_file": str(key_file)}
-    with TestClient(build_app(given_of(None, Changes(), noted=noted, say=say, **parts), Access())) as client:
-        client.give, client.notes, client.key_file = give, notes, key_file
+    with TestClient(build_app(api_dependencies(None, Changes(), noted=noted, say=say, **parts), Access())) as client:
+        client.give = give
+        client.notes = notes
+        client.key_file = key_file
         yield client
 
 
@@ -75,7 +81,9 @@ def test_only_an_operator_of_the_tenant_changes_a_rollout(api):
     assert api.get("/api/v1/rollouts", headers={"who": "foreign"}).json()["rollouts"] == []
     assert [api.post(f"{path}/abort", headers={"who": "operator"}).status_code for _ in range(2)] == [204, 404]
     (row,) = api.get("/api/v1/rollouts").json()["rollouts"]
-    assert (row["state"], row["percent"], row["ended_by"]) == ("aborted", 20, "ops")
+    assert row["state"] == "aborted"
+    assert row["percent"] == 20
+    assert row["ended_by"] == "ops"
 
 
 def test_a_bundle_is_cached_until_its_key_changes_and_is_hidden_from_other_tenants(api):

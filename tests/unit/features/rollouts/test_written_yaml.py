@@ -16,4 +16,5 @@ def test_text_stays_text(text):
     expect = {"cron": "0 2 * * *", "finishBy": "06:00"}
     first = contract("load", {"selector": {"job": "load", "labels": {"a": text}}, "expect": expect})
     again, faults = load_contract(write_yaml(json.loads(first.document)), "shown")
-    assert (faults, again.version) == ([], first.version)
+    assert faults == []
+    assert again.version == first.version

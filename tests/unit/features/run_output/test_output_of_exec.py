@@ -51,8 +51,10 @@ def test_a_failure_keeps_the_first_and_the_last_lines_without_the_token(site):
     assert run(site, FAILING, FINALITY_TOKEN=site.intake.access.add("producer").text).returncode == 3
     output = site.output(site.publish())
     lines = output["text"].splitlines()
-    assert (lines[0], lines[output["error_line"] - 1]) == ("WARNING: the cause", "ERROR: [token] denied")
-    assert (len(output["cuts"]), spooled(site)) == (1, [])
+    assert lines[0] == "WARNING: the cause"
+    assert lines[output["error_line"] - 1] == "ERROR: [token] denied"
+    assert len(output["cuts"]) == 1
+    assert spooled(site) == []
 
 
 def test_a_command_that_exits_with_zero_and_misses_a_bound_keeps_its_output(site):
@@ -63,7 +65,9 @@ def test_a_command_that_exits_with_zero_and_misses_a_bound_keeps_its_output(site
 def test_no_tail_sends_nothing(site):
     assert run(site, FAILING, "--no-tail").returncode == 3
     output = site.output(site.publish())
-    assert (output["state"], output["text"], site.stored_bytes()) == ("none", "The command exited with code 3.", b"")
+    assert output["state"] == "none"
+    assert output["text"] == "The command exited with code 3."
+    assert site.stored_bytes() == b""
 
 
 def test_the_output_of_a_spooled_report_follows_it_even_with_a_later_token(site):
@@ -72,7 +76,9 @@ def test_the_output_of_a_spooled_report_follows_it_even_with_a_later_token(site)
     assert spooled(site) == [".output", ".report", ".report"]
     site.intake.is_down = False
     flushed = wrapper(site, "--flush", FINALITY_TOKEN=site.intake.access.add("producer").text, FINALITY_TENANT="")
-    assert (flushed.returncode, flushed.stderr, spooled(site)) == (0, b"", [])
+    assert flushed.returncode == 0
+    assert flushed.stderr == b""
+    assert spooled(site) == []
     assert site.output(site.publish())["text"].startswith("WARNING: the cause\n")
 
 
@@ -110,4 +116,5 @@ def test_an_output_that_cannot_be_sent_neither_holds_the_wrapper_nor_warns(site,
     began = time.monotonic()
     report("FAILED")
     assert time.monotonic() - began < 2 * WAIT_S
-    assert (site.intake.events[-1].phase, spooled(site)) == ("FAILED", [".output"])
+    assert site.intake.events[-1].phase == "FAILED"
+    assert spooled(site) == [".output"]

@@ -47,7 +47,9 @@ def test_a_long_body_is_masked_cut_and_kept_out_of_the_log(new_site):
     key = site.publish()
     output = site.output(key)
     lines = output["text"].splitlines()
-    assert (output["state"], lines[0], lines[-1]) == ("stored", "first *** password=***", "bye")
+    assert output["state"] == "stored"
+    assert lines[0] == "first *** password=***"
+    assert lines[-1] == "bye"
     assert lines[output["error_line"] - 1] == "KeyError: 7"
     assert "bytes omitted" in lines[output["cuts"][0] - 1]
     assert 99_000 < len(output["text"].encode()) <= 100_000
@@ -84,7 +86,8 @@ def test_an_exit_code_of_zero_keeps_its_output_only_if_the_run_misses_its_contra
     assert site.output(good)["state"] == "none"
     assert Cleanup(site.store, site.find_run).clean(ROOT, now), "The open run must be looked at again."
     assert [file.is_pending for file in site.store.files(ROOT)] == [False, True]
-    assert (b"12 rows" in site.stored_bytes(), site.output(bad)["text"]) == (False, "wrote 3 rows\n")
+    assert b"12 rows" not in site.stored_bytes()
+    assert site.output(bad)["text"] == "wrote 3 rows\n"
 
 
 @pytest.mark.parametrize("settle", ["none", "30s"])
@@ -102,9 +105,11 @@ def test_each_attempt_has_its_own_output(new_site, settle):
     site.publish()
     assert [site.output(key)[name] for name in ("state", "attempt", "text")] == ["none", 3, "It exited."]
     printed = logs(site, key, "--attempt", "2")
-    assert (printed.stdout, "one of 1, 2, 3" in printed.stderr) == ("second error\n", True)
+    assert printed.stdout == "second error\n"
+    assert "one of 1, 2, 3" in printed.stderr
     answer = site.reader.post("operations/jobs/logs", json={"key": key, "attempt": 9})
-    assert (answer.status_code, "choose one of 1, 2, 3" in answer.text) == (404, True)
+    assert answer.status_code == 404
+    assert "choose one of 1, 2, 3" in answer.text
 
 
 def test_a_later_run_with_the_same_key_does_not_show_the_earlier_output(site, monkeypatch):
@@ -138,7 +143,8 @@ def test_only_its_tenant_reads_an_output_and_a_redaction_hides_it(site):
     assert answers("nobody") == [(401, False), (401, False)]
     site.redact(key)
     assert answers("acme") == [(200, False), (404, False)]
-    assert (logs(site, key).stdout, "redacted" in logs(site, key).stderr) == ("", True)
+    assert logs(site, key).stdout == ""
+    assert "redacted" in logs(site, key).stderr
     site.redact()
     assert answers("acme") == [(200, True), (200, True)]
 
@@ -155,7 +161,8 @@ def test_only_a_sender_of_the_tenant_adds_output_and_bad_input_is_explained(site
     assert [status("wrong"), status(reader), status(own, "beta")] == [401, 403, 403]
     assert [status(own, name="../a"), status(own, id="a/b"), status(own, start=-1)] == [400] * 3
     assert [status(own, streams=[{"head": "x" * 250_001}]), status(own, streams=good["streams"] * 3)] == [400] * 2
-    assert (site.stored_bytes(), status(own)) == (b"", 202)
+    assert site.stored_bytes() == b""
+    assert status(own) == 202
 
 
 def test_the_command_prints_no_control_character(new_site):
@@ -182,7 +189,8 @@ def test_a_store_that_hangs_delays_no_report_and_holds_few_threads(site, monkeyp
             for number in range(5):
                 site.ping("backup/fail", f"error {number}")
             site.ping("backup/fail", "another tenant", tenant="beta")
-            assert (len(site.intake.events), metric(site, "finality_run_outputs_total", "dropped")) == (7, 2)
+            assert len(site.intake.events) == 7
+            assert metric(site, "finality_run_outputs_total", "dropped") == 2
         finally:
             release.set()
     site.await_writes()

@@ -54,7 +54,8 @@ def test_an_expired_output_is_not_shown_and_is_deleted_with_its_folder(store, tm
     assert [read(store, key(run), NOW + 3 * DAY) for run in (1, 2)] == ["", "new\n"]
     assert clean(store, NOW + 3 * DAY) == {"expired": 1}
     (file,) = tmp_path.glob("output/runs/*/*/*")
-    assert (len(list(tmp_path.glob("output/runs/*/*"))), foreign.exists()) == (1, True)
+    assert len(list(tmp_path.glob("output/runs/*/*"))) == 1
+    assert foreign.exists()
     assert [path.stat().st_mode & 0o077 for path in (file, tmp_path / "output")] == [0, 0]
 
 
@@ -88,9 +89,11 @@ def test_two_processes_that_add_at_once_lose_and_repeat_nothing(store, tmp_path,
     write = store.write
     monkeypatch.setattr(store, "write", lambda *more: (add(other, key(1), "second\n", NOW + 1), write(*more))[1])
     add(store, key(1), "third\n", NOW + 2)
-    assert (len(store.files(ROOT)), read(store, key(1))) == (2, "first\nsecond\nthird\n")
+    assert len(store.files(ROOT)) == 2
+    assert read(store, key(1)) == "first\nsecond\nthird\n"
     add(other, key(1), "third\n", NOW + 2)
-    assert (len(store.files(ROOT)), read(store, key(1))) == (1, "first\nsecond\nthird\n")
+    assert len(store.files(ROOT)) == 1
+    assert read(store, key(1)) == "first\nsecond\nthird\n"
 
 
 def test_a_damaged_file_is_an_empty_output(store, tmp_path):
@@ -121,7 +124,8 @@ def test_a_bucket_works_like_a_folder(tmp_path):
         store = OutputStore(RunOutputOptions(bucket.location, **login))
         add(store, key(1), "first\n")
         add(store, key(1), "second\n", NOW + 1)
-        assert (len(store.files(ROOT)), read(store, key(1))) == (1, "first\nsecond\n")
+        assert len(store.files(ROOT)) == 1
+        assert read(store, key(1)) == "first\nsecond\n"
         assert (clean(store, NOW + 31 * DAY), store.files(ROOT)) == ({"expired": 1}, [])
         with pytest.raises(DependencyError, match=r"^the output in s3://absent: cannot list .* NoSuchBucket"):
             read(OutputStore(RunOutputOptions("s3://absent", **login)), key(1))

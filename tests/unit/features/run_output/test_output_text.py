@@ -42,7 +42,8 @@ def test_a_longer_one_keeps_its_beginning_and_its_end_around_one_mark(count):
     rows = text.splitlines(keepends=True)
     head = "".join(rows[: cut - 1])
     tail = "".join(rows[cut:])
-    assert (whole.startswith(head), whole.endswith(tail)) == (True, True)
+    assert whole.startswith(head)
+    assert whole.endswith(tail)
     assert 29_000 < len(head.encode()) <= 30_000
     assert 99_000 < len(text.encode()) <= MAX_BYTES
     assert abs(omitted(text) + len((head + tail).encode()) - len(whole.encode())) <= 4  # A cut can split a character.
@@ -50,7 +51,10 @@ def test_a_longer_one_keeps_its_beginning_and_its_end_around_one_mark(count):
 
 def test_one_endless_line_is_cut_too():
     text, cuts = kept("start " + "€" * 400_000 + " end")
-    assert (text[:6], text[-5:], cuts, len(text.encode()) <= MAX_BYTES) == ("start ", " end\n", [2], True)
+    assert text[:6] == "start "
+    assert text[-5:] == " end\n"
+    assert cuts == [2]
+    assert len(text.encode()) <= MAX_BYTES
 
 
 @pytest.mark.parametrize("secret", [" password=" + "z" * 700 + " ", "z" * 12, KEY, "OPEN\n" + "zzz\n" * 900 + "SHUT"])
@@ -62,7 +66,8 @@ def test_a_secret_that_straddles_a_cut_leaves_nothing(secret, filler, total, cut
     plain = filler * (total // len(filler))
     at = cut - len(secret) // 2
     text, _ = kept(plain[:at] + secret + plain[at + len(secret) : -8] + "the end\n")
-    assert ("z" in text, text.endswith("the end\n")) == (False, True)
+    assert "z" not in text
+    assert text.endswith("the end\n")
 
 
 @pytest.mark.parametrize("tail", ["zzz\n" * 500 + "SHUT\n", "z" * 11 + "\n"])
@@ -70,7 +75,9 @@ def test_the_rest_of_a_secret_at_the_senders_cut_is_dropped_even_if_little_else_
     bar = "\r 50%" * 20_000
     stream = CapturedText(f"start\n{bar}\nOPEN zzz", 10**6, f"{tail}{bar}\nKeyError: 1\n")
     text, _ = text_of(merged(pieces_of([stream], 1, SCRUB)))
-    assert ("z" in text, text[:6], text[-12:]) == (False, "start\n", "KeyError: 1\n")
+    assert "z" not in text
+    assert text[:6] == "start\n"
+    assert text[-12:] == "KeyError: 1\n"
 
 
 def test_control_sequences_are_removed_and_cannot_hide_a_secret():
@@ -83,5 +90,7 @@ def test_many_additions_keep_the_first_and_the_last_lines_and_count_the_rest():
     for number in range(300):
         pieces = merged([*pieces, *pieces_of([CapturedText(f"{number:03}".ljust(999, "."))], number, SCRUB)])
     text, cuts = text_of(pieces)
-    assert (text[:3], text[-1_000:][:3], len(cuts)) == ("000", "299", 1)
+    assert text[:3] == "000"
+    assert text[-1_000:][:3] == "299"
+    assert len(cuts) == 1
     assert omitted(text) + sum(len(piece.text) for piece in pieces) == 300_000

@@ -12,7 +12,9 @@ from support.tree import ROOT
 
 GAINS = Gains(4, 4, 0.2)
 WANTED = 10.0
-STEP_S, LOOK_S, SECONDS = 0.01, 0.05, 20.0
+STEP_S = 0.01
+LOOK_S = 0.05
+SECONDS = 20.0
 
 
 class Naive:

@@ -24,7 +24,8 @@ def decided(after: int, says: str = "-", before: int = 10) -> Decision:
 
 
 def test_the_same_refusal_is_kept_once_and_each_change() -> None:
-    notes, clock = KeptNotes(), Clock()
+    notes = KeptNotes()
+    clock = Clock()
     memory = FleetMemory(notes, clock, "primary")
     for _ in range(1_000):
         memory.keep("etl", decided(10))
@@ -38,13 +39,15 @@ def test_the_same_refusal_is_kept_once_and_each_change() -> None:
 
 
 def test_how_a_fleet_stands_says_since_when() -> None:
-    notes, clock = KeptNotes(), Clock()
+    notes = KeptNotes()
+    clock = Clock()
     memory = FleetMemory(notes, clock, "primary")
     began = clock.s * 1000
     for mode in ["DISTURB_DETECTED", *["STEADY"] * 600]:
         memory.stands("etl", FleetState(5, mode, clock.s * 1000))
         clock.s += 1
     (state,) = notes.notes.all(FLEET, FleetState, clock.wall_ns()).values()
-    assert (state.mode, state.at) == ("STEADY", began + 10_000)
+    assert state.mode == "STEADY"
+    assert state.at == began + 10_000
     assert notes.notes.changes == 2
     assert memory.size("etl") == 5

@@ -10,7 +10,9 @@ from finality.features.scaling.decide_fleet_size import Governor, Limits, Seen
 from finality.features.scaling.decisions import Decision
 from finality.features.scaling.modes import Mode
 
-GOOD, BAD, FEW = Achieved(10_000, 0), Achieved(900, 100), Achieved(3, 0)
+GOOD = Achieved(10_000, 0)
+BAD = Achieved(900, 100)
+FEW = Achieved(3, 0)
 
 
 class Fleet:
@@ -42,7 +44,10 @@ def test_a_disturbance_is_answered_within_a_tenth_of_a_second() -> None:
     fleet.sees(20, busy=5)
     assert fleet.sees(0.1, busy=10, waiting=20) > 20
     decision = fleet.decisions[-1]
-    assert (decision.mode, decision.before, decision.busy, decision.waiting) == ("DISTURB_DETECTED", 10, 10, 20)
+    assert decision.mode == "DISTURB_DETECTED"
+    assert decision.before == 10
+    assert decision.busy == 10
+    assert decision.waiting == 20
     assert [rule.name for rule in decision.rules if rule.says == "yes"] == ["load"]
 
 
@@ -85,7 +90,8 @@ def test_it_keeps_its_size_while_nobody_knows() -> None:
     size = fleet.sees(1, busy=9)
     assert fleet.is_blind(3_600) == size
     assert fleet.governor.is_blind
-    assert (fleet.decisions[-1].mode, fleet.decisions[-1].busy) == ("SAFETY_LOCK", None)
+    assert fleet.decisions[-1].mode == "SAFETY_LOCK"
+    assert fleet.decisions[-1].busy is None
     fleet.sees(0.1, busy=2)
     assert fleet.governor.mode is Mode.RECOVERING
 

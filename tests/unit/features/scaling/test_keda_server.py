@@ -14,7 +14,7 @@ from google.protobuf.message_factory import GetMessageClass
 from finality.core.errors import UsageError
 from finality.features.scaling.keda_server import KedaServer
 from finality.runtime.telemetry.http_endpoints import Address
-from support.compiled_proto import compiled
+from support.compiled_proto import compile_descriptors
 from support.tree import PACKAGE
 from support.waiting import until
 
@@ -28,7 +28,7 @@ class Client:
     def __init__(self, address: Address) -> None:
         self.channel = grpc.insecure_channel(str(address))
         pool = DescriptorPool()
-        for file in FileDescriptorSet.FromString(compiled(f"{NAME}.proto")).file:
+        for file in FileDescriptorSet.FromString(compile_descriptors(f"{NAME}.proto")).file:
             pool.Add(file)
         self._pool = pool
         self._service = pool.FindServiceByName(f"{NAME}.ExternalScaler")
@@ -57,7 +57,7 @@ def client() -> Iterator[Client]:
 
 
 def test_the_package_holds_the_compiled_description() -> None:
-    assert (PACKAGE / "data" / f"{NAME}.binpb").read_bytes() == compiled(f"{NAME}.proto")
+    assert (PACKAGE / "data" / f"{NAME}.binpb").read_bytes() == compile_descriptors(f"{NAME}.proto")
 
 
 def test_the_autoscaler_comes_to_the_size(client: Client) -> None:

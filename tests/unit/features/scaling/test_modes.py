@@ -26,7 +26,8 @@ def test_nothing_hangs_and_nothing_turns_in_circles() -> None:
 
 def test_every_mode_is_reached_and_left() -> None:
     for mode, other in product(Mode, Mode):
-        seen, open_ends = {mode}, [mode]
+        seen = {mode}
+        open_ends = [mode]
         while open_ends:
             found = set(TABLE[open_ends.pop()].values()) - seen
             seen |= found

@@ -94,7 +94,8 @@ def test_one_that_ended_is_replaced_and_one_that_fails_at_once_gets_pauses(
     monkeypatch.setattr(
         local_workers, "time", SimpleNamespace(monotonic=lambda: now, time=lambda: now, sleep=time.sleep)
     )
-    count, bad = folder.parent / "count", folder.parent / "bad"
+    count = folder.parent / "count"
+    bad = folder.parent / "bad"
     ends_once_recorded = f"echo >> {count}; until [ -e {bad}/$$.worker ]; do sleep 0.01; done"
     failing = Processes("bad", ["sh", "-c", ends_once_recorded], bad, folder.parent, 1)
     for tries, pause_s in enumerate((1, 2, 4), 1):
@@ -102,7 +103,8 @@ def test_one_that_ended_is_replaced_and_one_that_fails_at_once_gets_pauses(
         until(lambda: failing.there() == 0, "the end of the worker")
         now += pause_s - 0.25
         failing.keep(1)
-        assert (failing.there(), len(count.read_text())) == (0, tries)
+        assert failing.there() == 0
+        assert len(count.read_text()) == tries
         now += 0.25
 
 

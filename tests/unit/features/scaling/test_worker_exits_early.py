@@ -14,7 +14,8 @@ from support.waiting import until
 
 
 def test_a_worker_that_exits_before_it_is_recorded_is_replaced(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    start_time_of, now = local_workers._began, 0.0
+    start_time_of = local_workers._began
+    now = 0.0
 
     def start_time_after_exit(pid: int) -> str:
         until(lambda: not start_time_of(pid), "the exit of the worker")
@@ -24,7 +25,8 @@ def test_a_worker_that_exits_before_it_is_recorded_is_replaced(tmp_path: Path, m
     monkeypatch.setattr(
         local_workers, "time", SimpleNamespace(monotonic=lambda: now, time=lambda: now, sleep=time.sleep)
     )
-    starts, state = tmp_path / "starts", tmp_path / "state"
+    starts = tmp_path / "starts"
+    state = tmp_path / "state"
     fleet = Processes("etl", ["sh", "-c", "echo >> starts"], state, tmp_path, 1)
 
     fleet.keep(1)

@@ -50,7 +50,11 @@ def deliver(site, first, later, restart=""):
     if restart:
         site.restart_schedules(rereads=True)
     site.wait(MINUTE)
-    return [int(site.jobs.job(job).said.slot) for job, row in site.said.items() if row.get("reason") == "NEVER_BEGAN"]
+    return [
+        int(site.jobs.job(job).said.slot)
+        for job, row in site.latest_entries.items()
+        if row.get("reason") == "NEVER_BEGAN"
+    ]
 
 
 @pytest.mark.parametrize("restart", ["", "afterwards"])

@@ -38,7 +38,8 @@ def test_slots_whose_input_is_gone_are_listed_and_not_missed(site: Site, restart
         running = site.validator(expecting())
     running.step()
     running.step()
-    assert (site.missed(), running.unjudged) == ([3], 2)
+    assert site.missed() == [3]
+    assert running.unjudged == 2
     (row,) = outlook([expecting()], decided_in(site.notes.notes, site.now), site.now)
     assert row.document()["unjudged"] == [{"first": "2024-10-04T01:00Z", "last": "2024-10-04T02:00Z", "slots": 2}]
 
@@ -47,7 +48,8 @@ def test_a_validator_that_was_away_finds_real_misses_in_retained_input(site: Sit
     site.validator(expecting())
     site.pass_time(60)
     site.pass_time(60, runs=True)
-    assert (site.validator(expecting()).unjudged, site.missed()) == (0, [1])
+    assert site.validator(expecting()).unjudged == 0
+    assert site.missed() == [1]
 
 
 def test_a_validator_that_is_behind_expects_nothing_from_before_a_contract(site: Site) -> None:
@@ -111,7 +113,8 @@ def collector_lag(site: Site, **options: str) -> CollectorLag:
 
 
 def test_no_run_is_missed_until_its_collector_has_read_past_it_and_the_records_were_ingested(site: Site) -> None:
-    lag, some = collector_lag(site), site
+    lag = collector_lag(site)
+    some = site
     running = checker.ScheduleChecker(some, site.notes, some, lag.known_until)
     running.watch([expecting()])
 
@@ -136,16 +139,19 @@ def test_no_run_is_missed_until_its_collector_has_read_past_it_and_the_records_w
 
 
 def test_a_cluster_that_cannot_be_read_does_not_delay_the_misses_of_another(site: Site) -> None:
-    lag, expect = collector_lag(site, watch=("gone", "birch")), {"cron": "0 * * * *", "grace": "10m"}
+    lag = collector_lag(site, watch=("gone", "birch"))
+    expect = {"cron": "0 * * * *", "grace": "10m"}
     running = checker.ScheduleChecker(site, site.notes, site, lag.known_until, held_by=lag.held_by)
     running.watch([contract({"selector": {"instance": name}, "expect": expect}, name) for name in ("gone", "birch")])
     for minutes in (5, 60, 5):
         site.pass_time(minutes)
-        start, now = START // 10**6, site.now // 10**6
+        start = START // 10**6
+        now = site.now // 10**6
         save_position(site.notes.notes, "hpc", Position(start, start, 1, (), (), {"birch": now}, now), site.now)
         lag.follow(1, site.now)
         running.step()
-    assert (site.missed(), {row["job"].split("/")[2] for row in site.sent}) == ([1], {"birch"})
+    assert site.missed() == [1]
+    assert {row["job"].split("/")[2] for row in site.sent} == {"birch"}
 
 
 @pytest.mark.parametrize(
@@ -157,7 +163,9 @@ def test_a_collector_holds_back_only_its_own_tenant_and_source(site: Site, tenan
 
 
 def test_a_run_that_ended_during_an_outage_of_its_collector_is_no_history(site: Site) -> None:
-    lag, hour, job = collector_lag(site), HOUR // 10**6, "default/slurm/c/job/1"
+    lag = collector_lag(site)
+    hour = HOUR // 10**6
+    job = "default/slurm/c/job/1"
     save_position(site.notes.notes, "hpc", Position(20 * hour, 20 * hour, 1, (), ((5 * hour, 9 * hour),)), 30 * HOUR)
     lag.follow(1, 30 * HOUR)
     assert [lag.delayed_until(job, ended * hour) // hour for ended in (1, 6, 12, 21)] == [1, 9, 12, 30]
@@ -166,7 +174,8 @@ def test_a_run_that_ended_during_an_outage_of_its_collector_is_no_history(site: 
 
 @pytest.mark.parametrize("function", ["evidence_for", "missed_run"])
 def test_an_error_in_one_schedule_neither_loses_nor_invents_a_miss(site, function, monkeypatch, failures):
-    original, contracts = getattr(contract_schedule, function), [expecting(), expecting(name="other")]
+    original = getattr(contract_schedule, function)
+    contracts = [expecting(), expecting(name="other")]
 
     def faulty(timetable, *arguments):
         return 1 / 0 if timetable.contract.name == "hourly" else original(timetable, *arguments)
@@ -177,7 +186,8 @@ def test_an_error_in_one_schedule_neither_loses_nor_invents_a_miss(site, functio
         site.pass_time(60, runs=True)
         site.pass_time(60)
         running.step()
-        assert (site.missed(), {row["name"] for row in site.sent}) == ([1, 2], {"other"})
+        assert site.missed() == [1, 2]
+        assert {row["name"] for row in site.sent} == {"other"}
         assert list(failures()) == ["the schedule of contract default/hourly"]
         running.watch(contracts)
     site.sent.clear()
@@ -213,7 +223,8 @@ def test_slots_before_the_first_input_get_a_notice_if_they_fell_into_an_outage(s
     jump(site, 110, is_gap=is_gap)
     restored = site.validator(expecting())
     restored.step()
-    assert (site.missed(), restored.unjudged) == ([], 2)
+    assert site.missed() == []
+    assert restored.unjudged == 2
     assert [int(row.event["slot"]) - START for row in site.notices] == [2 * HOUR] * is_gap
 
 
@@ -225,7 +236,8 @@ def test_a_seeded_site_knows_that_it_lacks_the_earlier_input(site):
     site.pass_time(10)
     seeded = site.validator(expecting())
     seeded.step()
-    assert (site.missed(), seeded.unjudged) == ([], 2)
+    assert site.missed() == []
+    assert seeded.unjudged == 2
 
 
 def test_a_run_that_fills_a_gap_slot_late_gets_that_slot_when_it_is_cancelled(site):
@@ -246,7 +258,8 @@ def test_a_gap_early_in_a_long_interval_is_remembered_after_a_restart(site):
     running.step()
     site.pass_time(900)
     site.validator(daily)
-    assert (len(site.notices), site.missed()) == (1, [24])
+    assert len(site.notices) == 1
+    assert site.missed() == [24]
 
 
 @pytest.mark.parametrize(("scope", "missed"), [("default/s", []), ("*", []), ("default/other", [1]), ("beta/", [1])])
@@ -262,7 +275,8 @@ def test_a_slot_waits_only_for_the_sources_that_can_fill_it(site, scope, missed)
 
 @pytest.mark.parametrize("next_runs", [False, True])
 def test_an_ending_gives_the_next_slot_back_when_its_start_arrives(site, next_runs):
-    running, job = site.validator(expecting()), {"job": "default/s/i/run/slow", "name": "hourly"}
+    running = site.validator(expecting())
+    job = {"job": "default/s/i/run/slow", "name": "hourly"}
     site.pass_time(85)
     site.append(EVENT, job | {"phase": "SUCCEEDED", "end": str(site.now)})
     running.step()

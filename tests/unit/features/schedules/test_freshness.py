@@ -22,7 +22,7 @@ def play(site, events, restarts):
         site.event(event)
         site.wait(MINUTE // 2)
     site.wait(5 * MINUTE)
-    return site.said
+    return site.latest_entries
 
 
 def misses(said):
@@ -46,7 +46,8 @@ def test_the_interval_of_a_series_that_never_succeeds_counts_from_its_first_run(
 def test_a_dry_run_checks_a_recording_without_any_success(tmp_path):
     events = [*ran("a", 1, 1, "CANCELLED", series="db"), *ran("b", 8, 8, "CANCELLED", series="db")]
     found = dry_run([contract("db", {"expect": {"successEvery": "6h"}})], events, tmp_path)
-    assert (misses(found.said), found.schedules.notes) == ([("db", 7)], [])
+    assert misses(found.said) == [("db", 7)]
+    assert found.schedules.notes == []
 
 
 @pytest.mark.parametrize("restarts", [False, True])
@@ -82,4 +83,4 @@ def test_an_ending_gets_its_finish_time_when_its_start_arrives(watched):
     site.wait(5 * MINUTE)
     site.event(began)
     site.wait(5 * MINUTE)
-    assert site.said[began["job"]]["outcome"] == "EXPIRED"
+    assert site.latest_entries[began["job"]]["outcome"] == "EXPIRED"

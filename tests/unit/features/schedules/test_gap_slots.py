@@ -14,7 +14,8 @@ from support.across_runs.watched_site import DAY, HOUR, MIDNIGHT, MINUTE
 
 @pytest.mark.parametrize(("days", "hour", "is_excused"), [(5, 12, False), (5, 24, True), (1, 12, True)])
 def test_a_gap_excuses_an_interval_only_when_the_job_may_have_run(days, hour, is_excused):
-    table, ticks = timetable_of(contract("daily", {"expect": {"every": "26h"}}), MIDNIGHT), Completeness(1)
+    table = timetable_of(contract("daily", {"expect": {"every": "26h"}}), MIDNIGHT)
+    ticks = Completeness(1)
     gap = [str(MIDNIGHT + hour * HOUR + offset) for offset in (0, MINUTE)]
     ticks.take(0, json.dumps({"at": gap[1], "gaps": [gap]}).encode())
     runs = [Run("run", MIDNIGHT - day * DAY) for day in range(days)]

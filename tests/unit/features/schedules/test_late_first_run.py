@@ -19,7 +19,7 @@ def missed_minutes(watched, schedule, arrival, has_sibling=True, **fields):
         site.until(MIDNIGHT + minute * MINUTE + 5 * SECOND)
         site.send_events(events)
     site.until(MIDNIGHT + 55 * MINUTE)
-    slots = [int(entry["slot"]) for entry in site.said.values() if entry.get("reason") == "NEVER_BEGAN"]
+    slots = [int(entry["slot"]) for entry in site.latest_entries.values() if entry.get("reason") == "NEVER_BEGAN"]
     return sorted((slot - MIDNIGHT) // MINUTE for slot in slots if slot > FIRST)
 
 

@@ -6,7 +6,7 @@ from itertools import pairwise
 import pytest
 
 from support.across_runs.dependent_runs import MINUTE, SECOND, run
-from support.across_runs.run_counts import counted, seen
+from support.across_runs.run_counts import alerts_status_and_report, report_categories
 from support.across_runs.watched_site import MIDNIGHT
 
 
@@ -24,7 +24,7 @@ def test_the_next_slot_follows_the_late_run(watched, per, restarts, started, nex
     if restarts:
         site.restart_schedules()
     site.until(MIDNIGHT + (next_slot + 11) * MINUTE)
-    slots = [int(entry["slot"]) for entry in site.said.values() if entry.get("reason") == "NEVER_BEGAN"]
+    slots = [int(entry["slot"]) for entry in site.latest_entries.values() if entry.get("reason") == "NEVER_BEGAN"]
     assert [(slot - MIDNIGHT) // MINUTE for slot in slots] == [61, next_slot]
 
 
@@ -55,7 +55,7 @@ def test_a_report_counts_no_miss_for_an_interval_that_had_a_run(watched, kind, s
     start = MIDNIGHT + started * MINUTE
     site.send_events(run("db", "late", start, start + SECOND))
     site.wait(2 * MINUTE)
-    assert counted(site) == categories
+    assert report_categories(site) == categories
 
 
 def deliver(site, reports):
@@ -65,7 +65,7 @@ def deliver(site, reports):
             site.until(MIDNIGHT + arrival * MINUTE)
         site.send_events(run("db", started, MIDNIGHT + started * MINUTE, MIDNIGHT + started * MINUTE))
     site.wait(MINUTE)
-    slots = [int(entry["slot"]) for entry in site.said.values() if entry.get("reason") == "NEVER_BEGAN"]
+    slots = [int(entry["slot"]) for entry in site.latest_entries.values() if entry.get("reason") == "NEVER_BEGAN"]
     return sorted((slot - MIDNIGHT) // MINUTE for slot in slots)
 
 
@@ -87,7 +87,7 @@ def deliver(site, reports):
 def test_a_late_report_leaves_the_misses_of_a_punctual_one(watched, per, kind, reports, slots, misses):
     site = watched(db={"expect": {kind: "1h", "grace": "20m", "per": per}})
     assert deliver(site, [(1, 1), *reports]) == slots
-    assert counted(site).count("missed") == misses
+    assert report_categories(site).count("missed") == misses
 
 
 @pytest.mark.parametrize(
@@ -96,10 +96,10 @@ def test_a_late_report_leaves_the_misses_of_a_punctual_one(watched, per, kind, r
 def test_a_run_that_prevented_two_slots_leaves_neither_as_a_miss(watched, phase, expected):
     site = watched(db={"expect": {"every": "1h", "grace": "20m"}})
     site.until(MIDNIGHT + 145 * MINUTE)
-    assert seen(site) == (["VIOLATED"], "late", ["missed", "missed"])
+    assert alerts_status_and_report(site) == (["VIOLATED"], "late", ["missed", "missed"])
     site.send_events(run("db", "late", MIDNIGHT + 75 * MINUTE, MIDNIGHT + 76 * MINUTE, phase=phase))
     site.wait(MINUTE)
-    assert seen(site) == expected
+    assert alerts_status_and_report(site) == expected
 
 
 def test_a_revealed_miss_is_not_repeated_after_a_restart(watched):
@@ -107,7 +107,7 @@ def test_a_revealed_miss_is_not_repeated_after_a_restart(watched):
     deliver(site, [(1, 1), (118, 118), (130, 36)])
     site.restart_schedules(rereads=True)
     assert deliver(site, [(140, 36), (170, 170)]) == [61, 96]
-    assert counted(site).count("missed") == 1
+    assert report_categories(site).count("missed") == 1
 
 
 @pytest.mark.parametrize("seed", range(40))
@@ -135,6 +135,7 @@ def test_late_reports_leave_as_many_misses_as_punctual_ones(watched, seed):
     site.wait(10 * SECOND)
     times = [*sorted(starts), end + 7]
     misses = sum(len(range(before + interval, after - grace, interval)) for before, after in pairwise(times))
-    categories = counted(site)
-    assert (categories.count("missed"), len(categories)) == (misses, misses + len(times))
+    categories = report_categories(site)
+    assert categories.count("missed") == misses
+    assert len(categories) == misses + len(times)
     assert site.series("db").status == "ok"

@@ -23,6 +23,7 @@ from finality.features.contracts.dry_run import Rehearsal
 from finality.features.schedules import checker, input_runs
 from finality.features.schedules.expected_runs import decided_in, outlook
 from finality.features.schedules.timetable import Timetable
+from finality.sources.base import Mapped
 from finality.verify.refold import Refold
 from support.api.kept_notes import KeptNotes
 from support.command import finality
@@ -39,13 +40,19 @@ class Live:
     """outcomes: the latest entry with an outcome, by the ID of its job."""
 
     def __init__(self, monkeypatch, spec):
-        self.kafka, self.names, self.genesis = None, Names(), SimpleNamespace(partitions=1)
-        self.now, self.records, self.outcomes, self.notes = START, [], {}, KeptNotes()
+        self.kafka = None
+        self.names = Names()
+        self.genesis = SimpleNamespace(partitions=1)
+        self.now = START
+        self.records = []
+        self.outcomes = {}
+        self.notes = KeptNotes()
         self.contracts = [contract({"selector": {"job": "n"}, **spec})]
         voters = (Voters(1, "primary", ("r1",)),)
         start = Genesis(1, str(START), "n", Parameters(), 1, "primary", voters, 4)
         data = json.dumps(msgspec.to_builtins(start), sort_keys=True, separators=(",", ":")).encode()
-        self.fold, self.refold = Replica(data, 0, Home(*HOME)), Refold(data, 0, *HOME)
+        self.fold = Replica(data, 0, Home(*HOME))
+        self.refold = Refold(data, 0, *HOME)
         self.append(GENESIS, data)
         document = json.loads(self.contracts[0].document)
         self.append(COMMAND, {"document": document, "epoch": 1, "number": 1, "op": "contract"})
@@ -120,7 +127,7 @@ class Recording(list):
 
 def dry_run(spec, events):
     rehearsal = Rehearsal([contract({"selector": {"job": "n"}, **spec})])
-    rehearsal.read(Recording((None, SimpleNamespace(events=[Event(**event)])) for event in events), print)
+    rehearsal.read(Recording((None, Mapped((Event(**event),), ())) for event in events), print)
     return {row["job"].rpartition("/")[2]: row["outcome"] for row in rehearsal.results()}
 
 
@@ -136,7 +143,8 @@ def test_a_run_must_end_by_six_local_time_on_both_sides_of_a_clock_change(monkey
 
 def test_the_end_of_a_run_decides_even_if_it_arrives_alone_or_late(monkeypatch):
     live = Live(monkeypatch, BY_SIX)
-    early, late = run("early", 1, 5.5), run("late", 1.1, 6.5)
+    early = run("early", 1, 5.5)
+    late = run("late", 1.1, 6.5)
     assert live.play([early[0], late[1]], START + 7 * HOUR) == {"early": "EXPIRED", "late": "EXPIRED"}
     live.append(EVENT, early[1])
     assert live.outcomes["early"]["outcome"] == "SATISFIED"
@@ -190,7 +198,8 @@ def test_an_interval_starts_again_after_a_pause(monkeypatch):
 )
 @pytest.mark.parametrize("seed", range(3))
 def test_generated_runs_get_the_same_outcomes_although_the_validator_restarts(monkeypatch, spec, seed):
-    dice, events = Random(seed), run("first", 1, 1.5)
+    dice = Random(seed)
+    events = run("first", 1, 1.5)
     for hour in range(4, 34, 3):
         start = hour + dice.choice((0, 0, 0.25, -0.25, 0.5))
         if dice.random() < 0.8:
@@ -210,7 +219,8 @@ def test_a_changed_schedule_does_not_apply_to_the_time_in_which_the_old_one_was_
 
 
 def test_an_idle_schedule_is_looked_at_once_an_hour(monkeypatch):
-    calls, decide = [], Timetable.decide
+    calls = []
+    decide = Timetable.decide
     monkeypatch.setattr(Timetable, "decide", lambda *arguments: calls.append(1) or decide(*arguments))
     live = Live(monkeypatch, {"expect": {"cron": "0 12 * * *"}})
     live.play([], START + 210 * MINUTE)

@@ -130,4 +130,5 @@ def test_the_second_reader_takes_over_a_busy_log_of_unevenly_read_partitions(sit
         past.reader(main)[0].step(main.offsets)
         if past.replace(main) is second:
             break
-    assert (second.offsets, past.places) == (main.offsets, set())
+    assert second.offsets == main.offsets
+    assert past.places == set()

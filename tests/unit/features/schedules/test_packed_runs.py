@@ -56,4 +56,6 @@ def test_shared_objects_are_released_with_their_last_run():
     runs.add("a", 1, shared)
     runs.add("b", 2, shared)
     runs.drop_oldest(1)
-    assert (runs.pop("a"), runs.pop("b"), runs._shared) == (None, (2, shared), {})
+    assert runs.pop("a") is None
+    assert runs.pop("b") == (2, shared)
+    assert runs._shared == {}

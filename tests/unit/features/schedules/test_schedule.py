@@ -10,7 +10,8 @@ import pytest
 from finality.core.contracts.document import Expect
 from finality.features.schedules.validation_and_slots import fault_of, slots
 
-BEGIN, END = datetime(2026, 1, 1, tzinfo=UTC), datetime(2027, 1, 1, tzinfo=UTC)
+BEGIN = datetime(2026, 1, 1, tzinfo=UTC)
+END = datetime(2027, 1, 1, tzinfo=UTC)
 YEAR = {  # zone: from which local date on five in the morning is at which UTC time; "-": of the day before
     "Europe/Zurich": {"2026-01-01": "04:00", "2026-03-29": "03:00", "2026-10-25": "04:00"},
     "America/New_York": {"2026-01-01": "10:00", "2026-03-08": "09:00", "2026-11-01": "10:00"},

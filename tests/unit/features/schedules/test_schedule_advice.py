@@ -44,5 +44,7 @@ def test_runs_at_a_constant_distance_from_their_slots_point_to_the_zone(tmp_path
     ]
     (tmp_path / "events").write_text("\n".join(map(json.dumps, events)))
     said = CliRunner().invoke(app, ["dry-run", str(tmp_path / "c.yaml"), str(tmp_path / "events")]).output
-    assert ("set expect.zone" in said, hint in said) == (bool(hint), True)
-    assert ("the run did not start" in said, "MISSING" in said) == (True, False)
+    assert ("set expect.zone" in said) == bool(hint)
+    assert hint in said
+    assert "the run did not start" in said
+    assert "MISSING" not in said

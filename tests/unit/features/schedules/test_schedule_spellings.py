@@ -88,7 +88,8 @@ def version_by(read, error):
 
 
 def test_both_folds_accept_the_same_schedules():
-    dice, accepted = Random(1), 0
+    dice = Random(1)
+    accepted = 0
     odd = [
         None,
         "",

@@ -70,7 +70,7 @@ def test_the_validator_misses_exactly_that_slot_although_it_restarts(watched, se
             site.restart_schedules(rereads=True)
     site.wait(7 * SECOND)
 
-    assert missed_slots(site.said) == [empty]
+    assert missed_slots(site.latest_entries) == [empty]
 
 
 def test_any_runs_get_the_same_slots_in_any_order():

@@ -26,7 +26,7 @@ def rehearsed(site, folder):
     site.run("clock")
     events = [json.loads(value) for _, kind, value in site.log if kind == EVENT and b"NEVER_BEGAN" not in value]
     found = dry_run(site._contracts, [event for event in events if "phase" in event], folder)
-    assert {job for job in found.said if "@" in job} == {job for job in site.said if "@" in job}
+    assert {job for job in found.said if "@" in job} == {job for job in site.latest_entries if "@" in job}
     return found
 
 
@@ -109,7 +109,7 @@ def test_an_ending_fills_the_slot_that_it_follows(watched, tmp_path, expect, mor
     site = watched(glue={"expect": {**NIGHTLY, "reports": "end", **expect}, **more})
     play_endings(site, (0, 1))
     site.until(MIDNIGHT + 2 * DAY + 3 * HOUR - SECOND)
-    assert [row["outcome"] for row in site.said.values()] == ["SATISFIED"] * 2
+    assert [row["outcome"] for row in site.latest_entries.values()] == ["SATISFIED"] * 2
     site.wait(MINUTE)
     assert site.missed() == [("glue", 2)]
     assert "had not reported its end by 2024-10-06T03:00Z" in site.series("glue").last_run.message
@@ -124,7 +124,7 @@ def test_an_ending_that_is_too_late_for_its_slot_is_expired(watched, tmp_path, e
     site.until(int(late["at"]))
     site.event(late | {"precision": "ns"})
     site.wait(HOUR)
-    assert site.said[late["job"]]["outcome"] == "EXPIRED"
+    assert site.latest_entries[late["job"]]["outcome"] == "EXPIRED"
     rehearsed(site, tmp_path)
 
 
@@ -136,7 +136,7 @@ def test_a_slot_after_its_end_does_not_excuse_a_long_run(watched):
     site.wait(5 * SECOND)
     site.event(end | {"phase": "RUNNING", "at": str(MIDNIGHT), "start": str(MIDNIGHT)})
     site.wait(HOUR)
-    assert site.said[end["job"]]["outcome"] == "EXPIRED"
+    assert site.latest_entries[end["job"]]["outcome"] == "EXPIRED"
 
 
 def test_a_miss_recommends_reports_if_runs_have_no_start(watched, tmp_path):
@@ -163,10 +163,13 @@ def test_a_job_that_sends_starts_is_not_told_to_report_only_its_end(watched, lon
         )
     site.wait(DAY + HOUR)
     last = site.series("glue").last_run
-    assert (last.state, "expect.reports" in last.message) == ("missed", is_advised)
+    assert last.state == "missed"
+    assert ("expect.reports" in last.message) == is_advised
 
 
 def test_the_suggestion_for_endings_flags_only_the_night_without_a_run():
     events = [Event(**ending(day, 35 + day * 7 % 12)) for day in range(20) if day != 9]
     (found,) = suggest_from_events(events, "UTC", Effort(100, 60)).contracts
-    assert ('reports: "end"' in found.text, found.flagged, found.missed_runs) == (True, 0, 1)
+    assert 'reports: "end"' in found.text
+    assert found.flagged == 0
+    assert found.missed_runs == 1

@@ -63,10 +63,12 @@ def test_streams_and_the_exit_code_pass_through_and_are_reported(case):
     script = r"""cat; printf 'a\377\n\033[31mdenied: %s\033[0m\n' $FINALITY_TOKEN >&2
         printf 'rows=12\nratio = 1e-3\n' >> $FINALITY_METRICS; yes | head -1; exit 3"""
     done = run(script, input=b"\x00in\n")
-    assert (done.returncode, done.stdout) == (3, b"\x00in\ny\n")
+    assert done.returncode == 3
+    assert done.stdout == b"\x00in\ny\n"
     assert done.stderr == b"a\xff\n\x1b[31mdenied: %s\x1b[0m\n" % os.environ["FINALITY_TOKEN"].encode()
     event = ending(case)
-    assert (event.series, event.message) == ("backup", "a\ufffd\ndenied: [token]")
+    assert event.series == "backup"
+    assert event.message == "a\ufffd\ndenied: [token]"
     assert event.metrics.items() >= {"rows": "12", "ratio": "0.001", "exit_code": "3"}.items()
     assert int(event.metrics["peak_memory_bytes"]) > 10**5 > float(event.metrics["cpu_seconds"])
     assert [(key.split("/")[0], one.phase) for key, one in folded(case.events, 3).items()] == [("acme", "FAILED")]
@@ -89,12 +91,14 @@ def test_standard_output_with_its_own_destination_is_not_touched(case, tmp_path)
     with open(tmp_path / "dump", "wb") as dump, open(tmp_path / "log", "wb") as log:
         words = [*EXEC, "sh", "-c", "test -f /dev/stdout && echo rows; echo broken >&2; exit 1"]
         subprocess.run(words, stdout=dump, stderr=log, check=False, timeout=60)
-    assert ((tmp_path / "dump").read_text(), ending(case).message) == ("rows\n", "broken")
+    assert (tmp_path / "dump").read_text() == "rows\n"
+    assert ending(case).message == "broken"
 
 
 def test_no_tail_reports_neither_stream(case):
     done = run_into(subprocess.PIPE, "echo rows; echo broken >&2; exit 1", "--no-tail")
-    assert (done.stdout, ending(case).message) == (b"rows\nbroken\n", "The command exited with code 1.")
+    assert done.stdout == b"rows\nbroken\n"
+    assert ending(case).message == "The command exited with code 1."
 
 
 def test_a_command_still_ends_when_the_reader_of_both_streams_leaves(case):
@@ -108,7 +112,8 @@ def test_an_error_far_above_the_end_of_the_output_is_kept(case):
     frames = "yes '\tat com.example.ledger.AccountTree.visit(AccountTree.java:41)' | head -1024"
     run(f"""(echo 'Exception in thread "main" java.lang.StackOverflowError'; {frames}; echo bye) >&2; exit 1""")
     lines = ending(case).message.splitlines()
-    assert (error_line(ending(case).message), lines[-1]) == ("java.lang.StackOverflowError", "bye")
+    assert error_line(ending(case).message) == "java.lang.StackOverflowError"
+    assert lines[-1] == "bye"
 
 
 def test_under_cron_without_a_url_the_command_runs_in_its_own_environment(tmp_path):
@@ -116,13 +121,15 @@ def test_under_cron_without_a_url_the_command_runs_in_its_own_environment(tmp_pa
     script.write_text('echo "${LC_CTYPE-unset} $1"')
     script.chmod(0o700)
     done = subprocess.run([*EXEC, script, "--help"], env={"PATH": os.defpath}, capture_output=True, check=False)
-    assert (done.returncode, done.stdout) == (0, b"unset --help\n")
+    assert done.returncode == 0
+    assert done.stdout == b"unset --help\n"
     assert b"set FINALITY_URL" in done.stderr
 
 
 def test_after_a_global_option_the_command_still_gets_its_own_options(case):
     words = [*EXEC[:3], "--no-color", *EXEC[3:], "sh", "-c", "exit 4"]
-    assert (subprocess.run(words, check=False).returncode, ending(case).metrics["exit_code"]) == (4, "4")
+    assert subprocess.run(words, check=False).returncode == 4
+    assert ending(case).metrics["exit_code"] == "4"
 
 
 def test_a_signal_reaches_the_command_and_ends_us_too(case):
@@ -133,7 +140,8 @@ def test_a_signal_reaches_the_command_and_ends_us_too(case):
         process.terminate()
         assert process.wait(60) == -signal.SIGTERM
     until(lambda: is_gone(sleeper), "the end of the command's child")
-    assert (ending(case).phase, ending(case).metrics["signal"]) == ("FAILED", "15")
+    assert ending(case).phase == "FAILED"
+    assert ending(case).metrics["signal"] == "15"
 
 
 @pytest.mark.skipif(sys.platform != "linux", reason="the agent needs Linux")
@@ -156,9 +164,11 @@ def test_a_timeout_sends_sigterm_and_then_sigkill(case):
     script = "trap '' TERM; sleep 60 & echo $!; trap 'echo term' TERM; while :; do wait; done"
     done = run(script, "--timeout", "500ms", "--kill-after=300ms")
     sleeper, said = done.stdout.split()
-    assert (done.returncode, said) == (124, b"term")
+    assert done.returncode == 124
+    assert said == b"term"
     until(lambda: is_gone(sleeper), "the end of the command's child")
-    assert (ending(case).reason, ending(case).metrics["signal"]) == ("TIMEOUT", "9")
+    assert ending(case).reason == "TIMEOUT"
+    assert ending(case).metrics["signal"] == "9"
 
 
 def test_on_a_terminal_the_command_reads_keys_and_gets_one_interrupt(case, tmp_path):
@@ -185,14 +195,16 @@ sys.exit(9 if signal.sigtimedwait([2], 0.3) else 7)"""
 def test_a_background_process_outlives_the_command_and_keeps_its_error_output(case):
     words = [*EXEC, "sh", "-c", "exec 3<&0; (read word <&3; echo $word >&2) &"]
     with subprocess.Popen(words, stdin=subprocess.PIPE, stderr=subprocess.PIPE, start_new_session=True) as process:
-        assert (process.wait(60), ending(case).phase) == (0, "SUCCEEDED")
+        assert process.wait(60) == 0
+        assert ending(case).phase == "SUCCEEDED"
         assert process.communicate(b"late\n", 60)[1] == b"late\n"
 
 
 def test_a_missing_command_is_a_failed_run_and_nothing_heavy_is_loaded(case, tmp_path):
     words = [EXEC[0], "-X", "importtime", *EXEC[1:], "--", str(tmp_path / "absent")]
     done = subprocess.run(words, capture_output=True, text=True, check=False)
-    assert (done.returncode, ending(case).reason) == (127, "NOT_STARTED")
+    assert done.returncode == 127
+    assert ending(case).reason == "NOT_STARTED"
     before = done.stderr.partition("finality: cannot run")[0]
     loaded = {line.rpartition("|")[2].strip() for line in before.splitlines()}
     assert "finality.features.scripts.child" in loaded
@@ -202,7 +214,9 @@ def test_a_missing_command_is_a_failed_run_and_nothing_heavy_is_loaded(case, tmp
 def test_reports_wait_in_a_private_spool_for_the_next_call_with_the_same_token(case, tmp_path):
     case.is_down = True
     done = run("echo ran; exit 2")
-    assert (done.returncode, done.stdout, done.stderr.count(b"\n")) == (2, b"ran\n", 1)
+    assert done.returncode == 2
+    assert done.stdout == b"ran\n"
+    assert done.stderr.count(b"\n") == 1
     assert b"will be sent by the next call" in done.stderr
     folder = tmp_path / "spool"
     assert {path.stat().st_mode & 0o077 for path in (folder, *folder.iterdir())} == {0}
@@ -243,7 +257,8 @@ def test_a_block_reports_its_exception_and_metrics_even_without_a_spool(case, tm
     with job("load") as one:
         one.metric("rows", 5)
         one.metric("ratio", float("nan"))
-    assert (ending(case).phase, ending(case).metrics["rows"]) == ("SUCCEEDED", "5")
+    assert ending(case).phase == "SUCCEEDED"
+    assert ending(case).metrics["rows"] == "5"
     assert [record.message[:26] for record in caplog.records if record.name == "finality.client"] == [
         "the metric 'ratio' is not "
     ]
@@ -262,7 +277,9 @@ def test_the_command_line_is_read_without_typer_unless_it_needs_help():
 
 def test_a_command_that_exits_with_0_after_sigterm_has_still_failed(case):
     done = run("trap 'exit 0' TERM; kill $PPID; while :; do sleep 0.1; done")
-    assert (done.returncode, ending(case).phase, ending(case).reason) == (0, "FAILED", "SIGNAL")
+    assert done.returncode == 0
+    assert ending(case).phase == "FAILED"
+    assert ending(case).reason == "SIGNAL"
 
 
 def test_the_last_value_of_a_long_file_counts_even_if_it_is_unreadable(case):
@@ -318,7 +335,8 @@ def test_a_coroutine_or_generator_is_reported_by_how_it_ends(case, call):
     assert (call(1), ending(case).phase) == ([1], "SUCCEEDED")
     with pytest.raises(ZeroDivisionError):
         call(0)
-    assert (ending(case).phase, error_line(ending(case).message)[:17]) == ("FAILED", "ZeroDivisionError")
+    assert ending(case).phase == "FAILED"
+    assert error_line(ending(case).message)[:17] == "ZeroDivisionError"
 
 
 def test_a_site_that_never_responds_does_not_keep_the_report_from_the_other(case, served):
@@ -363,8 +381,11 @@ def test_labels_are_on_both_reports(case):
 @pytest.mark.parametrize("labels", [["team"], ["=a"], ["finality.dev/order=1"], [f"a{n}=1" for n in range(21)]])
 def test_an_invalid_label_is_explained_before_the_command_runs(case, labels):
     done = run("echo ran", *(f"--label={label}" for label in labels))
-    assert (done.returncode, done.stdout, case.events) == (2, b"", [])
-    assert (b"label" in done.stderr, done.stderr.count(b"\n")) == (True, 1)
+    assert done.returncode == 2
+    assert done.stdout == b""
+    assert case.events == []
+    assert b"label" in done.stderr
+    assert done.stderr.count(b"\n") == 1
 
 
 def test_a_retry_is_the_next_attempt_of_the_named_run(case):
@@ -375,5 +396,7 @@ def test_a_retry_is_the_next_attempt_of_the_named_run(case):
 
 def test_an_invalid_run_to_retry_is_explained_before_the_command_runs(case):
     done = run("echo ran", "--retry", "backup@7f3c")
-    assert (done.returncode, done.stdout, case.events) == (2, b"", [])
+    assert done.returncode == 2
+    assert done.stdout == b""
+    assert case.events == []
     assert done.stderr.endswith(b"is not the ID of a run; copy the option from that run's page\n")

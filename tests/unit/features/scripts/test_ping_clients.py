@@ -94,11 +94,13 @@ def test_a_key_reaches_no_log_and_no_response(case, http, caplog, capfd, monkeyp
 def test_wget_sends_its_password_after_the_challenge(case):
     if not shutil.which("wget"):
         install_packages(["wget"])
-    token, url = case.access.add("producer", ("acme",)).text, case.serve()
+    token = case.access.add("producer", ("acme",)).text
+    url = case.serve()
     wget = ["wget", "--no-config", "--no-proxy", "-qO-"]
     assert run(*wget, "--user=cron", f"--password={token}", f"{url}/api/v1/ping/backup/start") == "OK"
     assert run(*wget, "--method=PUT", "--body-data=the disk is full", f"{url}/hc/{token}/backup/1") == "OK"
-    assert (phases(case), case.events[-1].message) == (["FAILED"], "the disk is full")
+    assert phases(case) == ["FAILED"]
+    assert case.events[-1].message == "the disk is full"
 
 
 @pytest.mark.slow

@@ -89,7 +89,8 @@ def test_invalid_pings_are_explained_and_store_nothing(case, monkeypatch):
         for path, status in {"a/256": 404, "a/logs": 404, "a b": 400, "a?rid=x/y": 400, "a/start": 400}.items():
             answer = client.get(path)
             assert (answer.status_code, bool(answer.json()["detail"])) == (status, True), path
-    assert (case.events, case.notes) == ([], [])
+    assert case.events == []
+    assert case.notes == []
 
 
 def test_no_page_and_no_cookie_can_send_a_ping(case):
@@ -118,7 +119,8 @@ def test_no_page_and_no_cookie_can_send_a_ping(case):
 def test_an_end_that_arrives_first_says_when_the_run_was_created():
     """Otherwise the late start would amend the outcome."""
     event = decode_event(record_of("acme", ScriptReport("backup", "a" * 32, "SUCCEEDED", start=5, end=9))[1])
-    assert (event.created, event.at) == ("5", "9")
+    assert event.created == "5"
+    assert event.at == "9"
 
 
 def results(case, *paths):

@@ -26,4 +26,5 @@ def test_no_part_of_a_secret_is_stored(output, monkeypatch, tmp_path):
         run.begin()
         run.end("FAILED", "ERROR", output, {})
         (message,) = {event.message for event in case.events if event.phase == "FAILED"}
-    assert ("hunter2" in message, "***" in message) == (False, True)
+    assert "hunter2" not in message
+    assert "***" in message

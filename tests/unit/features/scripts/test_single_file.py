@@ -40,9 +40,12 @@ def test_it_reports_spools_and_flushes(program, version, tmp_path):
     with closing(IntakeCase(True)) as case:
         given = {"python": python, "FINALITY_URL": case.serve(), "FINALITY_SPOOL": str(tmp_path / "spool")}
         done = run(program, "exec", "--name=backup", "--label", "team=db", "--", "sh", "-c", script, **given)
-        assert (done.returncode, done.stderr) == (3, "disk full\n")
+        assert done.returncode == 3
+        assert done.stderr == "disk full\n"
         event = next(event for event in case.events if event.phase == "FAILED")  # A report may be sent twice.
-        assert (event.series, event.message, event.labels["team"]) == ("backup", "disk full", "db")
+        assert event.series == "backup"
+        assert event.message == "disk full"
+        assert event.labels["team"] == "db"
         assert event.metrics["rows"] == "7"
         assert run(program, "exec", "--name=slow", "--timeout=0.1s", "sleep", "60", **given).returncode == 124
 
@@ -51,7 +54,8 @@ def test_it_reports_spools_and_flushes(program, version, tmp_path):
         done = subprocess.run(
             [*merged, "sh", "-c", "echo no rows; exit 1"], env=variables, capture_output=True, check=False
         )
-        assert (done.returncode, done.stdout) == (1, b"no rows\n")
+        assert done.returncode == 1
+        assert done.stdout == b"no rows\n"
         assert ("merged", "no rows") in {(event.series, event.message) for event in case.events}
 
         away = given | {"FINALITY_URL": f"{given['FINALITY_URL']}/absent"}
@@ -75,7 +79,9 @@ def test_it_reports_spools_and_flushes(program, version, tmp_path):
 )
 def test_a_mistake_gets_one_line(program, words, advice):
     done = run(program, *words.split())
-    assert (done.returncode, done.stderr.count("\n"), advice in done.stderr) == (2, 1, True), done
+    assert done.returncode == 2, done
+    assert done.stderr.count("\n") == 1, done
+    assert advice in done.stderr, done
 
 
 def test_its_help_has_every_option_of_the_full_command(program):

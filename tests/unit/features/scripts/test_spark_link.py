@@ -97,7 +97,8 @@ def test_another_cluster_mode_gets_a_warning_and_no_link(link, command, defaults
 def test_an_existing_parent_stays_and_an_uncertain_exit_code_decides_nothing(link, tmp_path, command, variables):
     (tmp_path / "parent.yml").write_text("parentRunId: 1\n")
     found = link(command, **variables)
-    assert (found.variables, found.warning) == ({}, "")
+    assert found.variables == {}
+    assert found.warning == ""
 
 
 @pytest.mark.parametrize("home", ["", "lib/python3.11/site-packages/pyspark"])
@@ -107,6 +108,24 @@ def test_the_defaults_are_found_from_the_programs_place(tmp_path, home):
     (tmp_path / home / "conf").mkdir(parents=True)
     (tmp_path / home / "conf/spark-defaults.conf").write_text(LISTENER)
     assert link_spark(command, {}, "nightly", RUN_ID).variables
+
+
+@pytest.mark.parametrize(
+    ("options", "is_cluster"),
+    [
+        ("--extra-properties-file cluster", True),
+        ("--extra-properties-file=cluster --extra-properties-file spark-defaults.conf", True),
+        ("--extra-properties-file cluster --properties-file client", True),
+        ("--extra-properties-file cluster --extra-properties-file client", False),
+        ("-c spark.submit.deployMode=client --extra-properties-file cluster", False),
+    ],
+)
+def test_extra_properties_files_override_the_others_in_their_order(link, tmp_path, options, is_cluster):
+    for mode in ("cluster", "client"):
+        (tmp_path / mode).write_text(f"spark.master k8s://x\nspark.submit.deployMode {mode}\n")
+    found = link(f"spark-submit {options} job.py")
+    assert bool(found.warning) == is_cluster
+    assert bool(found.variables) == (not is_cluster)
 
 
 def test_only_a_launchers_uuid_gives_its_id():
@@ -128,7 +147,8 @@ def launcher(tmp_path):
 def test_the_application_fails_with_the_error_from_standard_output(launcher):
     case, words, variables = launcher
     done = subprocess.run([*words, "job.py"], env=os.environ | variables, capture_output=True, text=True, check=False)
-    assert (done.stdout, done.stderr) == ("KeyError: job.py\n", "INFO ShutdownHookManager: called\n")
+    assert done.stdout == "KeyError: job.py\n"
+    assert done.stderr == "INFO ShutdownHookManager: called\n"
     jobs = folded([event for event in case.events if not event.ends_children], 4)
     assert {key.split("/")[1]: job.phase for key, job in jobs.items()} == {"script": "FAILED", "openlineage": "FAILED"}
     assert {error_line(event.message) for event in case.events if event.message} == {"KeyError: job.py"}

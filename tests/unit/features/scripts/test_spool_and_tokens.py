@@ -100,7 +100,9 @@ def test_flush_fails_and_keeps_the_reports_without_a_token_while_kafka_is_down(c
     report("plain")
     case.is_down = True
     code, (line,) = flush(producer(case))
-    assert (code, "HTTP 503" in line, len(list(case.spool.iterdir()))) == (3, True, 2)
+    assert code == 3
+    assert "HTTP 503" in line
+    assert len(list(case.spool.iterdir())) == 2
     assert line.endswith("; try again later")
 
 
@@ -108,7 +110,8 @@ def test_flush_fails_and_keeps_the_reports_without_a_token_while_kafka_is_down(c
 def test_flush_asks_for_a_token_if_the_api_has_rejected_the_caller(case, flush, token):
     report("plain")
     code, lines = flush(token)
-    assert (code, "HTTP 401" in lines[-1]) == (3, True)
+    assert code == 3
+    assert "HTTP 401" in lines[-1]
     assert lines[-1].endswith("; set FINALITY_TOKEN to a valid token that may send reports")
     assert flush(producer(case)) == (0, [])
     assert arrived(case) == {("default", "plain")}
@@ -119,7 +122,8 @@ def test_flush_warns_about_a_spool_that_others_can_write_to(case, flush):
     report("plain", token="wrong")
     case.spool.chmod(0o777)
     code, (line,) = flush(producer(case))
-    assert (code, case.events) == (0, [])
+    assert code == 0
+    assert case.events == []
     assert line.endswith("is unusable: other users can write to it")
 
 
@@ -136,7 +140,9 @@ def test_the_files_of_release_1_1_are_sent_even_behind_a_damaged_one(case, flush
         store("", json.dumps({**ending, "name": f"plain-{number}"}))
     store("?tenant=acme", json.dumps({**ending, "name": "billing"}))
     code, (rejected, left) = flush(producer(case))
-    assert (code, "rejected a report" in rejected, "1 report stays" in left) == (0, True, True)
+    assert code == 0
+    assert "rejected a report" in rejected
+    assert "1 report stays" in left
     assert arrived(case) == {("default", f"plain-{number}") for number in range(120)}
     assert flush(producer(case), "--tenant", "acme") == (0, [])
     assert ("acme", "billing") in arrived(case)
@@ -155,3 +161,19 @@ def test_the_warning_about_a_rejected_report_says_what_will_happen(case, caplog,
     assert promise in caplog.text
     report("next", token=producer(case), tenant=settings.get("tenant", ""))
     assert ("backup" in {event.name for event in case.events}) == is_sent
+
+
+@pytest.mark.parametrize("variables", [{}, {"FINALITY_SPOOL": "~/spool"}, {"XDG_STATE_HOME": "~/state"}])
+@pytest.mark.parametrize("has_home", [True, False])
+def test_no_folder_is_named_after_an_unexpanded_home(case, tmp_path, monkeypatch, variables, has_home):
+    (tmp_path / "work").mkdir()
+    monkeypatch.chdir(tmp_path / "work")
+    monkeypatch.setattr("pwd.getpwuid", {}.__getitem__)
+    for name in ("HOME", "FINALITY_SPOOL", "XDG_STATE_HOME"):
+        monkeypatch.delenv(name, raising=False)
+    for name, value in (variables | ({"HOME": str(tmp_path / "home")} if has_home else {})).items():
+        monkeypatch.setenv(name, value)
+    report("backup", token=producer(case))
+    assert arrived(case) == {("default", "backup")}
+    assert list((tmp_path / "work").iterdir()) == []
+    assert (tmp_path / "home").exists() == has_home

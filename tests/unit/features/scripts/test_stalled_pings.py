@@ -38,7 +38,9 @@ def ping_and_leave(case, path):
 
 @contextmanager
 def stalled(case):
-    began, ends, send = threading.Event(), threading.Event(), case.send
+    began = threading.Event()
+    ends = threading.Event()
+    send = case.send
 
     async def block(*_):
         case.send = send

@@ -25,7 +25,8 @@ def configured(folder, text):
 def test_an_outage_of_all_partitions_and_many_sources_opens_few_alerts():
     findings = [Finding("LOG_TIME_HELD", "", ""), *(Finding("STALLED", f"r{n % 3}", "Redis") for n in range(48))]
     groups = group_findings(findings + [Finding("SOURCE_BEHIND", f"acme/{n}", "") for n in range(100)])
-    assert (len(groups), groups["outcomes"].text) == (7, "Redis")
+    assert len(groups) == 7
+    assert groups["outcomes"].text == "Redis"
     assert "more than 5" in groups["source_behind"].text
 
 
@@ -61,3 +62,9 @@ def test_an_unusable_heartbeat_url_is_rejected_without_being_shown(tmp_path, val
     with pytest.raises(UsageError, match=r"alerts\.heartbeat_url") as error:
         configured(tmp_path, f"[alerts]\nheartbeat_url = {value}\n")
     assert "0123456789" not in str(error.value)
+
+
+def test_a_failing_destination_displaces_no_older_one_and_no_receiver():
+    destinations = [Finding("RECEIVER_FAILING", f"#{9 - age}", "", since=age) for age in range(6)]
+    groups = group_findings([*destinations, Finding("RECEIVER_FAILING", "oncall", "")])
+    assert sorted(row.subject for row in groups.values()) == ["", "#5", "#6", "#7", "#8", "#9", "oncall"]

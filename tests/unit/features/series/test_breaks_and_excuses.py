@@ -72,7 +72,8 @@ def test_retiring_a_name_that_was_made_up_from_a_pattern_does_not_blind_the_cont
     site.wait(MINUTE)
     assert site.sent() == ["closed"]
     night(site, 1)
-    assert (site.missed()[1], site.sent()) == (("dump", 1), ["VIOLATED"])
+    assert site.missed()[1] == ("dump", 1)
+    assert site.sent() == ["VIOLATED"]
 
 
 def test_a_host_does_not_age_during_a_long_pause(watched):
@@ -161,7 +162,9 @@ def test_an_excuse_closes_the_misses_of_its_own_member_and_keeps_the_outcome(wat
     site.wait(MINUTE)
     assert (site.sent(), listed(site, "ok")) == (["closed"], ["db"])
     series = site.series("db")
-    assert (series.last_run.outcome, series.last_run.excuse.reason, series.success_rate) == ("VIOLATED", "planned", 0)
+    assert series.last_run.outcome == "VIOLATED"
+    assert series.last_run.excuse.reason == "planned"
+    assert series.success_rate == 0
     assert [run.key for run in series.runs if not run.excused] == [first.job]
     editor(site).withdraw_excuse(last.job)
     assert listed(site, "failing") == ["db"]

@@ -17,7 +17,7 @@ from finality.settings import load_context
 from finality.site.audit.stored_changes import noted_changes
 from support.api.api_case import ApiCase
 from support.api.recurring_jobs import current_fold
-from support.histories.borg_history import written
+from support.histories.borg_history import encoded_event
 from support.web.slack_api import TOKEN, SlackApiServer
 
 SERIES = {"tenant": "acme", "series": "load"}
@@ -61,7 +61,7 @@ def site(tmp_path, monkeypatch):
         noted.records.say(note_key(kind, ident), fields, time.time_ns(), ends)
 
     with current_fold():
-        events = [written(Event(job="acme/canonical/prod/run/1", phase="FAILED", series="load"))]
+        events = [encoded_event(Event(job="acme/canonical/prod/run/1", phase="FAILED", series="load"))]
         case = ApiCase(tmp_path, events, 1, noted=noted, say=say)
     case.visitors = {role: Visitor(role, role, frozenset({"acme"})) for role in ("reader", "operator")}
     case.visitors["beta"] = Visitor("beta", "admin", frozenset({"beta"}))
@@ -86,7 +86,9 @@ def test_a_team_sets_its_destinations_and_the_change_is_audited(site):
     assert shown.json()["allowed_domains"] == ["example.com"]
     assert [word for word in ("#beta", TOKEN, "127.0.0.1") if word in shown.text] == []
     (change,) = noted_changes(site.notes, site.now)
-    assert (change.by, change.kind, change.comment) == ("operator", "destinations", "on call")
+    assert change.by == "operator"
+    assert change.kind == "destinations"
+    assert change.comment == "on call"
     series = {"tenant": "acme", "name": "load"}
     assert site.ask("series/settings", series | {"owner": "data"}).json()["notify"] == ["#data", "Data@example.com"]
     assert site.ask("series/settings", series | {"notify": [""]}).json()["notify"] == []
@@ -97,7 +99,8 @@ def test_nothing_outside_the_list_can_be_set_or_tested(site):
         assert site.ask("destinations/set", SERIES | {"notify": ["#data", destination]}).status_code == 400, destination
         assert send_test(site, destination).status_code == 400, destination
     assert send_test(site, "#data", "beta").status_code == 403
-    assert (site.notes.changes, site.slack.requests) == (0, [])
+    assert site.notes.changes == 0
+    assert site.slack.requests == []
 
 
 def test_a_rejected_change_stores_none_of_its_parts(site):
@@ -114,7 +117,8 @@ def test_a_destination_that_is_no_longer_allowed_is_reported_and_cannot_be_teste
     del site.receivers["slack"]
     rows = site.ask("destinations/set", SERIES | {"notify": ["#data", "a@example.com"]}).json()["destinations"]
     assert ["no longer allows" in row["problem"] for row in rows] == [True, False]
-    assert (send_test(site, "#data").status_code, site.slack.requests) == (400, [])
+    assert send_test(site, "#data").status_code == 400
+    assert site.slack.requests == []
 
 
 def test_tests_are_rate_limited_and_audited(site):
@@ -123,10 +127,13 @@ def test_tests_are_rate_limited_and_audited(site):
     (message,) = site.slack.channels["#data"]
     assert message.text.startswith("TEST, nothing is wrong")
     (change,) = noted_changes(site.notes, site.now)
-    assert (change.by, change.kind, change.subject) == ("operator", "receiver-test", "acme/#data")
+    assert change.by == "operator"
+    assert change.kind == "receiver-test"
+    assert change.subject == "acme/#data"
     site.now += 59 * 10**9
     again = send_test(site, "#data")
-    assert (again.status_code, again.headers["retry-after"]) == (429, "1")
+    assert again.status_code == 429
+    assert again.headers["retry-after"] == "1"
     assert "channel_not_found (the channel does not exist" in send_test(site, "#gone").json()["answer"]
     assert [send_test(site, f"#t{number}").status_code for number in range(19)] == [200] * 18 + [429]
     site.now += 10**9

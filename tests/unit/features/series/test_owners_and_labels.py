@@ -90,7 +90,8 @@ def test_receivers_silences_and_the_overview_select_by_owner_and_label(watched):
     }
     for selection, names in ((("payments",), "ac"), (("", {"tier": "gold"}), "ab"), (("search", {"tier": "tin"}), "d")):
         rows, counts, _ = site.overview().page(SeriesQuery(), Selection(*selection), 10, 0)
-        assert ("".join(row.name[-1] for row in rows), counts) == (names, {"failed": len(names)})
+        assert "".join(row.name[-1] for row in rows) == names
+        assert counts == {"failed": len(names)}
     describe(site, "db.b", owner="")
     notified(site)
     assert notified(site)["db.b"] == everyone
@@ -177,11 +178,13 @@ def test_both_implementations_read_the_new_fields_alike():
 def test_a_dry_run_does_not_judge_a_series_of_another_tenant(tmp_path):
     later = contract("a", {"after": [{"series": "load", "tenant": "data"}]})
     (entry,) = dry_run([later], run("a", 1, MIDNIGHT, MIDNIGHT + 1), tmp_path).said.values()
-    assert (entry["outcome"], entry["actual"]["after.load@data"]) == ("SATISFIED", "not evaluated in a dry run")
+    assert entry["outcome"] == "SATISFIED"
+    assert entry["actual"]["after.load@data"] == "not evaluated in a dry run"
 
 
 def test_misspelt_names_get_warnings_that_reveal_nothing_of_other_tenants(watched):
-    site, notes = watched(db={"selector": {"job": "*"}}), Notes()
+    site = watched(db={"selector": {"job": "*"}})
+    notes = Notes()
     site.run("orders-load")
     known = {"payments": ReceiverOptions("slack"), "secret": ReceiverOptions("slack", tenants=("other",))}
     publish_names(site.jobs, known, notes, site.time)

@@ -22,7 +22,11 @@ def editor(site):
 
 
 def missed_minutes(site):
-    slots = (int(site.jobs.job(job).said.slot) for job, row in site.said.items() if row.get("reason") == "NEVER_BEGAN")
+    slots = (
+        int(site.jobs.job(job).said.slot)
+        for job, row in site.latest_entries.items()
+        if row.get("reason") == "NEVER_BEGAN"
+    )
     return sorted((slot - MIDNIGHT) // MINUTE for slot in slots)
 
 
@@ -94,7 +98,8 @@ def test_retiring_a_member_closes_only_its_failure(watched):
     site.run("backup", labels={"host": "db2"})
     assert site.series("backup").status == "ok"
     site.run("backup", "FAILED", labels={"host": "db1"})
-    assert (site.series("backup").status, site.series("backup").retired_members) == ("failing", [])
+    assert site.series("backup").status == "failing"
+    assert site.series("backup").retired_members == []
 
 
 def test_a_series_without_members_cannot_lose_one(watched):

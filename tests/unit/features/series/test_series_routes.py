@@ -13,9 +13,10 @@ from finality.features.series.records import BREAKS, EXCUSES
 from finality.site.audit.stored_changes import noted_changes
 from support.api.api_case import CONTRACT, ApiCase
 from support.api.recurring_jobs import current_fold
-from support.histories.borg_history import written
+from support.histories.borg_history import encoded_event
 
-JOB, SERIES = "acme/canonical/prod/run/1", {"tenant": "acme", "name": "a/b é"}
+JOB = "acme/canonical/prod/run/1"
+SERIES = {"tenant": "acme", "name": "a/b é"}
 ROLES = ("reader", "operator", "admin")
 LIKE_SERVICES = ("finality validator", " Finality  Validator", "site dr", "StatefulJob/a/b in cluster prod")
 CHANGES = {
@@ -41,7 +42,7 @@ def api(tmp_path):
         return client.request("POST" if body else "GET", f"/api/v1/{path}", json=body, headers={"x-who": who})
 
     with current_fold():
-        events = [written(Event(job=JOB, phase="FAILED", series=SERIES["name"]))]
+        events = [encoded_event(Event(job=JOB, phase="FAILED", series=SERIES["name"]))]
         case = ApiCase(tmp_path, events, 1, contract=CONTRACT, noted=noted, say=say)
     case.visitors = {role: Visitor(role, role, frozenset({"acme"})) for role in ROLES}
     case.visitors |= {name: Visitor(name, "admin", frozenset({name})) for name in ("beta", "gamma")}
@@ -54,12 +55,16 @@ def api(tmp_path):
 def test_each_change_needs_its_role_and_tenant_and_is_audited(api):
     ask, notes = api
     for path, (role, fields) in CHANGES.items():
-        refused, before = {"": 401, "beta": 404, **dict.fromkeys(ROLES[: ROLES.index(role)], 403)}, notes.changes
+        refused = {"": 401, "beta": 404, **dict.fromkeys(ROLES[: ROLES.index(role)], 403)}
+        before = notes.changes
         assert {who: ask(who, path, fields | {"reason": path}).status_code for who in refused} == refused
         assert notes.changes == before
         assert ask(role, path, fields | {"reason": path}).status_code == 200
         change = noted_changes(notes, 0)[-1]
-        assert (change.by, change.tenant, change.comment, bool(change.differences)) == (role, "acme", path, True)
+        assert change.by == role
+        assert change.tenant == "acme"
+        assert change.comment == path
+        assert bool(change.differences)
     assert {ask("admin", path, fields | {"reason": "r"}).status_code for path, (_, fields) in CHANGES.items()} == {200}
     assert [ask(who, "series/show", SERIES).status_code for who in ("", "beta", *ROLES)] == [401, 404, 200, 200, 200]
     assert ask("beta", "series/show", SERIES | {"tenant": ""}).status_code == 404

@@ -28,7 +28,8 @@ RECORD = {"job_id": "a1", "status": "ERROR", "ts": 1796075725532}
 
 class Intake:
     def __init__(self):
-        self.case, self.sent = GateCase(), []
+        self.case = GateCase()
+        self.sent = []
         for tenant in ("acme", "other"):
             metadata = {"name": "payments", "tenant": tenant}
             document = {"apiVersion": "finality.dev/v1alpha1", "kind": "Source", "metadata": metadata, "spec": SPEC}
@@ -55,7 +56,9 @@ def intake():
 def test_a_record_reaches_the_source_of_the_senders_tenant_without_its_token(intake):
     assert intake.post(["other"], RECORD).json() == {"records": 1}
     (event,) = intake.sent
-    assert (event.job, event.phase, event.at) == ("other/payments/default/job/a1", "FAILED", "1796075725532000000")
+    assert event.job == "other/payments/default/job/a1"
+    assert event.phase == "FAILED"
+    assert event.at == "1796075725532000000"
     assert event.labels == {"zone": "eu"}
 
 

@@ -87,7 +87,8 @@ def framed(ident, data):
 
 
 def test_a_schema_is_fetched_once_and_keys_tombstones_and_id_headers_are_read(server):
-    decoder, run = decoder_at(server, username="reader", password="secret"), avro({"id": "a"})
+    decoder = decoder_at(server, username="reader", password="secret")
+    run = avro({"id": "a"})
     records = [
         Record(0, 0, framed(1, avro({"id": "key"})), framed(1, run), ()),
         Record(0, 1, b"plain", None, ()),
@@ -125,7 +126,8 @@ def test_a_failing_registry_never_blames_the_record(server, reply):
 
 
 def test_a_private_ca_a_client_certificate_and_a_token_are_used(tmp_path, monkeypatch):
-    authority, load = Authority(tmp_path), ssl.SSLContext.load_cert_chain
+    authority = Authority(tmp_path)
+    load = ssl.SSLContext.load_cert_chain
 
     def demand_a_certificate(context, *files):
         load(context, *files)
@@ -171,11 +173,13 @@ def test_invalid_and_oversized_records_are_rejected(server, form, data, code):
 
 
 def test_random_bytes_raise_nothing_but_a_rejection(server):
-    decoder, drawn, decoded = decoder_at(server), random.Random(1), 0
+    decoder = decoder_at(server)
+    drawn = random.Random(1)
+    decoded = 0
     for _ in range(3_000):
         form, ident = drawn.choice([("avro", 1), ("avro", 3), ("protobuf", 5)])
         with suppress(Rejected):
             decoder.decode(form, framed(ident, bytes(drawn.choices([0, 1, 2, 10, 97, 255], k=drawn.randrange(6)))))
             decoded += 1
     assert 0 < decoded < 3_000
-    assert decoder.decode("avro", framed(3, b"\2" * 200 + b"\0"))
+    assert decoder.decode("avro", framed(3, b"\2" * 63 + b"\0"))

@@ -30,7 +30,8 @@ class Registry:
     """answers: by decoded path, with or without the query. Everything else gets a 404 without an error code."""
 
     def __init__(self, server):
-        self.server, self.answers = server, {"/schemas/types": ["AVRO", "PROTOBUF"]}
+        self.server = server
+        self.answers = {"/schemas/types": ["AVRO", "PROTOBUF"]}
         self.decoder = Decoder("default", RegistryOptions(server.url))
         server.reply = self._reply
 
@@ -151,7 +152,8 @@ def test_a_union_of_references_from_confluents_serializer(registry, confluent):
 
 @pytest.mark.slow
 def test_a_message_after_a_map_with_a_common_type_from_confluents_serializer(registry, confluent):
-    case, wanted = confluent["nested"], {"id": "a", "day": {"year": 2026, "month": 0, "day": 0}}
+    case = confluent["nested"]
+    wanted = {"id": "a", "day": {"year": 2026, "month": 0, "day": 0}}
     data = bytes.fromhex(case["hex"])[5:]
     assert data[:3] == b"\4\0\2", "the Python serializer counts the map's entry type"
     registry.answers["/schemas/ids/1"] = {"schemaType": "PROTOBUF", "schema": case["schema"]}

@@ -17,7 +17,7 @@ from finality.features.topics.reader import MappingReader
 from finality.features.topics.source_versions import Catalog, Version
 from finality.options import TopicOptions
 from finality.settings import Context, Site
-from support.contract_documents import STEADY
+from support.contract_documents import DETERMINISTIC
 
 PLACE = SourcePartition("jobs", "id-of-jobs", 0)
 CONTEXT = Context(
@@ -42,9 +42,11 @@ def orders(versions, offsets, cluster="primary", place=PLACE):
 def test_a_version_starts_at_its_offset_and_a_removal_leaves_a_gap():
     versions = [version(1, 2), version(2, 5), version(3, 7, topics=None), version(4, 9)]
     assert orders(versions, range(10)) == [None, None, 1, 1, 1, 2, 2, None, None, 4]
-    catalog, removed = Catalog(versions, CONTEXT.sites), Catalog(versions[:3], CONTEXT.sites)
+    catalog = Catalog(versions, CONTEXT.sites)
+    removed = Catalog(versions[:3], CONTEXT.sites)
     assert [catalog.next_read("primary", PLACE, offset) for offset in (0, 6, 7)] == [2, 6, 9]
-    assert (removed.next_read("primary", PLACE, 7), removed.free_from("primary", PLACE)) == (None, 7)
+    assert removed.next_read("primary", PLACE, 7) is None
+    assert removed.free_from("primary", PLACE) == 7
     assert catalog.free_from("primary", PLACE) is None
 
 
@@ -58,10 +60,12 @@ def test_a_cluster_that_did_not_respond_keeps_the_previous_version():
     assert orders([version(1, 0), version(2, 5, unreached=("dr",))], [0, 9], "dr") == [1, 1]
 
 
-@settings(STEADY, max_examples=100)
+@settings(DETERMINISTIC, max_examples=100)
 @given(st.lists(st.tuples(st.sampled_from("ab"), st.booleans(), st.integers(0, 3), st.integers(0, 12)), max_size=8))
 def test_no_later_version_changes_how_a_record_was_read(steps):
-    versions, end, read = [], 0, {}
+    versions = []
+    end = 0
+    read = {}
     for order, (name, reads, written, wanted) in enumerate(steps, 1):
         free = Catalog(versions, CONTEXT.sites).free_from("primary", PLACE)
         start = end if free is None else max(free, min(wanted, end) if reads else end)  # as `apply.py` chooses it
@@ -95,7 +99,9 @@ class Topic:
     """One partition with four records, and the notes. `meanwhile` runs after a fetch and before the notes are read."""
 
     def __init__(self):
-        self.versions, self.position, self.is_paused = [version(1, 0)], 0, False
+        self.versions = [version(1, 0)]
+        self.position = 0
+        self.is_paused = False
         self.meanwhile = self.trouble = None
         self.catalog = Catalog((), ())
 
@@ -157,7 +163,8 @@ def test_a_batch_is_kept_when_the_notes_cannot_be_read(reading):
 def test_records_after_a_removal_stay_unread_for_a_later_version(reading):
     topic, reader = reading
     topic.meanwhile = lambda: topic.versions.append(version(2, 2, topics=None))
-    assert (kinds(reader), topic.position) == (["v1", "v1"], 2)
+    assert kinds(reader) == ["v1", "v1"]
+    assert topic.position == 2
 
 
 def test_records_from_before_a_version_was_applied_are_history(reading):

@@ -50,7 +50,8 @@ def test_the_permitted_tenant_gets_every_record(monkeypatch, count):
 def test_the_reader_checks_each_record_whatever_the_catalog_says():
     topic = Topic()
     topic.versions = HISTORY
-    assert (tenants_read(topic, topic), topic.position) == (["acme"], 1)
+    assert tenants_read(topic, topic) == ["acme"]
+    assert topic.position == 1
 
 
 def test_dead_letters_of_a_topic_without_an_owner_are_not_public():
@@ -63,7 +64,8 @@ def test_dead_letters_of_a_topic_without_an_owner_are_not_public():
 
 
 def test_only_a_permitted_pattern_blocks_another_source(monkeypatch):
-    wanted, topics = version(2, 0), {"primary": ["jobs"]}
+    wanted = version(2, 0)
+    topics = {"primary": ["jobs"]}
     wanted.document["spec"]["start"] = "earliest"
     change = apply.Change("acme", "runs", Applied(wanted, frozenset()).document)
     with pytest.raises(UsageError, match="another tenant also reads"):

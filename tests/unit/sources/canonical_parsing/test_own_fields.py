@@ -44,14 +44,17 @@ def refusal_of(**fields):
 )
 def test_a_time_of_any_unit_is_read(given, at, precision):
     event = event_of(at=given, phase="SUCCEEDED")
-    assert (event.at, event.precision, event.phase) == (at, precision, "SUCCEEDED")
+    assert event.at == at
+    assert event.precision == precision
+    assert event.phase == "SUCCEEDED"
 
 
 def test_a_time_without_a_zone_is_told_and_read_with_the_zone_of_the_settings():
     fields = json.dumps({"job": JOB, "end": "2026-11-30 21:15:25"}).encode()
-    assert SOURCE.map(fields, ()).unknown == ("end 2026-11-30 21:15:25",)
+    assert SOURCE.map(fields, ()).unknown == ("end without a zone: name it with --zone, or in the setting zone",)
     mapped = Canonical(SourceSettings(zone="UTC")).map(fields, ())
-    assert (mapped.events[0].end, mapped.unknown) == ("1796073325000000000", ())
+    assert mapped.events[0].end == "1796073325000000000"
+    assert mapped.unknown == ()
 
 
 def test_what_is_written_in_the_form_of_the_log_stays_as_it_is():
@@ -164,7 +167,8 @@ def test_small_and_capital_hex_digits_are_one_job():
 def test_a_job_named_by_fields_may_leave_out_what_the_settings_say():
     source = Canonical(SourceSettings(tenant="acme", instance="prod"))
     event = event_of(source, job={"id": 42}, parent={"kind": "batch", "id": "7"})
-    assert (event.job, event.parent) == ("acme/canonical/prod/job/42", "acme/canonical/prod/batch/7")
+    assert event.job == "acme/canonical/prod/job/42"
+    assert event.parent == "acme/canonical/prod/batch/7"
 
 
 @pytest.mark.parametrize(

@@ -11,19 +11,19 @@ from finality.core.event import Event
 from finality.sources.base import Reading, SourceSettings
 from finality.sources.github.source import GitHub
 from finality.sources.reading.times import iso
-from support.records.mapped_files import DATA, orders
+from support.records.mapped_files import DATA, event_orderings
 from support.records.reduce_events import reduce_events
-from support.records.sourced import Given, give
+from support.records.sourced import MappingResult, map_record
 
 SOURCE = GitHub(SourceSettings())
 RUN = "default/github/default/run/"
 JOB = "default/github/default/job/"
 
 
-def mapped(body: Any) -> Given:
+def mapped(body: Any) -> MappingResult:
     value = json.dumps(body).encode()
     assert SOURCE.looks_like(value, ())
-    return give(SOURCE, Reading(value))
+    return map_record(SOURCE, Reading(value))
 
 
 def job(**fields: Any) -> Event:
@@ -60,7 +60,8 @@ def job(**fields: Any) -> Event:
 )
 def test_each_status_and_conclusion(status: str, conclusion: str | None, phase: str, reason: str) -> None:
     event = job(status=status, conclusion=conclusion)
-    assert (event.phase, event.reason) == (phase, reason)
+    assert event.phase == phase
+    assert event.reason == reason
 
 
 def test_an_ending_dated_before_the_job_began_still_ends_it_and_has_no_end() -> None:
@@ -71,8 +72,9 @@ def test_an_ending_dated_before_the_job_began_still_ends_it_and_has_no_end() -> 
         started_at="2026-05-04T10:01:00Z",
         completed_at="2026-05-02T08:00:00Z",
     )
-    assert (skipped.end, skipped.at) == ("", iso("2026-05-04T10:01:00Z")[0])
-    for _, events in orders([open_, skipped]):
+    assert skipped.end == ""
+    assert skipped.at == iso("2026-05-04T10:01:00Z")[0]
+    for _, events in event_orderings([open_, skipped]):
         assert reduce_events(events)[JOB + "7"].phase == "SKIPPED"
 
 
@@ -82,7 +84,7 @@ def test_an_ending_without_a_date_ends_the_job() -> None:
         job(status="in_progress", started_at=began),
         job(status="completed", conclusion="cancelled", started_at=began, completed_at=None),
     ]
-    assert {reduce_events(mixed)[JOB + "7"].phase for _, mixed in orders(events)} == {"CANCELLED"}
+    assert {reduce_events(mixed)[JOB + "7"].phase for _, mixed in event_orderings(events)} == {"CANCELLED"}
 
 
 def test_runs_as_gh_run_list_prints_them() -> None:
@@ -99,7 +101,10 @@ def test_runs_as_gh_run_list_prints_them() -> None:
             "headBranch": "main",
         }
     ).events
-    assert (event.job, event.attempt, event.phase, event.name) == (RUN + "41", 3, "FAILED", "nightly")
+    assert event.job == RUN + "41"
+    assert event.attempt == 3
+    assert event.phase == "FAILED"
+    assert event.name == "nightly"
     assert (event.start, event.at) == (iso("2026-05-04T10:00:10Z")[0], iso("2026-05-04T10:05:00Z")[0])
     assert event.labels == {"branch": "main"}
 
@@ -140,20 +145,22 @@ def webhooks():
 
 def test_a_header_a_wrapper_and_the_shape_alone_name_the_same_event():
     for hook in webhooks():
-        wrapped = give(SOURCE, Reading(json.dumps(hook).encode()))
+        wrapped = map_record(SOURCE, Reading(json.dumps(hook).encode()))
         body = json.dumps(hook["payload"]).encode()
-        assert give(SOURCE, Reading(body, (("X-GitHub-Event", hook["event"].encode()),))) == wrapped
+        assert map_record(SOURCE, Reading(body, (("X-GitHub-Event", hook["event"].encode()),))) == wrapped
         relayed = {"x-github-event": hook["event"], "body": hook["payload"], "timestamp": 1}
         delivered = {"id": 1, "event": hook["event"], "status_code": 502, "request": {"payload": hook["payload"]}}
         assert mapped(relayed) == mapped(delivered) == wrapped
         if wrapped.events:
-            assert give(SOURCE, Reading(body)) == wrapped
+            assert map_record(SOURCE, Reading(body)) == wrapped
 
 
 def test_an_unknown_event_is_counted_and_one_without_a_state_says_nothing():
-    assert give(SOURCE, Reading(b"{}", (("x-github-event", b"quantum_run"),))) == Given((), ("event:quantum_run",))
+    assert map_record(SOURCE, Reading(b"{}", (("x-github-event", b"quantum_run"),))) == MappingResult(
+        (), ("event:quantum_run",)
+    )
     for name in (b"ping", b"discussion_comment", b"dependabot_alert", b"pull_request_review_thread"):
-        assert give(SOURCE, Reading(b"{}", (("x-github-event", name),))) == Given(())
+        assert map_record(SOURCE, Reading(b"{}", (("x-github-event", name),))) == MappingResult(())
 
 
 def test_pages_of_the_api_in_each_form_and_a_bad_entry_loses_no_other(tmp_path):
@@ -164,7 +171,7 @@ def test_pages_of_the_api_in_each_form_and_a_bad_entry_loses_no_other(tmp_path):
     assert mapped(pages[0]).unknown == ("item:NO_ID",)
     for text in (json.dumps(pages), "".join(map(json.dumps, pages)), "\n".join(json.dumps(p, indent=2) for p in pages)):
         (tmp_path / "pages.json").write_text(text)
-        given = [give(SOURCE, reading) for reading in SOURCE.read(tmp_path / "pages.json")]
+        given = [map_record(SOURCE, reading) for reading in SOURCE.read(tmp_path / "pages.json")]
         assert [event.job for one in given for event in one.events] == expected
 
 
@@ -175,4 +182,5 @@ def test_the_combined_status_of_a_commit_and_the_list_of_a_deployment_s_statuses
     assert {event.job: event.phase for event in combined} == {begin + "lint": "SUCCEEDED", begin + "unit": "FAILED"}
     url = "https://api.github.com/repos/acme/shop/deployments/9"
     (event,) = mapped([{"id": 1, "state": "error", "deployment_url": url, "created_at": "2026-05-04T10:00:00Z"}]).events
-    assert (event.job, event.phase) == ("default/github/default/deployment/9", "FAILED")
+    assert event.job == "default/github/default/deployment/9"
+    assert event.phase == "FAILED"

@@ -11,7 +11,7 @@ from finality.sources.base import NOTHING, SourceSettings
 from finality.sources.gitlab import GitLab
 from finality.sources.reading.times import iso
 from support.records.folded import folded
-from support.records.mapped_files import orders
+from support.records.mapped_files import event_orderings
 from support.records.reduce_events import reduce_events
 
 SOURCE = GitLab(SourceSettings())
@@ -49,7 +49,8 @@ def test_each_status_of_a_job_and_of_a_pipeline(status, phase):
 
 def test_an_end_with_an_unknown_word_is_an_end_that_nobody_explains():
     given = mapped(JOB | {"status": "exploded", "finished_at": "2026-05-04T10:05:00Z"})
-    assert (given.events[0].phase, given.unknown) == ("INCONCLUSIVE", ("status:exploded",))
+    assert given.events[0].phase == "INCONCLUSIVE"
+    assert given.unknown == ("status:exploded",)
 
 
 @pytest.mark.parametrize(
@@ -70,7 +71,8 @@ def test_a_failed_job_says_why_in_a_webhook_as_in_the_api(said, reason):
 
 def test_a_reason_beside_a_job_that_did_not_fail_says_nothing():
     hook = {"object_kind": "build", "build_id": 7, "build_status": "success", "build_failure_reason": "unknown_failure"}
-    assert (one(hook).phase, one(hook).reason) == ("SUCCEEDED", "")
+    assert one(hook).phase == "SUCCEEDED"
+    assert one(hook).reason == ""
 
 
 @pytest.mark.parametrize(
@@ -84,7 +86,9 @@ def test_a_time_in_each_way_that_gitlab_writes_it(text):
 def test_an_end_before_the_beginning_is_none_and_the_job_ends_all_the_same():
     late = {"started_at": "2026-05-04T10:05:00Z", "finished_at": "2026-05-02T07:00:00Z"}
     event = one(JOB | {"status": "canceled"} | late)
-    assert (event.phase, event.end, event.at) == ("CANCELLED", "", iso("2026-05-04T10:05:00Z")[0])
+    assert event.phase == "CANCELLED"
+    assert event.end == ""
+    assert event.at == iso("2026-05-04T10:05:00Z")[0]
 
 
 def test_a_pipeline_that_a_retry_opened_again_runs_though_its_old_end_stands_there():
@@ -96,7 +100,7 @@ def test_a_pipeline_that_a_retry_opened_again_runs_though_its_old_end_stands_the
         {"object_kind": "pipeline", "object_attributes": pipeline | {"status": "running"}, "builds": [*jobs, again]},
     ]
     events = [event for hook in hooks for event in mapped(hook).events]
-    for how, mixed in orders(events):
+    for how, mixed in event_orderings(events):
         found = {key.split("/", 3)[3]: state.phase for key, state in reduce_events(mixed).items()}
         assert found == {"pipeline/3": "RUNNING", "job/7": "FAILED", "job/8": "RUNNING"}, how
 
@@ -104,7 +108,7 @@ def test_a_pipeline_that_a_retry_opened_again_runs_though_its_old_end_stands_the
 def test_a_pipeline_that_was_retried_has_the_new_ending():
     ends = (("failed", "2026-05-04T10:02:01Z"), ("running", None), ("success", "2026-05-04T10:12:00Z"))
     events = [one(PIPELINE | {"status": status, "finished_at": end}) for status, end in ends]
-    for how, mixed in orders(events):
+    for how, mixed in event_orderings(events):
         (job,) = folded(mixed, version=2).values()
         assert (job.phase, job.conflict) == ("SUCCEEDED", False), how
 
@@ -130,7 +134,8 @@ def test_what_a_job_may_do_is_a_label_and_how_often_it_was_retried_a_metric():
     hook = {"object_kind": "build", "build_id": 7, "build_status": "failed", "build_allow_failure": True}
     event = one(hook | {"retries_count": 2, "ref": "main", "project": {"path_with_namespace": "a/b"}})
     assert event.labels == {"allow_failure": "true", "ref": "main", "project": "a/b"}
-    assert (event.phase, event.metrics) == ("FAILED", {"retries": "2"})
+    assert event.phase == "FAILED"
+    assert event.metrics == {"retries": "2"}
 
 
 def test_pages_one_by_one_merged_and_in_a_list_give_the_same_and_a_bad_entry_loses_no_other():

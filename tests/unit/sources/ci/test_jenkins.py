@@ -59,8 +59,12 @@ def test_a_result_before_the_end_is_none():
 def test_a_notification_and_the_api_say_the_same_of_one_build():
     told = one(note("COMPLETED", status="SUCCESS", timestamp=START + 61250, duration=61250))
     asked = one(BUILD)
-    assert (told.job, told.start, told.end, told.at) == (asked.job, asked.start, asked.end, asked.at)
-    assert (asked.start, asked.end) == (f"{START}000000", f"{START + 61250}000000")
+    assert told.job == asked.job
+    assert told.start == asked.start
+    assert told.end == asked.end
+    assert told.at == asked.at
+    assert asked.start == f"{START}000000"
+    assert asked.end == f"{START + 61250}000000"
 
 
 @pytest.mark.parametrize(
@@ -119,4 +123,5 @@ def test_runs_of_the_stage_view(status, phase):
     links = {"self": {"href": "/job/etl/job/nightly/12/wfapi/describe"}}
     run = {"_links": links, "id": "12", "name": "#12", "status": status, "startTimeMillis": START, "stages": []}
     event = one([run | {"endTimeMillis": START + 61250}])
-    assert (event.job, event.phase) == (KEY + "etl%2Fnightly%2F12", phase)
+    assert event.job == KEY + "etl%2Fnightly%2F12"
+    assert event.phase == phase

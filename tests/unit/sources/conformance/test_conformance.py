@@ -18,7 +18,8 @@ from finality.sources.older_fold_versions import as_folded
 from finality.sources.registry import SOURCES, source_by_name
 from support.conformance.causes import CAUSES, WITHOUT_CAUSES
 from support.conformance.ci_models import GITHUB, GITLAB, JENKINS, show_github, show_gitlab, show_jenkins
-from support.conformance.lifecycle import JOBS, Model, Moment, runs_of
+from support.conformance.idle_runs import IDLE_RUNS, WITHOUT_IDLE_RUNS
+from support.conformance.lifecycle import JOBS, Model, RunSnapshot, runs_of
 from support.conformance.preset_models import PRESET_MODELS
 from support.conformance.source_models import SLURM, SOURCE_MODELS, slurm_message
 from support.conformance.workflow_models import WORKFLOW_MODELS
@@ -40,7 +41,7 @@ def source_of(name: str) -> Source:
     return source_by_name(name) if preset == name else source_in(preset_text(preset))
 
 
-def events_of(model: Model, now: Moment) -> list[Event]:
+def events_of(model: Model, now: RunSnapshot) -> list[Event]:
     record = model.record(now)
     reading = record if isinstance(record, Reading) else Reading(json.dumps(record).encode())
     mapped = source_of(model.source).map(reading.value, reading.headers)
@@ -58,6 +59,18 @@ def test_every_source_and_preset_has_a_model() -> None:
     shipped = {kind.name for kind in SOURCES} | {f"preset:{name}" for name in preset_names()}
     assert {model.source for model in MODELS} == shipped, "add a model in tests/support/conformance"
     assert CAUSES.keys() ^ WITHOUT_CAUSES == shipped, "say in tests/support/conformance/causes.py what starts its runs"
+    assert IDLE_RUNS.keys() ^ WITHOUT_IDLE_RUNS.keys() == shipped, "add it to tests/support/conformance/idle_runs.py"
+
+
+@pytest.mark.parametrize(
+    ("name", "record", "phase"),
+    [pytest.param(name, *row, id=f"{name}-{what}") for name, rows in IDLE_RUNS.items() for what, *row in rows],
+)
+def test_a_run_that_did_no_work_is_no_success(name: str, record: object, phase: str) -> None:
+    events = source_of(name).map(json.dumps(record).encode(), ()).events
+    phases = [event.phase for event in events if not event.ends_children]
+    assert "SUCCEEDED" not in phases
+    assert phases[-1:] == ([phase] if phase else [])
 
 
 def missed_slots(events: list[Event]) -> int:
@@ -77,7 +90,7 @@ def test_only_a_scheduled_run_fills_a_slot_of_a_series_with_scheduled_runs(name:
     record, ((schedule, _), *_) = CAUSES[name]
 
     def started(hour: int, why) -> Event:
-        return source_of(name).map(json.dumps(record(Moment(JOBS[0], hour, ("",)), why)).encode(), ()).events[0]
+        return source_of(name).map(json.dumps(record(RunSnapshot(JOBS[0], hour, ("",)), why)).encode(), ()).events[0]
 
     assert started(2, cause).labels["trigger"] == trigger
     assert missed_slots([started(1, schedule), started(2, cause), started(3, schedule)]) == 2 + (trigger != "scheduled")
@@ -105,7 +118,9 @@ def test_a_job_shows_the_current_state_after_each_event_in_either_order(model: M
 
 @each_model
 def test_each_run_is_one_job_and_each_recurring_job_is_one_series(model: Model) -> None:
-    runs, keys, series = list(runs_of(model)), set(), {job: set() for job in JOBS}
+    runs = list(runs_of(model))
+    keys = set()
+    series = {job: set() for job in JOBS}
     for run in runs:
         events = modelled(model, [event for now in run for event in events_of(model, now)])
         named = {event.series for event in events} - {""}
@@ -143,7 +158,8 @@ def test_polls_and_webhooks_give_the_same_jobs(server, model: Model, api_type, s
     made.start(system_of("test", made.options, lambda *_: None, made.api))
     for run in runs_of(model):
         server.reply = api = api_type()
-        pushed, polled = [], []
+        pushed = []
+        polled = []
         for now in run:
             show(api, now)
             pushed += events_of(model, now)
@@ -154,7 +170,8 @@ def test_polls_and_webhooks_give_the_same_jobs(server, model: Model, api_type, s
 
 def test_slurms_completion_messages_and_accounting_rows_give_the_same_jobs() -> None:
     for run in runs_of(SLURM):
-        pushed, polled = [], []
+        pushed = []
+        polled = []
         for now in run:
             polled += events_of(SLURM, now)
             if message := slurm_message(now):

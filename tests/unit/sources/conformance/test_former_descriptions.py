@@ -54,7 +54,8 @@ class Ingesting:
     """Ingest's mapping at a site with this fold version."""
 
     def __init__(self, fold: int = 4) -> None:
-        self.log, context = ControlLog(), Context(sites={})
+        self.log = ControlLog()
+        context = Context(sites={})
         self.log.fold = fold
         site = SimpleNamespace(names=Names(), context=context, genesis=SimpleNamespace(fold_version=4))
         choose = chooser(site, sources_of(context), lambda: fold, AppliedContracts(lambda: self.log))
@@ -105,7 +106,8 @@ def test_the_former_ref_stays_on_every_fold_version(fold: int) -> None:
 
 
 def test_the_series_follows_the_commands_that_count() -> None:
-    site, former = Ingesting(), tree({"selector": {"series": "a/b/Deploy 4*"}})
+    site = Ingesting()
+    former = tree({"selector": {"series": "a/b/Deploy 4*"}})
     corrected = tree({"selector": {"series": "a/b/Deploy"}})
     elsewhere = former | {"metadata": {"name": "x", "tenant": "other"}}
     for op, fields, series in [
@@ -151,4 +153,6 @@ def test_the_key_of_a_dagster_asset_changes_nothing_that_a_selector_sees() -> No
         for producer in ("https://example.com/other", "https://example.com/integration/dagster")
     )
     assert asset.job == f"{plain.job}%2Forders"
-    assert (asset.name, asset.series, asset.labels) == (plain.name, plain.series, plain.labels)
+    assert asset.name == plain.name
+    assert asset.series == plain.series
+    assert asset.labels == plain.labels

@@ -15,7 +15,8 @@ from finality.sources.registry import source_by_name
 from support.records.folded import folded
 from support.records.mapped_files import map_file
 
-T, DAY = 1_800_000_000, 86_400
+T = 1_800_000_000
+DAY = 86_400
 SACCT = """
 import sys
 given = dict(word[2:].partition("=")[::2] for word in sys.argv[1:])
@@ -90,7 +91,8 @@ def test_the_collector_finds_the_run_before_its_window() -> None:
         Window(T + DAY, T + DAY + 900)
     )
     (event,) = [event for record in run.records() for event in source_by_name("slurm").map(*record).events]
-    assert (event.job, event.phase) == (f"default/slurm/birch/job/88@{T + 611}", "FAILED")
+    assert event.job == f"default/slurm/birch/job/88@{T + 611}"
+    assert event.phase == "FAILED"
 
 
 @pytest.mark.parametrize(
@@ -107,7 +109,8 @@ def test_a_title_of_one_github_run_is_no_series(name: str, title: str, event: st
     run = {"id": 7, "run_number": 41, "workflow_id": 1, "status": "queued", "path": "ci.yml", "actor": {"login": "kim"}}
     run |= {"name": name, "display_title": title, "event": event, "repository": {"full_name": "a/b"}}
     (found,) = source_by_name("github").map(json.dumps(run).encode(), ()).events
-    assert (found.series, found.name) == (f"a/b/{workflow}", name)
+    assert found.series == f"a/b/{workflow}"
+    assert found.name == name
 
 
 def test_the_entries_of_a_large_github_page_stay_runs(tmp_path: Path) -> None:

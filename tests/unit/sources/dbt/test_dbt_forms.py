@@ -10,7 +10,7 @@ import pytest
 from finality.sources.base import SourceSettings
 from finality.sources.dbt.log_lines import Dbt
 from finality.sources.registry import build, detect
-from support.records.mapped_files import DATA, map_file, orders
+from support.records.mapped_files import DATA, event_orderings, map_file
 from support.records.reduce_events import State, reduce_events
 
 SOURCE = Dbt(SourceSettings())
@@ -21,7 +21,7 @@ LINES = [json.loads(reading.value) for reading in SOURCE.read(LOG)]
 def told(lines: list[dict[str, Any]]) -> dict[str, State]:
     """States by unique id, "" for the command; the same in any order."""
     events = [event for line in lines for event in SOURCE.map(json.dumps(line).encode(), ()).events]
-    found = [reduce_events(mixed) for _, mixed in orders(events)]
+    found = [reduce_events(mixed) for _, mixed in event_orderings(events)]
     assert all(one == found[0] for one in found)
     return {job.partition("%2F")[2]: state for job, state in found[0].items()}
 
@@ -34,7 +34,8 @@ def line(name: str, level: str = "info", node: dict[str, Any] | None = None, **d
 def test_a_log_of_level_info_tells_every_end_that_one_of_level_debug_tells() -> None:
     brief = [line for line in LINES if line["info"]["level"] != "debug"]
     assert len(brief) < len(LINES) / 4
-    whole, short = told(LINES), told(brief)
+    whole = told(LINES)
+    short = told(brief)
     assert {job: (state.phase, state.reason) for job, state in short.items()} == {
         job: (state.phase, state.reason) for job, state in whole.items()
     }
@@ -83,7 +84,8 @@ def test_a_result_line_of_an_old_version_without_its_node_is_no_fault() -> None:
     ],
 )
 def test_a_command_ends_at_level_info(name: str, data: dict[str, Any], phase: str) -> None:
-    begun, ended = line("MainReportVersion"), line(name, **data)
+    begun = line("MainReportVersion")
+    ended = line(name, **data)
     ended["info"]["ts"] = "2026-01-01T00:00:01Z"
     assert told([begun, ended])[""].phase == phase
 
@@ -143,7 +145,8 @@ def test_an_artifact_says_of_the_command_only_that_it_failed() -> None:
 def test_the_freshness_of_sources_is_read_alike() -> None:
     broken = {"unique_id": "source.a.b.d", "error": "no such table", "status": "runtime error"}
     states = told([artifact(result("source.a.b.c", "warn"), broken, kind="sources/v3")])
-    assert (states["source.a.b.c"].reason, states["source.a.b.d"].phase) == ("WARNING", "FAILED")
+    assert states["source.a.b.c"].reason == "WARNING"
+    assert states["source.a.b.d"].phase == "FAILED"
 
 
 @pytest.mark.parametrize(
@@ -162,7 +165,9 @@ def test_a_status_is_known_in_any_case_and_with_any_separator(status, phase, rea
     finished = line("NodeFinished", node={"node_status": status}, run_result={"status": status})
     for record in (document, finished):
         state = told([record])["model.a.b"]
-        assert (state.phase, state.reason, state.word) == (phase, reason, status)
+        assert state.phase == phase
+        assert state.reason == reason
+        assert state.word == status
         assert SOURCE.map(json.dumps(record).encode(), ()).unknown == ()
 
 

@@ -12,9 +12,9 @@ from finality.core.errors import Rejected
 from finality.sources.base import SourceSettings
 from finality.sources.dbt.log_lines import Dbt
 from finality.sources.reading.times import iso
-from support.records.mapped_files import DATA, map_file, orders
+from support.records.mapped_files import DATA, event_orderings, map_file
 from support.records.reduce_events import reduce_events
-from support.records.sourced import table
+from support.records.sourced import read_table
 
 FOLDER = DATA / "dbt"
 NODE = "default/dbt/default/node/"
@@ -29,23 +29,28 @@ def source() -> Dbt:
 def test_every_made_node_and_command_ends_as_its_table_says_in_any_order(source: Dbt) -> None:
     nodes = {
         NODE + quote(f"{row['invocation_id']}/{row['unique_id']}", safe=""): row
-        for row in table(FOLDER / "nodes.expected.tsv")
+        for row in read_table(FOLDER / "nodes.expected.tsv")
     }
     expected = {job: row["expected"] for job, row in nodes.items()}
     expected |= {
-        INVOCATION + row["invocation_id"]: row["command_expected"] for row in table(FOLDER / "streams.expected.tsv")
+        INVOCATION + row["invocation_id"]: row["command_expected"]
+        for row in read_table(FOLDER / "streams.expected.tsv")
     }
     mapped = map_file(source, FOLDER / "structured-logs.jsonl.gz")
-    assert (len(expected), mapped.rejected, mapped.unknown) == (39 + 12, {}, {})
-    for order, events in orders(mapped.events):
+    assert len(expected) == 39 + 12
+    assert mapped.rejected == {}
+    assert mapped.unknown == {}
+    for order, events in event_orderings(mapped.events):
         states = reduce_events(events)
-        assert {job: state.wording for job, state in states.items()} == expected, order
+        assert {job: state.table_phase for job, state in states.items()} == expected, order
     for job, row in nodes.items():
         state = states[job]
         assert (state.start, state.end) == tuple(
             iso(row[f"node_{name}_at"] + "Z")[0] for name in ("started", "finished")
         )
-        assert (state.word, state.attempts, state.metrics["failures"]) == (row["native_status"], 1, row["num_failures"])
+        assert state.word == row["native_status"]
+        assert state.attempts == 1
+        assert state.metrics["failures"] == row["num_failures"]
 
 
 def test_nodes_name_their_command_as_parent_and_their_type_as_label(source: Dbt) -> None:
@@ -81,7 +86,9 @@ def finished(status: Any) -> bytes:
 )
 def test_each_result_status_becomes_its_phase(source: Dbt, status: str, phase: str, reason: str) -> None:
     (event,) = source.map(finished(status), ()).events
-    assert (event.phase, event.reason, event.word) == (phase, reason, status)
+    assert event.phase == phase
+    assert event.reason == reason
+    assert event.word == status
 
 
 @pytest.mark.parametrize("status", ["exploded", "None", "", None, 5])
@@ -94,7 +101,8 @@ def test_an_end_with_a_status_that_nobody_knows_is_inconclusive_and_counted(sour
 def test_a_command_completed_without_success_is_inconclusive(source: Dbt) -> None:
     line = {"info": {"name": "CommandCompleted", "invocation_id": "i", "ts": ""}, "data": {"success": "true"}}
     mapped = source.map(json.dumps(line).encode(), ())
-    assert (mapped.events[0].phase, mapped.unknown) == ("INCONCLUSIVE", ("success missing",))
+    assert mapped.events[0].phase == "INCONCLUSIVE"
+    assert mapped.unknown == ("success missing",)
 
 
 @pytest.mark.parametrize(

@@ -8,7 +8,7 @@ import pytest
 from finality.sources.declared.conversions import metric
 from finality.sources.declared.schema import Take
 from finality.sources.suggesting.suggest import suggest_for_file, suggest_source
-from support.records.declared_sources import checked, event_of, jobs_of, source_in
+from support.records.declared_sources import check_file, event_of, jobs_of, source_in
 
 FIRST = 1_777_860_000
 THREE_RESULTS = ["SUCCEEDED", "FAILED", "RUNNING"]
@@ -43,8 +43,9 @@ def first_event(records):
 def test_the_rules_and_the_row_count_of_a_database_client_are_no_records(tmp_path, table):
     path = tmp_path / "runs.txt"
     path.write_text(table)
-    found = checked(source_in(suggest_for_file(path)), path)
-    assert (found["by_phase"], found["first_rejections"]) == ({"SUCCEEDED": 1, "FAILED": 1}, {})
+    found = check_file(source_in(suggest_for_file(path)), path)
+    assert found["by_phase"] == {"SUCCEEDED": 1, "FAILED": 1}
+    assert found["first_rejections"] == {}
 
 
 def conditions(state):
@@ -55,7 +56,7 @@ def conditions(state):
     "fields",
     [
         [conditions("CONDITION_SUCCEEDED"), conditions("CONDITION_FAILED"), conditions("CONDITION_RUNNING")],
-        [{"state": "JOB_STATE_DONE"}, {"state": "JOB_STATE_FAILED"}, {"state": "JOB_STATE_RUNNING"}],
+        [{"state": "JOB_STATE_SUCCEEDED"}, {"state": "JOB_STATE_FAILED"}, {"state": "JOB_STATE_RUNNING"}],
         [{"status": code, "status_humanized": word} for code, word in ((10, "Success"), (20, "Error"), (3, "Running"))],
         [{"project": {"status": "successful"}, "status": word} for word in ("successful", "failed", "running")],
         [
@@ -89,7 +90,8 @@ def test_the_id_of_a_job_is_not_taken_for_that_of_a_run_if_the_statuses_are_numb
 @pytest.mark.parametrize("field", ["reason", "source", "refreshType", "SCHEDULED_FROM"])
 def test_a_field_that_names_the_schedule_is_the_trigger_and_not_the_message(field):
     event = first_event(runs({"status": "failed", field: "Schedule"}, {"status": "ok", field: "manual"}))
-    assert (event.labels["trigger"], event.message) == ("scheduled", "")
+    assert event.labels["trigger"] == "scheduled"
+    assert event.message == ""
 
 
 @pytest.mark.parametrize("field", ["return_message", "traceback", "diagnostics", "ADDITIONAL_INFO", "messages"])
@@ -147,7 +149,7 @@ def test_following_every_check_about_ambiguous_dates_makes_the_file_readable(tmp
     draft = suggest_for_file(path)
     assert "the commas in Rows and Bytes may separate thousands" in draft
     edited = re.sub(r"(?m)^(  \w+): .* # CHECK: day and month .* or (\{.*\})\.$", r"\1: \2", draft)
-    assert checked(source_in(edited), path)["records"]["rejected"] == 0
+    assert check_file(source_in(edited), path)["records"]["rejected"] == 0
 
 
 @pytest.mark.parametrize(("text", "is_named"), [("5.100", True), ("1.205.100,5", True), ("5.1", False)])

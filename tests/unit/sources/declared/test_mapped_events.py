@@ -17,7 +17,7 @@ from finality.core.event import Answer, Event, Lease, check_event, encode_event,
 from finality.options import RedactOptions
 from finality.sources.base import NOTHING
 from finality.sources.event_rules import RuleSettings
-from support.contract_documents import STEADY
+from support.contract_documents import DETERMINISTIC
 from support.records.declared_sources import event_of, jobs_of, source_of
 
 AT = "1777860420000000000"  # 2026-05-04T02:07:00Z
@@ -66,7 +66,8 @@ FULL = source_of(EVERYTHING)
 
 
 def test_a_mapping_sets_every_field() -> None:
-    job, flow = "acme/pay/default/step/a%252Fb%2F7", "acme/pay/default/flow/6"
+    job = "acme/pay/default/step/a%252Fb%2F7"
+    flow = "acme/pay/default/flow/6"
     event, ending = FULL.map(json.dumps(RECORD).encode(), ()).events
     assert asdict(event) == {
         **{"job": job, "parent": flow, "root": flow, "name": "etl-1", "series": "etl", "message": "token=s3"},
@@ -84,14 +85,18 @@ def test_a_mapping_sets_every_field() -> None:
 def test_older_fold_versions_get_no_new_fields_and_redaction_applies() -> None:
     (older,) = FULL.for_fold_version(2).map_decoded(RECORD, (), None, -1).events
     assert not has_version_3_field(encode_event(older))
-    assert (older.slot, older.phase, "trigger" in older.labels) == ("", "FAILED", False)
+    assert older.slot == ""
+    assert older.phase == "FAILED"
+    assert "trigger" not in older.labels
     rules = RuleSettings(RedactOptions(mask_messages=("token=\\S+",), drop_labels=("owner",)))
     event = FULL.for_fold_version(3, rules).map(json.dumps(RECORD).encode(), ()).events[0]
-    assert (event.message, "owner" in event.labels) == ("***", False)
+    assert event.message == "***"
+    assert "owner" not in event.labels
 
 
 def test_a_rerun_also_reports_for_the_original_job_from_fold_version_3_on() -> None:
-    source, record = source_of("id: i\nlabels: {finality.dev/order: request}"), {"i": 1, "request": "a" * 32}
+    source = source_of("id: i\nlabels: {finality.dev/order: request}")
+    record = {"i": 1, "request": "a" * 32}
     for fold, repairs in ((2, [""]), (3, ["", "a" * 32])):
         events = source.for_fold_version(fold).map_decoded(record, (), None, -1).events
         assert [event.repairs for event in events] == repairs
@@ -100,14 +105,20 @@ def test_a_rerun_also_reports_for_the_original_job_from_fold_version_3_on() -> N
 def test_values_come_from_the_key_the_headers_and_the_timestamp() -> None:
     source = source_of("id: $key.id\nat: $timestamp\nname: $headers.x.name\nlabels: {k: {cel: 'string(key.id)'}}")
     (event,) = source.map_record(b"\0\0\0\0\7{}", [("x.name", b"n")], b'\0\0\0\0\1{"id": 5}', 1777860420000).events
-    assert (event.job, event.at, event.name, event.labels) == ("acme/pay/default/job/5", AT, "n", {"k": "5"})
+    assert event.job == "acme/pay/default/job/5"
+    assert event.at == AT
+    assert event.name == "n"
+    assert event.labels == {"k": "5"}
 
 
 def test_decoded_values_are_read_like_json() -> None:
     source = source_of("id: $key.id\nat: t\nendedAt: p\nname: b\nmetrics: {cost: d}")
     record = {"t": datetime(2026, 5, 4, 2, 7, tzinfo=UTC), "p": {"seconds": 1777860420}, "b": b"x"}
     (event,) = source.map_decoded(record | {"d": Decimal("0.12345678901234567890")}, (), {"id": UUID(int=1)}, -1).events
-    assert (event.at, event.end, event.name, event.metrics) == (AT, AT, "x", {"cost": "0.12345678901234567890"})
+    assert event.at == AT
+    assert event.end == AT
+    assert event.name == "x"
+    assert event.metrics == {"cost": "0.12345678901234567890"}
     assert event.job.endswith(str(UUID(int=1)))
 
 
@@ -221,7 +232,7 @@ VALUES = st.recursive(
 )
 
 
-@settings(STEADY, max_examples=100)
+@settings(DETERMINISTIC, max_examples=100)
 @given(st.dictionaries(st.sampled_from(sorted(RECORD)), VALUES, max_size=2))
 def test_any_record_gives_valid_events_or_is_rejected(changes: dict[str, object]) -> None:
     try:

@@ -40,7 +40,8 @@ def test_a_duration_gives_the_missing_time(spec, value, times):
 def test_an_open_run_or_a_bad_duration_gives_no_end(status, value):
     source = source_of(BASE + "startedAt: t\nduration: d")
     mapped = source.map_decoded({"i": 1, "s": status, "t": T, "d": value}, (), None, -1)
-    assert (mapped.events[0].end, bool(mapped.unknown)) == ("", status == "failed")
+    assert mapped.events[0].end == ""
+    assert bool(mapped.unknown) == (status == "failed")
 
 
 def test_a_status_marks_the_start():

@@ -86,7 +86,8 @@ def run_of(name, rows="1"):
 def test_decimal_commas_are_advised_only_where_a_comma_cannot_separate_thousands(tmp_path, rows, is_decimal):
     table(tmp_path, run_of("load", rows), run_of("load"))
     for text in ((tmp_path / "draft.yaml").read_text(), " ".join(checked(tmp_path)["unknown_words"])):
-        assert ("decimal" in text, "thousands" in text) == (is_decimal, not is_decimal)
+        assert ("decimal" in text) == is_decimal
+        assert ("thousands" in text) == (not is_decimal)
 
 
 @pytest.mark.parametrize(
@@ -102,7 +103,9 @@ def test_a_name_that_differs_invisibly_gets_a_warning_in_the_document(tmp_path, 
     (tmp_path / "contract.yaml").write_text(json.dumps(tree({"selector": {"series": selected}})))
     found = document(tmp_path, "contracts", "dry-run", "--mapping", "draft.yaml", "contract.yaml", "runs.csv")
     (warning,) = found["warnings"]
-    assert (found["selected"], "does not select 2 jobs" in warning, shown in warning) == (2, True, True)
+    assert found["selected"] == 2
+    assert "does not select 2 jobs" in warning
+    assert shown in warning
     assert shown in checked(tmp_path)["warnings"][0]
 
 

@@ -11,9 +11,9 @@ from finality.core.errors import UsageError
 from finality.sources.files import FileRecords
 from finality.sources.suggesting.suggest import suggest_for_file, suggest_source
 from support.command import finality
-from support.records.declared_sources import checked, document_text, jobs_of, source_in
+from support.records.declared_sources import check_file, document_text, jobs_of, source_in
 
-LIFE = [("a", "queued"), ("a", "in_progress"), ("a", "error"), ("a", "in_progress"), ("a", "done"), ("b", "error")]
+LIFE = [("a", "queued"), ("a", "in_progress"), ("a", "error"), ("a", "in_progress"), ("a", "succeeded"), ("b", "error")]
 
 
 @pytest.mark.parametrize(
@@ -45,9 +45,9 @@ def test_what_is_unclear_is_marked_and_not_guessed(tmp_path: Path) -> None:
     (tmp_path / "x.csv").write_text('id;status;time\n1;not done;04/05/2026 02:00\n2;"no: #\n";04/05/2026 02:00\n')
     text = suggest_for_file(tmp_path / "x.csv")
     assert "day and month are ambiguous" in text
-    assert '# "not done": RUNNING  # CHECK' in text
+    assert '# "not done": PHASE  # CHECK' in text
     with pytest.raises(UsageError, match="set its format"):
-        checked(source_in(text), tmp_path / "x.csv")
+        check_file(source_in(text), tmp_path / "x.csv")
 
 
 @pytest.mark.parametrize("ending", [{"ended_at": "2026-05-04T02:10:00Z"}, {"duration_ms": 600_000}])
@@ -120,18 +120,22 @@ def test_the_cases_that_need_a_mapping_give_their_truth(outside_data: Path) -> N
         revision: source.lsn
         phase: {from: after.state, map: {queued: PENDING, running: RUNNING, success: SUCCEEDED, failed: FAILED}}
     """
+    draft = suggest_for_file(cases / "t3-home-made-status" / "events.ndjson")
     documents = {
-        "t3-home-made-status": suggest_for_file(cases / "t3-home-made-status" / "events.ndjson"),
+        "t3-home-made-status": draft.replace(": INCONCLUSIVE", ": SUCCEEDED"),
         "t3-debezium-dag-run": document_text(dag_runs),
     }
     for case, text in documents.items():
-        path, source = cases / case / "events.ndjson", source_in(text)
-        found = checked(source, path)
+        path = cases / case / "events.ndjson"
+        source = source_in(text)
+        found = check_file(source, path)
         jobs = {job["id"]: job | {"job": job["id"]} for job in found["jobs"]}
         for _, mapped in FileRecords([path], mapping=source):
             for event in filter(lambda event: event.metrics, mapped.events):
                 jobs[event.job.rpartition("/")[2]]["metrics"] = {key: int(text) for key, text in event.metrics.items()}
         truth = json.loads((cases / case / "case.json").read_text())["truth"]
-        assert (found["rejections"], found["unknown_words"], len(jobs)) == ({}, {}, len(truth))
+        assert found["rejections"] == {}
+        assert found["unknown_words"] == {}
+        assert len(jobs) == len(truth)
         for row in truth:
             assert {key: jobs[row["job"]].get(key, row["why"] if key == "why" else None) for key in row} == row

@@ -85,7 +85,8 @@ def test_a_run_in_several_rows_has_its_whole_run_time(tmp_path, unfinished):
     ]
     jobs = jobs_of(source_in(suggest_source(records)), records, tmp_path)
     assert [job["phase"] for job in jobs.values()] == ["SUCCEEDED", "FAILED", "RUNNING"]
-    assert (seconds_of(jobs["a"]), jobs["a"]["series"]) == (3 * 3600, "7")
+    assert seconds_of(jobs["a"]) == 3 * 3600
+    assert jobs["a"]["series"] == "7"
 
 
 def test_a_row_after_a_failed_one_is_a_new_attempt():

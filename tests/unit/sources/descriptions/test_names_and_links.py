@@ -54,7 +54,9 @@ temporal|000000000005|Import|Import|no answer|
 temporal|00000000000b|Import|Import|wrong input|
 google-borg|job/5421027443|lScUyMx9b1FUcLC8pSWhKOJt2AXcOHPShgIn7YVWY0g=|WFC8AafL3KvZYjP2k2M/tuZP4hCh2j/AYpeQ+vIcO0I=||
 """
-DUE, BEFORE, AFTER = "2026-05-04T05:00:00Z", "2026-05-03T05:00:00Z", "2026-05-05T05:00:00Z"
+DUE = "2026-05-04T05:00:00Z"
+BEFORE = "2026-05-03T05:00:00Z"
+AFTER = "2026-05-05T05:00:00Z"
 PAGE = "https://example.com/a/b/runs/1"
 
 
@@ -136,7 +138,8 @@ def cdevent():
     return {"context": context, "subject": {"id": "1", "content": content}}
 
 
-ARGO, TEKTON = "argoproj.io/v1alpha1", "tekton.dev/v1"
+ARGO = "argoproj.io/v1alpha1"
+TEKTON = "tekton.dev/v1"
 CRON = {"workflows.argoproj.io/cron-workflow": "etl"}
 TASK = {"tekton.dev/pipeline": "ci", "tekton.dev/pipelineTask": "lint"}
 OWNER = [{"kind": "Job", "name": "backup-29631180"}]

@@ -10,15 +10,19 @@ from typing import Any
 import pytest
 
 from finality.core.event import Event
+from finality.index.packed_entries import zstd
 from finality.sources.base import Reading, SourceSettings
 from finality.sources.kubernetes.source import Kubernetes
 from support.records.mapped_files import DATA
-from support.records.sourced import Given, give
+from support.records.sourced import MappingResult, map_record
 
 SOURCE = Kubernetes(SourceSettings())
 OBJECTS = DATA / "kubernetes" / "objects.ndjson"
 LINES = {json.loads(one.value).get("metadata", {}).get("uid", ""): one for one in SOURCE.read(OBJECTS)}
-FAIL_FAST, DAG_RETRIES, DAG_FAIL, FAILED_RETRIES = "w-failfast", "w-retries", "w-running", "w-bare"
+FAIL_FAST = "w-failfast"
+DAG_RETRIES = "w-retries"
+DAG_FAIL = "w-running"
+FAILED_RETRIES = "w-bare"
 
 
 def workflow(line: str) -> dict[str, Any]:
@@ -26,24 +30,25 @@ def workflow(line: str) -> dict[str, Any]:
     return box
 
 
-def mapped(box: dict[str, Any]) -> Given:
-    return give(SOURCE, Reading(json.dumps(box).encode()))
+def mapped(box: dict[str, Any]) -> MappingResult:
+    return map_record(SOURCE, Reading(json.dumps(box).encode()))
 
 
-def nodes(given: Given) -> dict[str, Event]:
+def nodes(given: MappingResult) -> dict[str, Event]:
     """Events of nodes by their display name."""
     return {event.name: event for event in given.events if "/workflow-node" in event.job}
 
 
 def of_line(line: str) -> dict[str, Event]:
-    return nodes(give(SOURCE, LINES[line]))
+    return nodes(map_record(SOURCE, LINES[line]))
 
 
 def test_dag_disable_fail_fast_failed_though_d_and_e_succeeded() -> None:
     found = of_line(FAIL_FAST)
-    assert give(SOURCE, LINES[FAIL_FAST]).events[0].phase == "FAILED"
+    assert map_record(SOURCE, LINES[FAIL_FAST]).events[0].phase == "FAILED"
     assert {name: found[name].phase for name in "ABCDE"} == dict.fromkeys("ABDE", "SUCCEEDED") | {"C": "FAILED"}
-    assert (found["C"].attempt, found["B"].attempt) == (2, 1)
+    assert found["C"].attempt == 2
+    assert found["B"].attempt == 1
     assert [found[f"C({n})"].phase for n in (0, 1)] == ["FAILED", "FAILED"]
 
 
@@ -51,13 +56,15 @@ def test_dag_with_retries_is_active_though_its_label_says_failed() -> None:
     box = workflow(DAG_RETRIES)
     assert box["metadata"]["labels"]["workflows.argoproj.io/phase"] == "Failed"
     assert "phase" not in box["status"]
-    event = give(SOURCE, LINES[DAG_RETRIES]).events[0]
-    assert (event.phase, event.word) == ("RUNNING", "")
+    event = map_record(SOURCE, LINES[DAG_RETRIES]).events[0]
+    assert event.phase == "RUNNING"
+    assert event.word == ""
 
 
 def test_a_retry_node_that_succeeded_at_its_third_attempt() -> None:
     step = of_line(DAG_RETRIES)["step1"]
-    assert (step.phase, step.attempt) == ("SUCCEEDED", 3)
+    assert step.phase == "SUCCEEDED"
+    assert step.attempt == 3
 
 
 def test_attempts_are_jobs_of_another_kind_and_children_of_their_node() -> None:
@@ -70,7 +77,7 @@ def test_attempts_are_jobs_of_another_kind_and_children_of_their_node() -> None:
 
 
 def test_failed_retries_started_years_after_they_finished_and_no_duration_is_negative() -> None:
-    given = give(SOURCE, LINES[FAILED_RETRIES])
+    given = map_record(SOURCE, LINES[FAILED_RETRIES])
     found = nodes(given)
     pods = [found[name] for name in ("fail(0)", "fail(1)", "delayed-fail(0)", "delayed-fail(1)")]
     assert {(event.phase, event.start) for event in pods} == {("FAILED", "")}
@@ -80,14 +87,17 @@ def test_failed_retries_started_years_after_they_finished_and_no_duration_is_neg
 
 def test_a_running_retry_node_whose_last_attempt_failed_is_retrying() -> None:
     found = of_line(FAILED_RETRIES)
-    assert (found["delayed-fail"].phase, found["delayed-fail"].attempt) == ("RETRYING", 2)
-    assert (found["fail"].phase, found["fail"].attempt) == ("FAILED", 2)
+    assert found["delayed-fail"].phase == "RETRYING"
+    assert found["delayed-fail"].attempt == 2
+    assert found["fail"].phase == "FAILED"
+    assert found["fail"].attempt == 2
 
 
 def test_a_node_fails_while_its_workflow_runs_on() -> None:
     found = of_line(DAG_FAIL)
-    assert (found["C"].phase, found["B"].phase) == ("FAILED", "SUCCEEDED")
-    assert give(SOURCE, LINES[DAG_FAIL]).events[0].phase == "RUNNING"
+    assert found["C"].phase == "FAILED"
+    assert found["B"].phase == "SUCCEEDED"
+    assert map_record(SOURCE, LINES[DAG_FAIL]).events[0].phase == "RUNNING"
 
 
 def test_nodes_take_the_version_of_their_workflow() -> None:
@@ -99,7 +109,9 @@ def test_a_workflow_that_was_stopped_is_cancelled(stop: str) -> None:
     box = workflow(FAIL_FAST)
     box["spec"]["shutdown"] = stop
     event = mapped(box).events[0]
-    assert (event.phase, event.reason, event.word) == ("CANCELLED", "USER", "Failed")
+    assert event.phase == "CANCELLED"
+    assert event.reason == "USER"
+    assert event.word == "Failed"
     box["status"] |= {"phase": "Running", "finishedAt": None}
     assert mapped(box).events[0].phase == "CANCELLING"
 
@@ -119,7 +131,9 @@ def test_phases_of_nodes(phase: str, kind: str, expected: str, reason: str) -> N
     box = workflow(FAIL_FAST)
     box["status"]["nodes"] = {"n-1": {"type": kind, "phase": phase, "displayName": "n"}}
     event = nodes(mapped(box))["n"]
-    assert (event.phase, event.reason, event.word) == (expected, reason, phase)
+    assert event.phase == expected
+    assert event.reason == reason
+    assert event.word == phase
 
 
 def test_a_hook_is_not_an_attempt_of_a_retry_node() -> None:
@@ -128,21 +142,29 @@ def test_a_hook_is_not_an_attempt_of_a_retry_node() -> None:
     assert nodes(mapped(box))["step1"].attempt == 2
 
 
-def test_packed_nodes_say_the_same_as_plain_ones() -> None:
+@pytest.mark.parametrize("compress", [gzip.compress, zstd.compress], ids=["gzip", "zstd"])
+def test_packed_nodes_say_the_same_as_plain_ones(compress) -> None:
     box = workflow(FAIL_FAST)
     plain = mapped(box)
-    packed = base64.b64encode(gzip.compress(json.dumps(box["status"].pop("nodes")).encode())).decode()
+    packed = base64.b64encode(compress(json.dumps(box["status"].pop("nodes")).encode())).decode()
     box["status"]["compressedNodes"] = packed
     assert mapped(box) == plain
 
 
-def test_packed_nodes_that_do_not_unpack_or_unpack_too_far_are_rejected() -> None:
+def test_a_workflow_keeps_its_own_state_if_its_nodes_do_not_unpack_or_unpack_too_far() -> None:
     box = workflow(FAIL_FAST)
     del box["status"]["nodes"]
-    bomb = base64.b64encode(gzip.compress(b'{"a":"' + b"a" * (64 << 20) + b'"}')).decode()
-    for packed, code in (("no base64!", "BAD_NODES"), ("AAAA", "BAD_NODES"), (bomb, "TOO_LARGE")):
+    (alone,) = mapped(box).events
+    assert alone.phase == "FAILED"
+    large = b'{"a":"' + b"a" * (64 << 20) + b'"}'
+    brotli = b"\x8b\x00\x80{}\x03"
+    damaged = (brotli, zstd.compress(b"{}")[:-3], zstd.compress(b"{}")[:4] + b"\xff" * 9, gzip.compress(b"[]"))
+    contents = (*damaged, gzip.compress(large, 1), zstd.compress(large))
+    for packed in ("no base64!", "ü", *(base64.b64encode(content).decode() for content in contents)):
         box["status"]["compressedNodes"] = packed
-        assert mapped(box).code == code
+        found = mapped(box)
+        assert list(found.events) == [alone]
+        assert found.unknown == ("nodes:unreadable",)
 
 
 def test_nodes_kept_in_a_database_are_reported() -> None:
@@ -173,7 +195,8 @@ def test_more_nodes_than_any_workflow_has_are_reported_and_do_not_cost_its_endin
     box = workflow(FAIL_FAST)
     box["status"]["nodes"] = {str(number): {} for number in range(20_000)}
     given = mapped(box)
-    assert ([event.phase for event in given.events], given.unknown) == (["FAILED"], ("nodes:too many",))
+    assert [event.phase for event in given.events] == ["FAILED"]
+    assert given.unknown == ("nodes:too many",)
 
 
 def test_the_list_of_argo_s_own_server_names_no_kind() -> None:

@@ -43,7 +43,8 @@ def test_only_a_replaced_pod_is_a_retry(
     spec: dict[str, Any], status: dict[str, Any], attempt: int, before: int
 ) -> None:
     new, old = both({"apiVersion": "batch/v1", "kind": "Job", "metadata": {"uid": "a"}, "spec": spec, "status": status})
-    assert (new.attempt, old.attempt) == (attempt, before)
+    assert new.attempt == attempt
+    assert old.attempt == before
 
 
 @pytest.mark.parametrize(
@@ -69,5 +70,6 @@ def test_a_pod_is_cancelled_only_if_its_deletion_ended_it(
     state = {"terminated": {"finishedAt": f"2026-01-05T03:00:{second:02}Z", **ending}}
     status = {"phase": "Failed", "containerStatuses": [{"state": state}], **status}
     new, old = both({"apiVersion": "v1", "kind": "Pod", "metadata": {"uid": "a", **deletion}, "status": status})
-    assert (new.phase, old.phase) == (phase, "FAILED")
+    assert new.phase == phase
+    assert old.phase == "FAILED"
     assert (new.reason == "DELETED") == (phase == "CANCELLED")

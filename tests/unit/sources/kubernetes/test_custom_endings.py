@@ -19,7 +19,8 @@ def test_a_volcano_job_has_the_times_of_its_transitions():
     history = [{"status": "Running", "lastTransitionTime": START}, {"status": "Completed", "lastTransitionTime": END}]
     status = {"state": {"phase": "Completed", "lastTransitionTime": END}, "conditions": history}
     event = event_of("batch.volcano.sh/v1alpha1", "Job", status)
-    assert (event.phase, int(event.end) - int(event.start)) == ("SUCCEEDED", 480 * 10**9)
+    assert event.phase == "SUCCEEDED"
+    assert int(event.end) - int(event.start) == 480 * 10**9
 
 
 @pytest.mark.parametrize(("times", "phase"), [({"completionTime": END}, "FAILED"), ({}, "RUNNING")])

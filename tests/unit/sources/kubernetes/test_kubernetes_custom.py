@@ -10,15 +10,15 @@ import pytest
 from finality.sources.base import Reading, SourceSettings
 from finality.sources.kubernetes.source import Kubernetes
 from finality.sources.reading.times import iso
-from support.records.sourced import Given, give
+from support.records.sourced import MappingResult, map_record
 
 SOURCE = Kubernetes(SourceSettings())
 AT = "2026-03-01T10:00:00Z"
 
 
-def mapped(kind: str, version: str, status: dict[str, Any], spec: dict[str, Any] | None = None) -> Given:
+def mapped(kind: str, version: str, status: dict[str, Any], spec: dict[str, Any] | None = None) -> MappingResult:
     box = {"kind": kind, "apiVersion": version, "metadata": {"uid": "u", "resourceVersion": "5"}}
-    return give(SOURCE, Reading(json.dumps(box | {"spec": spec or {}, "status": status}).encode()))
+    return map_record(SOURCE, Reading(json.dumps(box | {"spec": spec or {}, "status": status}).encode()))
 
 
 def true(*types: str, reason: str = "", message: str = "") -> dict[str, Any]:
@@ -28,14 +28,16 @@ def true(*types: str, reason: str = "", message: str = "") -> dict[str, Any]:
     return {"conditions": rows}
 
 
-RAY, KUBEFLOW, VELERO, K8UP = "ray.io/v1", "kubeflow.org/v1", "velero.io/v1", "k8up.io/v1"
-VOLCANO, KUEUE, CDI, SPARK = (
-    "batch.volcano.sh/v1alpha1",
-    "kueue.x-k8s.io/v1beta1",
-    "cdi.kubevirt.io/v1beta1",
-    "spark.apache.org/v1",
-)
-KATIB, JOBSET = "kubeflow.org/v1beta1", "jobset.x-k8s.io/v1alpha2"
+RAY = "ray.io/v1"
+KUBEFLOW = "kubeflow.org/v1"
+VELERO = "velero.io/v1"
+K8UP = "k8up.io/v1"
+VOLCANO = "batch.volcano.sh/v1alpha1"
+KUEUE = "kueue.x-k8s.io/v1beta1"
+CDI = "cdi.kubevirt.io/v1beta1"
+SPARK = "spark.apache.org/v1"
+KATIB = "kubeflow.org/v1beta1"
+JOBSET = "jobset.x-k8s.io/v1alpha2"
 
 
 def released(*history: str) -> dict[str, Any]:
@@ -119,7 +121,8 @@ ENDINGS: list[tuple[str, str, dict[str, Any], str, str]] = [
 @pytest.mark.parametrize(("kind", "version", "status", "phase", "reason"), ENDINGS)
 def test_each_state_of_a_custom_job(kind: str, version: str, status: dict[str, Any], phase: str, reason: str) -> None:
     (event,) = mapped(kind, version, status).events
-    assert (event.phase, event.reason) == (phase, reason)
+    assert event.phase == phase
+    assert event.reason == reason
 
 
 @pytest.mark.parametrize("word", ["Completed", "Complete", "Finished", "Done"])
@@ -146,12 +149,15 @@ def test_an_ended_condition_outranks_an_open_word() -> None:
     (event,) = mapped(
         "Import", "example.org/v1", {"phase": "Running"} | true("Failed", reason="DeadlineExceeded")
     ).events
-    assert (event.phase, event.reason, event.end) == ("FAILED", "DEADLINE", iso(AT)[0])
+    assert event.phase == "FAILED"
+    assert event.reason == "DEADLINE"
+    assert event.end == iso(AT)[0]
 
 
 def test_an_object_that_ended_with_a_word_nobody_knows_is_inconclusive_and_reported() -> None:
     given = mapped("Import", "example.org/v1", {"phase": "Levitated", "completionTime": AT})
-    assert (given.events[0].phase, given.events[0].end) == ("INCONCLUSIVE", iso(AT)[0])
+    assert given.events[0].phase == "INCONCLUSIVE"
+    assert given.events[0].end == iso(AT)[0]
     assert given.unknown == ("word:Levitated",)
 
 
@@ -174,5 +180,6 @@ def test_a_flink_job_that_was_stopped_to_go_on_later_has_not_finished(
     times = {"startTime": "1797732000000", "updateTime": "1797733200000"}
     status = {"lifecycleState": life, "jobStatus": {"state": state} | times}
     (event,) = mapped("FlinkDeployment", "flink.apache.org/v1beta1", status, {"job": {"state": wanted}}).events
-    assert (event.phase, event.start) == (phase, "1797732000000000000")
+    assert event.phase == phase
+    assert event.start == "1797732000000000000"
     assert event.end == ("1797733200000000000" if phase in ("SUCCEEDED", "FAILED") else "")

@@ -12,26 +12,26 @@ from finality.core.event import Event
 from finality.sources.base import Reading, SourceSettings
 from finality.sources.kubernetes.source import Kubernetes
 from finality.sources.reading.times import iso
-from support.records.sourced import Given, events_of, give
+from support.records.sourced import MappingResult, events_of, map_record
 
 SOURCE = Kubernetes(SourceSettings())
 
 
-def mapped(box: dict[str, Any]) -> Given:
-    return give(SOURCE, Reading(json.dumps(box).encode()))
+def mapped(box: dict[str, Any]) -> MappingResult:
+    return map_record(SOURCE, Reading(json.dumps(box).encode()))
 
 
 def test_bookmarks_and_errors_of_a_watch_say_nothing_of_a_job() -> None:
     bookmark = {"type": "BOOKMARK", "object": {"kind": "Job", "apiVersion": "batch/v1", "metadata": {}}}
     error = {"type": "ERROR", "object": {"kind": "Status", "code": 410, "reason": "Expired"}}
-    assert mapped(bookmark) == mapped(error) == Given(())
+    assert mapped(bookmark) == mapped(error) == MappingResult(())
     assert mapped({"type": "SYNCED", "object": {}}).unknown == ("frame:SYNCED",)
 
 
 def test_things_that_do_not_end_give_no_job() -> None:
     base = {"metadata": {"name": "x", "uid": "u", "resourceVersion": "1"}, "status": {"phase": "Failed"}}
     for kind, version in (("PersistentVolume", "v1"), ("Deployment", "apps/v1"), ("Lease", "coordination.k8s.io/v1")):
-        assert mapped(base | {"kind": kind, "apiVersion": version}) == Given(())
+        assert mapped(base | {"kind": kind, "apiVersion": version}) == MappingResult(())
 
 
 def test_a_custom_resource_of_an_unknown_kind_is_read_by_shared_words_or_counted() -> None:
@@ -40,13 +40,15 @@ def test_a_custom_resource_of_an_unknown_kind_is_read_by_shared_words_or_counted
     (event,) = mapped(
         meta | {"kind": "PyTorchJob", "apiVersion": "kubeflow.org/v1", "status": {"conditions": [done]}}
     ).events
-    assert (event.job, event.phase) == ("default/kubernetes/default/pytorchjob/u", "SUCCEEDED")
+    assert event.job == "default/kubernetes/default/pytorchjob/u"
+    assert event.phase == "SUCCEEDED"
     for word, phase in (("Aborted", "CANCELLED"), ("Aborting", "CANCELLING"), ("Completing", "RUNNING")):
         volcano = {"kind": "Job", "apiVersion": "batch.volcano.sh/v1alpha1", "status": {"state": {"phase": word}}}
         (event,) = mapped(meta | volcano).events
-        assert (event.job, event.phase) == ("default/kubernetes/default/job.batch.volcano.sh/u", phase)
+        assert event.job == "default/kubernetes/default/job.batch.volcano.sh/u"
+        assert event.phase == phase
     given = mapped(meta | {"kind": "Rollout", "apiVersion": "argoproj.io/v1", "status": {"phase": "Healthy"}})
-    assert given == Given((), ("kind:Rollout",))
+    assert given == MappingResult((), ("kind:Rollout",))
 
 
 @pytest.mark.parametrize(
@@ -77,7 +79,8 @@ def test_a_custom_resource_of_an_unknown_kind_is_read_by_shared_words_or_counted
 )
 def test_a_failed_pod_says_why(status: dict[str, Any], reason: str) -> None:
     (event,) = mapped({"kind": "Pod", "apiVersion": "v1", "metadata": {"uid": "u"}, "status": status}).events
-    assert (event.phase, event.reason) == ("FAILED", reason)
+    assert event.phase == "FAILED"
+    assert event.reason == reason
 
 
 def test_a_pod_that_failed_in_an_init_container_ended_with_that() -> None:
@@ -89,7 +92,8 @@ def test_a_pod_that_failed_in_an_init_container_ended_with_that() -> None:
         "containerStatuses": [{"name": "run", "restartCount": 0, "state": {"waiting": {"reason": "PodInitializing"}}}],
     }
     (event,) = mapped({"kind": "Pod", "apiVersion": "v1", "metadata": {"uid": "u"}, "status": status}).events
-    assert (event.phase, event.end) == ("FAILED", iso("2026-11-30T20:00:05Z")[0])
+    assert event.phase == "FAILED"
+    assert event.end == iso("2026-11-30T20:00:05Z")[0]
     assert event.metrics == {"restarts": "0", "exit_code": "3"}
 
 
@@ -97,7 +101,8 @@ def test_a_pod_of_a_lost_node_is_unknown_and_has_not_ended() -> None:
     (event,) = mapped(
         {"kind": "Pod", "apiVersion": "v1", "metadata": {"uid": "u"}, "status": {"phase": "Unknown"}}
     ).events
-    assert (event.phase, event.word) == ("UNKNOWN", "Unknown")
+    assert event.phase == "UNKNOWN"
+    assert event.word == "Unknown"
 
 
 def test_failed_pods_of_a_job_are_its_attempts() -> None:
@@ -131,7 +136,9 @@ def test_reasons_of_tekton_runs(value: str, why: str, phase: str, reason: str) -
     row = {"type": "Succeeded", "status": value, "reason": why}
     box = {"kind": "TaskRun", "apiVersion": "tekton.dev/v1", "metadata": {"uid": "u"}, "status": {"conditions": [row]}}
     (event,) = mapped(box).events
-    assert (event.phase, event.reason, event.word) == (phase, reason, f"Succeeded={value}/{why}")
+    assert event.phase == phase
+    assert event.reason == reason
+    assert event.word == f"Succeeded={value}/{why}"
 
 
 def test_a_task_that_its_late_pipeline_cancelled_was_not_cancelled_by_a_user() -> None:
@@ -139,7 +146,8 @@ def test_a_task_that_its_late_pipeline_cancelled_was_not_cancelled_by_a_user() -
     why = "TaskRun cancelled as the PipelineRun it belongs to has timed out."
     box = {"kind": "TaskRun", "apiVersion": "tekton.dev/v1", "metadata": {"uid": "u"}, "status": {"conditions": [row]}}
     (event,) = mapped(box | {"spec": {"status": "TaskRunCancelled", "statusMessage": why}}).events
-    assert (event.phase, event.reason) == ("CANCELLED", "TIMEOUT")
+    assert event.phase == "CANCELLED"
+    assert event.reason == "TIMEOUT"
 
 
 def test_a_spark_application_ran_from_its_last_submission_to_its_termination() -> None:
@@ -162,7 +170,7 @@ def test_a_file_with_all_jobs_of_a_large_cluster_is_read_job_by_job(kind: str, t
     named = {} if kind == "JobList" else {"kind": "Job", "apiVersion": "batch/v1"}
     jobs = [named | {"metadata": wide | {"uid": f"u{number}"}, "status": {"active": 1}} for number in range(100)]
     (tmp_path / "jobs.json").write_text(json.dumps({"apiVersion": "batch/v1", "kind": kind, "items": jobs}, indent=4))
-    found = events_of(give(SOURCE, reading) for reading in SOURCE.read(tmp_path / "jobs.json"))
+    found = events_of(map_record(SOURCE, reading) for reading in SOURCE.read(tmp_path / "jobs.json"))
     assert [event.job for event in found] == [f"default/kubernetes/default/job/u{number}" for number in range(100)]
 
 

@@ -113,7 +113,8 @@ def test_what_serves_and_never_ends_is_counted_and_no_job():
 def test_the_reason_of_a_run_that_did_not_succeed(reason, phase, said):
     row = {"type": "Succeeded", "status": "False", "reason": reason, "lastTransitionTime": AT}
     (event,) = mapped("BuildRun", "shipwright.io", {"conditions": [row]}).events
-    assert (event.phase, event.reason) == (phase, said)
+    assert event.phase == phase
+    assert event.reason == said
 
 
 @pytest.mark.parametrize(

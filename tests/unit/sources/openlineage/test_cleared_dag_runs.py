@@ -38,20 +38,20 @@ def test_each_start_is_an_attempt_and_the_latest_counts(records: list[bytes], ph
     source = OpenLineage(SourceSettings())
     for order in permutations(records):
         (state,) = reduce_events([source.map(value, {}).events[0] for value in order]).values()
-        assert (state.phase, state.attempts) == (phase, attempts)
+        assert state.phase == phase
+        assert state.attempts == attempts
 
 
 def test_older_fold_versions_get_the_events_that_they_always_got() -> None:
     (event,) = OpenLineage(SourceSettings()).map_before_3(AGAIN, {}).events
-    assert (event.attempt, event.revision) == (1, "")
+    assert event.attempt == 1
+    assert event.revision == ""
 
 
 # The provider's IDs for the DAG `billing` in the namespace `airflow`, at first and after two clearings. The logical
 # dates are 2026-05-03T00:00:00Z and 2026-05-04T04:59:58.123456Z.
-SCHEDULED_IDS, MANUAL_IDS = (
-    ("019deb22-8000-7903-8641-4e6bbace9516", "019deb22-8000-7efb-9218-521502dc8c21"),
-    ("019df15b-7d2b-7600-817f-99262dc29a2e", "019df15b-7d2b-7286-88cc-7fe6f75c4eeb"),
-)
+SCHEDULED_IDS = ("019deb22-8000-7903-8641-4e6bbace9516", "019deb22-8000-7efb-9218-521502dc8c21")
+MANUAL_IDS = ("019df15b-7d2b-7600-817f-99262dc29a2e", "019df15b-7d2b-7286-88cc-7fe6f75c4eeb")
 
 
 @pytest.mark.parametrize(

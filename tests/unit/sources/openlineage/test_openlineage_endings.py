@@ -10,7 +10,7 @@ import pytest
 from finality.core.event import Event
 from finality.sources.base import SourceSettings
 from finality.sources.openlineage import OpenLineage
-from support.records.mapped_files import orders
+from support.records.mapped_files import event_orderings
 from support.records.reduce_events import State, reduce_events
 
 SOURCE = OpenLineage(SourceSettings())
@@ -27,7 +27,7 @@ def event(kind: str, time: str = "10:00:00Z", job_type: dict[str, str] | None = 
 def told(*records: bytes) -> State:
     """The state of the run, the same in any order."""
     events: list[Event] = [one for record in records for one in SOURCE.map(record, ()).events]
-    found = [reduce_events(mixed) for _, mixed in orders(events)]
+    found = [reduce_events(mixed) for _, mixed in event_orderings(events)]
     assert all(one == found[0] for one in found)
     (state,) = found[0].values()
     return state
@@ -76,7 +76,8 @@ def test_other_says_nothing_of_a_run_that_is_no_node_of_dbt() -> None:
 def test_the_parent_is_known_under_its_old_name_too(name: str) -> None:
     facet = {"run": {"runId": "p"}, "root": {"run": {"runId": "top"}}}
     (one,) = SOURCE.map(event("START", **{name: facet}), ()).events
-    assert (one.parent.rpartition("/")[2], one.root.rpartition("/")[2]) == ("p", "top")
+    assert one.parent.rpartition("/")[2] == "p"
+    assert one.root.rpartition("/")[2] == "top"
 
 
 def test_a_dag_run_of_airflow_that_was_cleared_runs_again_under_its_id() -> None:

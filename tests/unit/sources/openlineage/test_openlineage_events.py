@@ -10,9 +10,9 @@ import pytest
 from finality.core.errors import Rejected
 from finality.sources.base import SourceSettings
 from finality.sources.openlineage import OpenLineage
-from support.records.mapped_files import DATA, map_file, orders
+from support.records.mapped_files import DATA, event_orderings, map_file
 from support.records.reduce_events import reduce_events
-from support.records.sourced import table
+from support.records.sourced import read_table
 from support.records.truth_tables import openlineage_job
 
 FOLDER = DATA / "openlineage"
@@ -26,12 +26,12 @@ def source() -> OpenLineage:
 
 
 def test_every_made_run_ends_as_its_table_says_in_any_order(source: OpenLineage) -> None:
-    rows = {openlineage_job(row): row for row in table(FOLDER / "runs.expected.tsv")}
+    rows = {openlineage_job(row): row for row in read_table(FOLDER / "runs.expected.tsv")}
     mapped = map_file(source, FOLDER / "events.ndjson.gz")
     assert mapped.rejected == {"NO_RUN": 2}
-    for order, events in orders(mapped.events):
+    for order, events in event_orderings(mapped.events):
         states = reduce_events(events)
-        assert {job: state.wording for job, state in states.items()} == {
+        assert {job: state.table_phase for job, state in states.items()} == {
             job: row["expected"] for job, row in rows.items()
         }, order
         assert not any(state.phase == "CONFLICT" for state in states.values()), order
@@ -85,7 +85,7 @@ def ends(source: OpenLineage, *records: bytes) -> dict[str, tuple[str, str, int]
     events = [event for record in records for event in source.map(record, ()).events]
     told = [
         {job: (state.phase, state.reason, state.attempts) for job, state in reduce_events(mixed).items()}
-        for _, mixed in orders(events)
+        for _, mixed in event_orderings(events)
     ]
     assert all(answer == told[0] for answer in told)
     return told[0]
@@ -93,8 +93,12 @@ def ends(source: OpenLineage, *records: bytes) -> dict[str, tuple[str, str, int]
 
 def test_a_first_failure_with_a_retry_left_is_retrying_and_not_failed(source: OpenLineage) -> None:
     (event,) = source.map(airflow("FAIL", 1, 5, "run-1"), ()).events
-    assert (event.job, event.phase, event.reason) == (TASK + "dag-run%2Fload", "RETRYING", "ERROR")
-    assert (event.attempt, event.max_attempts, event.parent) == (1, 2, RUN + "dag-run")
+    assert event.job == TASK + "dag-run%2Fload"
+    assert event.phase == "RETRYING"
+    assert event.reason == "ERROR"
+    assert event.attempt == 1
+    assert event.max_attempts == 2
+    assert event.parent == RUN + "dag-run"
     assert event.created == "1796072340000000000"
 
 

@@ -14,7 +14,7 @@ from finality.core.event import Event
 from finality.sources.base import SourceSettings
 from finality.sources.dbt.log_lines import Dbt
 from finality.sources.openlineage import OpenLineage
-from support.records.mapped_files import DATA, map_file, orders
+from support.records.mapped_files import DATA, event_orderings, map_file
 from support.records.reduce_events import State, reduce_events
 
 SOURCE = OpenLineage(SourceSettings())
@@ -32,7 +32,7 @@ def told(events: list[Event]) -> dict[str, State]:
 
 
 def test_each_task_of_the_airflow_night_is_one_job_with_its_tries() -> None:
-    for order, events in orders(map_file(SOURCE, AIRFLOW).events):
+    for order, events in event_orderings(map_file(SOURCE, AIRFLOW).events):
         found = {name: (state.phase, state.reason, state.attempts) for name, state in told(events).items()}
         assert found == {
             "night": ("FAILED", "ERROR", 1),
@@ -47,7 +47,7 @@ def test_each_task_of_the_airflow_night_is_one_job_with_its_tries() -> None:
 
 
 def test_nodes_of_the_dbt_build_that_failed_and_that_were_skipped_are_told_apart() -> None:
-    for order, events in orders(map_file(SOURCE, DBT).events):
+    for order, events in event_orderings(map_file(SOURCE, DBT).events):
         nodes = {name: state.phase for name, state in told(events).items() if ".sql." not in name}
         assert nodes == {
             "dbt-run-shop": "FAILED",
@@ -62,7 +62,8 @@ def test_nodes_of_the_dbt_build_that_failed_and_that_were_skipped_are_told_apart
 @pytest.mark.parametrize("path", [AIRFLOW, DBT], ids=["airflow", "dbt"])
 def test_every_recorded_event_is_taken_without_an_unknown_word(path: Path) -> None:
     mapped = map_file(SOURCE, path)
-    assert (mapped.rejected, mapped.unknown) == ({}, {})
+    assert mapped.rejected == {}
+    assert mapped.unknown == {}
     assert all(event.at and event.precision == "us" for event in mapped.events)
 
 
@@ -76,8 +77,10 @@ def test_statements_of_a_dbt_node_are_runs_of_their_own_and_name_it_as_parent() 
 
 def test_the_log_of_the_same_dbt_build_says_the_same_of_each_node() -> None:
     mapped = map_file(Dbt(SourceSettings()), DATA / "producers" / "dbt-log.jsonl.gz")
-    assert (len(mapped.lines), mapped.rejected, mapped.unknown) == (191, {}, {})
-    for order, events in orders(mapped.events):
+    assert len(mapped.lines) == 191
+    assert mapped.rejected == {}
+    assert mapped.unknown == {}
+    for order, events in event_orderings(mapped.events):
         found = {job.partition("%2F")[2]: (s.phase, s.word) for job, s in reduce_events(events).items()}
         assert found == {
             "": ("FAILED", "success false"),
@@ -101,7 +104,7 @@ def by_hand(line: int, kind: str) -> Event:
 
 def test_a_task_that_a_person_marked_successful_is_the_one_that_was_running() -> None:
     started = map_file(SOURCE, AIRFLOW).of_line(3)
-    for _, events in orders([*started, by_hand(4, "COMPLETE")]):
+    for _, events in event_orderings([*started, by_hand(4, "COMPLETE")]):
         found = reduce_events(events)
         assert {(job.rpartition("%2F")[2], state.phase, state.attempts) for job, state in found.items()} == {
             ("load", "SUCCEEDED", 1)

@@ -6,7 +6,7 @@ import pytest
 
 from finality.sources.base import SourceSettings
 from finality.sources.openlineage import OpenLineage
-from support.records.mapped_files import orders
+from support.records.mapped_files import event_orderings
 from support.records.reduce_events import reduce_events
 from support.records.spark_recordings import recording
 
@@ -20,7 +20,7 @@ def mapped(records, map_record=SOURCE.map):
 @pytest.mark.parametrize("name", ["plain-error", "plain-four-writes"])
 def test_a_failed_query_outranks_its_applications_complete_in_any_order(name):
     events = mapped(recording(name).events)
-    for order, mixed in orders(events):
+    for order, mixed in event_orderings(events):
         application = reduce_events(mixed)[events[0].job]
         assert (application.phase, application.conflict) == ("INCONCLUSIVE", False), order
     (failure,) = [event for event in events if event.phase == "FAILED"]

@@ -38,7 +38,8 @@ def pipe(tmp_path):
     writers = []
 
     def fill(content):
-        path, told = tmp_path / "pipe", tmp_path / "content"
+        path = tmp_path / "pipe"
+        told = tmp_path / "content"
         told.write_bytes(content)
         os.mkfifo(path)
         writers.append(subprocess.Popen(["sh", "-c", 'exec cat "$0" > "$1"', told, path]))
@@ -117,7 +118,8 @@ def test_a_text_that_no_source_knows_is_told_with_what_to_do(tmp_path, content, 
 
 
 def test_a_file_of_which_nothing_could_be_read_is_an_error_and_one_bad_record_is_none(tmp_path):
-    bad, good = tmp_path / "bad", tmp_path / "good"
+    bad = tmp_path / "bad"
+    good = tmp_path / "good"
     bad.write_bytes(b'{"job":"a/b/c/d/1","phase":"SUCCESS"}\n' * 2)
     good.write_bytes(b'{"job":"a/b/c/d/1","phase":"SUCCESS"}\n{"job":"a/b/c/d/1","phase":"SUCCEEDED"}')
     assert jobs_of(good) == ["a/b/c/d/1"]
@@ -161,7 +163,9 @@ def test_what_stands_around_a_list_is_repeated_while_that_costs_little(tmp_path)
     path = tmp_path / "page.json"
     for entries, is_kept in ((100, True), (10_000, False)):
         path.write_text(json.dumps({"repository": {"id": 7, "about": "x" * 5_000}, "runs": [1] * entries}))
-        assert ("repository" in json.loads(next(read_json(path, (), ("runs",))).value)) == is_kept
+        repository = json.loads(next(read_json(path, (), ("runs",))).value)["repository"]
+        assert repository["id"] == 7
+        assert ("about" in repository) == is_kept
 
 
 @pytest.mark.parametrize("text", ['{"total":0,"runs":[]}', '{"runs":{}}', '{"a":{"runs":[1,2]}}'])
@@ -175,7 +179,8 @@ def test_a_document_without_entries_is_a_record_itself(tmp_path, text):
 def test_all_who_look_for_the_source_share_one_reading_of_a_file(tmp_path):
     path = tmp_path / "jobs.json"
     path.write_text("\n".join(map(json.dumps, OWN)))
-    file, opened = InputFile(path), []
+    file = InputFile(path)
+    opened = []
 
     def read(_file):
         opened.append(1)
@@ -184,4 +189,5 @@ def test_all_who_look_for_the_source_share_one_reading_of_a_file(tmp_path):
     assert [next(file.shared(read)), list(file.shared(read)), list(file.shared(read))] == ["a", [*"abc"], [*"abc"]]
     assert len(opened) == 1
     file.settle()
-    assert (list(file.shared(read)), len(opened)) == ([*"abc"], 2)
+    assert list(file.shared(read)) == [*"abc"]
+    assert len(opened) == 2

@@ -149,7 +149,9 @@ def test_the_largest_hostile_documents_take_bounded_time(value: bytes) -> None:
 
 def test_the_lines_of_a_file_are_read_plain_or_packed(tmp_path: Path) -> None:
     content = b"one\r\n\ntwo\nthree"
-    plain, packed, dense = tmp_path / "lines.txt", tmp_path / "lines.gz", tmp_path / "lines.zst"
+    plain = tmp_path / "lines.txt"
+    packed = tmp_path / "lines.gz"
+    dense = tmp_path / "lines.zst"
     plain.write_bytes(content)
     packed.write_bytes(gzip.compress(content))
     dense.write_bytes(zstd.compress(content))
@@ -162,7 +164,9 @@ def test_a_line_over_the_limit_is_yielded_cut_and_its_neighbours_stay(tmp_path: 
     path = tmp_path / "huge"
     path.write_bytes(b"a\n" + b"x" * (MAX_BYTES * 2) + b"\nb\n")
     first, huge, last = read_lines(path)
-    assert (first.value, last.value, last.where) == (b"a", b"b", "huge:3")
+    assert first.value == b"a"
+    assert last.value == b"b"
+    assert last.where == "huge:3"
     assert len(huge.value) == MAX_BYTES + 2
     assert code_of(huge.value) == "TOO_LARGE"
 

@@ -15,7 +15,7 @@ import pytest
 from finality.sources.base import NOTHING, Mapped, SourceSettings
 from finality.sources.dbt.log_lines import Dbt
 from finality.sources.reading.times import iso
-from support.records.mapped_files import MappedFile, map_file, orders
+from support.records.mapped_files import MappedFile, event_orderings, map_file
 from support.records.reduce_events import State, reduce_events
 
 pytestmark = pytest.mark.outside_data
@@ -54,9 +54,12 @@ def test_all_39_node_executions_and_12_invocations_end_as_the_tables_say_in_any_
     expected = {node_key(row): row["expected"] for row in table("nodes.expected.tsv")}
     assert Counter(expected.values()) == {"SUCCEEDED": 36, "FAILED": 3}
     expected |= {INVOCATION + row["invocation_id"]: row["command_expected"] for row in table("streams.expected.tsv")}
-    assert (len(expected), len(mapped.lines), mapped.rejected, mapped.unknown) == (39 + 12, 1_569, {}, {})
-    for order, events in orders(mapped.events):
-        assert {job: state.wording for job, state in reduce_events(events).items()} == expected, order
+    assert len(expected) == 39 + 12
+    assert len(mapped.lines) == 1_569
+    assert mapped.rejected == {}
+    assert mapped.unknown == {}
+    for order, events in event_orderings(mapped.events):
+        assert {job: state.table_phase for job, state in reduce_events(events).items()} == expected, order
 
 
 def test_times_and_figures_of_each_node_are_those_of_the_table(states: dict[str, State]) -> None:
@@ -106,7 +109,8 @@ def test_the_orders_model_succeeds_in_two_invocations_and_errors_in_one(states: 
 
 def test_11_of_25_node_ids_occur_in_more_than_one_invocation(states: dict[str, State]) -> None:
     seen = Counter(job.rsplit("%2F", 1)[1] for job in states if job.startswith(NODE))
-    assert (len(seen), sum(times > 1 for times in seen.values())) == (25, 11)
+    assert len(seen) == 25
+    assert sum(times > 1 for times in seen.values()) == 11
 
 
 def test_invocation_bafba111_fails_with_19_of_its_20_nodes_fine(states: dict[str, State]) -> None:
@@ -132,10 +136,11 @@ def test_rows_affected_of_minus_one_is_unknown(mapped: MappedFile) -> None:
 
 def test_the_hand_made_first_stream_is_read_like_the_others(mapped: MappedFile) -> None:
     events = [event for number in range(1, 5) for event in mapped.of_line(number)]
-    assert [event.phase for event in events] == ["RUNNING", "RUNNING", "SUCCEEDED", "SUCCEEDED"]
+    assert [event.phase for event in events] == ["RUNNING", "SUCCEEDED", "SUCCEEDED"]  # NodeStart starts no run.
 
 
 def test_nodes_name_their_invocation_as_parent_and_their_type_as_label(mapped: MappedFile) -> None:
     (event,) = mapped.of_line(3)
     assert event.parent == event.root == INVOCATION + "11111111-1111-4111-8111-111111111111"
-    assert (event.name, event.labels) == ("model.jaffle_shop.stg_locations", {"resource": "model"})
+    assert event.name == "model.jaffle_shop.stg_locations"
+    assert event.labels == {"resource": "model"}

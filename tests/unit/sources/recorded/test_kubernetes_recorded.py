@@ -14,7 +14,7 @@ from finality.sources.base import Reading, SourceSettings
 from finality.sources.kubernetes.source import Kubernetes
 from finality.sources.reading.times import iso
 from support.records.reduce_events import State, reduce_events
-from support.records.sourced import Given, deliveries, events_of, give, table
+from support.records.sourced import MappingResult, delivery_orders, events_of, map_record, read_table
 
 pytestmark = pytest.mark.outside_data
 FOLDER = Path(os.environ.get("FINALITY_DATA", "")) / "kubernetes"
@@ -22,7 +22,7 @@ IS_HERE = "FINALITY_DATA" in os.environ
 SOURCE = Kubernetes(SourceSettings())
 LINES = list(SOURCE.read(FOLDER / "objects.ndjson")) if IS_HERE else []
 OBJECTS: list[dict[str, Any]] = [json.loads(reading.value)["object"] for reading in LINES]
-TRUTH = table(FOLDER / "objects.expected.tsv") if IS_HERE else []
+TRUTH = read_table(FOLDER / "objects.expected.tsv") if IS_HERE else []
 NAMELESS = {53, 54, 55, 56, 57, 58, 59, 111}
 
 # What the data's description says of the uids that are on more than one line: state, and whether it is contradicted.
@@ -48,25 +48,25 @@ def wording(phase: str) -> str:
 
 def states(readings: list[Reading]) -> dict[str, State]:
     """States by kind and id."""
-    found = reduce_events(events_of(give(SOURCE, reading) for reading in readings))
+    found = reduce_events(events_of(map_record(SOURCE, reading) for reading in readings))
     return {key.removeprefix("default/kubernetes/default/"): state for key, state in found.items()}
 
 
-def mapped(box: dict[str, Any]) -> Given:
-    return give(SOURCE, Reading(json.dumps(box).encode()))
+def mapped(box: dict[str, Any]) -> MappingResult:
+    return map_record(SOURCE, Reading(json.dumps(box).encode()))
 
 
 def first(line: int) -> Event:
     """The event of the object itself (workflow nodes come after it)."""
-    return give(SOURCE, LINES[line - 1]).events[0]
+    return map_record(SOURCE, LINES[line - 1]).events[0]
 
 
 @pytest.mark.parametrize("row", TRUTH, ids=lambda row: f"{row['line']}-{row['kind']}")
 def test_every_object_has_its_truth(row: dict[str, str]) -> None:
     line = int(row["line"])
-    given = give(SOURCE, LINES[line - 1])
+    given = map_record(SOURCE, LINES[line - 1])
     if line in NAMELESS:
-        assert given == Given((), (), "NO_ID")
+        assert given == MappingResult((), (), "NO_ID")
         given = mapped(OBJECTS[line - 1] | {"metadata": {"name": "named-for-this-test"}})
     event = given.events[0]
     assert wording(event.phase) == row["expected"]
@@ -89,21 +89,23 @@ def test_every_uid_reaches_its_truth_in_any_order() -> None:
     }
     truth = single | BY_UID
     assert len({key.split("/")[1] for key in truth}) == 34
-    for how, readings in deliveries(LINES):
+    for how, readings in delivery_orders(LINES):
         found = states(readings)
-        assert {key: (found[key].wording, found[key].conflict) for key in truth} == truth, how
+        assert {key: (found[key].table_phase, found[key].conflict) for key in truth} == truth, how
 
 
 def test_no_other_object_is_reported_as_contradicted() -> None:
-    for how, readings in deliveries(LINES):
+    for how, readings in delivery_orders(LINES):
         reported = {key for key, state in states(readings).items() if state.conflict}
         assert reported == {key for key, (_, conflict) in BY_UID.items() if conflict}, how
 
 
 def test_uid_63674389_has_3_restarts_though_the_later_version_comes_first() -> None:
-    for how, readings in deliveries([LINES[4], LINES[6]]):
+    for how, readings in delivery_orders([LINES[4], LINES[6]]):
         (state,) = states(readings).values()
-        assert (state.wording, state.metrics["restarts"], state.attempts) == ("ACTIVE", "3", 4), how
+        assert state.table_phase == "ACTIVE", how
+        assert state.metrics["restarts"] == "3", how
+        assert state.attempts == 4, how
 
 
 def test_the_most_restarts_are_4_and_the_most_attempts_13() -> None:
@@ -119,7 +121,9 @@ def test_15_objects_without_kind_are_told_by_their_shape() -> None:
 
 def test_failure_target_without_failed_is_not_an_end() -> None:
     for line in (22, 25):
-        assert (first(line).phase, first(line).word, first(line).end) == ("RUNNING", "FailureTarget", "")
+        assert first(line).phase == "RUNNING"
+        assert first(line).word == "FailureTarget"
+        assert first(line).end == ""
 
 
 def test_success_criteria_met_alone_is_not_an_end() -> None:
@@ -127,12 +131,15 @@ def test_success_criteria_met_alone_is_not_an_end() -> None:
     box["status"]["conditions"] = [row for row in box["status"]["conditions"] if row["type"] == "SuccessCriteriaMet"]
     assert len(box["status"]["conditions"]) == 1
     (event,) = mapped(box).events
-    assert (event.phase, event.word, event.end) == ("RUNNING", "SuccessCriteriaMet", "")
+    assert event.phase == "RUNNING"
+    assert event.word == "SuccessCriteriaMet"
+    assert event.end == ""
 
 
 def test_an_analysis_run_that_was_terminated_is_successful_by_its_own_phase() -> None:
     assert OBJECTS[35]["status"]["message"] == "run terminated"
-    assert (first(36).phase, first(36).word) == ("SUCCEEDED", "Successful")
+    assert first(36).phase == "SUCCEEDED"
+    assert first(36).word == "Successful"
 
 
 def test_one_uid_on_3_pipeline_runs_and_4_task_runs_is_two_jobs() -> None:
@@ -155,33 +162,35 @@ def test_tekton_conditions_null_and_status_empty_are_pending() -> None:
 
 def test_a_child_of_an_unknown_kind_does_not_disturb_its_pipeline_run() -> None:
     assert b"FutureRunType" in LINES[104].value
-    assert (first(105).phase, give(SOURCE, LINES[104]).unknown) == ("SUCCEEDED", ())
+    assert first(105).phase == "SUCCEEDED"
+    assert map_record(SOURCE, LINES[104]).unknown == ()
 
 
 def test_a_run_that_ended_without_times_has_ended_at_its_condition() -> None:
     given = mapped(OBJECTS[110] | {"metadata": {"name": "x"}})
     assert "startTime" not in OBJECTS[110]["status"]
-    assert (given.events[0].phase, given.events[0].start, given.events[0].end) == (
-        "SUCCEEDED",
-        "",
-        iso("2021-03-29T09:50:15Z")[0],
-    )
+    assert given.events[0].phase == "SUCCEEDED"
+    assert given.events[0].start == ""
+    assert given.events[0].end == iso("2021-03-29T09:50:15Z")[0]
 
 
 def test_objects_without_status_are_pending() -> None:
     for line in (20, 32, 39, 65, 71, 86):
         assert not OBJECTS[line - 1].get("status")
-        assert (first(line).phase, first(line).word) == ("PENDING", "")
+        assert first(line).phase == "PENDING"
+        assert first(line).word == ""
 
 
 def test_go_s_zero_time_is_unknown() -> None:
     row = OBJECTS[24]["status"]["conditions"][0]
-    assert (row["type"], row["lastTransitionTime"]) == ("FailureTarget", "0001-01-01T00:00:00Z")
+    assert row["type"] == "FailureTarget"
+    assert row["lastTransitionTime"] == "0001-01-01T00:00:00Z"
     assert first(25).at == ""
 
 
 def test_a_pod_that_is_being_deleted_says_how_it_stands_until_it_is_gone() -> None:
-    assert (first(6).phase, first(6).conditions) == ("PENDING", {"deleting": True})
+    assert first(6).phase == "PENDING"
+    assert first(6).conditions == {"deleting": True}
     assert first(10).conditions == {}
 
 
@@ -189,7 +198,9 @@ def test_a_watch_frame_and_the_object_alone_say_the_same_state() -> None:
     (alone,) = mapped(OBJECTS[16]).events
     for frame in ("ADDED", "MODIFIED"):
         (event,) = mapped({"type": frame, "object": OBJECTS[16]}).events
-        assert (event.phase, event.revision, event.job) == (alone.phase, alone.revision, alone.job)
+        assert event.phase == alone.phase
+        assert event.revision == alone.revision
+        assert event.job == alone.job
         assert (event.snapshot, alone.snapshot) == (False, True)
 
 
@@ -204,11 +215,16 @@ def test_an_ending_without_a_time_keeps_none() -> None:
     assert OBJECTS[35]["status"].keys() >= {"startedAt"}
     assert "completedAt" not in OBJECTS[35]["status"]
     assert first(36).start == iso("2020-11-06T18:39:45Z")[0]
-    assert (first(36).phase, first(36).end, first(36).at, first(36).precision) == ("SUCCEEDED", "", "", "none")
+    assert first(36).phase == "SUCCEEDED"
+    assert first(36).end == ""
+    assert first(36).at == ""
+    assert first(36).precision == "none"
     (gone,) = mapped({"type": "DELETED", "object": OBJECTS[5]}).events
-    assert (gone.phase, gone.at) == ("CANCELLED", iso("2018-12-03T10:16:04Z")[0])
+    assert gone.phase == "CANCELLED"
+    assert gone.at == iso("2018-12-03T10:16:04Z")[0]
     (gone,) = mapped({"type": "DELETED", "object": OBJECTS[1]}).events
-    assert (gone.phase, gone.at) == ("CANCELLED", "")
+    assert gone.phase == "CANCELLED"
+    assert gone.at == ""
 
 
 def test_items_of_a_typed_list_take_its_kind_and_a_bad_one_loses_no_other() -> None:
@@ -223,11 +239,9 @@ def test_items_of_a_typed_list_take_its_kind_and_a_bad_one_loses_no_other() -> N
 def test_an_unknown_word_of_a_known_kind_is_kept_and_is_no_ending() -> None:
     box = OBJECTS[33] | {"status": {"phase": "Levitating"}}
     given = mapped(box)
-    assert (given.events[0].phase, given.events[0].word, given.unknown) == (
-        "UNKNOWN",
-        "Levitating",
-        ("word:Levitating",),
-    )
+    assert given.events[0].phase == "UNKNOWN"
+    assert given.events[0].word == "Levitating"
+    assert given.unknown == ("word:Levitating",)
 
 
 def test_the_job_that_controls_a_pod_is_its_parent() -> None:
@@ -239,5 +253,5 @@ def test_the_job_that_controls_a_pod_is_its_parent() -> None:
 
 
 def test_no_duration_is_negative() -> None:
-    for event in events_of(give(SOURCE, reading) for reading in LINES):
+    for event in events_of(map_record(SOURCE, reading) for reading in LINES):
         assert not (event.start and event.end) or int(event.start) <= int(event.end)

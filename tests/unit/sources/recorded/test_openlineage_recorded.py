@@ -13,7 +13,7 @@ import pytest
 from finality.core.event import Event
 from finality.sources.base import Mapped, SourceSettings
 from finality.sources.openlineage import OpenLineage
-from support.records.mapped_files import MappedFile, map_file, orders
+from support.records.mapped_files import MappedFile, event_orderings, map_file
 from support.records.reduce_events import State, reduce_events
 from support.records.truth_tables import openlineage_job
 
@@ -54,8 +54,8 @@ def test_all_64_runs_end_as_the_table_says_in_any_order(mapped: MappedFile, tabl
     expected = {openlineage_job(row): row["expected"] for row in table.values()}
     assert len(expected) == 64
     assert sum(job.startswith(TASK) for job in expected) == 13
-    for order, events in orders(mapped.events):
-        assert {job: state.wording for job, state in reduce_events(events).items()} == expected, order
+    for order, events in event_orderings(mapped.events):
+        assert {job: state.table_phase for job, state in reduce_events(events).items()} == expected, order
 
 
 def test_the_51_runs_with_readable_times_are_all_there_without_the_others(
@@ -64,7 +64,7 @@ def test_the_51_runs_with_readable_times_are_all_there_without_the_others(
     timed = reduce_events(lines_of(mapped, *(n for n in range(1, 111) if n not in (98, 100))))
     readable = {openlineage_job(row): row["expected"] for row in table.values() if row["bad_time_events"] == "0"}
     assert len(readable) == 51
-    assert {job: state.wording for job, state in timed.items()} == readable
+    assert {job: state.table_phase for job, state in timed.items()} == readable
 
 
 def test_no_run_is_in_conflict(states: dict[str, State]) -> None:
@@ -85,7 +85,8 @@ def test_5_parents_are_there_with_their_children_and_2_never_occur(mapped: Mappe
     jobs = {event.job for event in mapped.events}
     assert sorted(children[parent] for parent in children if parent in jobs) == [1, 2, 3, 6, 9]
     absent = [parent for parent in children if parent not in jobs]
-    assert (len(absent), sum(children[parent] for parent in absent)) == (2, 7)
+    assert len(absent) == 2
+    assert sum(children[parent] for parent in absent) == 7
 
 
 def test_an_event_without_producer_and_12_without_schema_url_count_like_others(
@@ -103,7 +104,7 @@ def test_16_runs_have_an_ending_and_no_start_and_end_all_the_same(
 ) -> None:
     unstarted = [RUN + run for run, row in table.items() if row["has_start"] == "0" and row["terminal_events"] != "0"]
     assert len(unstarted) == 16
-    assert {states[job].wording for job in unstarted} == {"SUCCEEDED"}
+    assert {states[job].table_phase for job in unstarted} == {"SUCCEEDED"}
     assert {states[job].start for job in unstarted} == {""}
 
 
@@ -119,7 +120,8 @@ def test_several_complete_events_of_one_run_are_one_ending(
     mapped: MappedFile, states: dict[str, State], run: str, endings: int
 ) -> None:
     assert sum(event.job == RUN + run and event.phase == "SUCCEEDED" for event in mapped.events) == endings
-    assert (states[RUN + run].phase, states[RUN + run].attempts) == ("SUCCEEDED", 1)
+    assert states[RUN + run].phase == "SUCCEEDED"
+    assert states[RUN + run].attempts == 1
 
 
 def test_lines_98_and_100_have_no_run_and_end_nothing(mapped: MappedFile) -> None:
@@ -134,25 +136,34 @@ def test_lines_103_and_104_without_type_change_no_phase_whatever_their_order(
 ) -> None:
     first, second = lines_of(mapped, 103, 104)
     assert int(first.at) > int(second.at)
-    assert (first.precision, second.precision) == ("us", "ms")
-    assert (first.phase, second.phase, states[first.job].wording) == ("", "", "UNKNOWN")
+    assert first.precision == "us"
+    assert second.precision == "ms"
+    assert first.phase == ""
+    assert second.phase == ""
+    assert states[first.job].table_phase == "UNKNOWN"
 
 
 def test_line_65_has_a_run_id_that_is_no_uuid(mapped: MappedFile) -> None:
     (event,) = mapped.of_line(65)
-    assert (event.job, event.name, event.phase) == (RUN + "run_id", "job_namespace.job_name", "SUCCEEDED")
+    assert event.job == RUN + "run_id"
+    assert event.name == "job_namespace.job_name"
+    assert event.phase == "SUCCEEDED"
 
 
 def test_line_78_without_zone_is_unknown_until_the_setting_gives_one(mapped: MappedFile) -> None:
     (event,) = mapped.of_line(78)
-    assert (event.at, event.precision, event.phase) == ("", "none", "RUNNING")
+    assert event.at == ""
+    assert event.precision == "none"
+    assert event.phase == "RUNNING"
     zoned = map_file(OpenLineage(SourceSettings(zone="UTC")), EVENTS).of_line(78)[0]
-    assert (zoned.at, zoned.precision) == ("1635936832427343000", "us")
+    assert zoned.at == "1635936832427343000"
+    assert zoned.precision == "us"
 
 
 def test_21_events_at_plus_10_hours_are_told_in_utc(mapped: MappedFile) -> None:
     (event,) = mapped.of_line(89)
-    assert (event.at, event.precision) == ("1598742000000000000", "ms")
+    assert event.at == "1598742000000000000"
+    assert event.precision == "ms"
 
 
 def test_lines_66_to_75_start_and_end_at_one_time_and_line_75_alone_fails(mapped: MappedFile) -> None:

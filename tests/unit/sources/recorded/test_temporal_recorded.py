@@ -14,14 +14,14 @@ from finality.core.event import Event
 from finality.sources.base import Reading, SourceSettings
 from finality.sources.temporal import Temporal
 from support.records.reduce_events import State, reduce_events
-from support.records.sourced import Given, deliveries, events_of, give, table
+from support.records.sourced import MappingResult, delivery_orders, events_of, map_record, read_table
 
 pytestmark = pytest.mark.outside_data
 
 FOLDER = Path(os.environ.get("FINALITY_DATA", "")) / "temporal"
 SOURCE = Temporal(SourceSettings())
 LINES = list(SOURCE.read(FOLDER / "histories.ndjson.gz")) if FOLDER.is_dir() else []
-TRUTH = table(FOLDER / "expected.tsv") if FOLDER.is_dir() else []
+TRUTH = read_table(FOLDER / "expected.tsv") if FOLDER.is_dir() else []
 HISTORIES: list[list[dict[str, Any]]] = [json.loads(reading.value)["history"]["events"] for reading in LINES]
 
 
@@ -30,15 +30,15 @@ def key(run: str) -> str:
 
 
 def states(readings: list[Reading]) -> dict[str, State]:
-    return reduce_events(events_of(give(SOURCE, reading) for reading in readings))
+    return reduce_events(events_of(map_record(SOURCE, reading) for reading in readings))
 
 
 def events(line: int) -> tuple[Event, ...]:
-    return give(SOURCE, LINES[line - 1]).events
+    return map_record(SOURCE, LINES[line - 1]).events
 
 
-def mapped(history: list[dict[str, Any]]) -> Given:
-    return give(SOURCE, Reading(json.dumps({"events": history}).encode()))
+def mapped(history: list[dict[str, Any]]) -> MappingResult:
+    return map_record(SOURCE, Reading(json.dumps({"events": history}).encode()))
 
 
 def kind(event: dict[str, Any]) -> str:
@@ -52,7 +52,7 @@ def row_id(row: dict[str, str]) -> str:
 @pytest.mark.parametrize("row", [row for row in TRUTH if row["run_id"]], ids=row_id)
 def test_every_history_has_its_truth(row: dict[str, str]) -> None:
     state = states([LINES[int(row["line"]) - 1]])[key(row["run_id"])]
-    assert state.wording == row["expected"]
+    assert state.table_phase == row["expected"]
     assert not state.conflict
 
 
@@ -74,12 +74,12 @@ def test_episodes_of_every_history_are_counted(row: dict[str, str]) -> None:
 def test_every_run_reaches_its_truth_in_any_order() -> None:
     truth = {key(row["run_id"]): row["expected"] for row in TRUTH if row["run_id"]}
     assert len(truth) == 55
-    for how, readings in deliveries(LINES):
-        assert {job: state.wording for job, state in states(readings).items()} == truth, how
+    for how, readings in delivery_orders(LINES):
+        assert {job: state.table_phase for job, state in states(readings).items()} == truth, how
 
 
 def test_a_history_without_a_run_id_is_rejected_and_loses_no_other() -> None:
-    codes = [give(SOURCE, reading).code for reading in LINES]
+    codes = [map_record(SOURCE, reading).code for reading in LINES]
     assert [line for line, code in enumerate(codes, 1) if code] == [2]
     assert codes[1] == "NO_ID"
 
@@ -124,7 +124,9 @@ def test_failed_or_timed_out_workflow_tasks_and_activities_end_nothing() -> None
 
 def test_rainbow_statuses_fails_by_its_own_event_after_an_activity_timed_out() -> None:
     last = events(64)[-1]
-    assert (last.phase, last.word, last.metrics["activities_timed_out"]) == ("FAILED", "WorkflowExecutionFailed", "1")
+    assert last.phase == "FAILED"
+    assert last.word == "WorkflowExecutionFailed"
+    assert last.metrics["activities_timed_out"] == "1"
 
 
 def test_cancel_requested_in_3_histories_that_complete_is_not_cancelled() -> None:
@@ -139,7 +141,8 @@ def test_a_history_that_stops_after_a_cancel_request_is_cancelling() -> None:
     history = HISTORIES[line - 1]
     place = next(n for n, event in enumerate(history) if kind(event) == "workflowexecutioncancelrequested")
     cut = mapped(history[: place + 2]).events[-1]
-    assert (cut.phase, cut.revision) == ("CANCELLING", str(place + 2))
+    assert cut.phase == "CANCELLING"
+    assert cut.revision == str(place + 2)
 
 
 def test_run_bdb5a608_is_on_two_lines_and_continued_once() -> None:
@@ -170,7 +173,7 @@ def test_a_longer_copy_supersedes_a_shorter_one_in_any_order() -> None:
 def test_a_page_from_the_middle_of_a_history_is_rejected() -> None:
     assert mapped(HISTORIES[2][3:]).code == "NO_START"
     assert mapped([]).code == "NO_EVENTS"
-    assert give(SOURCE, Reading(b'{"history": {}}')).code == "NO_EVENTS"
+    assert map_record(SOURCE, Reading(b'{"history": {}}')).code == "NO_EVENTS"
 
 
 def test_an_event_number_on_two_different_events_is_rejected() -> None:
@@ -189,7 +192,7 @@ def test_a_reset_supersedes_the_history_that_it_copies_whatever_the_numbers() ->
     }
     failed = {"eventId": "6", "eventTime": "2023-01-05T00:00:01Z", "eventType": "WorkflowExecutionFailed"}
     readings = [Reading(json.dumps({"events": one}).encode()) for one in (old, [*old[:4], reset, failed])]
-    for how, mixed in deliveries(readings):
+    for how, mixed in delivery_orders(readings):
         (state,) = states(mixed).values()
         assert (state.phase, state.conflict) == ("FAILED", False), how
 
@@ -204,7 +207,8 @@ def test_an_unknown_event_type_is_counted_and_ends_nothing() -> None:
     history = HISTORIES[2][:5]
     given = mapped([*history, {"eventId": "6", "eventType": "EVENT_TYPE_WORKFLOW_EXECUTION_EVAPORATED"}])
     assert given.unknown == ("event:WorkflowExecutionEvaporated",)
-    assert (given.events[-1].phase, given.events[-1].revision) == ("RUNNING", "6")
+    assert given.events[-1].phase == "RUNNING"
+    assert given.events[-1].revision == "6"
 
 
 @pytest.mark.parametrize(
@@ -228,7 +232,9 @@ def test_endings_that_the_recorded_set_lacks(word: str, attributes: dict[str, st
     field = word[:1].lower() + word[1:] + "EventAttributes"
     event = {"eventId": "6", "eventType": word, "eventTime": "2030-01-01T00:00:00Z", field: attributes}
     last = mapped([*HISTORIES[2][:5], event]).events[-1]
-    assert (last.phase, last.reason, last.revision) == (phase, reason, "6")
+    assert last.phase == phase
+    assert last.reason == reason
+    assert last.revision == "6"
 
 
 def test_no_duration_is_negative() -> None:

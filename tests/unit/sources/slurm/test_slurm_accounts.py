@@ -18,14 +18,14 @@ from finality.sources.reading.times import iso
 from finality.sources.slurm.accounting import COLUMNS, Slurm
 from support.records.mapped_files import DATA
 from support.records.reduce_events import State, reduce_events
-from support.records.sourced import Given, deliveries, events_of, give, give_file, table
+from support.records.sourced import MappingResult, delivery_orders, events_of, map_record, map_records, read_table
 
 FOLDER = DATA / "slurm"
 SOURCE = Slurm(SourceSettings())
 IN_UTC = Slurm(SourceSettings(zone="UTC"))
 ROWS = list(SOURCE.read(FOLDER / "sacct.log"))
-TRUTH = table(FOLDER / "expected.tsv")
-EVENTS = events_of(give(SOURCE, reading) for reading in ROWS)
+TRUTH = read_table(FOLDER / "expected.tsv")
+EVENTS = events_of(map_record(SOURCE, reading) for reading in ROWS)
 KEY = "default/slurm/birch/job/"
 
 
@@ -35,8 +35,8 @@ def row(**cells: str) -> bytes:
     return "|".join((base | cells)[name] for name in COLUMNS).encode()
 
 
-def mapped(source: Slurm = SOURCE, **cells: str) -> Given:
-    return give(source, Reading(row(**cells)))
+def mapped(source: Slurm = SOURCE, **cells: str) -> MappingResult:
+    return map_record(source, Reading(row(**cells)))
 
 
 def event(source: Slurm = SOURCE, **cells: str) -> Event:
@@ -44,7 +44,7 @@ def event(source: Slurm = SOURCE, **cells: str) -> Event:
     return only
 
 
-def completion(**fields: object) -> Given:
+def completion(**fields: object) -> MappingResult:
     """A message of a job completion plugin."""
     base = {
         "jobid": 4711,
@@ -57,18 +57,18 @@ def completion(**fields: object) -> Given:
         "@end": "2026-11-30T19:09:30",
         "elapsed": 510,
     }
-    return give(SOURCE, Reading(json.dumps(base | fields).encode()))
+    return map_record(SOURCE, Reading(json.dumps(base | fields).encode()))
 
 
 def states(source: Slurm, readings: list[Reading]) -> dict[str, State]:
-    return reduce_events(events_of(give(source, reading) for reading in readings))
+    return reduce_events(events_of(map_record(source, reading) for reading in readings))
 
 
 @pytest.mark.parametrize("source", [SOURCE, IN_UTC], ids=["zone unknown", "zone UTC"])
 def test_every_made_up_row_reaches_its_truth_in_any_order(source: Slurm) -> None:
     truth = {KEY + one["job_id"]: (one["expected"], one["reason"], one["elapsed_s"]) for one in TRUTH}
     assert len(truth) == 40
-    for how, readings in deliveries(ROWS):
+    for how, readings in delivery_orders(ROWS):
         found = states(source, readings)
         assert {
             job: (state.phase, state.reason, state.metrics["elapsed_s"]) for job, state in found.items()
@@ -79,13 +79,13 @@ def test_every_made_up_row_reaches_its_truth_in_any_order(source: Slurm) -> None
 def test_cancelled_by_a_user_is_cancelled() -> None:
     own = [reading for reading in ROWS if b"|CANCELLED by 7" in reading.value]
     assert len(own) == 7
-    assert {(e.phase, e.word) for e in events_of(give(SOURCE, r) for r in own)} == {("CANCELLED", "CANCELLED")}
+    assert {(e.phase, e.word) for e in events_of(map_record(SOURCE, r) for r in own)} == {("CANCELLED", "CANCELLED")}
 
 
 def test_a_job_cancelled_before_it_ran_has_no_start_though_the_row_has_one() -> None:
     ran = {KEY + one["job_id"]: one["ran"] == "yes" for one in TRUTH}
     assert list(ran.values()).count(False) == 5
-    for one in events_of(give(IN_UTC, reading) for reading in ROWS):
+    for one in events_of(map_record(IN_UTC, reading) for reading in ROWS):
         assert bool(one.start) == ran[one.job]
         assert one.end
 
@@ -106,12 +106,12 @@ def test_a_job_that_became_eligible_late_was_created_when_it_was_submitted() -> 
     late = [one for one in ROWS if one.value.split(b"|")[10] < one.value.split(b"|")[11]]
     assert [one.value[:5] for one in late] == [b"50114", b"50115"]
     for one in late:
-        (made,) = give(IN_UTC, one).events
+        (made,) = map_record(IN_UTC, one).events
         assert made.created == iso(one.value.split(b"|")[10].decode() + "Z")[0]
 
 
 def test_rows_stand_in_the_order_of_ids_and_neither_of_submits_nor_of_ends() -> None:
-    events = events_of(give(IN_UTC, reading) for reading in ROWS)
+    events = events_of(map_record(IN_UTC, reading) for reading in ROWS)
     assert [one.job for one in events] == sorted(one.job for one in events)
     assert sum(int(a.created) > int(b.created) for a, b in pairwise(events)) == 1
     assert sum(int(a.end) > int(b.end) for a, b in pairwise(events)) > 10
@@ -131,7 +131,10 @@ def test_eight_days_of_run_time_are_seconds() -> None:
 
 
 def test_local_times_are_unknown_without_a_zone_and_exact_with_one() -> None:
-    assert (event().at, event().precision, event().start, event().created) == ("", "none", "", "")
+    assert event().at == ""
+    assert event().precision == "none"
+    assert event().start == ""
+    assert event().created == ""
     berlin = Slurm(SourceSettings(zone="Europe/Berlin"))
     assert int(event(IN_UTC).at) - int(event(berlin).at) == 3600 * 10**9
     assert event(IN_UTC).precision == "s"
@@ -147,12 +150,13 @@ def test_a_requeued_job_keeps_its_id_and_its_last_start_counts() -> None:
         row(State="RUNNING", Start="2024-03-01T09:00:00", End="Unknown"),
         row(State="COMPLETED", Start="2024-03-01T09:00:00", End="2024-03-01T10:00:00"),
     ]
-    for how, readings in deliveries([Reading(one) for one in rows]):
+    for how, readings in delivery_orders([Reading(one) for one in rows]):
         (state,) = states(IN_UTC, readings).values()
         assert (state.phase, state.attempts, state.conflict) == ("SUCCEEDED", 2, False), how
         assert int(state.end) - int(state.start) == 3600 * 10**9
     (open_,) = states(IN_UTC, [Reading(one) for one in rows[:2]]).values()
-    assert (open_.phase, open_.attempts) == ("RUNNING", 2)
+    assert open_.phase == "RUNNING"
+    assert open_.attempts == 2
 
 
 @pytest.mark.parametrize(
@@ -179,22 +183,25 @@ def test_states_that_the_rows_lack(state: str, phase: str, reason: str) -> None:
 def test_an_unknown_state_is_kept_and_counted_and_an_ending_where_the_row_has_an_end() -> None:
     for end, phase in (("2024-03-01T09:00:00", "INCONCLUSIVE"), ("Unknown", "UNKNOWN"), ("", "UNKNOWN")):
         given = mapped(IN_UTC, State="DREAMING by 7", End=end)
-        assert (given.events[0].phase, given.events[0].word) == (phase, "DREAMING")
+        assert given.events[0].phase == phase
+        assert given.events[0].word == "DREAMING"
         assert given.unknown == ("state:DREAMING",)
 
 
 def test_steps_and_array_tasks_have_keys_of_their_own() -> None:
     step = event(JobID="50102.batch")
-    assert (step.job, step.parent) == ("default/slurm/birch/step/50102.batch", KEY + "50102")
+    assert step.job == "default/slurm/birch/step/50102.batch"
+    assert step.parent == KEY + "50102"
     assert event(JobID="4700_11").job == KEY + "4700_11"
     assert event(JobID="4800+1").job == KEY + "4800+1"
-    assert mapped(JobID="4700_[3-9%2]", State="PENDING") == Given(())
+    assert mapped(JobID="4700_[3-9%2]", State="PENDING") == MappingResult(())
 
 
 def test_a_name_may_hold_a_bar_and_bytes_that_are_no_utf_8() -> None:
     assert event(JobName="a|b|c").name == "a|b|c"
-    (named,) = give(SOURCE, Reading(row().replace(b"mesh", "Größe".encode("latin-1")))).events
-    assert (named.name, named.phase) == ("Gr\ufffd\ufffde", "SUCCEEDED")
+    (named,) = map_record(SOURCE, Reading(row().replace(b"mesh", "Größe".encode("latin-1")))).events
+    assert named.name == "Gr\ufffd\ufffde"
+    assert named.phase == "SUCCEEDED"
 
 
 def test_the_line_of_titles_names_the_columns(tmp_path: Path) -> None:
@@ -203,8 +210,10 @@ def test_the_line_of_titles_names_the_columns(tmp_path: Path) -> None:
         "JobID|State|Cluster|Restarts|NodeList|Start|End|\n"
         "7|FAILED|birch|2|n1|2024-03-01T08:00:00|2024-03-01T09:00:00|\n8|RUNNING|birch\n"
     )
-    one, two = give_file(IN_UTC, path)
-    assert (one.events[0].job, one.events[0].phase, one.events[0].attempt) == (KEY + "7", "FAILED", 3)
+    one, two = map_records(IN_UTC, path)
+    assert one.events[0].job == KEY + "7"
+    assert one.events[0].phase == "FAILED"
+    assert one.events[0].attempt == 3
     assert two.code == "BAD_COLUMNS"
 
 
@@ -221,33 +230,41 @@ def test_the_line_of_titles_names_the_columns(tmp_path: Path) -> None:
     ids=["columns", "id", "no id", "no state", "bytes", "size"],
 )
 def test_rows_that_cannot_be_read_are_rejected(value: bytes, code: str) -> None:
-    assert give(SOURCE, Reading(value)).code == code
+    assert map_record(SOURCE, Reading(value)).code == code
 
 
 def test_completion_messages_are_in_utc_whatever_the_setting() -> None:
     (one,) = completion().events
-    assert (one.job, one.phase) == ("default/slurm/hpc1/job/4711", "SUCCEEDED")
+    assert one.job == "default/slurm/hpc1/job/4711"
+    assert one.phase == "SUCCEEDED"
     assert int(one.end) - int(one.start) == 510 * 10**9
     (oom,) = completion(state="OUT_OF_MEMORY", exit_code="0:125", array_job_id=4700, array_task_id=11).events
-    assert (oom.job, oom.reason, oom.metrics["exit_signal"]) == ("default/slurm/hpc1/job/4700_11", "OOM", "125")
+    assert oom.job == "default/slurm/hpc1/job/4700_11"
+    assert oom.reason == "OOM"
+    assert oom.metrics["exit_signal"] == "125"
 
 
 def test_a_job_cancelled_while_pending_has_unknown_times_in_its_message() -> None:
     (one,) = completion(**{"state": "CANCELLED", "@start": "Unknown", "@end": "Unknown"}).events
-    assert (one.phase, one.start, one.end, one.precision) == ("CANCELLED", "", "", "none")
+    assert one.phase == "CANCELLED"
+    assert one.start == ""
+    assert one.end == ""
+    assert one.precision == "none"
 
 
 def test_a_message_of_a_job_that_never_ran_has_no_start() -> None:
     """Slurm sets start to end, and writes null where no node was assigned."""
     times = {"@start": "2026-11-30T19:05:00", "@end": "2026-11-30T19:05:00", "elapsed": 0}
     (one,) = completion(state="CANCELLED", nodes=None, **times).events
-    assert (one.phase, one.start, one.end) == ("CANCELLED", "", iso("2026-11-30T19:05:00Z")[0])
+    assert one.phase == "CANCELLED"
+    assert one.start == ""
+    assert one.end == iso("2026-11-30T19:05:00Z")[0]
     (ran,) = completion(state="FAILED", nodes="n[1-2]", **times).events
     assert ran.start == ran.end
 
 
 def test_a_message_for_the_pending_rest_of_an_array_is_no_job() -> None:
-    assert completion(state="CANCELLED", array_job_id=4711) == Given(())
+    assert completion(state="CANCELLED", array_job_id=4711) == MappingResult(())
     (alone,) = completion(array_job_id=0, het_job_id=0, het_job_offset=4294967294).events
     assert alone.job == "default/slurm/hpc1/job/4711"
 
@@ -259,8 +276,10 @@ def test_the_time_limit_is_in_seconds_whoever_tells_it() -> None:
 
 def test_a_title_may_name_the_raw_job_id_alone(tmp_path: Path) -> None:
     (tmp_path / "jobs").write_text("JobIDRaw|State|TimelimitRaw\n4711|COMPLETED|120\n")
-    (one,) = events_of(give_file(SOURCE, tmp_path / "jobs"))
-    assert (one.job, one.phase, one.metrics["limit_s"]) == ("default/slurm/default/job/4711", "SUCCEEDED", "7200")
+    (one,) = events_of(map_records(SOURCE, tmp_path / "jobs"))
+    assert one.job == "default/slurm/default/job/4711"
+    assert one.phase == "SUCCEEDED"
+    assert one.metrics["limit_s"] == "7200"
 
 
 def test_message_and_row_of_one_job_agree() -> None:
@@ -302,7 +321,7 @@ def test_every_job_of_the_xdmod_dump_has_the_ending_of_its_state(outside_data: P
 @pytest.mark.outside_data
 def test_anomalies_of_the_xdmod_dump_are_read_as_counted(outside_data: Path) -> None:
     path = outside_data / "slurm-xdmod" / "sacct-pozidriv.log.gz"
-    found = events_of(give_file(IN_UTC, path))
+    found = events_of(map_records(IN_UTC, path))
     assert len(found) == len({one.job for one in found}) == 11_704
     assert sum(1 for one in found if not one.start) == 419
     assert sum(1 for one in found if one.metrics["elapsed_s"] == "0") == 1_031

@@ -11,7 +11,7 @@ from finality.sources.base import Reading, SourceSettings
 from finality.sources.slurm.accounting import Slurm
 from finality.sources.slurm.rows import COLUMNS_HEADER
 from support.records.reduce_events import State, reduce_events
-from support.records.sourced import deliveries, events_of, give, give_file
+from support.records.sourced import delivery_orders, events_of, map_record, map_records
 
 TITLES = ((COLUMNS_HEADER, b"JobID|Cluster|State|Submit|Start|End"),)
 ZONES = ["", "UTC", "Europe/Berlin"]
@@ -31,7 +31,10 @@ def message(**fields: object) -> Reading:
 def told(zone: str, *readings: Reading) -> State:
     """The state of the job, the same in any order."""
     source = Slurm(SourceSettings(zone=zone))
-    found = [reduce_events(events_of(give(source, one) for one in mixed)) for _, mixed in deliveries(list(readings))]
+    found = [
+        reduce_events(events_of(map_record(source, one) for one in mixed))
+        for _, mixed in delivery_orders(list(readings))
+    ]
     assert all(one == found[0] for one in found)
     (state,) = found[0].values()
     return state
@@ -81,14 +84,16 @@ def test_rows_without_a_time_of_submission_are_ordered_by_their_own_times() -> N
 def test_a_message_without_a_state_says_that_the_job_runs() -> None:
     start = message(**{"state": None, "@start": "2026-06-01T08:01:00", "job_name": "train"})
     state = told("", start)
-    assert (state.phase, state.start, state.word) == ("RUNNING", "1780300860000000000", "RUNNING")
+    assert state.phase == "RUNNING"
+    assert state.start == "1780300860000000000"
+    assert state.word == "RUNNING"
     times = {"@start": "2026-06-01T08:01:00", "@end": "2026-06-01T08:05:00"}
     assert told("", start, message(state="FAILED", exit_code="1:0", **times)).phase == "FAILED"
 
 
 def test_a_message_of_an_end_without_a_state_is_refused() -> None:
     ended = message(**{"state": None, "@start": "2026-06-01T08:01:00", "@end": "2026-06-01T08:05:00"})
-    assert give(Slurm(SourceSettings()), ended).code == "NO_STATE"
+    assert map_record(Slurm(SourceSettings()), ended).code == "NO_STATE"
 
 
 @pytest.mark.parametrize("indent", [None, 1], ids=["one line", "many lines"])
@@ -99,14 +104,19 @@ def test_messages_are_read_however_they_are_laid_out(tmp_path: Path, form: str, 
     if form != "array":
         text = "\n".join(json.dumps(one, indent=indent) for one in messages)
     (tmp_path / "jobs.json").write_text(text)
-    given = give_file(Slurm(SourceSettings()), tmp_path / "jobs.json")
+    given = map_records(Slurm(SourceSettings()), tmp_path / "jobs.json")
     assert [one.events[0].job.rpartition("/")[2] for one in given] == ["1", "2", "3"]
 
 
 def test_a_message_that_is_cut_off_loses_no_neighbour(tmp_path: Path) -> None:
     good = '{"jobid":1,"state":"FAILED","@submit":"2026-06-01T08:00:00"}'
     (tmp_path / "jobs.json").write_text("\n".join((good, good[:30], good, good)))
-    assert [one.code for one in give_file(Slurm(SourceSettings()), tmp_path / "jobs.json")] == ["", "BAD_JSON", "", ""]
+    assert [one.code for one in map_records(Slurm(SourceSettings()), tmp_path / "jobs.json")] == [
+        "",
+        "BAD_JSON",
+        "",
+        "",
+    ]
 
 
 def test_what_a_plugin_says_in_utc_counts_before_rows_without_a_zone() -> None:

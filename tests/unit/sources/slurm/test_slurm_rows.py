@@ -9,7 +9,7 @@ import pytest
 from finality.sources.base import SourceSettings
 from finality.sources.slurm.accounting import Slurm
 from support.records.reduce_events import State, reduce_events
-from support.records.sourced import Given, events_of, give_file
+from support.records.sourced import MappingResult, events_of, map_records
 
 IN_UTC = Slurm(SourceSettings(zone="UTC"))
 NAMES = ("JobID", "JobName", "State", "ExitCode", "Submit", "Start", "End")
@@ -31,7 +31,7 @@ def states(tmp_path: Path, text: str | bytes, source: Slurm = IN_UTC) -> dict[st
     """State of each job by its id; every row must have been taken."""
     path = tmp_path / "jobs.txt"
     path.write_bytes(text if isinstance(text, bytes) else text.encode())
-    given = give_file(source, path)
+    given = map_records(source, path)
     assert [one.code for one in given if one.code] == []
     return {job.rpartition("/")[2]: state for job, state in reduce_events(events_of(given)).items()}
 
@@ -96,7 +96,7 @@ def test_columns_of_fixed_width_with_words_that_are_cut(tmp_path: Path) -> None:
 
 def test_an_id_that_did_not_fit_into_its_column_is_refused_and_says_what_to_print(tmp_path: Path) -> None:
     (tmp_path / "jobs").write_text("JobID             State\n------------ ----------\n12345678_12+  COMPLETED\n")
-    assert [one.code for one in give_file(IN_UTC, tmp_path / "jobs")] == ["NO_ID"]
+    assert [one.code for one in map_records(IN_UTC, tmp_path / "jobs")] == ["NO_ID"]
 
 
 def test_a_text_with_line_breaks_is_one_cell(tmp_path: Path) -> None:
@@ -115,12 +115,13 @@ def test_a_text_with_the_separator_in_it_moves_no_other_cell(tmp_path: Path, nam
     titles = "|".join(("JobID", columns[0], "State", *columns[1:], "ExitCode"))
     cells = "|".join(("5", name, "COMPLETED", *("x" for _ in columns[1:]), "0:0"))
     (state,) = states(tmp_path, f"{titles}\n{cells}\n").values()
-    assert (state.word, state.metrics["exit_code"]) == ("COMPLETED", "0")
+    assert state.word == "COMPLETED"
+    assert state.metrics["exit_code"] == "0"
 
 
 def test_a_row_whose_cells_cannot_be_told_apart_is_refused_and_loses_no_neighbour(tmp_path: Path) -> None:
     (tmp_path / "jobs").write_text("JobID|JobName|State|WorkDir\n1|a|b|?|c\n2|a|FAILED|/\n3|a|FAILED\n")
-    assert [one.code for one in give_file(IN_UTC, tmp_path / "jobs")] == ["BAD_COLUMNS", "", "BAD_COLUMNS"]
+    assert [one.code for one in map_records(IN_UTC, tmp_path / "jobs")] == ["BAD_COLUMNS", "", "BAD_COLUMNS"]
 
 
 def test_rows_as_squeue_prints_them_with_a_format_of_ones_own(tmp_path: Path) -> None:
@@ -157,12 +158,14 @@ TIME_WORDS = {
 def test_times_that_are_unknown_are_reported_once_a_row(tmp_path: Path, word: str, given: tuple[str, str]) -> None:
     zone, time = given
     (tmp_path / "jobs").write_text(f"JobID|State|Submit|Start|End\n1|FAILED|{time}|{time}|{time}\n")
-    (one,) = give_file(Slurm(SourceSettings(zone=zone)), tmp_path / "jobs")
-    assert (one.events[0].phase, one.events[0].end, len(one.unknown)) == ("FAILED", "", 1)
+    (one,) = map_records(Slurm(SourceSettings(zone=zone)), tmp_path / "jobs")
+    assert one.events[0].phase == "FAILED"
+    assert one.events[0].end == ""
+    assert len(one.unknown) == 1
     assert word in one.unknown[0]
 
 
 @pytest.mark.parametrize("time", ["", "Unknown", "None", "N/A"])
 def test_times_that_slurm_does_not_know_are_not_reported(tmp_path: Path, time: str) -> None:
     (tmp_path / "jobs").write_text(f"JobID|State|End\n1|RUNNING|{time}\n")
-    assert give_file(IN_UTC, tmp_path / "jobs") == [Given(give_file(IN_UTC, tmp_path / "jobs")[0].events)]
+    assert map_records(IN_UTC, tmp_path / "jobs") == [MappingResult(map_records(IN_UTC, tmp_path / "jobs")[0].events)]

@@ -13,7 +13,7 @@ from finality.core.event import Event
 from finality.sources.base import Reading, SourceSettings
 from finality.sources.registry import build, detect
 from finality.sources.temporal import Temporal
-from support.records.sourced import events_of, give, give_file
+from support.records.sourced import events_of, map_record, map_records
 
 SOURCE = Temporal(SourceSettings())
 Events = list[dict[str, Any]]
@@ -41,8 +41,9 @@ def history(close: str = "WorkflowExecutionTimedOut", run: str = "r1", **attribu
 
 
 def mapped(document: object) -> tuple[Event, ...]:
-    given = give(SOURCE, Reading(json.dumps(document).encode()))
-    assert (given.code, given.unknown) == ("", ())
+    given = map_record(SOURCE, Reading(json.dumps(document).encode()))
+    assert given.code == ""
+    assert given.unknown == ()
     return given.events
 
 
@@ -89,15 +90,20 @@ def test_every_form_of_a_history_is_known_and_gives_the_same_events(document: ob
 
 def test_the_events_know_what_event_1_says() -> None:
     last = mapped({"events": history()})[-1]
-    assert (last.phase, last.reason, last.attempt, last.max_attempts) == ("FAILED", "TIMEOUT", 2, 3)
-    assert (last.name, last.labels["task_queue"], last.parent.rpartition("/")[2]) == ("Import", "cron", "p")
+    assert last.phase == "FAILED"
+    assert last.reason == "TIMEOUT"
+    assert last.attempt == 2
+    assert last.max_attempts == 3
+    assert last.name == "Import"
+    assert last.labels["task_queue"] == "cron"
+    assert last.parent.rpartition("/")[2] == "p"
 
 
 @pytest.mark.parametrize("turn", [1, -1], ids=["oldest first", "newest first"])
 @pytest.mark.parametrize("indent", [None, 2], ids=["one line", "many lines"])
 def test_a_file_that_is_a_bare_list_of_events_is_one_history(tmp_path: Path, turn: int, indent: int | None) -> None:
     (tmp_path / "events.json").write_text(json.dumps(history()[::turn], indent=indent))
-    (given,) = give_file(SOURCE, tmp_path / "events.json")
+    (given,) = map_records(SOURCE, tmp_path / "events.json")
     assert given.events == mapped({"events": history()})
 
 
@@ -105,15 +111,15 @@ def test_events_of_several_runs_one_a_line_are_as_many_histories(tmp_path: Path)
     runs = [history(run="a"), history(run="b")[::-1], history(run="c")[::-1], history(run="d")]
     lines = [json.dumps(event) for run in runs for event in run]
     (tmp_path / "events").write_text("\n".join([*lines, json.dumps({"events": history(run="e")})]))
-    given = give_file(SOURCE, tmp_path / "events")
+    given = map_records(SOURCE, tmp_path / "events")
     assert [one.events[-1].job.rpartition("/")[2] for one in given] == ["a", "b", "c", "d", "e"]
     assert {one.events[-1].phase for one in given} == {"FAILED"}
 
 
 def test_one_event_alone_says_no_run(tmp_path: Path) -> None:
     (tmp_path / "events").write_text(json.dumps(history()[1]))
-    assert [one.code for one in give_file(SOURCE, tmp_path / "events")] == ["NO_START"]
-    assert give(SOURCE, Reading(json.dumps(history()[0]).encode())).code == "NO_EVENTS"
+    assert [one.code for one in map_records(SOURCE, tmp_path / "events")] == ["NO_START"]
+    assert map_record(SOURCE, Reading(json.dumps(history()[0]).encode())).code == "NO_EVENTS"
 
 
 FAILED = {"message": "table is locked", "applicationFailureInfo": {"type": "wrapError"}}
@@ -132,7 +138,8 @@ def test_a_cron_run_that_continued_as_new_ended_as_its_failure_says(
 ) -> None:
     close = history("WorkflowExecutionContinuedAsNew", initiator=initiator, newExecutionRunId="r2", **attributes)
     last = mapped(close)[-1]
-    assert (last.phase, last.reason) == (phase, reason)
+    assert last.phase == phase
+    assert last.reason == reason
 
 
 @pytest.mark.parametrize(
@@ -142,14 +149,16 @@ def test_a_cron_run_that_continued_as_new_ended_as_its_failure_says(
 def test_a_run_that_goes_on_in_another_one_is_continued(initiator: object, reason: str) -> None:
     close = history("WorkflowExecutionContinuedAsNew", initiator=initiator, newExecutionRunId="r2", failure=FAILED)
     last = mapped(close)[-1]
-    assert (last.phase, last.reason) == ("CONTINUED", reason)
+    assert last.phase == "CONTINUED"
+    assert last.reason == reason
 
 
 @pytest.mark.parametrize("close", ["WorkflowExecutionFailed", "WorkflowExecutionTimedOut"])
 @pytest.mark.parametrize("state", ["InProgress", "RETRY_STATE_IN_PROGRESS", "IN_PROGRESS", 1])
 def test_a_failure_that_is_tried_again_is_continued_in_every_spelling(close: str, state: object) -> None:
     last = mapped(history(close, retryState=state, newExecutionRunId="r2"))[-1]
-    assert (last.phase, last.reason) == ("CONTINUED", "RETRY")
+    assert last.phase == "CONTINUED"
+    assert last.reason == "RETRY"
     plain = mapped(history(close, retryState="RETRY_STATE_RETRY_POLICY_NOT_SET", newExecutionRunId="r2"))[-1]
     assert plain.phase == "FAILED"
 
@@ -158,4 +167,4 @@ def test_no_other_events_are_lost_to_a_long_history() -> None:
     timers = [{"eventId": n, "eventType": "TimerFired", "eventTime": "2026-12-20T02:00:02Z"} for n in range(4, 20_000)]
     long = [*history()[:3], *timers, history()[3] | {"eventId": "20000"}]
     assert mapped({"events": long})[-1].revision == "20000"
-    assert events_of([give(SOURCE, Reading(json.dumps(long[:-1]).encode()))])[-1].phase == "RUNNING"
+    assert events_of([map_record(SOURCE, Reading(json.dumps(long[:-1]).encode()))])[-1].phase == "RUNNING"

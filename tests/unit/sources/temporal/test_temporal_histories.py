@@ -13,12 +13,12 @@ from finality.sources.base import Reading, SourceSettings
 from finality.sources.temporal import Temporal
 from support.records.mapped_files import DATA
 from support.records.reduce_events import State, reduce_events
-from support.records.sourced import Given, deliveries, events_of, give, table
+from support.records.sourced import MappingResult, delivery_orders, events_of, map_record, read_table
 
 FOLDER = DATA / "temporal"
 SOURCE = Temporal(SourceSettings())
 LINES = list(SOURCE.read(FOLDER / "histories.ndjson.gz"))
-TRUTH = table(FOLDER / "expected.tsv")
+TRUTH = read_table(FOLDER / "expected.tsv")
 PLAIN: list[dict[str, Any]] = json.loads(LINES[0].value)["events"]
 
 
@@ -27,23 +27,23 @@ def key(run: str) -> str:
 
 
 def states(readings: list[Reading]) -> dict[str, State]:
-    return reduce_events(events_of(give(SOURCE, reading) for reading in readings))
+    return reduce_events(events_of(map_record(SOURCE, reading) for reading in readings))
 
 
-def mapped(history: list[dict[str, Any]]) -> Given:
-    return give(SOURCE, Reading(json.dumps({"events": history}).encode()))
+def mapped(history: list[dict[str, Any]]) -> MappingResult:
+    return map_record(SOURCE, Reading(json.dumps({"events": history}).encode()))
 
 
 def last(row: dict[str, str]) -> Event:
-    return give(SOURCE, LINES[int(row["line"]) - 1]).events[-1]
+    return map_record(SOURCE, LINES[int(row["line"]) - 1]).events[-1]
 
 
 def test_every_made_run_ends_as_its_table_says_in_any_order() -> None:
     truth = {key(row["run_id"]): row["expected"] for row in TRUTH if row["run_id"]}
     assert Counter(truth.values()) == {"SUCCEEDED": 10, "FAILED": 4, "ACTIVE": 3, "CANCELLED": 2, "CONTINUED": 2}
-    for how, readings in deliveries(LINES):
+    for how, readings in delivery_orders(LINES):
         found = states(readings)
-        assert {job: state.wording for job, state in found.items()} == truth, how
+        assert {job: state.table_phase for job, state in found.items()} == truth, how
         assert not any(state.conflict for state in found.values()), how
 
 
@@ -65,7 +65,7 @@ def test_what_happened_within_a_run_is_counted_and_ends_nothing(row: dict[str, s
 
 
 def test_a_history_without_a_run_id_is_refused_and_loses_no_other() -> None:
-    assert [give(SOURCE, reading).code for reading in LINES] == ["", "NO_ID", *[""] * (len(LINES) - 2)]
+    assert [map_record(SOURCE, reading).code for reading in LINES] == ["", "NO_ID", *[""] * (len(LINES) - 2)]
 
 
 def test_a_history_that_stops_anywhere_stands_as_of_its_last_event() -> None:
@@ -84,11 +84,13 @@ def test_a_page_from_the_middle_and_two_events_of_one_number_are_refused() -> No
 def test_a_type_that_nobody_knows_is_counted_and_ends_nothing() -> None:
     given = mapped([*PLAIN[:5], {"eventId": "6", "eventType": "EVENT_TYPE_WORKFLOW_EXECUTION_EVAPORATED"}])
     assert given.unknown == ("event:WorkflowExecutionEvaporated",)
-    assert (given.events[-1].phase, given.events[-1].revision) == ("RUNNING", "6")
+    assert given.events[-1].phase == "RUNNING"
+    assert given.events[-1].revision == "6"
 
 
 def test_a_reset_supersedes_the_history_that_it_copies_whatever_the_numbers() -> None:
-    old, new = LINES[20], LINES[21]
-    assert int(give(SOURCE, old).events[-1].revision) > int(give(SOURCE, new).events[-1].revision)
+    old = LINES[20]
+    new = LINES[21]
+    assert int(map_record(SOURCE, old).events[-1].revision) > int(map_record(SOURCE, new).events[-1].revision)
     for readings in ([old, new], [new, old]):
         assert [state.phase for state in states(readings).values()] == ["FAILED"]

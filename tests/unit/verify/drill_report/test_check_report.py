@@ -16,7 +16,7 @@ from finality.lab.simulation.signers import signers_of
 from finality.verify.drill_report import check_report
 from support.command import faults_of
 from support.histories.drill_folder import SIGNER, DrillFolder
-from support.histories.drilled import drilled
+from support.histories.drilled import build_drill
 from support.tree import ROOT
 
 OTHER = signers_of(["mallory"])["mallory"]
@@ -27,7 +27,7 @@ WANTED = [("goals", "figure"), ("goals", "wanted")]
 
 @pytest.fixture(scope="module")
 def whole(tmp_path_factory: pytest.TempPathFactory) -> tuple[DrillFolder, dict[str, Any]]:
-    folder, figures = drilled(tmp_path_factory.mktemp("drill") / "report")
+    folder, figures = build_drill(tmp_path_factory.mktemp("drill") / "report")
     return folder, folder.sign(figures)
 
 
@@ -145,16 +145,21 @@ def test_one_changed_byte_of_any_raw_file_is_named_by_its_file(mine: DrillFolder
 
 
 def test_missing_and_extra_files_are_named(mine: DrillFolder) -> None:
-    gone, extra = mine.path / "raw/dr/log.ndjson.gz", mine.path / "raw/dr/log.g7.ndjson.gz"
+    gone = mine.path / "raw/dr/log.ndjson.gz"
+    extra = mine.path / "raw/dr/log.g7.ndjson.gz"
     gone.rename(extra)
     first, second = check_report(mine.path, SIGNER.key)["differences"]
-    assert (first["what"], first["said"]) == ("raw/dr/log.g7.ndjson.gz", None)
-    assert (second["what"], second["found"], second["said"]) == ("raw/dr/log.ndjson.gz", None, first["found"])
+    assert first["what"] == "raw/dr/log.g7.ndjson.gz"
+    assert first["said"] is None
+    assert second["what"] == "raw/dr/log.ndjson.gz"
+    assert second["found"] is None
+    assert second["said"] == first["found"]
 
 
 def test_a_wrong_key_is_named_and_so_is_a_signature_that_is_not_of_this_report(mine: DrillFolder) -> None:
     assert named(mine, OTHER.key) == ["signature"]
-    report, signature = mine.path / "report.json", mine.path / "report.json.sig"
+    report = mine.path / "report.json"
+    signature = mine.path / "report.json.sig"
     sound = report.read_bytes()
     report.write_bytes(sound.replace(b'"lost":0', b'"lost":3'))
     assert named(mine) == ["signature", "lost"]

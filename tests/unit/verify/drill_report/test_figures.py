@@ -14,14 +14,14 @@ from finality.verify.drill_report.compare_outcomes import Jobs
 from finality.verify.drill_report.measurements import compute
 from finality.verify.drill_report.read_report_folder import Folder
 from support.histories.drill_folder import DrillFolder
-from support.histories.drilled import BEGAN, EVENTS, drilled
+from support.histories.drilled import EVENTS, START_MS, build_drill
 
 Rows = list[Any]
 
 
 @pytest.fixture
 def drill(tmp_path: Path) -> DrillFolder:
-    return drilled(tmp_path / "report")[0]
+    return build_drill(tmp_path / "report")[0]
 
 
 def figures(drill: DrillFolder, **wanted: int) -> dict[str, Any]:
@@ -40,10 +40,12 @@ def change(drill: DrillFolder, name: str, edit: Callable[[Rows], object]) -> Non
 
 
 def test_a_source_record_that_nobody_took_is_lost(drill: DrillFolder) -> None:
-    at = BEGAN + 100
+    at = START_MS + 100
     change(drill, "primary/raw.a.ndjson.gz", lambda rows: rows.append([0, EVENTS, at, None, "{}", []]))
     found = figures(drill)
-    assert (found["lost"], found["load"]["records"], found["verdict"]) == (1, EVENTS + 1, "missed")
+    assert found["lost"] == 1
+    assert found["load"]["records"] == EVENTS + 1
+    assert found["verdict"] == "missed"
     assert [row["unread"] for row in found["takeovers"]] == [2, 0], "it was there when the other site took over"
 
 
@@ -102,9 +104,13 @@ def test_a_site_that_is_gone_leaves_figures_open(drill: DrillFolder) -> None:
         2,
     ]
     assert [back[name] for name in ("led_ms", "missed", "unread")] == [705, None, None]
-    assert (found["lost"], found["equal"], found["doubled"], found["wrong"]) == (None, None, 0, 0)
+    assert found["lost"] is None
+    assert found["equal"] is None
+    assert found["doubled"] == 0
+    assert found["wrong"] == 0
     assert found["partitions"][0]["shared"] is None
-    assert (list(found["seconds"]), there["partitions"]) == (["primary"], [])
+    assert list(found["seconds"]) == ["primary"]
+    assert there["partitions"] == []
     goals = {row["figure"]: (row["found"], row["met"]) for row in found["goals"]}
     assert (goals["missed"], goals["lost"]) == ((None, False),) * 2
     assert goals["fault_ms"] == (100, False)  # of the only takeover that had a fault before it
@@ -115,15 +121,18 @@ def test_of_a_drill_that_broke_off_early_the_journal_is_enough(tmp_path: Path) -
     around = {"do": "around", "site": "dr", "seen": 1}
     drill.journal(
         [
-            {"at": BEGAN, "do": "begin"},
-            {"at": BEGAN, **around, "when": "before"},
-            {"at": BEGAN + 5, "do": "left", "site": "dr", "names": ["drill.input"]},
-            {"at": BEGAN + 9, "do": "end", "trouble": "no broker answers"},
+            {"at": START_MS, "do": "begin"},
+            {"at": START_MS, **around, "when": "before"},
+            {"at": START_MS + 5, "do": "left", "site": "dr", "names": ["drill.input"]},
+            {"at": START_MS + 9, "do": "end", "trouble": "no broker answers"},
         ]
     )
     found = figures(drill, led_ms=5)
-    assert (found["verdict"], found["trouble"]) == ("broken", "no broker answers")
-    assert (found["leads"], found["takeovers"], found["partitions"]) == ({"site": "", "generation": 0}, [], [])
+    assert found["verdict"] == "broken"
+    assert found["trouble"] == "no broker answers"
+    assert found["leads"] == {"site": "", "generation": 0}
+    assert found["takeovers"] == []
+    assert found["partitions"] == []
     assert [found[name] for name in ("lost", "doubled", "wrong", "equal")] == [None] * 4
     assert (found["untouched"], found["clean"]) == (False, False)
     assert [row["met"] for row in found["goals"]] == [False] * 7

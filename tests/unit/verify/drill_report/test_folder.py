@@ -14,14 +14,14 @@ import pytest
 from finality.core.errors import Failed, FinalityError, UsageError
 from finality.verify.drill_report import check_report, read_report_folder, read_site_logs
 from support.histories.drill_folder import SIGNER, DrillFolder
-from support.histories.drilled import BEGAN, drilled
+from support.histories.drilled import START_MS, build_drill
 
 LOG = "raw/dr/log.ndjson.gz"
 
 
 @pytest.fixture(scope="module")
 def whole(tmp_path_factory: pytest.TempPathFactory) -> DrillFolder:
-    made, figures = drilled(tmp_path_factory.mktemp("drill") / "report")
+    made, figures = build_drill(tmp_path_factory.mktemp("drill") / "report")
     made.sign(figures)
     return made
 
@@ -92,7 +92,11 @@ def test_without_raw_records_the_answer_is_no(mine: DrillFolder) -> None:
         ("raw/jobs.ndjson.gz", '["a","b"]\n', "line 1: is not a row [job, phase, outcome]"),
         ("raw/journal.ndjson", '{"at":"now","do":"begin"}\n', "line 1: is not a valid journal line"),
         ("raw/journal.ndjson", '{"at":5,"do":"begin"}\n', "has no 'begin', or no 'end'"),
-        ("raw/journal.ndjson", f'{{"at":5,"do":"begin"}}\n{{"at":{BEGAN},"do":"end","trouble":""}}\n', "longer than"),
+        (
+            "raw/journal.ndjson",
+            f'{{"at":5,"do":"begin"}}\n{{"at":{START_MS},"do":"end","trouble":""}}\n',
+            "longer than",
+        ),
     ],
 )
 def test_signed_records_that_are_none_have_their_line(mine: DrillFolder, name: str, text: str, says: str) -> None:

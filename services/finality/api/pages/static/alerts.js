@@ -7,9 +7,9 @@ import { filterForm, selectFilter, textFilter } from './shared/filters.js'
 import { hasProfile, mayCover } from './shared/profile.js'
 import { rerunActions, rerunButton } from './shared/reruns.js'
 import { run } from './shared/run.js'
-import { reworded } from './shared/sentences.js'
 import { successorNotice } from './shared/series_controls.js'
 import { actualValue, count, plural, relative, requiredValue, requirementName } from './shared/words.js'
+import { textOf, whatHappened } from './shared/wordings.js'
 
 const PAGE = 100
 const ENDED = 10 // The list of open alerts is followed by this many that have ended.
@@ -101,8 +101,8 @@ function incidentPart({ alerts, silences, session, ended, actions, successor }) 
   const merged = alerts.filter((one) => one.merged_into === alert.id)
   const unlisted = alert.affected_count - alert.affected.length
   const runs = alert.cause === 'NOT_JUDGED' ? [] : alert.worst.toSorted((one, other) => other.since.localeCompare(one.since)).map((job) =>
-    [job.job, [element('a', { href: pathOf(job.job) }, users(job.name || job.series || job.job)), [users(job.what ? reworded(job.what, job.since) : job.text || ''), job.host ? [' on ', users(job.host)] : null,
-      job.error || job.miss ? element('span', { class: 'cause note' }, users(job.error || reworded(job.miss, job.since))) : null], relative(job.since)]])
+    [job.job, [element('a', { href: pathOf(job.job) }, users(job.name || job.series || job.job)), [users(job.what ? whatHappened(job) : textOf(job, 'text')), job.host ? [' on ', users(job.host)] : null,
+      job.error || job.miss ? element('span', { class: 'cause note' }, users(job.error || textOf(job, 'miss'))) : null], relative(job.since)]])
   return [
     element('div', { id: 'alerts' }, alertList([alert], silences.filter((silence) => silence.id === alert.silence), session, rerun)),
     alert.description ? element('p', { class: 'description' }, users(alert.description)) : null,

@@ -11,7 +11,7 @@ const PAGE = 50
 const MOST = 2000
 const FRESH = 60_000 // milliseconds. The server reads the whole trail for each request.
 const KINDS = ['acknowledgement', 'alert-closing', 'approval', 'contract', 'excuse', 'gap', 'interface', 'job-closing', 'pause', 'policy', 'quarantine',
-  'receiver-test', 'redaction', 'replay', 'rerun', 'rollout', 'series', 'silence', 'source']
+  'receiver-test', 'redaction', 'replay', 'rerun', 'rollout', 'series', 'silence', 'source', 'summary']
 const ADMIN_KINDS = ['setting', 'token']
 const ABOUT_JOBS = ['approval', 'job-closing', 'quarantine', 'redaction', 'rerun']
 const PHRASES = {

@@ -4,11 +4,11 @@ import { ask, partsOf, pathOf, query } from './shared/api.js'
 import { element, notice, section, table, users } from './shared/elements.js'
 import { heatMap } from './shared/heat_map.js'
 import { run } from './shared/run.js'
-import { reworded } from './shared/sentences.js'
 import { hasSeveralTenants, tenantField } from './shared/tenants.js'
 import { count, minute, plural, time } from './shared/words.js'
 import { writeErrorMap } from './nodes/write_errors.js'
 
+const LABEL = 'labels.'
 const DAY = 86_400_000
 const KEPT = 60_000 // An analysis is expensive, so the page repeats it only once a minute.
 const RANGES = [['1', 'Last 24 hours'], ['7', 'Last 7 days'], ['30', 'Last 30 days'], ['all', 'All runs']]
@@ -37,7 +37,7 @@ const jobsPath = (labels, filters) => `/jobs${query({ unmet: true, ...scope, lab
 
 /** The job list has no filter for a reason, so such a cause has only its examples. */
 function pathOfCause({ when }, since) {
-  const labels = Object.entries(when).filter(([name]) => name.startsWith('labels.')).map(([name, value]) => [name.slice('labels.'.length), value])
+  const labels = Object.entries(when).filter(([name]) => name.startsWith(LABEL)).map(([name, value]) => [name.slice(LABEL.length), value])
   const text = when.message?.split(/#|\[time\]/).toSorted((one, other) => other.length - one.length)[0].trim()
   return when.reason ? null : jobsPath(labels, { since: when.since ?? since, until: when.until, text })
 }
@@ -91,9 +91,25 @@ const groups = (name, title, head, rows) => (rows.length
   ? section(name, title, table('The most frequent first', [head, 'Share of problems', '#Problems'], rows.map((one) => [`${name} ${one.text}`, [users(one.text), share(one.share), count(one.missed)]]), 'figures'))
   : null)
 
-/** The quoted parts of the summary are users' errors, which stay as they are. */
-const summaryOf = ({ summary }) => summary.split(/(".*")/s).map((part, at) => (at % 2 ? part : reworded(part))).join('')
-const withoutOnlyTenant = (one) => (hasSeveralTenants() ? one : { ...one, text: one.text.replace(/ \([^()]*\)$/, '') })
+const rounded = (part) => `${Math.round(100 * part)}%`
+
+/** A period only says when the problems happened, so it is never called their cause. */
+function topCause({ when: { since, until, ...conditions }, share: part }) {
+  const what = Object.entries(conditions).map(([name, value]) => (name.startsWith(LABEL) ? `${name.slice(LABEL.length)}=${value}` : `${name} "${value}"`)).join(' and ')
+  const period = !since ? '' : minute(since) === minute(until) ? `at ${minute(since)}` : `between ${minute(since)} and ${minute(until)}`
+  return what ? `The top cause is ${`${what} ${period}`.trim()}, which ${rounded(part)} of the problems have in common.` : `${rounded(part)} of the problems happened ${period}.`
+}
+
+function summaryOf({ jobs, missed, causes: [top], top_error: error, dependants }) {
+  return [
+    `${count(missed)} of ${plural(jobs, 'run')} did not meet their contract${missed && !top ? ', with no common cause' : ''}.`,
+    top && topCause(top),
+    error && `The most frequent error is "${error.text}" (${plural(error.missed, 'run')}).`,
+    dependants && `This leaves out ${plural(dependants, 'further problem')} that followed from another run.`,
+  ].filter(Boolean).join(' ')
+}
+
+const withoutOnlyTenant = (one) => (hasSeveralTenants() ? one : { ...one, text: one.name })
 
 function draw({ report, since }) {
   if (!report.jobs) {

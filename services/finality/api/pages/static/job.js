@@ -63,7 +63,7 @@ const about = (state, series) => facts([
 
 function labels(state) {
   const named = Object.entries(state.labels)
-  const measured = Object.entries(state.metrics)
+  const measured = Object.entries(state.metrics).filter(([name]) => !name.startsWith('finality.'))
   if (!named.length && !measured.length) return null
   return section('labels', 'Labels and metrics', element('dl', { class: 'pairs card' },
     named.map(([name, value]) => [element('dt', {}, users(name)), element('dd', {}, element('a', { href: `/jobs${query({ label: `${name}=${value}` })}` }, users(value || '(empty)')))]),

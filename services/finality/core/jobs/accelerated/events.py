@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, MutableSequence, Sequence
+from functools import partial
 from typing import Any, NamedTuple
 
+from finality.accelerator import ACCELERATOR
 from finality.core.jobs.accelerated.state import FastState
 from finality.core.jobs.accelerated.translate_contracts import Shapes
 from finality.core.jobs.compensation import imported_before
@@ -22,20 +24,27 @@ class Settled(NamedTuple):
 
 
 class FastEvents:
-    """Folds events with the accelerator. `accelerated` and `fallbacks` count the events folded by it and by Python."""
+    """Folds events with the accelerator. `accelerated` and `fallbacks` count the events folded by it and by Python.
+
+    `new_entries` makes the stand-in for a list to which the accelerator appends entries.
+    """
 
     def __init__(self, state: FastState, rules: JobRules, usual: UsualEvents) -> None:
-        self._state, self._rules, self._usual = state, rules, usual
+        self._state = state
+        self._rules = rules
+        self._usual = usual
         self._shapes = Shapes(rules)
         self._limited = set(state.tenants.limits)
         self.accelerated = self.fallbacks = 0
+        self.new_entries = partial(ACCELERATOR.module.Emitted, EmittedEntry)
 
-    def fold(self, values: Sequence[bytes], number: int, made: list[EmittedEntry]) -> int:
+    def fold(self, values: Sequence[bytes], number: int, made: MutableSequence[EmittedEntry]) -> int:
         """Fold the events in `values` from index `number` on, and append their entries to `made`.
 
         Return the index of the first event that needs the general rules.
         """
-        state, first = self._state, number
+        state = self._state
+        first = number
         if state.fold_version < 3:
             number = self._usual.fold(values, number, made)
             self.fallbacks += number - first + (number < len(values))
@@ -43,7 +52,8 @@ class FastEvents:
         scene = self._scene()
         while number < len(values):
             finished: dict[str, bytes] = {}
-            first, known = number, len(made)
+            first = number
+            known = len(made)
             number = state.store.fold(scene, values, number, state.index, made, finished)
             state.index += len(made) - known
             self.accelerated += number - first
@@ -51,7 +61,7 @@ class FastEvents:
                 state.tombstones.put_all(finished)
             if number < len(values):
                 self.fallbacks += 1
-                if not self._usual.fold(values[number : number + 1], 0, made):
+                if not self._usual.fold((values[number],), 0, made):
                     break
                 number += 1
         return number
@@ -66,7 +76,8 @@ class FastEvents:
 
     def fire_timers(self, previous: int, settled: Callable[[Settled], None]) -> None:
         """Start the timers that waited for this tick, and fire the accelerator's and Python's timers in one order."""
-        state, timers = self._state, self._state.timers
+        state = self._state
+        timers = self._state.timers
         state.store.arm(previous, state.log_time)
         if timers.waiting:
             self._rules.arm(previous)

@@ -21,7 +21,9 @@ class SharedJobs(dict[str, Job]):
 
     def __init__(self, store: Any, take: Callable[[str], Job], copy_of: Callable[[str], Job]) -> None:
         super().__init__()
-        self._store, self._take, self._copy_of = store, take, copy_of
+        self._store = store
+        self._take = take
+        self._copy_of = copy_of
         self._count = 0
 
     def __missing__(self, key: str) -> Job:
@@ -67,7 +69,8 @@ class SharedChildren(OpenChildren):
 
     def __init__(self, jobs: SharedJobs, store: Any) -> None:
         super().__init__(dict(dict.items(jobs)))
-        self._jobs, self._store = jobs, store
+        self._jobs = jobs
+        self._store = store
 
     def endings(self, event: Event) -> Iterator[tuple[Job, Event]]:
         """Move the parent's open children from the accelerator to Python, and then yield each child with the event that

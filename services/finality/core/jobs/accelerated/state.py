@@ -7,7 +7,7 @@ has the hashes of Python's keys, so that it never opens a job that already exist
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, MutableSequence
 from itertools import islice
 from typing import Any
 
@@ -44,7 +44,7 @@ class FastState(State):
     def __init__(self, genesis: Genesis) -> None:
         super().__init__(genesis)
         self._sum_items = ACCELERATOR.module.sum_items
-        self.store = ACCELERATOR.module.Store(EmittedEntry)
+        self.store = ACCELERATOR.module.Store()
         self.jobs = SharedJobs(self.store, self._take, lambda key: self._unpack(key, self.store.body(key)))
         self._indices: list[OpenChildren] = []
         self._settled: list[tuple[int, dict[str, bytes]]] = []  # bodies by key, after the index of the first outcome
@@ -108,7 +108,7 @@ class FastState(State):
             self.store.remove_foreign(key)
         super().drop_tombstones(keys)
 
-    def publish_settled(self, count: int, index: int, ordinal: int, made: list[EmittedEntry]) -> None:
+    def publish_settled(self, count: int, index: int, ordinal: int, made: MutableSequence[EmittedEntry]) -> None:
         """Append to `made` the outcome entries of `count` jobs that the accelerator has finalized.
 
         `index` and `ordinal` are those of the first entry.

@@ -48,7 +48,8 @@ class Shapes:
     """Looks up the contracts of one fold for the accelerator."""
 
     def __init__(self, rules: JobRules) -> None:
-        self._rules, self._state = rules, rules.state
+        self._rules = rules
+        self._state = rules.state
 
     def selectors(self, tenant: str) -> tuple[bool, bool, list[str]]:
         """Return which job fields a tenant's selectors use: whether any uses the name, whether any uses the series, and
@@ -64,7 +65,8 @@ class Shapes:
 
         Only Python enforces tenant limits and chooses rollout canaries.
         """
-        event, state = decode_event(value), self._state
+        event = decode_event(value)
+        state = self._state
         contract = self._rules.contract_of(event.job, event.name, event.labels, event.series)
         is_special = contract.tenant in state.tenants.limits or f"{contract.tenant}/{contract.name}" in state.rollouts
         return None if is_special else _shape_of(contract)

@@ -20,7 +20,8 @@ def take_evidence(rules: JobRules, record: EvidenceRecord) -> None:
     job = state.jobs[record.job] if is_open else state.revive(record.job)
     if job is None or job.contract.terms is None or record.number <= findings_of(job).number:
         return
-    contract, wanted = job.contract, job.contract.terms.expected
+    contract = job.contract
+    wanted = job.contract.terms.expected
     findings = Findings(
         record.basis, {item: row for item, row in record.items.items() if item in wanted}, record.number
     )

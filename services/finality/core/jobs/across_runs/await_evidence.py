@@ -69,7 +69,9 @@ def awaits_evidence(state: State, job: Job, is_unproven: bool) -> bool:
     `is_unproven` means that the outcome would be UNPROVEN. The wait uses the settle timer. When that expires, the job
     continues as if empty results had arrived.
     """
-    terms, findings, basis = job.contract.terms, findings_of(job), basis_of(job)
+    terms = job.contract.terms
+    findings = findings_of(job)
+    basis = basis_of(job)
     if terms is not None and is_unproven and findings.basis != basis:
         if not job.flags & AWAITING:
             job.flags |= AWAITING

@@ -46,5 +46,6 @@ def in_own_time(rules: JobRules, key: str, at: int, process: Callable[[], str]) 
             if due > 0 and real < due <= at:
                 rules.fire(due, key, kind)
     code = process()
-    state.log_time, state.ahead = real, 0
+    state.log_time = real
+    state.ahead = 0
     return code

@@ -69,7 +69,8 @@ def forget_by_log_time(state: State) -> None:
     for key in state.tombstones:
         job = state.revive(key)
         assert job is not None
-        date, finished = _date_of_job(job), timeline.time_of(job.final)
+        date = _date_of_job(job)
+        finished = timeline.time_of(job.final)
         if len(gone) >= over and (finished is None or finished >= old_before):
             if job.final > last_inherited:
                 break

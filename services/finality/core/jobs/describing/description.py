@@ -112,7 +112,11 @@ def import_description(row: list[Any]) -> Description:
 
 def describe(known: Description | None, event: _Describing, order: _Order, at: int) -> Description | None:
     """Merge an event into a description, which may be changed in place. None means that nothing is known yet."""
-    name, series, parent, url, labels = event.name, event.series, event.parent, event.url, event.labels
+    name = event.name
+    series = event.series
+    parent = event.parent
+    url = event.url
+    labels = event.labels
     old = _EMPTY if known is None else known.whole
     if not labels:
         labels = _NO_LABELS
@@ -132,10 +136,12 @@ def describe(known: Description | None, event: _Describing, order: _Order, at: i
             and (url or not old.url)
             and (labels is old.labels or labels.keys() >= old.labels.keys())
         ):
-            known.whole, known.layers = layer, ()
+            known.whole = layer
+            known.layers = ()
         else:
             _regroup(known, [*(known.layers or (old,)), layer])
-    slot, message = event.slot, event.message
+    slot = event.slot
+    message = event.message
     if slot or message:
         known = known or Description(_EMPTY)
         if slot and slot != known.slot and (not known.slot or int(slot) > int(known.slot)):

@@ -175,7 +175,10 @@ def _shared_of(contract: Contract) -> tuple[msgspec.Raw, msgspec.Raw, dict[str, 
 
 def plain_outcome(job: Job, log_time: int) -> bytes:
     """Encode the outcome entry of an ended job without rare fields, flags or conflicting reports."""
-    contract, created, end, starts = job.contract, job.created, job.end, job.starts
+    contract = job.contract
+    created = job.created
+    end = job.end
+    starts = job.starts
     attempts, start = (job.attempts, job.start) if job.numbered else (len(starts), starts[-1] if starts else NO_TIME)
     named, expected, by_phase = _shared_of(contract)
     if by_phase:
@@ -235,16 +238,21 @@ def plain_delta(job: Job, shared: Pending, log_time: int, version: int, is_whole
         if job.created != NO_TIME:
             created = b',"created":"' + _encode(job.created) + b'"'
         if job.numbered:
-            attempts, start = b',"attempts":' + _encode(job.attempts), job.start
+            attempts = b',"attempts":' + _encode(job.attempts)
+            start = job.start
         elif job.starts:
-            attempts, start = b',"attempts":' + _encode(len(job.starts)), job.starts[-1]
+            attempts = b',"attempts":' + _encode(len(job.starts))
+            start = job.starts[-1]
     if job.description is not None:
         rest = _Described("delta", phase=job.phase, start=None if start == NO_TIME else f"{start}", time=f"{log_time}")
         _describe(rest, job, job.description, is_whole)
-        head, time, tail = b",", _encode(rest)[1:], b""
+        head = b","
+        time = _encode(rest)[1:]
+        tail = b""
     else:
         head = shared.phase + (b',"time":"' if start == NO_TIME else b',"start":"' + _encode(start) + b'","time":"')
-        time, tail = _encode(log_time), b'"}'
+        time = _encode(log_time)
+        tail = b'"}'
     return b"".join(
         (shared.actual, attempts, shared.contract, created, shared.items, _encode(job.key), head, time, tail)
     )

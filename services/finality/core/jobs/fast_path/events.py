@@ -8,7 +8,7 @@ ways.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, MutableSequence, Sequence
 from sys import intern
 
 import msgspec
@@ -66,7 +66,7 @@ class UsualEvents:
     """
 
     def __init__(
-        self, state: State, rules: JobRules, collect: Callable[[int], list[EmittedEntry]], leap: int | None
+        self, state: State, rules: JobRules, collect: Callable[[int], MutableSequence[EmittedEntry]], leap: int | None
     ) -> None:
         self._state = state
         self._rules = rules
@@ -76,7 +76,7 @@ class UsualEvents:
         self._groups: dict[str, _Group] = {}
         self._pending: dict[tuple[Contract, str], Pending] = {}
 
-    def fold(self, values: Sequence[bytes], number: int, made: list[EmittedEntry]) -> int:
+    def fold(self, values: Sequence[bytes], number: int, made: MutableSequence[EmittedEntry]) -> int:
         """Fold events from index `number` on, and return the index of the first one that needs the general rules."""
         state = self._state
         if self._ruled != (state.control_epoch, state.control_number):
@@ -88,7 +88,8 @@ class UsualEvents:
                 break
             number += 1
             job, moved = merged
-            contract, phase = job.contract, job.phase
+            contract = job.contract
+            phase = job.phase
             if phase in ENDED:
                 if not (contract.settle or contract.compensations or job.flags) and self._end(job, made):
                     continue
@@ -98,10 +99,12 @@ class UsualEvents:
                 if not job.due:
                     job.settle = 0
                 shared = self._pending.get((contract, phase)) or self._pending_in(contract, phase)
-                signature, is_whole = shared.signature, False
+                signature = shared.signature
+                is_whole = False
                 if job.description is not None:
                     gains = gains_of(job)
-                    signature, is_whole = intern(signature + gains), not is_introduced(job.signature, gains)
+                    signature = intern(signature + gains)
+                    is_whole = not is_introduced(job.signature, gains)
                 if signature == job.signature:
                     continue
                 entry = plain_delta(job, shared, state.log_time, state.fold_version, is_whole)
@@ -114,12 +117,13 @@ class UsualEvents:
             made += self._collect(len(made))
         return number
 
-    def _end(self, job: Job, made: list[EmittedEntry]) -> bool:
+    def _end(self, job: Job, made: MutableSequence[EmittedEntry]) -> bool:
         """Finalize an ended job on the fast path, and append its outcome to `made`.
 
         Return False without a change if the job needs the general rules.
         """
-        state, contract = self._state, job.contract
+        state = self._state
+        contract = job.contract
         if job.is_v4 and (contract.deadline or job.phase == "CANCELLED") and _may_be_late(job, contract):
             return False
         if state.gap[1] and lacks_start(job):
@@ -154,7 +158,8 @@ class UsualEvents:
             else:
                 described = read_described(value) if state.fold_version == 3 else None
             event = read_usual(value) if described is None else described
-            when, revision = event.at, event.revision
+            when = event.at
+            revision = event.revision
             if (when and not when.isdigit()) or (revision and not revision.isdigit()):
                 return None
             at: int = read_digits(when) if when else NO_TIME
@@ -163,7 +168,10 @@ class UsualEvents:
             return None
         if len(value) > MAX_EVENT_BYTES:
             return None
-        start, created, end, epoch = event.start, event.created, event.end, event.revision_epoch
+        start = event.start
+        created = event.created
+        end = event.end
+        epoch = event.revision_epoch
         has_more_times = (start and start != when) or (created and created != when) or (end and end != when)
         if (has_more_times or epoch or event.parent or event.root) and fault_of(event):  # type: ignore[arg-type]
             return None
@@ -182,12 +190,15 @@ class UsualEvents:
 
         `described` is the same event with its descriptive fields, from fold version 3 on.
         """
-        state, key, leap = self._state, event.job, self._leap
+        state = self._state
+        key = event.job
+        leap = self._leap
         prefix, _, ident = key.rpartition("/")
         group = self._groups.get(prefix) or self._group_of(prefix, key)
         if group is None or (leap is None and not self._is_quiet_until(at)):
             return None
-        job, log_time = state.jobs.get(key), state.log_time
+        job = state.jobs.get(key)
+        log_time = state.log_time
         if job is None:
             is_key = ident and len(key) <= MAX_KEY_BYTES and ident.isascii() and ident.isprintable()
             if not is_key or not self._is_new(key, group.source, at) or (event.labels and ORDER_LABEL in event.labels):
@@ -309,7 +320,9 @@ def _join(job: Job, event: UsualEvent, at: int, order: OrderKey) -> tuple[Job, b
         job.merge_attempt(event.attempt, at if start == event.at else int(start) if start else NO_TIME)
     if order < job.order:
         return job, False
-    phase, reason, word = event.phase, event.reason, event.word
+    phase = event.phase
+    reason = event.reason
+    word = event.word
     job.order = order
     job.end = NO_TIME if phase not in ENDED else int(event.end) if event.end else at
     job.phase = phase

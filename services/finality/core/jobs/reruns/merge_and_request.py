@@ -48,7 +48,8 @@ def take_rerun(rules: JobRules, event: Event) -> None:
             if contract.deadline and repairs_expiry and 0 < job.deadline <= state.log_time:
                 job.deadline = state.timers.start(state.log_time, key, DEADLINE, contract.deadline)
     at = int(event.at) if event.at else NO_TIME
-    attempt, order = _as_attempt(event, key, asked.attempt, text(asked.start)), _order(event, at, asked.number)
+    attempt = _as_attempt(event, key, asked.attempt, text(asked.start))
+    order = _order(event, at, asked.number)
     if is_open:
         rules.observe(job, attempt, at, order)
     else:
@@ -57,10 +58,12 @@ def take_rerun(rules: JobRules, event: Event) -> None:
 
 def request_rerun(rules: JobRules, command: CommandRecord) -> str:
     """Apply the command `rerun`. Return an error code, or "" if the action was requested."""
-    state, key = rules.state, command.job
+    state = rules.state
+    key = command.job
     if not is_rerun(command):
         return "BAD_RERUN"
-    job, last = state.revive(key), state.requests.last(key)
+    job = state.revive(key)
+    last = state.requests.last(key)
     if job is None:
         return "JOB_IS_OPEN" if key in state.jobs else "NO_SUCH_JOB"
     if job.flags & RERUN:

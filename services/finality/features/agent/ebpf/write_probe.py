@@ -17,12 +17,17 @@ __all__ = ["LAST_WRITE", "NoProbe", "WriteProbe"]
 
 LAST_WRITE = 0  # takes the place of an error code for the time of the last successful write, in monotonic nanoseconds
 _CALLS = ("write", "writev", "pwrite64", "pwritev", "pwritev2")
-_ENTRIES, _WATCHED = 16_384, 2_048
-_HASH_MAP, _TRACEPOINT_PROGRAM, _RAW_TRACEPOINT_PROGRAM, _TRACEPOINT_EVENT = 1, 5, 17, 2
+_ENTRIES = 16_384
+_WATCHED = 2_048
+_HASH_MAP = 1
+_TRACEPOINT_PROGRAM = 5
+_RAW_TRACEPOINT_PROGRAM = 17
+_TRACEPOINT_EVENT = 2
 _GENERIC = 241, (64, 66, 68, 70, 287)
 # The number of perf_event_open, and those of `_CALLS`.
 _NUMBERS = {"x86_64": (298, (1, 20, 18, 296, 328)), "aarch64": _GENERIC, "riscv64": _GENERIC}
-_SET_BPF, _CLOSE_ON_EXEC = 0x40042408, 8
+_SET_BPF = 0x40042408
+_CLOSE_ON_EXEC = 8
 
 
 class NoProbe(Exception):
@@ -37,7 +42,8 @@ class WriteProbe:
 
     def __init__(self, tracefs: Path) -> None:
         self._descriptors: list[int] = []
-        self._keys, self._values = (ctypes.c_uint64 * (2 * _ENTRIES))(), (ctypes.c_uint64 * _ENTRIES)()
+        self._keys = (ctypes.c_uint64 * (2 * _ENTRIES))()
+        self._values = (ctypes.c_uint64 * _ENTRIES)()
         self._unclaimed: set[int] = set()
         self.is_full = False
         try:
@@ -68,7 +74,8 @@ class WriteProbe:
 
     def counts(self) -> dict[int, dict[int, int]]:
         """By cgroup ID, the number of failed writes for each error code, and `LAST_WRITE`."""
-        size, position = ctypes.c_uint32(_ENTRIES), ctypes.c_uint64()
+        size = ctypes.c_uint32(_ENTRIES)
+        position = ctypes.c_uint64()
         result = self._library.bpf_map_lookup_batch(
             self._counts, None, ctypes.byref(position), self._keys, self._values, ctypes.byref(size), None
         )
@@ -135,7 +142,8 @@ class WriteProbe:
         return self._own(self._library.bpf_prog_load(kind, b"finality_write", b"Apache-2.0", code, length, None))
 
     def _list(self, cgroup: int, role: int) -> bool:
-        key, value = struct.pack("=Q", cgroup), struct.pack("=Q", role)
+        key = struct.pack("=Q", cgroup)
+        value = struct.pack("=Q", role)
         return not self._library.bpf_map_update_elem(self._watched, key, value, ctypes.c_uint64(0))
 
     def _own(self, result: int) -> int:

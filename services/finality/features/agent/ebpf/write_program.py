@@ -21,12 +21,42 @@ from collections.abc import Iterable
 
 __all__ = ["IS_JOB", "IS_PARENT", "enter_program", "exit_program", "program"]
 
-IS_JOB, IS_PARENT = 0, 1  # the values in the map `watched`
+# The values in the map `watched`.
+IS_JOB = 0
+IS_PARENT = 1
+
 _DEEPEST = 9  # The level of a job's cgroup below the root.
-_LOOKUP, _UPDATE, _DELETE, _NOW, _THREAD, _ANCESTOR = 1, 2, 3, 5, 14, 123  # helper functions
-_SET, _COPY, _ADD, _NEGATE, _LOAD, _STORE, _ATOMIC_ADD = 0xB7, 0xBF, 0x07, 0x87, 0x79, 0x7B, 0xDB
-_GOTO, _IF_EQUAL, _IF_UNEQUAL, _IF_ABOVE, _IF_NEGATIVE, _CALL, _EXIT = 0x05, 0x15, 0x55, 0x25, 0xC5, 0x85, 0x95
-_ENTRY, _CODE, _CGROUP, _JOB, _STACK = 6, 7, 8, 9, 10  # registers that survive a call
+
+# Helper functions.
+_LOOKUP = 1
+_UPDATE = 2
+_DELETE = 3
+_NOW = 5
+_THREAD = 14
+_ANCESTOR = 123
+
+# Opcodes.
+_SET = 0xB7
+_COPY = 0xBF
+_ADD = 0x07
+_NEGATE = 0x87
+_LOAD = 0x79
+_STORE = 0x7B
+_ATOMIC_ADD = 0xDB
+_GOTO = 0x05
+_IF_EQUAL = 0x15
+_IF_UNEQUAL = 0x55
+_IF_ABOVE = 0x25
+_IF_NEGATIVE = 0xC5
+_CALL = 0x85
+_EXIT = 0x95
+
+# Registers that survive a call.
+_ENTRY = 6
+_CODE = 7
+_CGROUP = 8
+_JOB = 9
+_STACK = 10
 
 _Instruction = tuple[int, int, int, int | str, int]  # operation, destination, source, offset or label, constant
 _Line = str | _Instruction  # A text is a label.

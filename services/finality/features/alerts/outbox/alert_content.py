@@ -18,7 +18,8 @@ from finality.features.alerts.alert_state import (
 )
 from finality.features.alerts.notification import AlertNotification
 from finality.features.alerts.outbox.miss_records import Miss
-from finality.features.alerts.outbox.relapses import relapses_in, shows_recovery
+from finality.features.alerts.outbox.relapses import have_recovered, relapses_in, shows_recovery
+from finality.features.alerts.problem import ENDINGS
 from finality.features.series.profile import Profile, combined, with_texts_of
 from finality.index.series_members import is_placeholder_key
 
@@ -64,7 +65,17 @@ def describe_news(
     def is_new(miss: Miss) -> bool:
         return miss.receipts[name].is_waiting
 
-    return _described(news, alert, _covered(misses, name, message), name, message, is_new)
+    news = _described(news, alert, _covered(misses, name, message), name, message, is_new)
+    own = [miss for miss in misses if name in miss.receipts and miss.receipts[name].reaches]
+    own = [miss for miss in own if is_new(miss) or (miss.cause != "BUDGET" and _is_current(alert, miss))]
+    if not (message.open and all(miss.cause in ENDINGS for miss in own) and have_recovered(own)):
+        return news
+    relapses = relapses_in((miss for miss in own if _is_current(alert, miss)), name, message)
+    return news._replace(has_recovered=True, has_relapsed=bool(relapses.of_alert))
+
+
+def _is_current(alert: StoredAlert, miss: Miss) -> bool:
+    return alert.is_summary or miss.turn == alert.turn
 
 
 def describe_present(
@@ -103,13 +114,13 @@ def _described(
         jobs=digest.jobs if (message.open or has_news) and alert.cause != "NOT_JUDGED" else (),
         root=digest.root,
         profiles=digest.profiles,
-        is_root_ok=digest.is_root_ok and message.open and not _has_relapsed(digest.root, runs),
+        is_root_ok=digest.is_root_ok and message.open and not _has_relapsed(digest.root, runs, name, message),
         affected=digest.series[:NAMED_SERIES],
         affected_count=len(digest.series),
         budgets=named_budgets,
         budget_figures=tuple(budgets[name] for name in named_budgets),
         recovered=_recovered_series(runs, misses, digest.root),
-        is_held=is_reminder and shows_recovery(runs),
+        is_held=is_reminder and shows_recovery(runs, name, message),
         is_update=has_news and message.open and message.reminders > 0,
         is_incident=digest.is_incident,
         profile=with_texts_of(digest.lead, profile) if _has_lead(alert) else profile,
@@ -118,8 +129,8 @@ def _described(
     )
 
 
-def _has_relapsed(root: BrokenJob, misses: list[Miss]) -> bool:
-    return bool(relapses_in(miss for miss in misses if root.is_of(miss.series)).of_jobs)
+def _has_relapsed(root: BrokenJob, misses: list[Miss], name: str, message: DeliveryState) -> bool:
+    return bool(relapses_in((miss for miss in misses if root.is_of(miss.series)), name, message).of_jobs)
 
 
 def _one_per_run(misses: list[Miss]) -> list[Miss]:

@@ -80,7 +80,8 @@ def receipts_of(
 def _relapses(alert: StoredAlert, misses: Sequence[Miss], name: str) -> Relapses:
     """Return the first relapses among the misses that a receiver has heard of or may still hear of."""
     own = (miss for miss in misses if name in miss.receipts and (miss.receipts[name].reaches or not miss.why))
-    return relapses_in(miss for miss in own if alert.is_summary or miss.turn == alert.turn)
+    current = (miss for miss in own if alert.is_summary or miss.turn == alert.turn)
+    return relapses_in(current, name, alert.told.get(name))
 
 
 def _is_undecided(miss: Miss, receipt: Receipt | None, receiver: Receiver) -> bool:

@@ -282,7 +282,7 @@ class Outbox:
         own = [
             miss for miss in misses if miss.cause != "BUDGET" and name in miss.receipts and miss.receipts[name].reaches
         ]
-        return shows_recovery(own)
+        return shows_recovery(own, name, alert.told.get(name))
 
     def retention_ms(self, ident: str) -> int:
         """Return how long an alert is kept after its end. One with an unsent message outlasts a stop of the site."""

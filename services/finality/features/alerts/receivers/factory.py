@@ -6,6 +6,7 @@ from pathlib import Path
 
 from finality.core.errors import UsageError
 from finality.features.alerts.receivers.alertmanager import Alertmanager
+from finality.features.alerts.receivers.apprise import Apprise
 from finality.features.alerts.receivers.interface import Kind
 from finality.features.alerts.receivers.mail import Mail
 from finality.features.alerts.receivers.pagerduty import PagerDuty
@@ -39,6 +40,8 @@ def kind_of(name: str, options: ReceiverOptions, destination: str = "") -> Kind:
             return Slack(options.url)
         if options.kind == "teams":
             return Teams(options.url)
+        if options.kind == "apprise":
+            return Apprise(options.url)
         if options.kind == "email":
             return Mail(options.url, key, options.sender, recipients)
         return StandardWebhook(options.url, key)

@@ -1,4 +1,4 @@
-"""Email in plain text. All messages of one alert form one thread, and a retry keeps its Message-ID.
+"""Email in plain text. The messages of one alert refer to its first, and a retry keeps its Message-ID.
 
 Source: RFC 5321 (reply codes), RFC 5322 (threading) and RFC 3834 (`Auto-Submitted`).
 """
@@ -10,6 +10,7 @@ from datetime import UTC, datetime
 from email.message import EmailMessage
 from email.policy import SMTP
 from email.utils import format_datetime
+from hashlib import sha256
 
 from finality.features.alerts.http_post import Answer, Post
 from finality.features.alerts.mail_text import mail_text
@@ -18,7 +19,7 @@ from finality.features.alerts.receivers.interface import Rhythm, Verdict
 
 __all__ = ["Mail"]
 
-_OUR_SETTINGS = (530, 534, 535, 538)  # The server wants other credentials or encryption, which an operator can correct.
+_POLICY = SMTP.clone(cte_type="7bit", refold_source="none")  # Folding would turn a long ID into an encoded word.
 
 
 class Mail:
@@ -34,24 +35,27 @@ class Mail:
 
     def post(self, news: AlertNotification, now: int) -> Post:
         """Build the email for a notification. `smtp_post` reads the envelope from its headers."""
-        message = EmailMessage(SMTP.clone(cte_type="7bit"))
-        domain = self._sender.rpartition("@")[2]
+        message = EmailMessage(_POLICY)
+        audience = sha256(",".join(sorted(self._recipients)).encode()).hexdigest()[:8]  # Mailboxes drop a known ID.
+        suffix = f".{audience}@{self._sender.rpartition('@')[2]}"
         restored = f".r{news.restored}" if news.restored else ""
-        first = f"<{news.id}.{news.turn - 1 + news.turn % 2}.0{restored * (news.opened > news.restored)}@{domain}>"
-        own = f"<{news.id}.{news.turn}.{news.reminder}{restored}@{domain}>"
+        first = f"<{news.id}.{news.turn - 1 + news.turn % 2}.0{restored * (news.opened > news.restored)}{suffix}>"
+        own = f"<{news.id}.{news.turn}.{news.reminder}{restored}{suffix}>"
         message["From"], message["To"] = self._sender, ", ".join(self._recipients)
         message["Subject"] = f"[Finality] {news.title}".replace("=?", "= ?")  # It must not be read as an encoded word.
         message["Date"] = format_datetime(datetime.fromtimestamp(now / 1000, UTC))
-        message["Message-ID"], message["Auto-Submitted"] = own, "auto-generated"
+        message["Auto-Submitted"] = "auto-generated"
+        message.set_raw("Message-ID", own)
         if own != first:
-            message["In-Reply-To"] = message["References"] = first
+            message.set_raw("In-Reply-To", first)
+            message.set_raw("References", first)
         message.set_content(mail_text(news))
         return Post(self.url, message.as_bytes(), secret=self._password)
 
     def verdict(self, answer: Answer) -> Verdict:
-        """Classify an SMTP reply code: 2xx is accepted, 5xx is rejected unless it concerns the login, and the rest is
+        """Classify an SMTP reply: 2xx is accepted, 5xx is rejected unless recipients are deferred, and the rest is
         retried.
         """
         if 200 <= answer.status < 300:
             return Verdict.TAKEN
-        return Verdict.REFUSED if answer.status >= 500 and answer.status not in _OUR_SETTINGS else Verdict.LATER
+        return Verdict.REFUSED if answer.status >= 500 and not answer.deferred else Verdict.LATER

@@ -15,10 +15,11 @@ from finality.features.alerts.http_post import Answer, Post
 from finality.features.alerts.notification import AlertNotification
 from finality.features.alerts.receivers.interface import Rhythm, Verdict, verdict_of
 from finality.features.alerts.receivers.slack_card import Card, card_of, content_of
-from finality.options import SLACK_URL
+from finality.options import SLACK_CHANNEL_ID, SLACK_URL
 
-__all__ = ["THREAD_ERRORS", "TOKEN_ERRORS", "SlackBot"]
+__all__ = ["NEEDS_ID", "THREAD_ERRORS", "TOKEN_ERRORS", "SlackBot"]
 
+NEEDS_ID = "the token is for a whole organization, so give the channel's ID instead of its name"
 _CHANNEL_GAP_MS = 1_000
 _EDIT_GAP_MS = 1_200
 # Slack will not take this reply, but it may take the same message outside the thread.
@@ -67,7 +68,7 @@ class _Response(msgspec.Struct):
 class SlackBot:
     """A Slack bot receiver.
 
-    `url` is the base of the Web API, or "" for Slack's own. `channel` is a name such as `#data-oncall`.
+    `url` is the base of the Web API, or "" for Slack's own. `channel` is a name such as `#data-oncall`, or an ID.
     """
 
     rhythm = Rhythm(gap=250, is_human=True, shows_repeats=True)
@@ -83,8 +84,10 @@ class SlackBot:
 
     def message(self, card: Card, thread: str = "") -> Post:
         """Return the request for a new message, which is a reply if `thread` is the `ts` of another."""
-        arguments = {"channel": self.channel, **content_of(card), "unfurl_links": False, "unfurl_media": False}
+        channel = self.channel.removeprefix("#") if SLACK_CHANNEL_ID.fullmatch(self.channel) else self.channel
+        arguments = {"channel": channel, **content_of(card), "unfurl_links": False, "unfurl_media": False}
         arguments |= {"thread_ts": thread} if thread else {}
+        arguments |= {"reply_broadcast": True} if thread and card.is_broadcast else {}
         return self._request("chat.postMessage", arguments, (self.channel, _CHANNEL_GAP_MS))
 
     def edit(self, channel_id: str, ts: str, card: Card, acknowledged_by: str = "") -> Post:
@@ -110,6 +113,8 @@ def _read(body: bytes) -> Answer:
         response = msgspec.json.decode(body, type=_Response)
     except (msgspec.MsgspecError, UnicodeDecodeError, RecursionError):
         return Answer(0, "the response did not come from Slack's Web API")
+    if not response.ok and response.error == "team_not_found":
+        return Answer(200, f"{response.error} ({NEEDS_ID})", arrived=False)
     if not response.ok:
         return Answer(200, response.error, arrived=response.error in _PARTLY_DONE)
     return Answer(200, "ok", posted=(response.channel, response.ts))

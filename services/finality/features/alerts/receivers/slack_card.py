@@ -26,7 +26,6 @@ _AMBER = "#bf8700"
 _GREEN = "#1a7f37"
 _BLUE = "#0969da"
 _GREY = "#6e7781"
-_WARNINGS = ("UNPROVEN", "DRIFT", "AT_RISK", "BUDGET", "NOT_JUDGED", "APPROVAL")
 _MAX_ROWS = 12
 _MAX_TEXT = 500
 _MAX_NOTIFICATION = 3_000
@@ -35,7 +34,8 @@ _MAX_NOTIFICATION = 3_000
 class Card(msgspec.Struct, frozen=True, omit_defaults=True):
     """The content of a Slack bot message.
 
-    `notification` is the title in Slack's markup. Each row is a label and a text, and each link a label and a URL.
+    `notification` is the title in Slack's markup. Each row is a label and a text, and each link a label and a URL. With
+    `is_broadcast`, it is a reply that the channel shows too.
     """
 
     title: str
@@ -44,6 +44,7 @@ class Card(msgspec.Struct, frozen=True, omit_defaults=True):
     error: str = ""
     rows: tuple[tuple[str, str], ...] = ()
     links: tuple[tuple[str, str], ...] = ()
+    is_broadcast: bool = False
 
 
 def card_of(news: AlertNotification, *, shows_error: bool = True) -> Card:
@@ -77,14 +78,14 @@ def content_of(card: Card, acknowledged_by: str = "") -> dict[str, Any]:
     rows = [("Acknowledged by", _cut(acknowledged_by))] if acknowledged_by else []
     elements = [{"type": "rich_text_preformatted", "elements": [_text(card.error)]}] if card.error else []
     elements += [_row(label, text) for label, text in (*rows, *card.rows) if text]
-    title = {"type": "rich_text_section", "elements": [_text(card.title, is_bold=True)]}
-    attachments: list[dict[str, Any]] = [
-        {"color": colour, "fallback": card.notification, "blocks": [_block([title, *elements])]}
-    ]
+    if not (card.is_broadcast and elements):
+        elements.insert(0, {"type": "rich_text_section", "elements": [_text(card.title, is_bold=True)]})
+    attachments: list[dict[str, Any]] = [{"color": colour, "fallback": card.notification, "blocks": [_block(elements)]}]
     if card.links:
         buttons = [{"type": "button", "text": label, "url": url} for label, url in card.links]
         attachments.append({"color": colour, "fallback": card.links[0][0], "actions": buttons})
-    return {"attachments": attachments, "parse": "none", "link_names": False}
+    text = {"text": card.notification} if card.is_broadcast else {}  # The channel may not show its attachments.
+    return {**text, "attachments": attachments, "parse": "none", "link_names": False}
 
 
 def _past_problem(root: BrokenJob, shown: list[str]) -> list[tuple[str, str]]:
@@ -98,20 +99,19 @@ def _past_problem(root: BrokenJob, shown: list[str]) -> list[tuple[str, str]]:
 def _page(news: AlertNotification) -> tuple[str, str]:
     if news.change or not news.base:
         return "", ""
-    if news.mark or news.cause in ("SYSTEM", "APPROVAL"):
+    if news.mark or news.bulletin or news.cause in ("SYSTEM", "APPROVAL"):
         return "Open in Finality", news.link
     return "Open the incident", f"{news.base}/alerts?{urlencode({'id': news.id})}"
 
 
 def _colour(news: AlertNotification) -> str:
-    if news.change or news.mark:
+    if news.change or news.mark or news.bulletin:
         return _GREY
     if news.is_good:
         return _GREEN
     if not news.is_open:
         return _GREY
-    severity = news.severity("warning" if news.cause in _WARNINGS else "error")
-    return _RED if severity in ("critical", "error") else _AMBER
+    return _RED if news.is_severe else _AMBER
 
 
 def _block(elements: list[dict[str, Any]]) -> dict[str, Any]:

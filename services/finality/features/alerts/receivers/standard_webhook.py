@@ -69,6 +69,9 @@ def webhook_id(news: AlertNotification) -> str:
 
 def webhook_body(news: AlertNotification) -> bytes:
     """The JSON document of a message."""
+    if (bulletin := news.bulletin) is not None:
+        data = {**bulletin.data, "summary": news.title, "link": news.link}
+        return encode({"type": bulletin.type, "timestamp": iso(news.opened), "data": data})
     return _body(news) if news.change is None else _change_body(news.change)
 
 
@@ -84,7 +87,7 @@ def _change_body(change: Change) -> bytes:
 
 def _body(news: AlertNotification) -> bytes:
     """Encode an alert as a webhook body, with as many jobs as fit the size limit."""
-    jobs = [{**msgspec.to_builtins(job), "since": iso(job.since), "link": news.link_of(job.job)} for job in news.jobs]
+    jobs = [{**job.fields, "since": iso(job.since), "link": news.link_of(job.job)} for job in news.jobs]
     affected = list(news.affected)
     data = {
         "alert": news.id,

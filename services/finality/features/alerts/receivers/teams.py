@@ -37,7 +37,8 @@ class Teams:
 
     def post(self, news: AlertNotification, now: int) -> Post:
         """Build the request that posts a notification as an Adaptive Card."""
-        title = _text(news.title, weight="Bolder", color="Attention" if news.is_open else "Good")
+        colour = "Default" if news.bulletin else "Attention" if news.is_open and not news.is_held else "Good"
+        title = _text(news.title, weight="Bolder", color=colour)
         jobs = list(map(_text, news.details if news.change else map(": ".join, brief_of(news))))
         page = ("Open in Finality" if news.link else "Open the run", news.only_link)
         actions = _links(page, ("Runbook", news.runbook))

@@ -8,10 +8,10 @@ from finality.core.interfaces import Clock
 from finality.core.note_collections import Index
 from finality.core.notes import Notes
 from finality.features.actions.request_history import ORDERS, Done, with_decisions
-from finality.features.alerts.notification import moment
 from finality.features.alerts.problem import Problem
 from finality.features.alerts.rules.describe_problem import problem_of
 from finality.features.alerts.service import Alerting
+from finality.features.alerts.time_format import to_minute
 from finality.index.read_index import IndexReader, Row
 from finality.options import AlertOptions
 
@@ -55,13 +55,11 @@ class Approvals:
         for job, ident in waiting.items():
             request = requests[ident]
             if job not in self._reported and request.approval and (row := self._jobs.job(job)):
-                text = (
-                    f"{request.action} for {row.run.display_name[:80]} needs approval by "
-                    f"{moment(request.approval.expires)}; run: finality actions approve {ident}"
-                )
-                self._alerting.broken(
-                    self._problem(_CAUSE, row, text)._replace(by_series=False, receivers=(), remind_ms=0)
-                )
+                gist = f"{request.action} for {row.run.display_name[:80]}"
+                expiry = to_minute("expiry", request.approval.expires * 10**6, has_date=True)
+                text = (f"{gist} needs approval by ", expiry, f"; run: finality actions approve {ident}")
+                problem = self._problem(_CAUSE, row, "").worded(text=text)
+                self._alerting.broken(problem._replace(gist=gist, by_series=False, receivers=(), remind_ms=0))
                 self._reported[job] = ident
 
     def _is_moot(self, request: Done) -> bool:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
-from finality.core.contracts.contract import AlertRules
+from finality.core.contracts.contract import AlertRules, Contract
 from finality.core.error_line import error_line
 from finality.core.event import ENDED
 from finality.core.job_key import parse_job_key
@@ -16,15 +16,17 @@ from finality.features.alerts.run_description import (
     host_of,
     instance_of,
     join_clauses,
+    missed_slot_of,
     state_of,
     what_happened,
     what_missed,
 )
+from finality.features.alerts.time_format import Wording
 from finality.index.read_index import Row
 from finality.index.runs import Run
 from finality.index.unproven_advice import what_to_send
 
-__all__ = ["describe_upstream", "is_repeat", "problem_of", "remarks_on"]
+__all__ = ["describe_upstream", "is_repeat", "problem_of", "with_remarks", "zone_of"]
 
 
 def problem_of(cause: str, row: Row, text: str = "", rules: AlertRules | None = None) -> Problem:
@@ -52,12 +54,15 @@ def problem_of(cause: str, row: Row, text: str = "", rules: AlertRules | None = 
         remind_ms=rules.remind_every // 10**6,
         is_repeat=cause in ENDINGS and is_repeat(run),
         member=run.member.key if run.group and cause in ENDINGS else "",
-        what=what_happened(run) if cause in (*ENDINGS, "BUDGET") else "",
         state=state_of(run),
-        miss=what_missed(run),
         host=host_of(run),
         instance=instance_of(run),
-    )
+    ).worded(what=what_happened(run) if cause in (*ENDINGS, "BUDGET") else (), miss=what_missed(run))
+
+
+def zone_of(contract: Contract | None) -> str:
+    """Return the time zone in which people read the messages about a contract's runs."""
+    return contract.expect.zone if contract is not None and contract.expect is not None else "UTC"
 
 
 def is_repeat(run: Run) -> bool:
@@ -65,21 +70,24 @@ def is_repeat(run: Run) -> bool:
     return (run.kind, run.class_) == ("amendment", "evidence") or not run.outcome
 
 
-def describe_upstream(upstream: Upstream, since: int) -> BrokenJob:
-    """Describe the upstream run behind a miss, or its absence. `since` is the time of that miss in ms."""
-    if upstream.row is None:
-        return BrokenJob("", {}, {}, since, 0, series=upstream.series, what="had not run")
-    run = upstream.row.run.as_failed
-    what = what_happened(run) if run.miss or run.phase in ("FAILED", "SKIPPED", "CANCELLED") else UNFINISHED
-    job = described(problem_of(run.miss, upstream.row))
-    job = replace(job, since=since, series=upstream.series, message=error_line(run.message), what=what)
-    return job if run.miss else replace(job, owed={}, got={}, lacks=0, state="", miss="")
+def describe_upstream(upstream: Upstream, since: int, zone: str) -> BrokenJob:
+    """Describe the upstream run behind a miss, or its absence.
 
-
-def remarks_on(run: Run, streak: int, downstream: list[str], successor: str, hint: str = "") -> str:
-    """Return the remarks that a notification adds about a run, such as a failure streak or affected downstream
-    contracts.
+    `since` is the time of that miss in ms. An upstream run that has missed too keeps its own time.
     """
+    if upstream.row is None:
+        return BrokenJob("", {}, {}, since, 0, series=upstream.series, what="had not run", zone=zone)
+    run = upstream.row.run.as_failed
+    has_ended_badly = run.miss or run.phase in ("FAILED", "SKIPPED", "CANCELLED")
+    what: Wording = what_happened(run) if has_ended_badly else (UNFINISHED,)
+    problem = problem_of(run.miss, upstream.row)._replace(zone=zone).worded(what=what)
+    if not run.miss:
+        problem = problem._replace(since=since * 10**6, owed={}, got={}, state="").worded(miss=())
+    return replace(described(problem), series=upstream.series, message=error_line(run.message))
+
+
+def with_remarks(problem: Problem, run: Run, streak: int, downstream: list[str], successor: str, hint: str) -> Problem:
+    """Add the remarks about a run, such as a failure streak, and the downstream contracts that it affects."""
     more = f" and {len(downstream) - 3} more" if len(downstream) > 3 else ""
     lost = "a report" if run.outcome == "UNPROVEN" else "its ending"
     remarks = (
@@ -90,10 +98,13 @@ def remarks_on(run: Run, streak: int, downstream: list[str], successor: str, hin
         hint,
         f"at least {streak} runs in a row missed the contract" if streak > 1 else "",
         "" if run.standing_failure else what_to_send(run.miss, run.delta, run.actual),
-        run.message.partition(". ")[2] if run.reason == "NEVER_BEGAN" else "",
-        f"affects downstream: {', '.join(downstream[:3])}{more}" if downstream else "",
+        missed_slot_of(run).remarks if run.reason == "NEVER_BEGAN" else "",
     )
-    return join_clauses(remarks)
+    if not downstream:
+        return problem._replace(text=join_clauses(remarks))
+    names = ", ".join(downstream[:3]) + more
+    text = join_clauses((*remarks, f"affects downstream: {names}"))
+    return problem._replace(text=text, gist=join_clauses(remarks), downstream=names)
 
 
 def _latest_attempt(run: Run) -> str:

@@ -22,7 +22,13 @@ from finality.features.alerts.outbox.state_machine import Outbox
 from finality.features.alerts.problem import ENDINGS, Problem
 from finality.features.alerts.rejected_reports import rejection_hint
 from finality.features.alerts.rules.close_or_reroute_misses import ManagedMisses
-from finality.features.alerts.rules.describe_problem import describe_upstream, is_repeat, problem_of, remarks_on
+from finality.features.alerts.rules.describe_problem import (
+    describe_upstream,
+    is_repeat,
+    problem_of,
+    with_remarks,
+    zone_of,
+)
 from finality.features.alerts.rules.log_cursor import LogCursor
 from finality.features.alerts.rules.misses_awaiting_actions import certain_misses
 from finality.features.alerts.rules.reconcile import Reconciler, is_earlier_run
@@ -202,7 +208,10 @@ class Problems:
         profile, labels = self._registry.describe(problem.tenant, run.group, contract, own)
         receivers = rules.receivers_for(labels) or ()
         return problem._replace(
-            contract=contract.name if contract else problem.contract, profile=profile, receivers=receivers
+            contract=contract.name if contract else problem.contract,
+            profile=profile,
+            receivers=receivers,
+            zone=zone_of(contract),
         )
 
     def _is_quiet(self, run: Run) -> bool:
@@ -263,8 +272,9 @@ class Problems:
         expect = None if contract is None else contract.expect
         hint = rejection_hint(run, expect, self._registry.notes, self._clock.wall_ns())
         hint = hint or clock_hint(run, lambda: self._jobs)
-        text = remarks_on(run, streak, downstream, self._facts.successor(tenant, run), hint)
-        miss = miss_of(self._alerting.routed(self.problem(run.miss, row, text)))
+        successor = self._facts.successor(tenant, run)
+        problem = with_remarks(self.problem(run.miss, row), run, streak, downstream, successor, hint)
+        miss = miss_of(self._alerting.routed(problem))
         miss.missed = facts.at // 10**6
         known = self._alerting.outbox.misses.latest("subject", run.job)
         if known is not None and known.missed < known.reported == miss.missed:
@@ -305,7 +315,8 @@ class Problems:
         miss.has_dependants = bool(downstream)
         miss.waited = _time_in_batches(row, run, self._alerting.now())
         if chain:
-            miss.upstream = describe_upstream(chain[0], miss.missed)
+            upstream_contract = self._contract(chain[0].row.run) if chain[0].row else contract
+            miss.upstream = describe_upstream(chain[0], miss.missed, zone_of(upstream_contract))
             miss.upstream_profile = self._profile(tenant, chain[0])
         if miss.upstream and not miss.upstream.job:
             if period := self._registry.current_break(tenant, miss.upstream.series, self._jobs):

@@ -10,10 +10,11 @@ from collections import defaultdict
 from finality.core.notes import Notes
 from finality.features.alerts.outbox.miss_records import Miss
 from finality.features.alerts.problem import Problem
+from finality.features.alerts.rules.describe_problem import zone_of
 from finality.features.alerts.service import Alerting
+from finality.features.alerts.time_format import to_second
 from finality.features.schedules.example_job import example_series
 from finality.features.schedules.expected_runs import TIMETABLES, timetable_id
-from finality.features.schedules.missed_run_events import with_seconds
 from finality.features.schedules.outage_slots import NotJudged
 from finality.features.schedules.unjudged_slots import UNJUDGED
 from finality.features.series.settings_lookup import Registry
@@ -30,18 +31,26 @@ def notice_of(slot: NotJudged, registry: Registry) -> Problem:
         contract.tenant, event.get("series") or event["name"], contract, event["labels"]
     )
     route = contract.alerts.receivers_for(labels) if contract.alerts is not None else None
-    outage = f"from {with_seconds(since)} to {with_seconds(until)}"
     series = _series_of(slot)
-    run = f"the run of {series or contract.name} that was scheduled for {with_seconds(int(event['slot']))}"
+    text = (
+        "Scheduled runs were not judged, because Finality could not receive reports from ",
+        to_second("outage_start", since, has_date=True),
+        " to ",
+        to_second("outage_end", until, has_date=True),
+    )
+    message = (
+        f"Check the run of {series or contract.name} that was scheduled for ",
+        to_second("slot", int(event["slot"]), has_date=True),
+        ", because its report may have been lost. No action was started.",
+    )
     return Problem(
         *("NOT_JUDGED", contract.tenant, contract.name, event["job"], {}, {}, since),
-        text=f"Scheduled runs were not judged, because Finality could not receive reports {outage}",
         series=series,
-        message=f"Check {run}, because its report may have been lost. No action was started.",
         receivers=route or (),
         profile=profile,
         slot=int(event["slot"]) // 10**6,
-    )
+        zone=zone_of(contract),
+    ).worded(text=text, message=message)
 
 
 def _series_of(slot: NotJudged) -> str:

@@ -9,7 +9,7 @@ from finality.core.contracts.contract import Contract
 from finality.core.interfaces import Clock
 from finality.core.jobs.entry_flags import HISTORY
 from finality.core.metrics import Figure
-from finality.features.alerts.problem import PROBE_SAYS, Problem
+from finality.features.alerts.problem import Problem
 from finality.features.alerts.rules.drift import Drift
 from finality.features.alerts.rules.liveness_probes import Probes
 from finality.features.alerts.rules.risk_alerts import warn_of_risks
@@ -111,15 +111,15 @@ class OpenJobAlerts:
         for (tenant, contract), error in self._failing_probes.items():
             for row in self._open_jobs(tenant, contract, _SHOWN):
                 affected.add(row.run.job)
-                self._raise("PROBE", row, PROBE_SAYS + error)
+                self._raise("PROBE", row, f"its probe says: {error}", error)
         self._alerting.only("PROBE", affected)
 
     def _is_watched(self, run: Run) -> bool:
         return HISTORY not in run.marks and not self._alerting.registry.dismissal(run)
 
-    def _raise(self, cause: str, row: Row, text: str) -> None:
+    def _raise(self, cause: str, row: Row, text: str, gist: str = "") -> None:
         with self._failed_jobs.guard(row.run.job):
-            self._alerting.broken(self._problem(cause, row, text))
+            self._alerting.broken(self._problem(cause, row, text)._replace(gist=gist))
 
     def _open_jobs(self, tenant: str, contract: str, limit: int) -> list[Row]:
         rows = self._jobs.page(JobQuery(tenant=tenant, contract=contract, outcome=OPEN), limit + _MAX_IMPORTED)[0]

@@ -3,12 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Generator, Iterable
+from datetime import datetime
 
 from finality.core.contracts.contract import Contract
 from finality.features.alerts.problem import Problem
 from finality.features.alerts.service import Alerting
+from finality.features.alerts.time_format import Wording, to_minute, written
 from finality.features.forecast.at_risk import Forecast
 from finality.features.forecast.documents import AtRisk
+from finality.formats.moment import Moment
 from finality.index.read_index import Row
 from finality.runtime.failed_items import SetAside
 from finality.runtime.tenant_queue import in_turns
@@ -46,23 +49,31 @@ def warn_of_risks(
 
 
 def _with_forecast(problem: Problem, risk: AtRisk) -> Problem:
-    expected = f"by {_minute(risk.due)}" if risk.due and not risk.item.startswith("after.") else "met"
-    forecast = f"a forecast of {_minute(risk.expected_finish)}" if risk.expected_finish else "no forecast"
-    owed = {risk.item: expected}
-    return problem._replace(owed=owed, got={risk.item: forecast}, what="is at risk", state="", miss=_forecast(risk))
+    has_deadline = bool(risk.due) and not risk.item.startswith("after.")
+    expected = written(("by ", _minute("deadline", risk.due, has_date=True))) if has_deadline else "met"
+    forecast = "no forecast"
+    if risk.expected_finish:
+        forecast = written(("a forecast of ", _minute("forecast", risk.expected_finish, has_date=True)))
+    problem = problem._replace(owed={risk.item: expected}, got={risk.item: forecast}, state="")
+    upstream = "its upstream job has failed" if risk.reason == "upstream failed" else "its upstream job is late"
+    return problem.worded(what=("is at risk",), miss=_forecast(risk) if has_deadline else (upstream,))
 
 
-def _forecast(risk: AtRisk) -> str:
-    if not risk.due or risk.item.startswith("after."):
-        return "its upstream job has failed" if risk.reason == "upstream failed" else "its upstream job is late"
-    deadline = f"its {risk.due[11:16]} UTC deadline"
-    if risk.expected_finish[:16] > risk.due[:16]:
-        return f"it is likely to end at {risk.expected_finish[11:16]} UTC, after {deadline}"
-    return f"it is likely to miss {deadline}"
+def _forecast(risk: AtRisk) -> Wording:
+    deadline = _minute("deadline", risk.due)
+    if risk.expected_finish[:16] > risk.due[:16]:  # RFC 3339 sorts by time, and these are its minutes.
+        return (
+            "it is likely to end at ",
+            _minute("forecast", risk.expected_finish),
+            ", after its ",
+            deadline,
+            " deadline",
+        )
+    return "it is likely to miss its ", deadline, " deadline"
 
 
-def _minute(moment: str) -> str:
-    return f"{moment[:10]} {moment[11:16]} UTC"
+def _minute(name: str, time: str, has_date: bool = False) -> Moment | str:
+    return to_minute(name, int(datetime.fromisoformat(time).timestamp()) * 10**9, has_date)
 
 
 def _reason(risk: AtRisk) -> str:

@@ -4,18 +4,21 @@ from __future__ import annotations
 
 import re
 import sys
+from codecs import BOM_UTF16_BE, BOM_UTF16_LE
 from collections.abc import Iterator
 from pathlib import Path
 from typing import NamedTuple
 
 from finality.core.errors import UsageError
-from finality.features.contracts.crontabs.launchers import is_launcher
+from finality.features.contracts.crontabs.launchers import is_launcher, takes_paths
 from finality.features.contracts.crontabs.roles import is_known_command
 
-__all__ = ["Entry", "Unread", "read_entries"]
+__all__ = ["Entry", "Unread", "read_entries", "read_text"]
 
 _MOST_BYTES = 1 << 20
 _MOST_DELAY_MINUTES = 1_440  # cronie ignores a larger RANDOM_DELAY.
+# A single CR ends a line only if another can start there. Otherwise it is part of a command, as in `tr -d '^M'`.
+_LINE_END = re.compile(r"\r?\n|\r(?=[ \t]{0,80}(?:[\r\n#@*~0-9-]|\w{1,80} ?=|\Z))")
 _SETTING = re.compile(r"([A-Za-z_]\w*)[ \t]*=[ \t]*(.*)")
 _ENTRY = re.compile(r"(-?)(@\w+|[0-9*~]\S*(?:[ \t]+\S+){4})[ \t]+(\S.*)")
 _FURTHER_FIELD = re.compile(
@@ -26,16 +29,13 @@ _MAIL_OPTION = re.compile(r"^-n[ \t]+(?=\S)")  # With this option, cronie mails 
 _RANDOM = re.compile(r"([0-9]{0,2})~([0-9]{0,2})")
 _ACCOUNTS = re.compile("root|www-data|wwwrun|www|apache|nobody|postgres|oracle|ubuntu|ec2-user|centos|debian|pi")
 _PROGRAM = re.compile(r"\S*/s?bin/\S+|\S*/\S+\.(sh|py|php|pl|rb)|\w+=\S*")
-_TAKE_PATHS = re.compile(
-    "find|rm|cp|mv|ln|ls|du|df|cat|touch|chmod|chown|rsync|tar|gzip|zip|logrotate|run-parts|fstrim|tmpwatch|mount|umount"
-)
 
 
 class Entry(NamedTuple):
     """A crontab entry.
 
-    `head` is the line up to its command, and `zone` the value of `CRON_TZ`. `delay_s` is by how much cron may delay the
-    start. `remarks` are sentences on how the line was read.
+    `head` is the line up to its command, and `zone` and `search_path` are the values of `CRON_TZ` and `PATH`.
+    `delay_s` is by how much cron may delay the start. `remarks` are sentences on how the line was read.
     """
 
     number: int
@@ -44,6 +44,7 @@ class Entry(NamedTuple):
     command: str
     shell: str
     zone: str
+    search_path: str
     delay_s: int
     remarks: list[str]
 
@@ -55,14 +56,14 @@ class Unread(NamedTuple):
     reason: str
 
 
-def read_entries(path: Path, has_users: bool) -> Iterator[Entry | Unread]:
-    """Parse a crontab. `has_users` means that its lines have a user column. Raises `UsageError` for a bad file."""
-    lines = [line.removesuffix("\r").lstrip(" \t") for line in _read(path).split("\n")]
+def read_entries(text: str, path: Path, has_users: bool) -> Iterator[Entry | Unread]:
+    """Parse the crontab that was read from `path`. `has_users` means that its lines have a user column."""
+    lines = [line.lstrip(" \t") for line in _LINE_END.split(text)]
     commands = [entry[3] for entry in map(_ENTRY.fullmatch, lines) if entry]
     has_users = has_users or path.parent.name == "cron.d" or path.parts[-2:] == ("etc", "crontab")
     has_users = has_users or any(map(_begins_with_account, commands))
     is_guessed = not has_users and all(map(_may_begin_with_user, commands)) and any(map(_has_second_program, commands))
-    settings = {"SHELL": "/bin/sh", "CRON_TZ": "", "RANDOM_DELAY": ""}
+    settings = {"SHELL": "/bin/sh", "CRON_TZ": "", "PATH": "", "RANDOM_DELAY": ""}
     for number, line in enumerate(lines, 1):
         if not line or line.startswith("#"):
             continue
@@ -81,10 +82,12 @@ def read_entries(path: Path, has_users: bool) -> Iterator[Entry | Unread]:
             remarks = [] if has_users else _user_remarks(entry[3], is_guessed)
             schedule, delay_s = _earliest(entry[2].split(), settings["RANDOM_DELAY"], remarks)
             head = line[: -len(command)]
-            yield Entry(number, head, schedule, command, settings["SHELL"], settings["CRON_TZ"], delay_s, remarks)
+            shell, zone, search_path = settings["SHELL"], settings["CRON_TZ"], settings["PATH"]
+            yield Entry(number, head, schedule, command, shell, zone, search_path, delay_s, remarks)
 
 
-def _read(path: Path) -> str:
+def read_text(path: Path) -> str:
+    """Read a crontab, or standard input for `-`. Raises `UsageError` for a bad file."""
     try:
         if str(path) == "-":
             content = sys.stdin.buffer.read(_MOST_BYTES + 1)
@@ -95,13 +98,15 @@ def _read(path: Path) -> str:
         raise UsageError(f"--crontab {path} cannot be read: {error.strerror}; name a file, or - for input") from None
     if len(content) > _MOST_BYTES:
         raise UsageError(f"--crontab {path} is larger than 1 MiB; split it")
+    if content.startswith((BOM_UTF16_LE, BOM_UTF16_BE)):
+        raise UsageError(f"--crontab {path} is in UTF-16, which cron cannot read; save it as UTF-8")
     return content.decode("utf-8-sig", "surrogateescape")
 
 
 def _may_begin_with_user(command: str) -> bool:
     """Whether a bare word that is no known program precedes something that can be a command."""
     user = _USER.fullmatch(command)
-    if user is None or is_launcher(user[1]) or is_known_command(user[1]) or _TAKE_PATHS.fullmatch(user[1]):
+    if user is None or is_launcher(user[1]) or is_known_command(user[1]) or takes_paths(user[1]):
         return False
     return not re.match(r"[-<>|&;#%]|[0-9]", _MAIL_OPTION.sub("", user[2]) if user[1] == "root" else user[2])
 

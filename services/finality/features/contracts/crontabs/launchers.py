@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from pathlib import PurePosixPath
 from typing import NamedTuple
 
-__all__ = ["Launched", "is_launcher", "launched_by"]
+__all__ = ["Launched", "is_launcher", "launched_by", "takes_paths"]
 
 
 class _Launcher(NamedTuple):
@@ -28,7 +28,7 @@ class Launched(NamedTuple):
 _SHELL = re.compile(r"(ba|da|a|k|z)?sh")
 _INTERPRETER = re.compile(r"(python|php|perl|ruby|node|nodejs|Rscript|java|pwsh|lua)[0-9.]*(-cli)?")
 _VARIABLE = re.compile(r"\$\{?\w+\}?")  # Before a script, it names the interpreter.
-_SCRIPT = re.compile(r"[^-].*\.(sh|py|php|pl|rb|m?js|R)")
+_SCRIPT = re.compile(r"(?!\w+://)[^-].*\.(sh|py|php|pl|rb|m?js|R)")
 _CONTAINER = _Launcher(
     "-u --user -w --workdir -e --env --env-file -v --volume --name --network --net -p --mount --entrypoint -m", 1
 )
@@ -60,6 +60,14 @@ _LAUNCHERS = {
 _TAKE_CODE = ("flock", "su", "runuser")
 _TOOL_OPTIONS = ("-f", "--file", "-p", "--project-name", "--project-directory", "--env-file", "-n", "--context")
 _ASSIGNMENT = re.compile(r"[A-Za-z_]\w*=.*")
+_TAKE_PATHS = re.compile(
+    "find|rm|cp|mv|ln|ls|du|df|cat|touch|chmod|chown|rsync|tar|gzip|zip|logrotate|run-parts|fstrim|tmpwatch|mount|umount"
+)
+
+
+def takes_paths(program: str) -> bool:
+    """Whether a program is known to work on the files that it is given, and not to start them."""
+    return bool(_TAKE_PATHS.fullmatch(program))
 
 
 def is_launcher(word: str) -> bool:

@@ -15,7 +15,7 @@ from pathlib import PurePosixPath
 import tree_sitter_bash
 from tree_sitter import Language, Node, Parser
 
-__all__ = ["Command", "Unparsed", "commands_in", "parse_line"]
+__all__ = ["Command", "Unparsed", "commands_in", "parse_line", "split_comment"]
 
 _LANGUAGE = Language(tree_sitter_bash.language())
 _CONTAINERS = ("list", "pipeline", "redirected_statement")
@@ -75,6 +75,18 @@ def parse_line(code: str) -> list[Command]:
     if root.has_error:
         raise Unparsed("syntax that Finality cannot parse")
     return _commands(root, 0)
+
+
+def split_comment(code: str) -> tuple[str, str]:
+    """Split a line into its commands and its comment, which includes the spaces before it and may be ""."""
+    text = code.encode()
+    root = Parser(_LANGUAGE).parse(_BRACKET.sub(_FOR_BRACKET, code).encode() + b"\n").root_node
+    last = root.descendant_for_byte_range(max(0, len(text) - 1), len(text))
+    if last is None or last.type != "comment":
+        return code, ""
+    commands = text[: last.start_byte].decode()
+    kept = commands.rstrip(" \t")
+    return (code, "") if kept == commands or kept.endswith("\\") else (kept, code[len(kept) :])
 
 
 def commands_in(commands: list[Command]) -> Iterator[Command]:

@@ -1,24 +1,17 @@
-"""Suggests a contract and a wrapped line for each entry of a crontab. Nothing is run or changed.
-
-An entry is named after its task. Arguments may be secret, so a name takes only those that are known to be a task, a
-container or a host.
-"""
+"""Suggests a contract and a wrapped line for each entry of a crontab. Nothing is run or changed."""
 
 from __future__ import annotations
 
 import re
 from collections import Counter
-from collections.abc import Sequence
-from itertools import pairwise
-from pathlib import Path, PurePosixPath
+from pathlib import Path
 
 from finality.core.contracts.quantity import parse_duration
 from finality.features.contracts.admission import MOST
-from finality.features.contracts.crontabs.entries import Entry, Unread, read_entries
-from finality.features.contracts.crontabs.launchers import is_launcher, launched_by
-from finality.features.contracts.crontabs.roles import has_work, is_chore, is_known_command, role_of
-from finality.features.contracts.crontabs.shell import Unparsed, commands_in, parse_line
-from finality.features.contracts.crontabs.wrapping import hidden_by_launchers, wrap
+from finality.features.contracts.crontabs.entries import Entry, Unread, read_entries, read_text
+from finality.features.contracts.crontabs.names import UNNAMED, name_of
+from finality.features.contracts.crontabs.shell import Unparsed, parse_line, split_comment
+from finality.features.contracts.crontabs.wrapping import Wrapped, hidden_by_launchers, wrap
 from finality.features.contracts.documents import SkippedSeries, Suggestion, Suggestions
 from finality.features.contracts.draft import Draft, free_name
 from finality.features.contracts.given import Given
@@ -32,40 +25,20 @@ _TOO_LONG = "the wrapped command would be too long for cron; move it into a scri
 _BEFORE_INPUT = re.compile(r"(?:\\.?|[^\\%])*")  # Cron sends what follows the first unescaped % to standard input.
 _DATE_FORMAT = re.compile(r"\bdate\b[^;&|]*\+\S*$")
 _CUT = (
-    "WARNING: Cron ends this command at its first %, so the entry does not work as it is written. Write \\% for each % "
+    "WARNING: Cron ends this command at its first %, so line {} does not work as it is written. Write \\% for each % "
     "in the crontab, and run this command again."
 )
+_BUSYBOX = "BusyBox's crond, as on Alpine, is different: it passes % to the shell."
+_SETTINGS = (
+    "set FINALITY_URL, FINALITY_TOKEN and a PATH that contains finality at the top of the crontab; BusyBox's crond "
+    "ignores them there, so set all three in the environment in which it starts"
+)
+_WRAPPER_FOLDER = "/usr/local/bin"  # The manual installs the wrapper there.
+_DEFAULT_PATH = "/usr/bin:/bin:/usr/sbin:/sbin"  # This is cronie's. Debian's has only the first two folders.
 _WRAPPED = re.compile(r"(?:^|[\s/;&|(])finality[ \t]+exec[ \t](?:(?! -- ).)*?--name[ \t=]+['\"]?([\w.-]+)")
 _SLEEP = re.compile(r"\bsleep\b([^;&|]*)")
 _AMOUNT = re.compile(r"(?<![\w.])([0-9]{1,5})([smh]?)\b")
 _UNITS_S = {"": 1, "s": 1, "m": 60, "h": 3_600}
-_UNNAMED = "cron"
-_RUNNERS = re.compile("rake|rails|manage|django-admin|flask|artisan|console|yii|occ|drush|mix|make|just|p?npm|yarn")
-_WITH_SUBCOMMANDS = re.compile("systemctl|service|docker|podman|git|certbot|restic|borg|rclone|dbt|wp|aws|apt(-get)?")
-_GENERIC = re.compile("cron|cronjob|run|main|index|job|task|script|start|app|cli|daily|hourly|nightly")
-_GENERIC_FOLDERS = (
-    "",
-    "/",
-    "..",
-    "~",
-    "$HOME",
-    "admin",
-    "cli",
-    "bin",
-    "sbin",
-    "scripts",
-    "current",
-    "public",
-    "html",
-    "src",
-    "usr",
-    "opt",
-    "srv",
-)
-_TASK = re.compile(r"[A-Za-z][A-Za-z0-9_:.-]{0,39}")
-_URL = re.compile(r"https?://(?:[^/]*@)?(?:www\.)?([A-Za-z0-9.-]+)[^/?]*(?:[^?]*/([\w-]+)\.php\b)?")
-_VALUED_OPTION = re.compile(r"(?!(-q|-v|--quiet|--silent|--verbose)$)-[^=]*")
-_KEYWORDS = ("if", "then", "else", "elif", "fi", "do", "done", "while", "until", "!")
 
 
 def suggest_from_crontab(path: Path, tenant: str, zone: str, has_users: bool = False) -> Suggestions:
@@ -77,7 +50,10 @@ def suggest_from_crontab(path: Path, tenant: str, zone: str, has_users: bool = F
     taken: set[tuple[str, str]] = set()
     drafts: dict[str, Draft] = {}
     stems: dict[str, str] = {}
-    for entry in read_entries(path, has_users):
+    text = read_text(path)
+    if "\r" in text:
+        found.notes.append("the crontab has CR characters, but only LF ends a line for cron; save it with LF line ends")
+    for entry in read_entries(text, path, has_users):
         draft: Draft | str = f"a tenant can have at most {MOST:,} contracts"
         if isinstance(entry, Unread):
             draft = entry.reason
@@ -94,7 +70,7 @@ def suggest_from_crontab(path: Path, tenant: str, zone: str, has_users: bool = F
             taken |= {(tenant, draft.name), (tenant, draft.series)}
     uses = Counter(stems.values())
     for series, stem in stems.items():
-        if uses[stem] > 1 or stem == _UNNAMED:
+        if uses[stem] > 1 or stem == UNNAMED:
             drafts[series].remark(
                 f"CHECK: the name {series} does not tell this job from others. Choose one for --name and the selector."
             )
@@ -103,7 +79,7 @@ def suggest_from_crontab(path: Path, tenant: str, zone: str, has_users: bool = F
         for one in drafts.values()
     ]
     if drafts:
-        found.notes.append("set FINALITY_URL, FINALITY_TOKEN and a PATH that contains finality in the crontab")
+        found.notes.append(_SETTINGS)
     return found
 
 
@@ -115,7 +91,7 @@ def _draft(entry: Entry, tenant: str, zone: str, taken: set[tuple[str, str]], st
     match = _BEFORE_INPUT.match(entry.command)
     code = match[0] if match else ""
     reported = _WRAPPED.search(code)
-    stem = free_name(tenant, reported[1] if reported else _name_of(code), ())
+    stem = free_name(tenant, reported[1] if reported else name_of(code), ())
     name = free_name(tenant, stem, taken)
     cron = "" if entry.schedule == "@reboot" else entry.schedule
     given = Given(cron, entry.zone or zone or "UTC", dialect="vixie", delay_s=entry.delay_s, source="script")
@@ -124,23 +100,19 @@ def _draft(entry: Entry, tenant: str, zone: str, taken: set[tuple[str, str]], st
     draft.remarks = []
     for remark in entry.remarks:
         draft.remark(remark)
-    if _is_cut_by_percent(code, entry.command):
-        draft.remark(_CUT)
+    is_cut = _is_cut_by_percent(code, entry.command)
+    if is_cut:
+        draft.remark(_CUT.format(entry.number))
     if reported:
         draft.remark(f"Line {entry.number} of the crontab already reports its runs.")
+        if is_cut:
+            draft.remark(f"{_BUSYBOX} Leave the line as it is for that cron.")
         hidden_by = hidden_by_launchers(code)
     else:
         options = [] if tenant == "default" else ["--tenant", tenant]
-        wrapped = wrap(code, entry.shell, ["finality", "exec", "--name", name, *options, "--"])
-        command = wrapped.code + entry.command[len(code) :]
-        if len(command.encode("utf-8", "surrogateescape")) > _LONGEST_COMMAND:
+        wrapped = _add_replacement(draft, entry, code, ["finality", "exec", "--name", name, *options, "--"], is_cut)
+        if len(wrapped.code.encode()) > _LONGEST_COMMAND:
             return _TOO_LONG
-        draft.remark(f"Replace line {entry.number} of the crontab with:")
-        draft.remark(f"  {entry.head}{command}")
-        if wrapped.note:
-            draft.remark(wrapped.note)
-        for check in wrapped.checks:
-            draft.remark(check)
         hidden_by = wrapped.hidden_by
     if hidden_by:
         draft.hidden_failure = (
@@ -156,6 +128,40 @@ def _draft(entry: Entry, tenant: str, zone: str, taken: set[tuple[str, str]], st
     if not reported:
         stems[name] = stem
     return draft
+
+
+def _add_replacement(draft: Draft, entry: Entry, code: str, wrapper: list[str], is_cut: bool) -> Wrapped:
+    """Add the wrapped line and what it needs. `code` is the command up to its first unescaped %.
+
+    BusyBox gets a line of its own if that % makes a difference. If the % cuts the command, no other cron gets one.
+    """
+    whole = _wrap(entry.command, entry.shell, wrapper)
+    wrapped = whole
+    if is_cut:
+        draft.remark(f"{_BUSYBOX} Only for that cron, keep the %, and replace the line with:")
+    else:
+        draft.remark(f"Replace line {entry.number} of the crontab with:")
+        if code != entry.command:
+            wrapped = _wrap(code, entry.shell, wrapper)
+            wrapped = wrapped._replace(code=wrapped.code + entry.command[len(code) :])
+    draft.remark(f"  {entry.head}{wrapped.code}")
+    if wrapped.code != whole.code and _is_valid(entry.command):
+        draft.remark(f"CHECK: the text after % is the command's input. {_BUSYBOX} For that cron, use instead:")
+        draft.remark(f"  {entry.head}{whole.code}")
+    if not re.search(f"(^|:){_WRAPPER_FOLDER}/?(:|$)|finality", entry.search_path):
+        draft.remark("The job does not run unless cron finds finality. If PATH lacks its folder, add this above")
+        draft.remark("the line. On Alpine and other systems with BusyBox, set it where crond starts:")
+        draft.remark(f"  PATH={entry.search_path or _DEFAULT_PATH}:{_WRAPPER_FOLDER}")
+    for remark in filter(None, (wrapped.note, *wrapped.checks)):
+        draft.remark(remark)
+    return wrapped
+
+
+def _wrap(code: str, shell: str, wrapper: list[str]) -> Wrapped:
+    """Wrap a command. Its comment stays outside the quotes, because BusyBox's crond removes it before a shell runs."""
+    commands, comment = split_comment(code)
+    wrapped = wrap(commands, shell, wrapper)
+    return wrapped._replace(code=wrapped.code + comment)
 
 
 def _is_cut_by_percent(code: str, command: str) -> bool:
@@ -187,70 +193,3 @@ def _add_timing(draft: Draft, entry: Entry, zone: str, code: str) -> None:
     if sleep_s > 60:
         deadline_s = parse_duration(draft.spec["deadline"]) // 10**9
         draft.spec["deadline"] = duration_text(round_up(deadline_s + sleep_s))
-
-
-def _name_of(code: str) -> str:
-    """Return a name for a crontab command line.
-
-    It comes from the first job, or else from a job in a command substitution, the first file cleanup (`rm`, `touch`),
-    or the first command.
-    """
-    try:
-        commands = list(commands_in(parse_line(code)))
-    except Unparsed:
-        return _name_without_parser(code)
-    folder = ""
-    substituted: list[str] = []
-    chores = []
-    for command in commands:
-        if command.program == "cd":
-            folder = command.words[-1]
-        if is_chore(command):
-            chores.append(_name(command.words, folder))
-        elif role_of(command) != "work":
-            substituted += filter(has_work, command.substituted)
-        elif not re.search(r"-[ec] .*\bsleep\b.*rand", " ".join(command.words)):
-            return _name(command.words, folder) if command.words else _name_of(command.substituted[0])
-    if substituted or chores:
-        return _name_of(substituted[0]) if substituted else chores[0]
-    return next((command.program for command in commands if command.program not in ("", "cd", "[")), _UNNAMED)
-
-
-def _name_without_parser(code: str) -> str:
-    for step in re.split(r"[;|&]", code):
-        words = [word.strip("'\"(){}") for word in step.split() if word not in _KEYWORDS and "=" not in word]
-        if words and words[0] not in ("for", "case") and not is_known_command(words[0]):
-            return PurePosixPath(launched_by(words).words[0]).stem or _UNNAMED
-    return _UNNAMED
-
-
-def _name(words: Sequence[str], folder: str) -> str:
-    launched = launched_by(words)
-    name = _name_of(launched.code) if launched.code else _task(launched.words, "" if launched.place else folder)
-    place = re.split("[:@]", PurePosixPath(launched.place).name.rpartition("@")[2])[0]
-    return f"{place}-{name}" if place and place not in name else name
-
-
-def _task(words: Sequence[str], folder: str) -> str:
-    path = PurePosixPath(words[0])
-    program = path.stem if re.fullmatch(r"\.(sh|bash|py|php|pl|rb|m?js|R|jar|phar|ps1|lua)", path.suffix) else path.name
-    # A word that follows an option may be its value.
-    plain = [word for before, word in pairwise(words) if not _VALUED_OPTION.fullmatch(before)]
-    tasks = [word for word in plain if _TASK.fullmatch(word)]
-    if _RUNNERS.fullmatch(program) and (own := [task for task in tasks if task not in ("run", "runner")]):
-        return own[0] if re.search("[:_.-]", own[0]) or len(own[0]) > 8 else f"{_project(path, folder)}-{own[0]}"
-    if _WITH_SUBCOMMANDS.fullmatch(program):
-        return "-".join([program, *tasks[:2]])
-    if program == "run-parts":
-        return PurePosixPath(words[-1]).name
-    if program in ("curl", "wget") and (url := next(filter(None, map(_URL.match, words)), None)):
-        return "-".join(filter(None, url.groups()))
-    if (_GENERIC.fullmatch(program) or is_launcher(program)) and (project := _project(path, folder)) != path.stem:
-        return f"{project}-{program}"
-    return program
-
-
-def _project(program: PurePosixPath, folder: str) -> str:
-    """The nearest folder with a telling name, or else the program."""
-    parts = (program.parent if program.is_absolute() else PurePosixPath(folder) / program.parent).parts
-    return next((part for part in reversed(parts) if part not in _GENERIC_FOLDERS), program.stem)

@@ -97,7 +97,8 @@ class _Drill:
 
     def run(self) -> str:
         """Run the drill, without writing the report. Return why it could not finish, or ""."""
-        steps, trouble = Steps(self._plan, self._journal), ""
+        steps = Steps(self._plan, self._journal)
+        trouble = ""
         self._look("before")
         try:
             self._begin()

@@ -79,7 +79,9 @@ def _fault_of(step: Step) -> str:
 
 def moves_of(told: ScenarioFile, first: str, second: str) -> list[Move]:
     """Resolve the steps to moves between real sites. Raises `UsageError` for one that would change nothing."""
-    names, leads, found = dict(zip(SITES, (first, second), strict=True)), first, []
+    names = dict(zip(SITES, (first, second), strict=True))
+    leads = first
+    found = []
     for number, step in enumerate(told.scenario.steps):
         for time in range(step.times):
             to = names[step.what] if step.what else second if leads == first else first

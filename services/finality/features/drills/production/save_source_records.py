@@ -58,7 +58,8 @@ def keep_sources(site: OpenSite, starts: Places, ends: Places, folder: Path) -> 
 
     Return each topic's ID by its name without the namespace, and the sizes written.
     """
-    ids, written = {}, []
+    ids = {}
+    written = []
     speaks = speaks_of(site.context, site.names)
     for topic in sorted({topic for topic, _ in ends}):
         short = topic.removeprefix(f"{site.names.namespace}.")
@@ -78,7 +79,9 @@ def _between(site: OpenSite, topic: str, starts: Places, ends: Places) -> Iterat
 
 def speaks_of(context: Context, names: Names) -> Callable[[str, Record], bool]:
     """Return a test of whether ingest writes a source record to the input, either as events or as a rejected record."""
-    sources, tenants, prefix = sources_of(context), TenantSources(context.sources), names.raw("")
+    sources = sources_of(context)
+    tenants = TenantSources(context.sources)
+    prefix = names.raw("")
 
     def speaks(topic: str, record: Record) -> bool:
         value = record.value if record.value is not None else b""

@@ -72,7 +72,9 @@ def extent_of(context: Context, last: str = "") -> Extent:
     total = sum([sum(offsets.values()) for offsets in ends.values()])
     if total <= MOST_WHOLE and all(map(_is_whole, sites)):
         return Extent({}, total)
-    places, states, total = {}, {}, 0
+    places = {}
+    states = {}
+    total = 0
     for site in sites:
         place = accepted_of(site.kafka, site.names, site.genesis_value, site.home, range(site.genesis.partitions))
         places[site.name] = place
@@ -87,7 +89,8 @@ def extent_of(context: Context, last: str = "") -> Extent:
 
 def _checkpoints(site: OpenSite, place: Place) -> list[Snapshot]:
     """Return each partition's checkpoint, or none if they are too large. Advances `place` if a newer one was saved."""
-    found, items = [], 0
+    found = []
+    items = 0
     for partition in sorted(place):
         for _ in range(_TRIES):
             snapshot = read_checkpoint(site.kafka, site.names, partition)
@@ -121,7 +124,8 @@ def _require_few(count: int) -> None:
 def require_room(out: Path, extent: Extent) -> None:
     """Raise `DependencyError` if the report may not fit on the disk, which would mean repeating the switchovers."""
     there = next(folder for folder in (out.absolute(), *out.absolute().parents) if folder.exists())
-    free, needed = shutil.disk_usage(there).free, _LEAST + extent.records * _RECORD
+    free = shutil.disk_usage(there).free
+    needed = _LEAST + extent.records * _RECORD
     if free < needed:
         raise DependencyError(
             f"{there} has {free // 10**6} MB free, but the report may need {needed // 10**6} MB; free some disk "

@@ -75,7 +75,8 @@ def _crash(site: SimulatedSite, name: str, span: int) -> None:
 
 
 def _strike_one(site: SimulatedSite, fault: Fault, span: int) -> None:
-    process, world = site.processes[fault.target], site.world
+    process = site.processes[fault.target]
+    world = site.world
     if fault.kind == "crash":
         _crash(site, fault.target, span)
     elif fault.kind == "pause" and process.task is not None:
@@ -110,7 +111,8 @@ def _strike_one(site: SimulatedSite, fault: Fault, span: int) -> None:
 
 def _strike_all(site: SimulatedSite, fault: Fault, span: int) -> None:
     """Inject a fault that has no single target. It is undone at the end of its span, or by `heal`."""
-    world, cluster = site.world, site.cluster
+    world = site.world
+    cluster = site.cluster
     memories = [held for place in site.places for held in (place.store, place.rows)]
     if fault.kind == "disk-slow":
         _slow_down(site, 50.0)

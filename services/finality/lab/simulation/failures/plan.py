@@ -93,7 +93,8 @@ def draw_faults(dice: Random, kinds: Sequence[str], processes: Sequence[str], se
     """Draw the faults for one seed, in time order."""
     faults = []
     wrong = ""
-    ageing, kinds = [kind for kind in kinds if kind in _AGEING], [kind for kind in kinds if kind not in _AGEING]
+    ageing = [kind for kind in kinds if kind in _AGEING]
+    kinds = [kind for kind in kinds if kind not in _AGEING]
     for _ in range(dice.choice((0, 2, 4, 8, 12)) if kinds else 0):
         kind = dice.choice(tuple(kinds))
         voters = [name for name in processes if name.startswith("r")]

@@ -52,7 +52,8 @@ def overtake(site: SimulatedSite) -> None:
 
 def recreate(site: SimulatedSite, topic: str, until: int) -> None:
     """Delete and recreate a source topic once all its records have been read. Retry until the time `until`, in ns."""
-    places, partitions = [place for place in site.group.places if place.topic == topic], site.cluster.topics[topic]
+    places = [place for place in site.group.places if place.topic == topic]
+    partitions = site.cluster.topics[topic]
     if all(site.group.resume(place) == len(partitions[place.partition].records) for place in places):
         site.group.recreate(topic)
         site.world.note("source.recreated", topic)
@@ -96,7 +97,8 @@ def _copied(site: SimulatedSite, partition: int) -> int:
     place = site.cluster.topics["input"][partition]
     if site.second is None:
         return len(place.records)
-    tail, last = InputTail(site.second.home), 0
+    tail = InputTail(site.second.home)
+    last = 0
     for record in site.second.cluster.topics["input"][partition].records:
         mark = decode_copy(dict(record.headers).get(COPY))
         if not tail.take(record) and mark is not None:

@@ -141,7 +141,8 @@ class ModelGroupReader:
     def rejoin(self) -> None:
         """Release all partitions, so that each is assigned again at its committed offset."""
         self._closed += self._held
-        self._held, self._opened = {}, []
+        self._held = {}
+        self._opened = []
 
     def commit(self, offsets: Sequence[tuple[SourcePartition, int]]) -> None:
         """Store resume offsets."""

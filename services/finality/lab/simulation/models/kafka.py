@@ -268,7 +268,9 @@ class ModelAppender:
     ) -> int:
         """Send a record. The module docstring lists what can happen to it."""
         self._ticket += 1
-        ticket, producer, now = self._ticket, self._producer, self._world.now
+        ticket = self._ticket
+        producer = self._producer
+        now = self._world.now
         producer.waiting[ticket] = partition
         if producer.error:
             self._world.after(0, lambda: self._report(producer, ticket, -1, producer.error))

@@ -72,7 +72,8 @@ class ModelSink:
         assert self.ready
         self._under_way = True
         self._due = self._world.now + _DEADLINE
-        attempt, batch = self._attempt, list(records)
+        attempt = self._attempt
+        batch = list(records)
         epoch = self._epoch
 
         def commit() -> None:

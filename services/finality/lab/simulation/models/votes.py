@@ -86,7 +86,8 @@ class ModelStore:
 
     def view(self, partition: int, voters: Collection[str]) -> PartitionView:
         """Return a reader's view of a partition."""
-        now, content = self.world.now, self._now
+        now = self.world.now
+        content = self._now
         owner, boot, until = content.leases.get(partition, ("", "", 0))
         lease = LeaderLease(owner, boot, (until - now + MS - 1) // MS) if until > now else None
         proposal, end = content.proposals.get(partition, (None, 0))
@@ -94,7 +95,8 @@ class ModelStore:
         return PartitionView(lease, proposal if end > now else None, rows)
 
     def _lease(self, write: LeaseWrite, replica: str, boot: str) -> None:
-        now, leases = self.world.now, self._now.leases
+        now = self.world.now
+        leases = self._now.leases
         owner, holder, until = leases.get(write.partition, ("", "", 0))
         is_free = until <= now
         is_mine = not is_free and (owner, holder) == (replica, boot)
@@ -148,7 +150,8 @@ class ModelVoteStore:
         """Apply writes to the modelled vote store, and return a view of each partition, or None if the response is
         lost.
         """
-        store, world = self._store, self._world
+        store = self._store
+        world = self._world
         if self._link.is_cut or self._dice.random() < store.lost:
             # The request arrived, but its response was lost or the server executes it after a stall.
             if self._dice.random() < 0.5:

@@ -36,7 +36,9 @@ def check_terms(spec: dict[str, Any], size: int, version: int) -> None:
 
     `size` is the canonical contract's size in bytes.
     """
-    relative, after, followed = spec.get("relative", {}).values(), spec.get("after", []), spec.get("followedBy", [])
+    relative = spec.get("relative", {}).values()
+    after = spec.get("after", [])
+    followed = spec.get("followedBy", [])
     for row in followed:
         if "when" in row:
             compile_predicate(row["when"])

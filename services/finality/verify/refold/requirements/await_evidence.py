@@ -67,7 +67,8 @@ def outdate(job: Job, moved: bool) -> None:
     results if its settle time restarts.
     """
     if job.contract.terms and job.basis not in ("", basis_of(job)):
-        job.basis, job.findings = "", {}
+        job.basis = ""
+        job.findings = {}
     if AWAITING in job.flags and not (job.evidence.ended and job.timers["settle"] and job.contract.terms and not moved):
         job.flags.remove(AWAITING)
         job.timers["settle"] = 0

@@ -21,13 +21,15 @@ def is_chosen(world: World, job: Job) -> bool:
 
 def try_new_version(world: World, job: Job) -> bool:
     """Give an ended canary the version that is being rolled out, unless it would miss that version."""
-    rollout, old = world.rollout_of(job.contract), job.contract
+    rollout = world.rollout_of(job.contract)
+    old = job.contract
     if rollout is None or world.fold_version > 3:
         return False
     new = rollout[0]
     if old.terms or new.terms or any(old.spec.get(field) != new.spec.get(field) for field in _MUST_BE_EQUAL):
         return False
-    end, begun = job.evidence.end, job.evidence.begun
+    end = job.evidence.end
+    begun = job.evidence.begun
     if new.deadline not in (None, 0, old.deadline) and (end is None or begun is None or end > begun + new.deadline):
         return False
     job.contract = new

@@ -202,7 +202,8 @@ _ALERTS = _level(
     {"groupBy": "contract", "failureThreshold": 1, "routes": []},
 )
 _factor = _word(r"[0-9]{1,6}(\.[0-9]{1,6})?x", 20)
-_series, _count = _word("(?s:.+)", 256), _between(1, 100)
+_series = _word("(?s:.+)", 256)
+_count = _between(1, 100)
 _RELATIVE = _level(
     {},
     {"atMost": _factor, "atLeast": _factor, "of": _one_of("median", "previous"), "last": _count, "minRuns": _count},
@@ -247,6 +248,7 @@ _SPEC = _level(
         "alerts": _ALERTS,
         "agent": _AGENT,
         "splitBy": _at_most(4, list_of(_word("[!-~]+", 128))),
+        "pingId": _word("[0-9a-f]{40}|[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}", 40),
         "expect": _EXPECT,
         "selector": _SELECTOR,
         "targetState": _TARGET,
@@ -286,7 +288,8 @@ class Contract:
         self.tenant: str = document["metadata"]["tenant"]
         self.name: str = document["metadata"]["name"]
         spec = self.spec = document["spec"]
-        limits, ordering = spec["limits"], spec["ordering"]
+        limits = spec["limits"]
+        ordering = spec["ordering"]
         phases = spec["targetState"]["phase"]
         self.targets = [phases] if isinstance(phases, str) else [phase for phase in ENDED if phase in phases]
         self.run_time = _ns(limits.get("runTime"))
@@ -361,6 +364,8 @@ def compiled(tree: Any, version: int = 5) -> Contract:
         raise BadJson("the field needs fold version 4")
     if version < 4 and spec.keys() & _PROFILE.keys():
         raise BadJson("the description of a series needs fold version 4")
+    if version < 5 and "pingId" in spec:
+        raise BadJson("the field needs fold version 5")
     if version >= 5 and spec.get("splitBy") == []:
         lists.remove([])
     if not all(0 < len(items) == len(set(items)) for items in lists):

@@ -25,7 +25,8 @@ def lateness(world: World, job: Job) -> int:
     """For how long an open job is overdue, at least 1. It is 0 under fold version 1, and if the job is not overdue."""
     if world.fold_version < 2 or not is_overdue(world, job):
         return 0
-    late, limit = max(1, world.log_time - job.timers["deadline"]), job.contract.deadline
+    late = max(1, world.log_time - job.timers["deadline"])
+    limit = job.contract.deadline
     if job.is_v4 and limit and job.begun is not None and (job.scheduled_end is not None or job.stored):
         return max(late, world.log_time - job.begun - limit)
     return late
@@ -72,7 +73,8 @@ def _with_limit(job: Job, expected: dict[str, str], found: Judgement, limit: Lim
 
 def outcome_entry(world: World, job: Job, flag: int = 0) -> dict[str, Any]:
     """Build the outcome entry that the job would get if it became final now, without its descriptive fields."""
-    seen, contract = job.evidence, job.contract
+    seen = job.evidence
+    contract = job.contract
     judgement = judge_job(job)
     took = None if seen.slot is None or seen.end is None else seen.end - seen.slot
     is_first_attempt = world.fold_version >= 3 and seen.attempts < 2 and not job.reruns and not job.is_v4
@@ -115,7 +117,8 @@ def outcome_entry(world: World, job: Job, flag: int = 0) -> dict[str, Any]:
 
 def say_delta(world: World, job: Job) -> None:
     """Emit an open job's unmet requirements, unless they equal its last delta."""
-    seen, contract = job.evidence, job.contract
+    seen = job.evidence
+    contract = job.contract
     late = 0 if seen.ended else lateness(world, job)
     judgement = judge_job(job)
     is_waiting = job.is_v5 and seen.ended and bool(job.command)
@@ -135,7 +138,8 @@ def say_delta(world: World, job: Job) -> None:
     history = history_of_delta(job)
     attempts = [f"#{row['number']}:{row['phase']}:{row.get('result', '')}" for row in history]
     missing = [f"{item}={verdict}" for item, verdict in judgement.delta.items()]
-    stamp, gains = [f"@{basis_of(job)}:{job.evidence_number}"] if contract.terms else [], job.description.gains
+    stamp = [f"@{basis_of(job)}:{job.evidence_number}"] if contract.terms else []
+    gains = job.description.gains
     signature = " ".join([due, seen.phase, *missing, *marks, *judgement.stages, *attempts, *stamp, *gains])
     if signature == job.signature:
         return

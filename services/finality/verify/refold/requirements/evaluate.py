@@ -73,7 +73,8 @@ def judge(
     for item in contract.terms:
         found = (findings or {}).get(item, {"actual": "MISSING", "verdict": "UNKNOWN"})
         pairs[item] = (found["actual"], found["verdict"] if found["verdict"] in ("UNMET", "UNKNOWN") else "")
-    actual, delta = {}, {}
+    actual = {}
+    delta = {}
     for item in sorted(pairs):
         actual[item], verdict = pairs[item]
         if verdict:
@@ -101,7 +102,9 @@ def finish_of(seen: Evidence) -> int | None:
 
 def late_judgement(job: Job, found: Judgement, late: int) -> tuple[dict[str, str], Judgement]:
     """Return the expected values and the judgement, with the deadline added if the job is `late` (ns of log time)."""
-    contract, seen, limit = job.contract, job.evidence, job.contract.deadline
+    contract = job.contract
+    seen = job.evidence
+    limit = job.contract.deadline
     if limit is None or not late:
         return contract.expected, found
     took = limit + late
@@ -114,7 +117,8 @@ def late_judgement(job: Job, found: Judgement, late: int) -> tuple[dict[str, str
 
 def outcome_of(job: Job, delta: dict[str, str], flags: set[int]) -> str:
     """The outcome of a job with these verdicts and flags."""
-    seen, contract = job.evidence, job.contract
+    seen = job.evidence
+    contract = job.contract
     contradictory = contract.strict and bool(seen.rivals)
     if not seen.ended:
         if CASCADED in flags:

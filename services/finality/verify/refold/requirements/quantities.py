@@ -59,7 +59,8 @@ def short_number(text: str) -> str:
     """Return the canonical text of a plain decimal."""
     sign = "-" if text.startswith("-") else ""
     whole, _, fraction = text.removeprefix("-").partition(".")
-    whole, fraction = whole.lstrip("0") or "0", fraction.rstrip("0")
+    whole = whole.lstrip("0") or "0"
+    fraction = fraction.rstrip("0")
     if whole == "0" and not fraction:
         sign = ""
     return f"{sign}{whole}.{fraction}" if fraction else sign + whole
@@ -76,7 +77,8 @@ class Bound(NamedTuple):
     def holds(self, measured: str) -> bool:
         """Whether a decimal in the base unit is within the bound."""
         whole, _, fraction = measured.partition(".")
-        value, limit = int(whole + fraction) * self.limit.denominator, self.limit.numerator * 10 ** len(fraction)
+        value = int(whole + fraction) * self.limit.denominator
+        limit = self.limit.numerator * 10 ** len(fraction)
         return bool(_COMPARISONS[self.sign](value, limit))
 
     def show(self, measured: str) -> str:

@@ -20,7 +20,7 @@ from finality.index.jobs_by_key import first_jobs
 from finality.index.runs import Run
 from finality.index.timeline.adapter.time_limits import missed_limit
 from support.across_runs.dependent_runs import MINUTE, SECOND
-from support.across_runs.run_counts import seen
+from support.across_runs.run_counts import alerts_status_and_report
 from support.across_runs.watched_site import DAY, HOUR, MIDNIGHT
 
 BY_SERIES = {"alerts": {"groupBy": "series"}}
@@ -45,7 +45,7 @@ def test_a_cancelled_compensation_leaves_the_failure(watched, fold):
     started = attempt(site, site.run("db", "FAILED", attempt=1, message="KeyError: 'id'"))
     assert site.sent() == []
     assert site.end(started, "CANCELLED").outcome == ("CANCELLED" if fold == 4 else "VIOLATED")
-    assert seen(site) == (["VIOLATED"], "failing", ["missed"])
+    assert alerts_status_and_report(site) == (["VIOLATED"], "failing", ["missed"])
     assert "failed: KeyError: 'id'" in site.bodies[0]["data"]["summary"]
 
 
@@ -54,11 +54,11 @@ def test_a_cancelled_retry_is_no_recovery(watched):
     run = site.run("db", "FAILED", attempt=1)
     assert site.sent() == ["VIOLATED"]
     started = attempt(site, run)
-    assert seen(site) == ([], "failing", ["missed"])
+    assert alerts_status_and_report(site) == ([], "failing", ["missed"])
     site.end(started, "CANCELLED")
-    assert seen(site) == ([], "failing", ["missed"])
+    assert alerts_status_and_report(site) == ([], "failing", ["missed"])
     site.end(attempt(site, run, 3))
-    assert seen(site) == (["recovered"], "ok", ["repaired"])
+    assert alerts_status_and_report(site) == (["recovered"], "ok", ["repaired"])
 
 
 @pytest.mark.parametrize("contract", [BY_SERIES, RERUN | BY_SERIES])
@@ -71,7 +71,7 @@ def test_jobs_show_says_that_a_failure_outlasts_a_cancelled_attempt(watched, fol
     backend = MagicMock(runs=SimpleNamespace(find=lambda key, freshness: found, clock_hint=lambda run: ""))
     with patch.object(jobs, "_excuse", return_value=None):
         notes = jobs.show_job(Caller(Visitor("ci", "reader", None)), backend, run.job).notes
-    text = "an earlier attempt failed and no later one has succeeded, so the run still counts as a miss (VIOLATED)"
+    text = "an earlier attempt failed and no later one has succeeded, so the run is still unsuccessful (VIOLATED)"
     assert notes == [text] * (is_miss and fold == 4)  # Under version 5, the outcome says so.
 
 
@@ -124,7 +124,7 @@ def test_a_rerun_that_hangs_delays_the_miss_only_until_its_request_would_have_ex
     site.wait(4 * MINUTE)
     assert (site.sent(), site.series("db").status) == ([], "running")
     site.wait(MINUTE)
-    assert seen(site) == (["VIOLATED"], "late", ["missed"])
+    assert alerts_status_and_report(site) == (["VIOLATED"], "late", ["missed"])
     assert "still running" in site.bodies[0]["data"]["jobs"][0]["text"]
     site.end(started)
     assert site.sent() == ["recovered"]
@@ -148,9 +148,9 @@ def test_a_further_attempt_of_a_satisfied_run_is_judged_when_it_ends(watched, li
     site.wait(HOUR)
     started = attempt(site, run)
     site.wait(9 * MINUTE)
-    assert seen(site) == ([], "ok", ["met"])
+    assert alerts_status_and_report(site) == ([], "ok", ["met"])
     site.end(started, ending)
-    assert seen(site) == wanted
+    assert alerts_status_and_report(site) == wanted
 
 
 @pytest.mark.parametrize("limit", [RUN_TIME, {"deadline": "10m"}, {"limits": {"latency": "10m"}}])
@@ -164,7 +164,7 @@ def test_a_further_attempt_that_exceeds_a_limit_is_a_miss(watched, limit):
     assert (site.sent(), site.series("db").status) == (["EXPIRED"], "failing")
     site.use_receivers()
     site.run("db")
-    assert seen(site) == (["recovered"], "ok", ["met", "missed"])
+    assert alerts_status_and_report(site) == (["recovered"], "ok", ["met", "missed"])
 
 
 def test_a_further_attempt_that_has_not_ended_recovers_nothing(watched):
@@ -172,7 +172,7 @@ def test_a_further_attempt_that_has_not_ended_recovers_nothing(watched):
     good = site.run("db", attempt=1)
     site.run("db", "FAILED")
     attempt(site, good)
-    assert seen(site) == (["VIOLATED"], "failing", ["met", "missed"])
+    assert alerts_status_and_report(site) == (["VIOLATED"], "failing", ["met", "missed"])
 
 
 def test_an_overdue_run_stays_a_miss_in_another_phase_until_a_later_run_succeeds(watched):
@@ -182,7 +182,7 @@ def test_an_overdue_run_stays_a_miss_in_another_phase_until_a_later_run_succeeds
     assert site.sent() == ["EXPIRED"]
     site.event(started | {"phase": "CANCELLING", "at": str(site.time)})
     site.wait(MINUTE)
-    assert seen(site) == ([], "late", ["missed"])
+    assert alerts_status_and_report(site) == ([], "late", ["missed"])
     site.run("db")
     assert site.sent() == ["recovered"]
 
@@ -210,7 +210,7 @@ def test_a_rerun_by_hand_that_hangs_is_no_second_miss(watched):
     site.fold(0, COMMAND, encode(place | {"op": "rerun", "job": run.job, "name": "again\nann", "upto": 900}))
     site.start("db", labels={ORDER_LABEL: state.requests.last(run.job).id})
     site.wait(11 * MINUTE)
-    assert seen(site) == ([], "failing", ["missed"])
+    assert alerts_status_and_report(site) == ([], "failing", ["missed"])
 
 
 def test_a_late_run_that_waits_for_an_action_shows_what_it_missed(watched, fold):
@@ -220,15 +220,14 @@ def test_a_late_run_that_waits_for_an_action_shows_what_it_missed(watched, fold)
     site.event({"job": job, "name": "db", "phase": "SUCCEEDED"} | times)
     site.wait(MINUTE)
     shown = job_of(site.jobs.job(job))
-    assert (shown.outcome, shown.delta, shown.state) == (
-        "",
-        {"deadline": "UNMET"},
-        "overdue" if fold == 4 else "failed",
-    )
+    assert shown.outcome == ""
+    assert shown.delta == {"deadline": "UNMET"}
+    assert shown.state == ("overdue" if fold == 4 else "failed")
     assert "the action ticket" in shown.advice
     site.wait(5 * MINUTE)
     shown = job_of(site.jobs.job(job))
-    assert (shown.outcome, shown.advice) == ("EXPIRED", "")
+    assert shown.outcome == "EXPIRED"
+    assert shown.advice == ""
 
 
 def test_an_overdue_run_that_is_closed_weeks_after_its_recovery_opens_no_second_alert(watched):
@@ -289,7 +288,8 @@ def test_a_success_that_started_before_the_deadline_of_a_hung_run_recovers_neith
 def test_a_run_that_ended_below_its_contract_is_not_shown_as_overdue_while_it_waits(watched):
     site = watched(db=RERUN | {"targetState": {"metrics": {"rows": "> 0"}}})
     run = site.run("db", metrics={"rows": "0"})
-    assert (run.outcome, run.state) == ("", "failed")
+    assert run.outcome == ""
+    assert run.state == "failed"
 
 
 def test_a_run_whose_timer_fired_late_has_missed_at_its_deadline():
@@ -360,11 +360,11 @@ def report_retry(site, steps):
 def test_a_cancelled_retry_leaves_the_failure_in_any_order_of_reports(watched, steps):
     site = watched(db=BY_SERIES | {"settle": "1m"})
     report_retry(site, steps)
-    assert seen(site) == (["VIOLATED"], "failing", ["missed"])
+    assert alerts_status_and_report(site) == (["VIOLATED"], "failing", ["missed"])
     assert ("failed: disk full" in site.bodies[0]["data"]["summary"]) == ("failed" in steps)
     site.run("db")
     site.wait(2 * MINUTE)
-    assert seen(site) == (["recovered"], "ok", ["met", "missed"])
+    assert alerts_status_and_report(site) == (["recovered"], "ok", ["met", "missed"])
 
 
 @pytest.mark.parametrize(
@@ -377,7 +377,7 @@ def test_a_cancelled_retry_leaves_the_failure_in_any_order_of_reports(watched, s
 def test_a_cancelled_retry_is_no_miss_without_a_failure_that_breaks_the_contract(watched, terms, steps, category):
     site = watched(db=BY_SERIES | terms)
     report_retry(site, steps)
-    assert seen(site) == ([], "ok", [category])
+    assert alerts_status_and_report(site) == ([], "ok", [category])
 
 
 @pytest.mark.parametrize("steps", ["failed retried cancelled", "retried failed cancelled"])
@@ -390,7 +390,7 @@ def test_an_attempt_after_a_cancelled_retry_counts_only_when_it_ends(watched, st
     site.wait(2 * MINUTE)
     assert site.sent() == ["recovered"]
     third = attempt(site, run, 3)
-    assert seen(site) == ([], "ok", ["met", "missed"])
+    assert alerts_status_and_report(site) == ([], "ok", ["met", "missed"])
     site.end(third, phase)
     assert site.sent() == sent
 
@@ -410,7 +410,7 @@ def test_attempts_need_no_numbers_to_leave_the_failure(watched, order):
         site.event({"job": job} | reports[number])
     for _ in range(3):
         site.wait(2 * MINUTE)
-    assert seen(site) == (["VIOLATED"], "failing", ["missed"])
+    assert alerts_status_and_report(site) == (["VIOLATED"], "failing", ["missed"])
     assert "failed: disk full" in site.bodies[0]["data"]["summary"]
 
 
@@ -418,5 +418,5 @@ def test_a_cancelled_retry_in_a_slot_shows_the_error_that_was_reported_late(watc
     site = watched(db=BY_SERIES | {"settle": "1m", "expect": {"cron": "0 2 * * *"}})
     site.wait(2 * HOUR)
     assert report_retry(site, "retried cancelled failed").message == "disk full"
-    assert seen(site) == (["VIOLATED"], "failing", ["missed"])
+    assert alerts_status_and_report(site) == (["VIOLATED"], "failing", ["missed"])
     assert "disk full" in site.bodies[0]["data"]["summary"]

@@ -7,12 +7,13 @@ import pytest
 
 from finality.core.hashing import encode
 from finality.features.alerts.run_description import unmet_of
+from finality.features.alerts.time_format import written
 from finality.features.alerts.version_4_attempts.corrections import may_hide_result, uncertified_failure
 from finality.features.causes.critical_path_graph import life_of
 from finality.index.redaction import REDACTED, hide_entry
 from finality.index.waiting_reasons import waits_for
 from support.across_runs.dependent_runs import MINUTE, SECOND
-from support.across_runs.run_counts import seen
+from support.across_runs.run_counts import alerts_status_and_report
 from support.command import finality
 
 BY_SERIES = {"alerts": {"groupBy": "series"}}
@@ -42,7 +43,7 @@ def test_the_validator_adds_nothing_to_an_overtaken_failure(watched, order):
     failed = report(site, 1, "FAILED", 60, 50, message="disk full")
     reports = [failed, report(site, 2, "RUNNING", 40), report(site, 2, "CANCELLED", 40, 30, message="stopped")]
     run = deliver(site, *(reports[at] for at in order))
-    assert seen(site) == (["VIOLATED"], "failing", ["missed"])
+    assert alerts_status_and_report(site) == (["VIOLATED"], "failing", ["missed"])
     assert "failed: disk full" in site.bodies[0]["data"]["summary"]
     assert [json.loads(value) for _, kind, value in site.log if kind == b"event"] == [reports[at] for at in order]
     assert (may_hide_result(run), uncertified_failure(run), run.overdue_ns) == (False, None, 0)
@@ -53,7 +54,8 @@ def test_a_newer_error_is_not_hidden_by_an_overtaken_one(watched):
     cancelled = report(site, 2, "CANCELLED", 40, 30, revision="3", message="stopped")
     assert deliver(site, cancelled, report(site, 1, "FAILED", 60, 50, revision="2", message="disk full")).miss
     run = deliver(site, report(site, 3, "FAILED", 5, 0, revision="4", message="bad credentials"))
-    assert (run.message, run.marks) == ("bad credentials", ())
+    assert run.message == "bad credentials"
+    assert run.marks == ()
 
 
 def test_a_late_failure_of_a_finished_run_pages_no_one_after_its_contract_was_removed(watched):
@@ -65,7 +67,8 @@ def test_a_late_failure_of_a_finished_run_pages_no_one_after_its_contract_was_re
     deliver(site, failed)
     assert site.sent() == []
     (miss,) = site.case.alerting.outbox.misses.all.values()
-    assert (miss.why, miss.receipts["webhook"].state) == ("closed", "failed")
+    assert miss.why == "closed"
+    assert miss.receipts["webhook"].state == "failed"
 
 
 def test_a_late_failure_with_a_hung_rerun_is_recovered_by_a_run_that_began_after_its_end(watched):
@@ -78,16 +81,16 @@ def test_a_late_failure_with_a_hung_rerun_is_recovered_by_a_run_that_began_after
     site.event(report(site, 2, "RUNNING", 0) | {"job": failed["job"]})
     for _ in range(7):
         site.wait(MINUTE)
-    assert seen(site)[1:] == ("ok", ["met", "missed"])
+    assert alerts_status_and_report(site)[1:] == ("ok", ["met", "missed"])
 
 
 def test_a_late_report_withdraws_the_overrun_of_an_open_run(watched):
     site = watched(db=BY_SERIES | {"limits": {"runTime": "1m"}})
     running = report(site, 1, "RUNNING", 0)
     deliver(site, running)
-    assert seen(site) == (["EXPIRED"], "late", ["missed"])
+    assert alerts_status_and_report(site) == (["EXPIRED"], "late", ["missed"])
     deliver(site, running | {"phase": "RETRYING", "at": str(int(running["at"]) + 30 * SECOND)})
-    assert seen(site) == (["recovered"], "running", ["open"])
+    assert alerts_status_and_report(site) == (["recovered"], "running", ["open"])
 
 
 @pytest.mark.parametrize(("phase", "took"), [("PENDING", 30), ("RUNNING", 40)])
@@ -97,7 +100,9 @@ def test_an_overtaken_overrun_is_described_by_the_time_that_it_ran(watched, phas
     first = [report(site, 1, "RUNNING", 50), report(site, 1, phase, 50, 20)]
     run = deliver(site, *first, report(site, 2, "RUNNING", 10), report(site, 2, "CANCELLED", 10, 5))
     clause = f"ran {took} s; the contract allows 20 s"
-    assert (run.outcome, unmet_of(run), run.took) == ("EXPIRED", [clause], None)
+    assert run.outcome == "EXPIRED"
+    assert list(map(written, unmet_of(run))) == [clause]
+    assert run.took is None
     assert site.sent()
     assert clause in site.bodies[0]["data"]["summary"]
     assert site.bodies[0]["data"]["jobs"][0]["text"] == "a further attempt was cancelled"
@@ -108,7 +113,7 @@ def test_a_run_that_is_queued_again_is_not_said_to_be_running(watched):
     site = watched(db=BY_SERIES | {"limits": {"runTime": "20s"}})
     site.wait(2 * MINUTE)
     run = deliver(site, report(site, 1, "RUNNING", 50), report(site, 1, "PENDING", 50, 20))
-    assert unmet_of(run) == ["ran 30 s; the contract allows 20 s"]
+    assert list(map(written, unmet_of(run))) == ["ran 30 s; the contract allows 20 s"]
 
 
 @pytest.mark.parametrize("is_retried", [False, True])
@@ -120,14 +125,16 @@ def test_a_failure_after_a_success_pages_only_without_a_prompt_retry(watched, is
     site.wait(10 * SECOND)
     assert "waits for a prompt retry" in waits_for(site.jobs.job(JOB).run)
     deliver(site, *[report(site, 3, "RUNNING", 0)] * is_retried)
-    assert seen(site) == (([], "ok", ["met"]) if is_retried else (["VIOLATED"], "failing", ["missed"]))
+    assert alerts_status_and_report(site) == (
+        ([], "ok", ["met"]) if is_retried else (["VIOLATED"], "failing", ["missed"])
+    )
 
 
 def test_redaction_hides_the_message_of_each_attempt(watched):
     site = watched(db=BY_SERIES)
     deliver(site, report(site, 1, "FAILED", 60, 50, message="hunter2"), report(site, 2, "SUCCEEDED", 40, 30))
-    entry, _ = hide_entry({JOB}, encode(site.said[JOB]), None)
-    assert b"hunter2" in encode(site.said[JOB])
+    entry, _ = hide_entry({JOB}, encode(site.latest_entries[JOB]), None)
+    assert b"hunter2" in encode(site.latest_entries[JOB])
     assert [one.get("message") for one in json.loads(entry)["attempt_history"]] == [REDACTED, None]
 
 

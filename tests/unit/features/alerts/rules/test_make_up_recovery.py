@@ -4,7 +4,7 @@ import pytest
 
 from finality.core.event import ORDER_LABEL
 from support.across_runs.dependent_runs import MINUTE, run
-from support.across_runs.run_counts import seen
+from support.across_runs.run_counts import alerts_status_and_report
 from support.across_runs.watched_site import HOUR, MIDNIGHT
 
 SLOT = MIDNIGHT + 2 * HOUR
@@ -44,4 +44,4 @@ def test_a_late_success_counts_whatever_becomes_of_the_make_up_run(watched, phas
     site.wait(MINUTE)
     site.event(make_up | {"phase": phase, "at": str(site.time)})
     site.wait(2 * HOUR)
-    assert seen(site) == (["VIOLATED", "recovered"], "ok", [category])
+    assert alerts_status_and_report(site) == (["VIOLATED", "recovered"], "ok", [category])

@@ -16,4 +16,5 @@ def test_a_new_run_is_not_taken_for_the_recovered_miss_that_had_its_key(watched)
     site.wait(2 * DAY)
     state.forget()
     new = site.end({"job": old.job, "series": "db", "start": str(site.time - MINUTE)}, "FAILED")
-    assert (new.kind, site.sent()) == ("outcome", ["VIOLATED"])
+    assert new.kind == "outcome"
+    assert site.sent() == ["VIOLATED"]

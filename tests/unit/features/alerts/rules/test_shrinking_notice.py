@@ -61,7 +61,8 @@ def test_the_listed_contract_belongs_to_the_run_that_the_notice_shows(case):
     listed(case, a=1, b=1)
     listed(case, a=0)
     (row,) = rows(case)
-    assert (row["contract"], row["root"]["series"]) == ("b", "series-b")
+    assert row["contract"] == "b"
+    assert row["root"]["series"] == "series-b"
 
 
 def test_a_notice_says_when_the_outage_ended_and_which_run_to_check(case):

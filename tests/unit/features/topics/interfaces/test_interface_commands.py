@@ -110,7 +110,9 @@ def test_a_registered_interface_is_the_old_version(run, monkeypatch):
 
 
 def test_another_site_gets_the_interface_and_a_large_one_is_rejected():
-    here, there, tree = Notes(), Notes(), {"type": "object", "title": "Run"}
+    here = Notes()
+    there = Notes()
+    tree = {"type": "object", "title": "Run"}
     register(here, ("acme", "pay"), tree, (), 1)
     with pytest.raises(UsageError, match="compare files with --old"):
         register(here, ("acme", "pay"), tree | {"description": os.urandom(140_000).hex()}, (), 2)

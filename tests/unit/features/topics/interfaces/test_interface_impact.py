@@ -158,7 +158,8 @@ def test_avro(wrapper):
 @pytest.mark.parametrize("logical", ["timestamp-millis", "timestamp-micros", "timestamp-nanos", "time-micros", "other"])
 def test_logical_types_have_the_type_that_ingest_decodes(logical):
     field = {"name": "id", "type": {"type": "long", "logicalType": logical}}
-    schema, data = {"type": "record", "name": "R", "fields": [field]}, BytesIO()
+    schema = {"type": "record", "name": "R", "fields": [field]}
+    data = BytesIO()
     schemaless_writer(data, parse_schema(schema), {"id": 5})
     value = as_json(schemaless_reader(BytesIO(data.getvalue()), parse_schema(schema), None))["id"]
     assert bool(lines(record(id="long"), schema, "  id: id")) == isinstance(value, str)
@@ -237,7 +238,8 @@ def test_the_eventbridge_preset_inside_an_envelope():
         )
         return obj(Message={"type": "string", "contentMediaType": "application/json", "contentSchema": event})
 
-    name, glue = next(name for name in preset_names() if "eventbridge" in name), "Glue Job State Change"
+    name = next(name for name in preset_names() if "eventbridge" in name)
+    glue = "Glue Job State Change"
     assert lines(None, envelope(glue), name) == []
     assert "detail.state can be HELD" in lines(envelope(glue), envelope(glue, state="HELD"), name)[0]
     assert "Glue Run, which no record type matches" in lines(envelope(glue), envelope(glue, "Glue Run"), name)[0]

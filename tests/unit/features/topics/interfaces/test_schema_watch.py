@@ -36,7 +36,10 @@ SCHEMAS = {
 
 class Site:
     def __init__(self):
-        self.now, self.asked, self.logged, self.is_down = 1.0, [], [], False
+        self.now = 1.0
+        self.asked = []
+        self.logged = []
+        self.is_down = False
         self.responds = threading.Event()
         self.responds.set()
         self.watch = schema_checks.SchemaWatch({"default": None}, lambda: self.now)
@@ -95,6 +98,7 @@ def test_ingest_does_not_wait_for_the_registry_and_the_check_is_repeated(site):
     site.meet(2)
     assert site.asked == []
     site.responds.set()
-    assert (site.breaks(2, 2), site.asked) == (None, [2])
+    assert site.breaks(2, 2) is None
+    assert site.asked == [2]
     site.is_down, site.now = False, site.now + 60
     assert site.breaks(2) == 1

@@ -3,7 +3,6 @@
 import { alertPath } from '../shared/alerts.js'
 import { Refused } from '../shared/api.js'
 import { element, notice, users } from '../shared/elements.js'
-import { reworded } from '../shared/sentences.js'
 import { badge, isProblem } from '../shared/states.js'
 import { time } from '../shared/words.js'
 import { below, lines, panel, titled } from './panel.js'
@@ -20,10 +19,10 @@ const STATES = {
   no_receiver: ['overdue', 'No one', 'missed'],
 }
 
-function details({ state, at, text }) {
-  if (state === 'sent' && text.endsWith('UTC.')) return time(at)
-  if (state === 'merged' && text.endsWith('UTC.')) return ['In a related alert, by ', time(at)]
-  return users(reworded(text, at))
+function details({ state, at, text, fault }) {
+  if (state !== 'sent' && state !== 'merged') return users(text)
+  const related = at ? ['In a related alert, by ', time(at)] : 'The next update of a related alert will name it'
+  return [state === 'sent' ? time(at) : related, fault ? ['. The alert’s last request gave: ', users(fault)] : null]
 }
 
 function receipt(one) {
@@ -40,5 +39,5 @@ export function notificationPart(state, answer, alerts) {
   if (answer instanceof Refused) return panel('notifications', TITLE, notice('This is unavailable', answer.detail))
   if (answer.notifications.length) return panel('notifications', TITLE, lines(answer.notifications.map(receipt)), alertLinks(answer.notifications, alerts))
   if (!isProblem(state.state)) return null
-  return panel('notifications', TITLE, element('p', {}, state.final ? users(reworded(answer.text)) : 'No one yet, because the result is not final.'))
+  return panel('notifications', TITLE, element('p', {}, state.final ? users(answer.text) : 'No one yet, because the result is not final.'))
 }

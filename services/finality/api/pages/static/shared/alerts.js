@@ -3,10 +3,10 @@
 import { ask, partsOf, pathOf, query, Refused, seriesPath } from './api.js'
 import { element, notice, users } from './elements.js'
 import { labelTexts, parseLabels, runbookLink, splitList } from './profile.js'
-import { alertTitle, reworded } from './sentences.js'
 import { badge, STATES } from './states.js'
 import { hasSeveralTenants, tenantAfter } from './tenants.js'
 import { count, duration, plural, relative, time, timeOfDay } from './words.js'
+import { textOf, timeIn, whatHappened, written } from './wordings.js'
 
 const CAUSES = {
   VIOLATED: ['failed', 'Failed'],
@@ -61,15 +61,15 @@ function alertBadge({ cause, root, closable, summary, recovered, ended, why }) {
 
 /** The root run's error, and the value that did not meet its requirement. */
 function problemsOf({ error, closable, root, cause, jobs }) {
-  if (cause === 'NOT_JUDGED') return [jobs > 1 ? `Check the ${count(jobs)} runs that were expected then, because their reports may have been lost.` : reworded(error)]
-  return [error, closable && root?.miss && reworded(root.miss, root.since)].filter(Boolean)
+  if (cause === 'NOT_JUDGED') return [jobs > 1 ? `Check the ${count(jobs)} runs that were expected then, because their reports may have been lost.` : written(root?.wordings.message, error)]
+  return [error, closable && root?.miss && textOf(root, 'miss')].filter(Boolean)
 }
 
 /** Describes the problem of an alert that has recovered or ended. */
 function pastProblem(alert) {
   const { cause, root, closable } = alert
   if (!closable || !root?.what || cause === 'NOT_JUDGED') return ['Earlier: ', causeWord(cause).toLowerCase()]
-  return ['Earlier, it ', users(reworded(root.what, root.since).replace(/^is /, 'was ').replace(/^has /, 'had ')), problemsOf(alert).slice(0, 1).map((text) => [': ', users(text)])]
+  return ['Earlier, it ', users(whatHappened(root, true)), problemsOf(alert).slice(0, 1).map((text) => [': ', users(text)])]
 }
 
 /** When an alert recovered and will close, or when it ended. */
@@ -80,15 +80,20 @@ function progress({ recovered, closes, opened, ended, dismissal, failed_for: fai
   return ['Recovered ', relative(recovered), '; closes ', Date.parse(closes) > Date.now() ? ['at ', timeOfDay(closes)] : 'in a moment', ' unless it fails again.']
 }
 
+function outageTitle({ root, title }) {
+  const [start, end] = ['outage_start', 'outage_end'].map((name) => root && timeIn(root, 'text', name))
+  return start ? `Scheduled runs could not be checked, because Finality could not receive reports from ${start} to ${end}` : title
+}
+
 /** An incident is named by its root run, and any other alert by its series or contract. */
 function subjectOf(alert) {
   const { tenant, contract, series, root } = alert
   if (alert.summary) return 'Several series at the same time'
-  if (alert.cause === 'NOT_JUDGED') return users(alertTitle(alert))
-  if (alert.cause === 'APPROVAL' && root) return element('a', { href: pathOf(root.job) }, users(alertTitle(alert)))
+  if (alert.cause === 'NOT_JUDGED') return users(outageTitle(alert))
+  if (alert.cause === 'APPROVAL' && root) return element('a', { href: pathOf(root.job) }, users(textOf(root, 'text')))
   if (alert.closable && root && (alert.affected_count || alert.jobs === 1)) {
     return [element('a', { href: pathOf(root.job) }, element('strong', {}, users(root.series || root.name || partsOf(root.job).id))),
-      root.series ? null : [' of ', users(series || contract)], isOver(alert) || !root.what || SAID_BY_BADGE.includes(root.what) ? null : [' ', users(reworded(root.what, root.since))]]
+      root.series ? null : [' of ', users(series || contract)], isOver(alert) || !root.what || SAID_BY_BADGE.includes(root.what) ? null : [' ', users(whatHappened(root))]]
   }
   return [alert.cause === 'BUDGET' ? null : `${plural(alert.jobs, 'run')} of `, series ? element('a', { href: seriesPath(tenant, series) }, users(series))
     : ['contract ', element('a', { href: `/jobs${query({ tenant, contract, unmet: true })}` }, users(contract))]]

@@ -2,12 +2,11 @@
 
 import { pathOf } from './api.js'
 import { element, section, users } from './elements.js'
-import { reworded } from './sentences.js'
 import { duration, minute, plural, time } from './words.js'
 
 const ROW = 28 // the height of a row in pixels, as in causes.css
 const took = (seconds) => duration(1000 * seconds)
-const capital = (text) => reworded(text.charAt(0).toUpperCase() + text.slice(1))
+const capital = (text) => text.charAt(0).toUpperCase() + text.slice(1)
 
 /** Bars, and a line from the end of each stretch to the start of those that follow it. */
 function drawing(stretches, place) {
@@ -43,7 +42,7 @@ function graph({ key, nodes, stretches, usual_runs: usualRuns }) {
   ]
 }
 
-const gap = (one) => [`${reworded(one.text)}${one.seconds === null ? '' : ` took ${took(one.seconds)}`}; `, users(one.evidence), '.']
+const gap = (one) => [`${one.text}${one.seconds === null ? '' : ` took ${took(one.seconds)}`}; `, users(one.evidence), '.']
 /** Most jobs start a moment after their slot, so a wait without a known cause is only a note. */
 const drift = (one) => (one.kind === 'unclassified'
   ? element('li', { class: 'note', title: one.evidence }, `${capital(one.text)} took ${took(one.seconds)}. The reports do not show why.`)
@@ -54,7 +53,7 @@ export function explanation(found) {
   const drifts = found.scheduling.filter((one) => one.verdict === 'drift')
   const unknown = [...new Map(found.scheduling.filter((one) => one.verdict === 'unknown').map((one) => [`${one.text} ${one.evidence}`, one])).values()]
   return section('explanation', 'Where the time went', element('div', { class: 'card' },
-    element('p', {}, users(reworded(found.summary))),
+    element('p', {}, users(found.summary)),
     found.stretches.length ? graph(found) : null,
     drifts.length ? element('ul', { class: 'lacks' }, drifts.map(drift)) : null,
     drifts.length || unknown.length ? null : element('p', {}, `No wait after a scheduling decision was longer than ${took(found.threshold_s)}.`),

@@ -2,9 +2,9 @@
 
 import { partsOf, pathOf } from './api.js'
 import { element, table, users } from './elements.js'
-import { reworded } from './sentences.js'
 import { isFinished, runBadge } from './states.js'
 import { tenantAfter } from './tenants.js'
+import { unmetTexts } from './wordings.js'
 import { none, seconds, time, unmet } from './words.js'
 
 export const HOST_LABELS = ['host', 'hostname', 'node']
@@ -37,7 +37,7 @@ export function cause(job) {
   if (job.error) return users(job.error)
   if (job.state === 'cancelled') return null
   if (job.phase === 'FAILED' && job.state === 'failed') return 'Reported a failure, without an error message.'
-  if (job.unmet?.length) return [users(reworded(job.unmet[0], job.time)), job.unmet.length > 1 ? `, and ${job.unmet.length - 1} more` : '']
+  if (job.unmet?.length) return [users(unmetTexts(job)[0]), job.unmet.length > 1 ? `, and ${job.unmet.length - 1} more` : '']
   const items = Object.keys(job.delta)
   const item = items.find((name) => name === 'deadline') ?? items.find((name) => name === 'phase') ?? items[0]
   return item === undefined ? null : [unmet(job, item), items.length > 1 ? `, and ${items.length - 1} more` : '']

@@ -5,10 +5,10 @@ import { ask, Refused } from './api.js'
 import { checkAudience, warnFirst } from './audience.js'
 import { element, notice, section, users } from './elements.js'
 import { NONE, optionalRules } from './monitor_rules.js'
-import { reworded } from './sentences.js'
 import { badge } from './states.js'
 import { termList } from './terms.js'
 import { count, minute, time } from './words.js'
+import { textOf, whatHappened } from './wordings.js'
 
 const PATIENCE = 90_000 // milliseconds for the dry run on a series' history
 const TYPING = 500 // milliseconds after the last key, before the proposal is renewed
@@ -62,7 +62,7 @@ export function monitorSeveralOffer(list, session) {
 const offer = (sentence, action) => element('ul', { class: 'alerts card offer', 'data-key': 'offer' },
   element('li', {}, element('div', {}, sentence), element('div', { class: 'buttons' }, action)))
 
-const missList = ({ misses }) => (misses.length ? element('ul', { class: 'misses' }, misses.map((miss) => element('li', {}, minute(miss.time), ': ', users(reworded(miss.what, miss.time))))) : null)
+const missList = ({ misses }) => (misses.length ? element('ul', { class: 'misses' }, misses.map((miss) => element('li', {}, minute(miss.time), ': ', users([miss.member, whatHappened(miss), textOf(miss, 'detail')].filter(Boolean).join(': '))))) : null)
 const yaml = ({ text }, isOpen) => element('details', { open: isOpen }, element('summary', {}, 'Show the YAML'), element('pre', { tabindex: '0' }, text))
 
 function allowedNote({ allowed_channels: channels, allowed_domains: domains }) {

@@ -3,10 +3,10 @@
 import { pathOf } from './api.js'
 import { element, safeUrl, users } from './elements.js'
 import { cause } from './job_rows.js'
-import { reworded } from './sentences.js'
 import { excuseNote } from './series_controls.js'
 import { isFinished, isProblem, runBadge, STATES } from './states.js'
 import { count, time } from './words.js'
+import { unmetTexts } from './wordings.js'
 
 const CHILDREN = 3 // the number of failed children that a result lists
 const ACTION_STATES = {
@@ -49,7 +49,7 @@ function failedChildren(children) {
 
 /** How a run ended and why. job: a job or its contract state. children: its child jobs. summary: a part below the error. */
 export function result(job, children, { summary = null, buttons = [] }) {
-  const items = job.state === 'cancelled' ? [] : job.unmet
+  const items = job.state === 'cancelled' ? [] : unmetTexts(job)
   const hasError = job.error && isProblem(job.state) && job.state !== 'missed'
   const offered = [...buttons, sourceLink(job.url)].filter(Boolean)
   return element('div', { class: `result card ${job.state}`, 'data-key': 'result', 'data-state': job.state },
@@ -57,8 +57,8 @@ export function result(job, children, { summary = null, buttons = [] }) {
     excuseNote(job),
     failedChildren(children),
     hasError ? element('p', { class: 'error' }, element('code', {}, users(job.error))) : null,
-    items.length ? element('ul', { class: 'lacks unmet' }, items.map((item) => element('li', {}, users(reworded(item, job.time ?? job.started))))) : null,
-    job.advice ? element('p', { class: 'note' }, job.state === 'unproven' ? 'A report is missing: ' : 'Note: ', users(reworded(job.advice)), '.') : null,
+    items.length ? element('ul', { class: 'lacks unmet' }, items.map((item) => element('li', {}, users(item)))) : null,
+    job.advice ? element('p', { class: 'note' }, job.state === 'unproven' ? 'A report is missing: ' : 'Note: ', users(job.advice), '.') : null,
     summary,
     offered.length ? element('div', { class: 'buttons' }, offered) : null)
 }

@@ -2,7 +2,6 @@
 
 import { ask, Refused } from './api.js'
 import { element, notice, users } from './elements.js'
-import { reworded } from './sentences.js'
 import { badge } from './states.js'
 
 const KEPT = 30_000 // A page reloads whenever a run changes, which its contract seldom does.
@@ -25,7 +24,7 @@ export function forgetTerms() {
 }
 
 /** A term has no check mark, because it says nothing about whether runs meet it. */
-const term = (sentence) => element('li', { class: 'term' }, users(reworded(sentence)))
+const term = (sentence) => element('li', { class: 'term' }, users(sentence))
 const blindSpot = (sentence) => element('li', {}, badge('unproven', users(sentence)))
 
 /** The sentences of a proposal or of `loadTerms`, followed by what the contract cannot notice. */

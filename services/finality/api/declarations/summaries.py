@@ -1,0 +1,26 @@
+"""The declarations of the operations on daily and weekly summaries."""
+
+from finality.api.declarations.operation import operation
+from finality.features.summaries.documents import SummaryPreview, SummarySchedule
+
+__all__ = ["list_summaries", "preview_summary", "remove_summary", "set_summary"]
+
+
+@operation("/summaries/list", "reader")
+def list_summaries() -> list[SummarySchedule]:
+    """Lists the receivers and the destinations that get a summary."""
+
+
+@operation("/summaries/set", "operator")
+def set_summary(tenant: str, destination: str, every: str, zone: str = "UTC") -> SummarySchedule:
+    """Sets when a `#channel` or a mail address gets its summary, such as `Mon 08:00` or `08:00`."""
+
+
+@operation("/summaries/remove", "operator")
+def remove_summary(tenant: str, destination: str) -> None:
+    """Ends the summaries of a destination."""
+
+
+@operation("/summaries/preview", "reader", is_heavy=True)
+def preview_summary(recipient: str, tenant: str = "") -> SummaryPreview:
+    """Returns the summary that a receiver or a destination would get now. It has only the caller's tenants."""

@@ -1,0 +1,87 @@
+"""`finality summaries`: choose and preview daily and weekly summaries."""
+
+from __future__ import annotations
+
+from typing import Annotated
+
+import typer
+
+from finality.api.declarations import summaries as operations
+from finality.cli.output import AsJson, note, plain, show_json, show_table
+from finality.cli.target import Target, with_target
+
+__all__ = ["app"]
+
+app = typer.Typer(no_args_is_help=True, help="Set, list and preview daily and weekly summaries.")
+
+_Destination = Annotated[str, typer.Argument(help="A Slack #channel or a mail address.")]
+_Tenant = Annotated[
+    str, typer.Option(help="Tenant that uses the channel or address. Default: the token's only tenant, or 'default'.")
+]
+
+
+@app.command("set")
+@with_target(site=False)
+def set_schedule(
+    target: Target,
+    destination: _Destination,
+    every: Annotated[str, typer.Option(help="Weekly at 'Mon 08:00', at 'Mon-Fri 08:00', or daily at '08:00'.")],
+    zone: Annotated[str, typer.Option(help="Time zone of --every, such as Europe/Zurich.")] = "UTC",
+    tenant: _Tenant = "",
+) -> None:
+    """Send a channel or a mail address a regular summary of the series that notify it.
+
+    For a site's receiver, set 'summary' in its table of the configuration instead.
+
+    Example: finality summaries set '#data' --every 'Mon 08:00' --zone Europe/Zurich
+    """
+    found = target.run(operations.set_summary, tenant, destination, every, zone)
+    note(plain(f"{found.recipient} gets a summary at {found.every} in the zone {found.zone}"))
+
+
+@app.command()
+@with_target(site=False)
+def remove(target: Target, destination: _Destination, tenant: _Tenant = "") -> None:
+    """End the summaries of a channel or a mail address. Its alerts continue.
+
+    Example: finality summaries remove '#data'
+    """
+    target.run(operations.remove_summary, tenant, destination)
+    note(plain(f"{destination} gets no more summaries"))
+
+
+@app.command("list")
+@with_target(site=False)
+def show(target: Target, as_json: AsJson = False) -> None:
+    """List who gets a summary, when, and whether the last one was accepted.
+
+    Example: finality summaries list
+    """
+    rows = target.run(operations.list_summaries)
+    if as_json:
+        show_json({"summaries": rows})
+        return
+    cells = [(row.recipient, row.tenant, row.every, row.zone, row.last, row.problem) for row in rows]
+    show_table(("recipient", "tenant", "every", "zone", "last", "problem"), cells)
+
+
+@app.command()
+@with_target()
+def preview(
+    target: Target,
+    recipient: Annotated[str, typer.Argument(help="Name of a receiver, a #channel or a mail address.")],
+    tenant: _Tenant = "",
+    as_json: AsJson = False,
+) -> None:
+    """Show the summary that a recipient would get now, and send nothing.
+
+    It covers one period of the recipient's schedule, or a week if it has none.
+
+    Example: finality summaries preview '#data'
+    """
+    found = target.run(operations.preview_summary, recipient, tenant)
+    if as_json:
+        show_json(found)
+        return
+    for line in found.text.splitlines():
+        typer.echo(plain(line))

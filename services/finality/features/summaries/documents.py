@@ -1,0 +1,86 @@
+"""The documents of summaries, as the API returns them and webhooks get them. Times are in RFC 3339."""
+
+from __future__ import annotations
+
+import msgspec
+
+from finality.features.objectives.documents import RunCounts
+
+__all__ = ["ListedSeries", "SeriesList", "Summary", "SummaryPreview", "SummarySchedule"]
+
+
+class ListedSeries(msgspec.Struct, kw_only=True, frozen=True, omit_defaults=True):
+    """A series in a summary, or the runs of `contract` that have no series.
+
+    `met` and `missed` count its runs of the period as a report does, and `repaired` is a part of `met`. A series that
+    is getting slower has its earlier and its recent duration.
+    """
+
+    tenant: str
+    name: str
+    contract: str
+    met: int
+    missed: int
+    repaired: int
+    earlier_s: float | None = None
+    recent_s: float | None = None
+
+
+class SeriesList(msgspec.Struct, frozen=True):
+    """The number of series in a section of a summary, and the ten that matter most."""
+
+    count: int
+    first: list[ListedSeries]
+
+
+class Summary(msgspec.Struct, kw_only=True):
+    """A summary of the series that notify `recipient`, from `since` up to `until`.
+
+    - `series`: the number of those series, without the retired ones.
+    - `runs`: their runs under a contract, as a compliance report counts them.
+    - `without_contract`: the number of their other runs.
+    - `awaited`: the number of their slots that had neither a run nor a verdict at the time `made`.
+    - `watched`: the series that have recovered from repeated misses, but whose alert is still open.
+    - `failing`: the series that are failing or late at the time `made`.
+    - `recovered`: those that had a miss in the period, and are no longer failing.
+    - `without_series`: the contracts with a miss of a run that has no series.
+    - `slower`, `unmonitored`: those that ran in the period, and are getting slower or have no contract.
+    """
+
+    id: str
+    recipient: str
+    since: str
+    until: str
+    zone: str
+    made: str
+    series: int
+    runs: RunCounts
+    without_contract: int
+    awaited: int
+    watched: SeriesList
+    failing: SeriesList
+    recovered: SeriesList
+    without_series: SeriesList
+    slower: SeriesList
+    unmonitored: SeriesList
+
+
+class SummaryPreview(msgspec.Struct, kw_only=True):
+    """A summary that is not sent, with the plain text that a mail would have."""
+
+    text: str
+    summary: Summary
+
+
+class SummarySchedule(msgspec.Struct, kw_only=True):
+    """When a receiver or a tenant's destination gets its summary. A receiver has no `tenant`.
+
+    `last` is the end of the latest period that it has answered for. `problem` says why it lacks a summary, if it does.
+    """
+
+    recipient: str
+    tenant: str
+    every: str
+    zone: str
+    last: str = ""
+    problem: str = ""

@@ -1,0 +1,102 @@
+"""The parts of the settings' pages that the loader decides: each default, and the old names.
+
+The examples and descriptions in the configuration page are written by hand, because the code has none.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from typing import Any
+
+import msgspec
+
+from finality.settings import Context
+from finality.settings.aliases import ACTION_ALIASES, FLEET_ALIASES
+from manual.generated.markdown import COMMAND, table
+from support.tree import ROOT
+
+CONFIGURATION_PAGE = ROOT / "docs/reference/CONFIGURATION.md"
+COMPATIBILITY_PAGE = ROOT / "docs/reference/COMPATIBILITY.md"
+
+_NOT_IN_THE_FILE = {"path"}
+_CURRENT_NAMES = {field: alias for alias, field in {**ACTION_ALIASES, **FLEET_ALIASES}.items()}
+_TABLES_OF_TABLES = (
+    "sites",
+    "sources",
+    "receivers",
+    "fleets",
+    "tenants",
+    "collectors",
+    "registries",
+    "groups",
+    "plugins",
+)
+_ROW = re.compile(r"^\| `([\w.]+ = .+?)` \| .*? \| ", re.M)
+_OLD_NAMES_MARKER = f"<!-- The next table is generated. Do not edit; run {COMMAND} -->\n\n"
+
+
+def defaults(struct: Any = Context, prefix: str = "") -> Iterator[tuple[str, str]]:
+    """Every setting of the loader and its default as people read it; a site is called SITE, and so on."""
+    for field in msgspec.structs.fields(struct):
+        name = prefix + _CURRENT_NAMES.get(field.encode_name, field.encode_name)
+        item_type = getattr(field.type, "__args__", (None,))[-1]
+        if _is_table(item_type):
+            yield from defaults(item_type, f"{name}.{_placeholder(name)}.")
+        elif _is_table(field.type):
+            yield from defaults(field.type, f"{name}.")
+        elif name not in _NOT_IN_THE_FILE:
+            yield name, "required" if field.required else _formatted(field.default)
+
+
+def _is_table(annotation: Any) -> bool:
+    return isinstance(annotation, type) and issubclass(annotation, msgspec.Struct)
+
+
+def _placeholder(table_name: str) -> str:
+    """What stands for any name in a table of tables."""
+    return table_name.rpartition(".")[2].upper()[:-1]
+
+
+def _formatted(default: Any) -> str:
+    if isinstance(default, bool):
+        return f"`{str(default).lower()}`"
+    if not default or default is msgspec.NODEFAULT:  # An empty dict comes from a factory.
+        return "none"
+    if isinstance(default, tuple):
+        return f"`{', '.join(default)}`"
+    return f"`{default}`" if isinstance(default, str) else f"`{default:g}`"
+
+
+def setting_of(line: str) -> str:
+    """The name of the setting that a line of TOML sets."""
+    parts = line.partition(" = ")[0].split(".")
+    for name in _TABLES_OF_TABLES:
+        if name in parts[: min(3, len(parts) - 2)]:
+            parts[parts.index(name) + 1] = _placeholder(name)
+    return ".".join(parts)
+
+
+def with_defaults(text: str) -> str:
+    """The configuration page with the loader's default in each row."""
+    known = dict(defaults())
+
+    def row(match: re.Match[str]) -> str:
+        name = setting_of(match[1])
+        if name not in known:
+            raise LookupError(f"{CONFIGURATION_PAGE.name} has a row for {name}, which is not a setting; remove it")
+        return f"| `{match[1]}` | {known[name]} | "
+
+    return _ROW.sub(row, text)
+
+
+def with_old_names(text: str) -> str:
+    """The compatibility page with the loader's table of old names."""
+    before, after = text.split(_OLD_NAMES_MARKER)
+    rows = [
+        (f"`{table_name}`", f"`{old}`", f"`{current}`")
+        for table_name, aliases in (("actions", ACTION_ALIASES), ("fleets.NAME", FLEET_ALIASES))
+        for current, old in aliases.items()
+    ]
+    old_names = table(("Table", "Old name", "Current name"), rows)
+    return before + _OLD_NAMES_MARKER + old_names + "\n" + re.sub(r"\A(\|.*\n)*", "", after)
