@@ -1,4 +1,8 @@
-"""A contract's `expect`, parsed once: its slots, its intervals and its finish time. Times in ns UTC."""
+"""A contract's `expect`, parsed once: its slots, its intervals and its finish time. Times in ns UTC.
+
+Under `finishBy`, no time applies to a run that fills no slot and starts after the finish time of the slot that it
+follows.
+"""
 
 from __future__ import annotations
 

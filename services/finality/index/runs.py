@@ -1,4 +1,8 @@
-"""The `Run` record that all users of the job index share, and the interface through which rules find runs."""
+"""The `Run` record that all users of the job index share, and the interface through which rules find runs.
+
+A run without a start time is ordered by its creation, or else by its end, or else by the time of its log entry. A run
+with neither a series nor a name is listed under its key.
+"""
 
 from __future__ import annotations
 

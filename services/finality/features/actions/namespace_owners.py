@@ -1,4 +1,10 @@
-"""Finds the tenant that owns a namespace, for actions without a scope."""
+"""Finds the tenant that owns a namespace, for actions without a scope.
+
+A namespace has an owner if `kubernetes.tenants` lists it, or if it has the name of a tenant other than `default` that
+has a token, a series, an action, or an entry in `[tenants]` or `[topics.allow]`. `finality actions try` does not know
+the tokens and series. For Kubernetes and Argo, it also has one if `kubernetes.tenant` is set or `kubernetes.enabled`
+makes Finality watch it.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,8 @@
-"""Recognizes from the job index that an action request is no longer needed, or would do harm."""
+"""Recognizes from the job index that an action request is no longer needed, or would do harm.
+
+A rerun that was started before a failover, and of which the new site has no report, may have succeeded. The next one is
+therefore withdrawn.
+"""
 
 from __future__ import annotations
 

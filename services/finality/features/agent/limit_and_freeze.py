@@ -1,5 +1,7 @@
 """Protects important jobs from interference: applies the CPU limits of contracts, and freezes jobs while memory is
 short.
+
+Without batch jobs, the normal ones are frozen at once for a critical job.
 """
 
 from __future__ import annotations

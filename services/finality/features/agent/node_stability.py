@@ -1,4 +1,7 @@
-"""The node's history: the means of the last 60 minutes, and its stable periods in the last seven days."""
+"""The node's history: the means of the last 60 minutes, and its stable periods in the last seven days.
+
+The CPU drift is computed from the means of each minute, and needs five minutes of data.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""How much of a job's memory is on the NUMA nodes on which the job runs."""
+"""How much of a job's memory is on the NUMA nodes on which the job runs.
+
+A job has lost its locality if most of its memory is remote in three checks in a row, 30 seconds apart.
+"""
 
 from __future__ import annotations
 

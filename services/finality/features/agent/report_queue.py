@@ -1,4 +1,8 @@
-"""Queues the agent's job reports and queries for the API. The queue stays bounded while the API is unreachable."""
+"""Queues the agent's job reports and queries for the API. The queue stays bounded while the API is unreachable.
+
+The reports are saved once a minute and when the agent stops. A job that Finality still does not know an hour after its
+end is given up.
+"""
 
 from __future__ import annotations
 

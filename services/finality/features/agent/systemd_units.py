@@ -1,4 +1,9 @@
-"""Tracks commands that run in a systemd unit. The agent leaves them there, and never changes the unit's cgroup."""
+"""Tracks commands that run in a systemd unit. The agent leaves them there, and never changes the unit's cgroup.
+
+If the unit has had a higher memory peak before, the command's peak is the largest sample. The watchdog spares
+`finality exec` and any script that started it. If there is such a script, it also spares processes that had lost their
+parent before the warning, because they could be the script's.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""What one job has used, from the files of its cgroup. A value that no file gives is left out."""
+"""What one job has used, from the files of its cgroup. A value that no file gives is left out.
+
+Of nested CPU quotas, the one with the longest throttled time counts.
+"""
 
 from __future__ import annotations
 

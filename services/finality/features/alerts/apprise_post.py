@@ -4,6 +4,8 @@ Apprise's services call the library requests directly, and have no option for an
 message is being sent, a wrapper around `Session.send` therefore passes their requests to `outbound`. Other users of
 requests in the process are not affected. A service with another protocol cannot be diverted, so it is refused if the
 route restricts anything (ADR 91).
+
+The requests follow no redirect, ignore `verify=no`, and use plain HTTP only within a private network.
 """
 
 from __future__ import annotations

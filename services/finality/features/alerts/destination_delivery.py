@@ -2,6 +2,12 @@
 
 This is the only path from the outbox to a destination, so the check here applies to every message. The destinations of
 one receiver share its sender, and with it the rate limit and the backoff.
+
+A failing destination stops the heartbeat only while a message to it is being retried, and only in three cases. In the
+first, its server cannot be reached, is out of service, or rejects the login. In the second, the receiver has delivered
+nothing since the destinations of two tenants began to fail. In the third, it has delivered nothing since this
+destination began to fail, no receiver has recipients of its own, and no other destination with an alert has accepted
+its latest message.
 """
 
 from __future__ import annotations

@@ -6,6 +6,10 @@ channel's last message would be a failure.
 
 The notes topic stores where each message is and what it should show, so another validator or site can continue.
 `slack_message_editor.py` edits the messages in Slack to match.
+
+If Slack's response to an opening is lost, the opening is posted again, and only that copy stays current. A message that
+someone has deleted is replaced by a new one, and so is that of an incident that opens again. System alerts and audit
+entries are separate messages without a thread.
 """
 
 from __future__ import annotations

@@ -1,6 +1,9 @@
 """Writes the title of a notification: one sentence that says what happened.
 
 A title is a list of parts. Those at odd positions are users' text, which must not be read as markup.
+
+A message that was delayed until its runs had recovered starts with "Recovered, but still watched" while its alert stays
+open against flapping, and the next failure is then sent.
 """
 
 from __future__ import annotations

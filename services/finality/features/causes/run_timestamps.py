@@ -1,6 +1,8 @@
 """The times that an entry records about a run, and whether a wait between two of them is scheduling drift.
 
 Entries do not record the precision of a source's clock. A time in whole seconds is taken to be truncated.
+
+The wait before a retry is unknown unless the earlier attempt got an outcome that records its end.
 """
 
 from __future__ import annotations

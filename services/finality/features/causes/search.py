@@ -6,6 +6,8 @@ candidate that only repeats a stronger one has nothing left to explain. One that
 The significance level is divided among all candidates that could have been tested (a weighted Bonferroni correction):
 equally among four families, within a family equally among the labels or pairs of labels, and among a label's values
 by their share of the runs. A label with a million values therefore uses no more of it than a label with two.
+
+A candidate needs at least 3 misses and 2% of all misses. Runs without a series are grouped by contract.
 """
 
 from __future__ import annotations

@@ -2,6 +2,10 @@
 
 Starts that lie close together form one slot. A job that moves between hosts has gaps in each host's attendance, and a
 job in containers has names that never return, so neither is split.
+
+The labels are checked in order, on the last 20 slots. A value is regular if it ran in at least three of them and
+attended most of those between its first run and its last. Two regular values must have shared three slots and still be
+running.
 """
 
 from __future__ import annotations

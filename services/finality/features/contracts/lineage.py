@@ -1,4 +1,7 @@
-"""Proposes `after` terms from the datasets that OpenLineage events name as inputs and outputs."""
+"""Proposes `after` terms from the datasets that OpenLineage events name as inputs and outputs.
+
+A term's `within` is 1.5 times the wait that 90 % of the runs stay within, plus five minutes.
+"""
 
 from __future__ import annotations
 

@@ -3,6 +3,8 @@
 A run's duration is estimated from its elapsed time and the earlier runs that lasted longer than that. One synthetic run
 is added to them, whose chance of lasting until t is elapsed / t. It keeps the estimate defined when a run outlasts all
 others.
+
+A run that expired counts as one that never ends. The limit on open jobs is shared equally between the contracts.
 """
 
 from __future__ import annotations

@@ -1,6 +1,9 @@
 """Leaves out the nodes of an Argo Workflow that have not changed since they were last reported.
 
 Argo keeps all nodes in the workflow's object, so each update repeats all of them under a new revision.
+
+A change of the labels in which Argo records the workflow's progress, such as `workflows.argoproj.io/phase`, is no
+change of its nodes. All nodes are reported again after a restart and after a new list.
 """
 
 from __future__ import annotations

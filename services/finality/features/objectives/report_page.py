@@ -1,4 +1,8 @@
-"""A compliance report as one HTML file without scripts. Each figure links to a folded list of its runs."""
+"""A compliance report as one HTML file without scripts. Each figure links to a folded list of its runs.
+
+The page never rounds a percentage up or down to the objective. Its trend compares the two halves of the days that have
+runs.
+"""
 
 from __future__ import annotations
 

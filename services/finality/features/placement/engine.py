@@ -3,6 +3,9 @@
 kube-scheduler binds a Pod some time after it has filtered, and binds it itself if an ignorable extender refuses. The
 engine therefore *holds* a Pod's request on every node that passed the filter, until the Pod is bound. A request that
 has waited for long gets the same kind of hold on one node, as a *reservation*, so that small jobs cannot starve it.
+
+A claim leaves a cluster if at least two of the series' last ten runs there missed, and that is more than its objective
+allows.
 """
 
 from __future__ import annotations

@@ -1,4 +1,8 @@
-"""Derives the performance of nodes, node classes and clusters from recent outcomes. Times are in seconds."""
+"""Derives the performance of nodes, node classes and clusters from recent outcomes. Times are in seconds.
+
+An avoided node gets one trial run at a time, once the series has run elsewhere three times for each miss (15 at most).
+Each further miss doubles the wait, up to 16 times.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""The nodes that remain for one request, their scores, and the explanation of both."""
+"""The nodes that remain for one request, their scores, and the explanation of both.
+
+A decision names up to 20 nodes for each reason.
+"""
 
 from __future__ import annotations
 

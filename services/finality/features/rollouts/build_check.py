@@ -1,4 +1,8 @@
-"""Replays one partition with this build, without voting, and counts the entries that differ from the certified log."""
+"""Replays one partition with this build, without voting, and counts the entries that differ from the certified log.
+
+The command takes 5, 20, 50 and 100 % of the partitions, and stops after the first share that has a difference. A site
+whose log is empty passes.
+"""
 
 from __future__ import annotations
 

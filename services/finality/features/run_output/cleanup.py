@@ -1,4 +1,8 @@
-"""Deletes the outputs that have expired, belong to a success, or exceed their tenant's limit."""
+"""Deletes the outputs that have expired, belong to a success, or exceed their tenant's limit.
+
+Runs whose result is not known yet can use half of a tenant's limit. Between two cleanups, each API process can add a
+tenth of the limit.
+"""
 
 from __future__ import annotations
 

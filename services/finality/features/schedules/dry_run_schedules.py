@@ -2,6 +2,8 @@
 
 A contract's slots are checked from its first recorded run to the last event of the recording. The records may come in
 any order, so no run is given a slot before the end.
+
+Under `successEvery`, the first interval starts with the first run, even if that run fails.
 """
 
 from __future__ import annotations

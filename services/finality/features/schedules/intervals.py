@@ -1,4 +1,9 @@
-"""The timetable of a contract whose next run is due at an interval after the previous one."""
+"""The timetable of a contract whose next run is due at an interval after the previous one.
+
+An added slot has seconds in its job key, and its metric `finality.silent_since` says from when a run would have
+prevented it. A late report is compared with the latest 100 runs and empty slots since the schedule changed, or after a
+restart with the latest 10 missed slots.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,9 @@
-"""The timetable of a contract with `per: series`, in which each series and `splitBy` value must run separately."""
+"""The timetable of a contract with `per: series`, in which each series and `splitBy` value must run separately.
+
+A first run that is reported up to an hour late, and is not marked as history, has the slots since then judged too, back
+to the validator's start. Under `successEvery`, a series that first runs after the contract was applied counts its
+interval from the start of that run, whatever its result.
+"""
 
 from __future__ import annotations
 

@@ -2,6 +2,10 @@
 
 `claim_of` lists the slots that a run can fill, best first, from the run and its contract alone. `assign` gives each run
 the first of them that no run before it has taken. Neither depends on the time or the order of the reports.
+
+A run prefers the next slot if it is allowably early and in the last quarter of the time before it. Then come the latest
+slot within its grace period, the next slot, and the older slots whose grace period has not ended, newest first. Only
+the latest 50 slots are considered.
 """
 
 from __future__ import annotations

@@ -5,6 +5,9 @@ has started once an event reports that it runs or ran; one that only waits in a 
 manual run, a backfill or a rerun never fills a slot, and `unscheduled_triggers.py` decides about other triggers. Under
 `successEvery`, only the event that reports the target phase restarts the interval, whatever started the run. A date
 more than a day after the event arrived is ignored. The validator and dry runs share this module.
+
+If only a later attempt is reported, the run's creation counts as its start. If only an ending without an `attempt`
+gives the earliest start, and another reported start lies between it and that end, the run tries the later start first.
 """
 
 from __future__ import annotations

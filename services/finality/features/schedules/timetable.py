@@ -3,6 +3,9 @@
 `slot_assignment.py` has the rule. A slot is missed when log time has passed its grace period, so that all earlier input
 has been read. A validator that was down therefore reports a miss later, but never wrongly. A run that is reported late
 still fills the slot that it would have filled, although that slot has been decided.
+
+A slot that loses its run to a correction stays filled if the schedule has since been replaced, if 300 further runs have
+followed, or if it was decided more than an hour before the checkpoint from which the validator restarted.
 """
 
 from __future__ import annotations

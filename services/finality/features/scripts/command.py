@@ -1,4 +1,7 @@
-"""`finality exec`: runs a command, reports it, and ends as the command did."""
+"""`finality exec`: runs a command, reports it, and ends as the command did.
+
+The wrapper asks `systemctl` whether a time limit caused a SIGTERM, and reports `SIGNAL` if it gets no answer.
+"""
 
 from __future__ import annotations
 

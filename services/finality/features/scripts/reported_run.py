@@ -1,4 +1,7 @@
-"""Represents one run of a script, and reports its start and its end."""
+"""Represents one run of a script, and reports its start and its end.
+
+The output is sent after the report, within the same 3 seconds, and not to an API that has said that it keeps none.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""Sends synthetic jobs through ingest and certification, and checks that the outbox processes their entries."""
+"""Sends synthetic jobs through ingest and certification, and checks that the outbox processes their entries.
+
+Each probe covers a third of the partitions, with one run in each.
+"""
 
 from __future__ import annotations
 

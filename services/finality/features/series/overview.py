@@ -1,4 +1,7 @@
-"""Builds the list of series for the dashboard and the API from the job index, the contracts and the stored settings."""
+"""Builds the list of series for the dashboard and the API from the job index, the contracts and the stored settings.
+
+A next run is estimated from four or more runs at regular intervals.
+"""
 
 from __future__ import annotations
 

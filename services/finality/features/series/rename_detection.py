@@ -1,4 +1,9 @@
-"""Finds the new series that runs in the slots of a missing one, which usually means that the job was renamed."""
+"""Finds the new series that runs in the slots of a missing one, which usually means that the job was renamed.
+
+The successor belongs to the same tenant, and first ran after the last run of the old series. It started within five
+minutes of the latest missed slot, or within a third of the interval if that is shorter. The names are at least 60%
+similar.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,9 @@
-"""Decides whether a series is getting slower, by the rule of the dashboard's `shared/pace.js`."""
+"""Decides whether a series is getting slower, by the rule of the dashboard's `shared/pace.js`.
+
+The trend needs six runs among the last 30. It compares the median of the latest runs, at most five, with that of the
+older half. The median must have grown by at least 20% and at least a second, and the newer run must be the longer one
+in at least 95% of the pairs.
+"""
 
 from __future__ import annotations
 

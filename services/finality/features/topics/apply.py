@@ -4,6 +4,8 @@ No record may be read under two versions, so a version must start after everythi
 first stores the version as pending, and only then fetches the partitions' end offsets. Ingest reads the notes after it
 has fetched a batch, and maps nothing while a version is pending. A batch that it does map was therefore fetched before
 those end offsets were read. A pending note expires, so that an interrupted command does not stop ingest permanently.
+
+If the command is killed midway, ingest pauses for up to three minutes and then continues with the previous version.
 """
 
 from __future__ import annotations

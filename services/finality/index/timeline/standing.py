@@ -1,4 +1,9 @@
-"""Decides which misses stand, and which run gives a member of a series its status."""
+"""Decides which misses stand, and which run gives a member of a series its status.
+
+A success without a start time counts from its creation, or else from its end. A time in the future counts as the time
+of its arrival. While the late run of a missed slot is known to be open, only a success of that run's member recovers
+the slot.
+"""
 
 from __future__ import annotations
 

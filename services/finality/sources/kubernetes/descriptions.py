@@ -1,5 +1,8 @@
 """Derives the series, schedule and error text of a Kubernetes object.
 
+A scheduled backup of Percona's MySQL and MongoDB operators has the series `NAMESPACE/CLUSTER/SCHEDULE`, where the
+schedule is its label `percona.com/backup-ancestor`. One of KubeBlocks has `NAMESPACE/SCHEDULE/METHOD`.
+
 Source: Kubernetes "Well-Known Labels, Annotations and Taints"; the labels and annotations of Argo Workflows, Tekton and
 Velero; the backup labels in the operators of CloudNativePG, KubeBlocks and Percona.
 """

@@ -2,6 +2,10 @@
 
 docs/monitor/RERUNS.md lists the marker that each target system puts on its reruns. All markers become the label
 `finality.dev/order`.
+
+Slurm's marker is read from `JobName` and not from a comment, because accounting stores comments only if configured to.
+Airflow's is `dagRun.run_id` in the facet `airflowDagRun` or `airflow`. dbt's is in `info.extra` of a log line, in
+`metadata.env` of an artifact, or in the OpenLineage tag `finality_order`.
 """
 
 from __future__ import annotations

@@ -5,6 +5,11 @@ preceding row. The first run keeps the plain ID, and each later one is marked wi
 
 A completion message that contains the batch script needs no preceding message, because `scrontab` marks its scripts.
 Slurm moves every new submission of such a job to the next scheduled time, so each submission is a run.
+
+A row begins a new run if it was submitted within five seconds of the previous run's end and became eligible later, on a
+whole minute. Without the column `Eligible`, it begins one if the previous row completed, or if that row failed and the
+job is known to recur or waited more than five minutes. Up to 200,000 other jobs may lie between two runs. In a file,
+messages without a script are compared like rows.
 """
 
 from __future__ import annotations

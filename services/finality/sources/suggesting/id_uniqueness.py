@@ -1,4 +1,8 @@
-"""Finds job keys that seem to cover several runs, which shows that an ID is not unique."""
+"""Finds job keys that seem to cover several runs, which shows that an ID is not unique.
+
+That is probable if a run starts or ends again after it has succeeded, has attempts that overlap, or ends in two series.
+A draft then tries other fields, and joins of up to four.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,9 @@
-"""Finds the status among the columns, and proposes a phase for each of its values."""
+"""Finds the status among the columns, and proposes a phase for each of its values.
+
+The record's own status comes before that of an object in it, and a boolean such as `success` counts if there is no
+other. The result of a status such as `done` comes from a field such as `result` or `conclusion`, from the only other
+field that shows a failure, from an exit code or a success flag, or from an error field, in that order.
+"""
 
 from __future__ import annotations
 

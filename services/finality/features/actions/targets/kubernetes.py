@@ -4,6 +4,9 @@ The Job's name is derived from the request ID, so the cluster itself rejects a d
 annotation of the Pod template, like `kubectl rollout restart`. The annotation holds the request ID, so a restart is
 idempotent.
 
+The executor removes the status, the generated selector and the generated labels, and the API server rejects unknown
+fields. The new Job's TTL is raised to the request's `expires`, because its existence is what prevents a duplicate.
+
 Source: Kubernetes API reference, "Job" and "Deployment"; "Jobs", section on names; "Accessing the API from a Pod".
 """
 

@@ -1,4 +1,8 @@
-"""Decides which alert a miss belongs to, when it leaves that alert, and when the alert ends."""
+"""Decides which alert a miss belongs to, when it leaves that alert, and when the alert ends.
+
+An incident stays open for at least two minutes if its upstream run has no outcome yet, so that this run's own miss can
+join it.
+"""
 
 from __future__ import annotations
 

@@ -6,6 +6,9 @@ An ending is not repeated once its alert has returned, and an update whose misse
 
 A request without a response can arrive at any later time, for example from a validator that was paused. If that would
 open the alert again, the ending is repeated at doubling intervals.
+
+A message is retried until three days after its alert has resolved. If the site is stopped for that long before it can
+send the opening or the resolution, the three days start again when it returns within 90 days.
 """
 
 from __future__ import annotations

@@ -5,6 +5,8 @@ minute with an end time some minutes ahead, and its real end is repeated for fiv
 alerts that are due together. Values that change go into annotations, never into labels. Only a change of severity
 creates a new alert there.
 
+A request has at most 200 alerts.
+
 Source: Prometheus's documents, "Alerts API" and "Sending alerts"; Alertmanager's `api/v2/openapi.yaml` (URLs have the
 format `uri`; invalid alerts get 400).
 """

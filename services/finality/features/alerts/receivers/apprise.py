@@ -2,6 +2,9 @@
 
 Apprise escapes a text for the services whose markup it knows. Others, such as Discord and Mattermost, read mentions and
 links in every message, so a zero-width space breaks those in users' text. For these two, Markdown is escaped too.
+
+A receiver gets at most one message a second. A service that limits a message's length, such as SMS, gets its beginning.
+A few services, such as Zulip, still show `*` and `_` as emphasis.
 """
 
 from __future__ import annotations

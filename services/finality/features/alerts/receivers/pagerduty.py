@@ -1,5 +1,7 @@
 """The receiver for PagerDuty, Events API v2. All events of an alert share a `dedup_key`, and form one incident.
 
+An open alert is sent again every 15 minutes if its number of runs has changed.
+
 Source: PagerDuty's developer documents, "Events API v2 Overview" (which responses to retry, and to wait minutes after a
 429), "Send an Alert Event" (fields and their lengths), "Events API Rate Limits" (120 a minute).
 """

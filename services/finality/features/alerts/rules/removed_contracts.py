@@ -1,4 +1,8 @@
-"""Closes the alerts of contracts that have been removed, because no later run can recover them."""
+"""Closes the alerts of contracts that have been removed, because no later run can recover them.
+
+If a late report turns a finished run into a miss after its contract was removed, no one is notified, and its receipts
+say why.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,9 @@
-"""Reads the entries of a crontab, each with the settings above it."""
+"""Reads the entries of a crontab, each with the settings above it.
+
+`CRON_TZ`, `SHELL` and `RANDOM_DELAY` apply to the lines below them. The grace period includes that delay, and cronie's
+random ranges such as `15~45`. Lines are taken to name a user in `/etc/crontab`, in `cron.d`, or if one names a usual
+account such as `root`. An `@reboot` entry gets no schedule and no deadline.
+"""
 
 from __future__ import annotations
 

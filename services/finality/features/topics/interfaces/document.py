@@ -1,4 +1,10 @@
-"""Recognizes an AsyncAPI, OpenAPI, Avro or JSON Schema document, and lists the messages that it describes."""
+"""Recognizes an AsyncAPI, OpenAPI, Avro or JSON Schema document, and lists the messages that it describes.
+
+Without a matching channel, AsyncAPI's messages are those that the application sends, and otherwise all. Without
+webhooks and callbacks, OpenAPI's are the successful responses, and otherwise `components.schemas`. Unless a topic
+selects them, messages without the mapping's `id` are left out. `$headers` and `$key` are looked up in a message's
+headers and its Kafka binding.
+"""
 
 from __future__ import annotations
 

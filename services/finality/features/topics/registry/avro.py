@@ -1,4 +1,9 @@
-"""Decodes Avro data with the schema that it was written with."""
+"""Decodes Avro data with the schema that it was written with.
+
+Only what determines the bytes matters in a schema, so an invalid default has no effect. A value that does not fit its
+logical type, such as an empty `uuid`, keeps its raw form. A topic with several event types can use a union of
+references as its schema.
+"""
 
 from __future__ import annotations
 

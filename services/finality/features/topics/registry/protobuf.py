@@ -1,4 +1,9 @@
-"""Decodes Protobuf messages with descriptors that are built from a registry's schemas."""
+"""Decodes Protobuf messages with descriptors that are built from a registry's schemas.
+
+Schemas can import Google's common types, such as `google/type/date.proto`. Serializers disagree on the number of a
+nested message that follows a `map` field. If the registry returns `.proto` text, only the declared messages count, as
+with a normalizing serializer. If it returns descriptors, each map counts too.
+"""
 
 from __future__ import annotations
 

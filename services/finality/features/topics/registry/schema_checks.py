@@ -2,6 +2,9 @@
 
 Ingest only records the schema ID of a record. A thread fetches and compares the schema, so that neither a slow registry
 nor a complex schema delays a record, and no result changes what ingest does.
+
+A schema is also compared with the first version of that record that the process has seen. A field that another record
+type of the same Source has does not count as missing.
 """
 
 from __future__ import annotations
