@@ -24,8 +24,12 @@ from finality.runtime.stages import STAGES, Stage, Waiting
 
 __all__ = ["StallWatch"]
 
+# Each partition counts separately. A reader is not stalled at the end of its partition, while it is busy with others,
+# or while it loads a state. A stage that backs off, or waits for Redis or another stage, is not rebuilt. The second
+# voter in `voters` waits one timeout longer than the first, and so on.
 _ALERT_S = 180.0
-_MOST_DOUBLINGS = 3
+_MOST_DOUBLINGS = 3  # The time between two rebuilds grows to eight times the timeout.
+# The probes of Kafka are half a timeout apart.
 _ANSWERS = 2  # Kafka must answer this often in a row, so that the stage's own clients can recover from an outage first.
 _QUOTED = 200  # An alert's text is cut, so only this many characters of a cause are compared.
 _STUCK_STEP = Work("finishing a step", 0, "its stack is in the log")

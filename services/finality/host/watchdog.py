@@ -29,9 +29,10 @@ __all__ = ["TIMEOUT_S", "Watchdog"]
 
 TIMEOUT_S = 60.0
 _TICK_S = 0.5
+# During a write to the job index, a step's time counts from the start of its latest statement.
 _INTERRUPT, _RESTART = 1.5, 2.0  # Multiples of the step's time limit.
 _FIRST_STEP = 10  # The first step may load a saved state.
-_MOST_DOUBLINGS = 4
+_MOST_DOUBLINGS = 4  # Interruptions raise a step's limit to at most 16 times the timeout.
 _CLOSING_S = 30.0
 _FRAMES = 14
 
