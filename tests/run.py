@@ -21,17 +21,24 @@ from support.runner.groups import NEVER_RETRIED, Group, GroupRunner, pytest
 from support.runner.ordering import DURATIONS, file_of
 from support.runner.release_check import ReleaseCheck
 from support.runner.release_parts import release_parts
-from support.runner.suites import SUITES, chosen_suites, digest_of, record_failure, record_pass, suite_groups
+from support.runner.suites import (
+    SERVERLESS_SUITES,
+    SUITES,
+    UNITS,
+    WITHOUT_ACCELERATOR,
+    chosen_suites,
+    digest_of,
+    record_failure,
+    record_pass,
+    suite_groups,
+)
 
 BIN = Path(sys.executable).parent
 ROOT = Path(__file__).resolve().parent.parent
 CORES = len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count() or 1
 SERVER_WORKERS = 3  # With four, each test lasts longer, and its idle services use more CPU time than is gained.
-# These nice values give a sixth and a thirtieth of the usual share of the CPU.
-YIELDING = 8
-LAST = 15
+YIELDING = 8  # This nice value gives a sixth of the usual share of the CPU.
 
-UNITS = ("tests/unit", "tests/property")
 ONE_JOB = "tests/stack/test_testing_module.py::test_on_a_stack_of_its_own"
 DEMO = "tests/stack/test_demo.py"
 COMPOSE = "tests/containers/compose"
@@ -48,8 +55,6 @@ APART = (  # These tests use none of the shared servers, so they need not wait f
 )
 SUITES_AT_ONCE = 3
 PARTS_AT_ONCE = 2  # A release tolerates no retry, so its tests get more of the CPU.
-ALONE = ("env", "FINALITY_FAST=off")
-FOLDING = ("tests/property", "tests/unit/core/quorum", "tests/unit/core/log")
 
 
 def fast() -> list[Group]:
@@ -72,32 +77,23 @@ def ci() -> list[Group]:
     """All other tests, with the due suites. A new test folder joins the group `servers`."""
     name = chosen_slice()
     print(f"Chaos slice: {name} (set {VARIABLE} to choose another)", flush=True)
-    option = f"--chaos-slice={name}"
-    usual = pytest("not chaos or in_slice", option)
-    slow = pytest("(slow and not chaos) or in_slice", option)
-    patient = pytest("not chaos", hung_s=4500)
+    usual = pytest("not chaos or in_slice", f"--chaos-slice={name}")
     due = chosen_suites(ROOT)
     print(f"Heavy suites: {', '.join(f'{name} ({why})' for name, why in due.items()) or 'none'}", flush=True)
     resting = [f"--ignore={path}" for name, suite in SUITES.items() if name not in due for path in suite.tests]
     ignored = [f"--ignore={path}" for path in (*NEVER_RETRIED, DEMO, COMPOSE, *APART)]
     servers = ["tests", *ignored, *resting, f"--deselect={ONE_JOB}"]
-    alone = pytest("not chaos and (not slow or slow(also_in_python=True))")
-    seeds = [str(BIN / "finality"), "simulate", "--seeds", "20"]
-    # The simulator has no timeouts, so it can live on the time that the other groups leave.
-    simulation = Group("simulation", patient, 80, after=("python-seeds",), tests=["tests/simulation"], nice=LAST)
+    seeds = [*WITHOUT_ACCELERATOR, str(BIN / "finality"), "simulate", "--seeds", "20"]
+    serverless = [group for group in suite_groups() if group.name in due and group.name in SERVERLESS_SUITES]
     return [
         Group("demo", usual, 15, tests=[DEMO]),
         Group("install", [sys.executable, str(ROOT / "tests" / "support" / "runner" / "install.py")], 25),
         Group("containers", usual, 45, after=("install",), tests=[COMPOSE]),
         # The demo and the image build take both cores. After that, the container tests often wait.
         Group("apart", usual, 45, after=("install", "demo"), tests=APART),
-        Group("slow", slow, 80, after=("demo",), tests=UNITS, nice=YIELDING),
-        # The other groups use the accelerator if it is installed.
-        Group("python-alone", [*ALONE, *alone], 40, after=("demo",), tests=FOLDING, nice=YIELDING),
-        Group("python-seeds", [*ALONE, *seeds], 60, after=("python-alone",), nice=LAST),
+        Group("python-seeds", seeds, 60, after=("demo",), nice=YIELDING),
         Group("servers", usual, 75, after=("demo", "containers"), tests=servers, workers=SERVER_WORKERS),
-        Group("promises", patient, 80, after=("demo",), tests=["tests/promises", *resting], nice=YIELDING),
-        *([simulation] if "simulation" in due else []),
+        *(group._replace(minutes=80, after=("demo",), nice=YIELDING) for group in serverless),
     ]
 
 
@@ -126,7 +122,7 @@ def record_durations(run: GroupRunner) -> None:
 def record_suites(run: GroupRunner, digests: dict[str, str]) -> None:
     """Record the suites that ran. One that needed a retry has not passed."""
     for name, suite in SUITES.items():
-        if (verdict := run.verdict_of(suite.tests)) is True:
+        if (verdict := run.verdict_of(suite.tests, name if suite.markers else "")) is True:
             record_pass(name, digests[name])
             print(f"The suite {name} is recorded as passed.")
         elif verdict is False:

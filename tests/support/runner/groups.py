@@ -186,12 +186,16 @@ class GroupRunner:
         sys.stdout.flush()
         return not crashes and not any(retries.get(ended.group.name, ended).code for ended in first)
 
-    def verdict_of(self, paths: Sequence[str]) -> bool | None:
-        """Whether the tests in these files and folders passed at the first attempt, or None if that is not known."""
+    def verdict_of(self, paths: Sequence[str], group: str = "") -> bool | None:
+        """Whether the tests in these files and folders passed at the first attempt, or None if that is not known.
+
+        If several groups run tests from the same folder, `group` names the one that counts.
+        """
+        results = [ended for ended in self._first if group in ("", ended.group.name)]
         prefixes = tuple(f"{path}{end}" for path in paths for end in ("/", "::"))
-        if any(test.startswith(prefixes) for ended in self._first for test in ended.not_passed):
+        if any(test.startswith(prefixes) for ended in results for test in ended.not_passed):
             return False
-        complete = [ended for ended in self._first if not ended.code or ended.not_passed]
+        complete = [ended for ended in results if not ended.code or ended.not_passed]
         return any(test.startswith(prefixes) for ended in complete for test in ended.passed) or None
 
     def times(self) -> list[dict[str, Any]]:

@@ -18,8 +18,6 @@ INDIRECT = {
     "core/jobs/reruns": "tests/unit/core/jobs/test_rerun_chains.py",
     "core/jobs/rollouts": "tests/unit/features/rollouts/test_canaries_in_fold.py",
     "core/jobs/fast_path": "tests/property/test_usual_borders.py",
-    "features/redaction": "tests/promises/test_accountability.py",
-    "features/run_timeline": "tests/promises/test_timeline_stories.py",
     "old_names": "tests/unit/released/test_released.py",
     "verify/refold/attempts": "tests/property/test_fold_version_5_two_ways.py",
     "workers/copier": "tests/sites/test_copier_resumes.py",
@@ -28,7 +26,7 @@ INDIRECT = {
 
 def always_run(root: Path) -> dict[str, str]:
     """The path and text of each test file that every CI run includes."""
-    left_out = (*NOT_COUNTED, *(path for suite in SUITES.values() for path in suite.tests))
+    left_out = (*NOT_COUNTED, *(path for suite in SUITES.values() if not suite.markers for path in suite.tests))
     files = {str(path.relative_to(root)): path.read_text("utf-8") for path in (root / "tests").rglob("test_*.py")}
     is_optional = re.compile(r"^pytestmark = .*\b(chaos|outside_data)\b", re.M).search
     return {name: text for name, text in files.items() if not name.startswith(left_out) and not is_optional(text)}

@@ -16,17 +16,35 @@ from typing import NamedTuple
 from support.runner.file_digest import file_digest
 from support.runner.groups import Group, pytest
 
-__all__ = ["SUITES", "chosen_suites", "digest_of", "record_failure", "record_pass", "suite_groups"]
+__all__ = [
+    "SERVERLESS_SUITES",
+    "SUITES",
+    "UNITS",
+    "WITHOUT_ACCELERATOR",
+    "chosen_suites",
+    "digest_of",
+    "record_failure",
+    "record_pass",
+    "suite_groups",
+]
 
 VARIABLE = "FINALITY_SUITES"
 RECORD = Path(__file__).with_name("suites.json")
+UNITS = ("tests/unit", "tests/property")
+WITHOUT_ACCELERATOR = ("env", "FINALITY_FAST=off")
 
 
 class Suite(NamedTuple):
-    """tests: files and folders. code: what they are mainly about, below `services/finality`."""
+    """tests: files and folders. code: what they are mainly about, below `services/finality`.
+
+    A suite with `markers` shares its folders with `make test`, and runs the tests that this expression selects.
+    `prefix` is a command that starts pytest.
+    """
 
     tests: tuple[str, ...]
     code: tuple[str, ...]
+    markers: str = ""
+    prefix: tuple[str, ...] = ()
 
 
 _STACK = tuple(f"tests/stack/test_stack{part}.py" for part in ("", "_failures", "_jars", "_servers"))
@@ -34,9 +52,27 @@ _AIRFLOW = tuple(f"tests/producers/test_{name}.py" for name in ("airflow_actions
 _REGRESSIONS = tuple(
     f"tests/promises/test_{name}.py" for name in ("regressions", "company_coverage", "judge", "replays")
 )
+_PROMISES = sorted(f"tests/promises/{path.name}" for path in Path(__file__).parents[2].glob("promises/test_*.py"))
+_COMPANY = (".", "../../tests/promises", "../../schemas")
 _RELAYS = ("client/relaying.py", "client/dagster_relay.py", "client/prefect_relay.py")
 _LOGINS = ("connection_check", "errors", "logins", "msk_login", "oidc_login", "shared_token", "token_client")
-SUITES = {
+# These suites only compute, and any change to the source makes them due.
+SERVERLESS_SUITES = {
+    "regressions": Suite(_REGRESSIONS, _COMPANY),
+    "slow": Suite(UNITS, (".", "../finality-fast/src", "../../schemas"), "slow and not chaos"),
+    "stories": Suite(
+        tuple(path for path in _PROMISES if path not in _REGRESSIONS),
+        (*_COMPANY, "features/redaction", "features/run_timeline"),
+    ),
+    "simulation": Suite(("tests/simulation",), (".", "lab/simulation/failures")),
+    "python-alone": Suite(
+        ("tests/property", "tests/unit/core/quorum", "tests/unit/core/log"),
+        (".",),
+        "not chaos and (not slow or slow(also_in_python=True))",
+        WITHOUT_ACCELERATOR,
+    ),
+}
+SUITES = SERVERLESS_SUITES | {
     "agent": Suite(
         ("tests/systems/agent",),
         ("features/agent", "features/agent/ebpf", "api/nodes", "features/kubernetes/guard", "features/scripts"),
@@ -129,15 +165,12 @@ SUITES = {
         ("../../compose.yaml", "../../deploy/compose", "../../deploy/image", "../../deploy/local-images"),
     ),
     "registry": Suite(("tests/systems/registry",), ("features/topics",)),
-    # These tests are deterministic, and any change to the source or to the simulated company makes them due.
-    "regressions": Suite(_REGRESSIONS, (".", "../../tests/promises", "../../schemas")),
     "rollouts": Suite(
         ("tests/systems/rollouts",),
         ("features/rollouts", "api/rollouts", "site/audit", "features/alerts/audit_notifications.py"),
     ),
     "schedules": Suite(("tests/systems/schedules",), ("calendar",)),
     "settings": Suite(("tests/systems/settings",), ("components/reloading", "host", "plugins")),
-    "simulation": Suite(("tests/simulation",), (".", "lab/simulation/failures")),  # It is deterministic too.
     "slurm": Suite(("tests/systems/slurm",), ("features/collectors", "sources/slurm", "features/actions/targets")),
     "spark": Suite(
         ("tests/systems/spark",),
@@ -162,13 +195,15 @@ HOLDS = {"agent": tuple(SUITES), "kubelet": ("cgroups",), "slurm": ("cgroups",)}
 
 
 def suite_groups() -> list[Group]:
-    """The heavy suites, each with servers of its own."""
-    groups = [
-        Group(name, pytest("not chaos"), 40, tests=SUITES[name].tests, holds=(name, *HOLDS.get(name, ())))
-        for name in dict.fromkeys((*LONG_SUITES, *SUITES))
-    ]
-    patient = {"command": pytest("not chaos", hung_s=3_000), "minutes": 55}  # One test plays all saved cases.
-    return [group._replace(**patient) if group.name == "regressions" else group for group in groups]
+    """One group for each suite. A suite that needs servers starts its own."""
+    return [_group_of(name) for name in dict.fromkeys((*LONG_SUITES, *SUITES))]
+
+
+def _group_of(name: str) -> Group:
+    suite = SUITES[name]
+    is_serverless = name in SERVERLESS_SUITES  # One of their tests can play all saved cases, or all seeds.
+    command = [*suite.prefix, *pytest(suite.markers or "not chaos", hung_s=3_000 if is_serverless else 1_500)]
+    return Group(name, command, 55 if is_serverless else 40, tests=suite.tests, holds=(name, *HOLDS.get(name, ())))
 
 
 def digest_of(root: Path, name: str) -> str:

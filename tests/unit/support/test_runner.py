@@ -75,6 +75,8 @@ def test_only_a_pass_at_the_first_attempt_counts_for_a_suite(tmp_path: Path) -> 
     command = [sys.executable, "-m", "pytest", "-pxdist.plugin", "-psupport.runner.results"]
     assert run.all([Group("some", command, 10, tests=["."])])
     assert [run.verdict_of([f"test_{name}.py"]) for name in "abcd"] == [True, False, None, None]
+    assert run.verdict_of(["test_a.py"], "some") is True
+    assert run.verdict_of(["test_a.py"], "another") is None
 
 
 def test_groups_run_together_unless_they_conflict_or_exceed_the_limit(tmp_path: Path) -> None:
