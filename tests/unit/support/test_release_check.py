@@ -69,7 +69,8 @@ def test_every_chaos_test_belongs_to_exactly_one_part():
 
 def test_every_suite_belongs_to_a_part_and_the_other_tests_exist():
     places = selected("not chaos")
-    assert {test for suite in SUITES.values() for test in suite.tests} <= set(places)
+    for suite in SUITES.values():
+        assert set(suite.tests) <= set(selected(suite.markers or "not chaos"))
     for file, _, test in (place.partition("::") for place in places if "::" in place):
         assert f"def {test}(" in text_of(ROOT / file)
 
