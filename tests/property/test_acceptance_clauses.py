@@ -16,6 +16,7 @@ from typing import NamedTuple
 
 import pytest
 
+from finality.accelerator import ACCELERATOR
 from finality.core.log import accept_blocks as attested
 from property.test_fold_acceptance import DR, PRIMARY, play
 from unit.core.quorum import test_signing as signed
@@ -44,10 +45,11 @@ class Clause(NamedTuple):
 
 
 def clauses() -> Iterator[Clause]:
-    """All of them, from the source."""
+    """Yield every clause in the source, except the one that only the accelerator's rows reach if that is off."""
     for name in JUDGES:
         for number, found in enumerate(REFUSAL.finditer(inspect.getsource(getattr(attested, name)))):
-            yield Clause(name, number, found[1] or found[2])
+            if ACCELERATOR.module is not None or (name, number) != ("follow_rows", 0):
+                yield Clause(name, number, found[1] or found[2])
 
 
 @contextmanager

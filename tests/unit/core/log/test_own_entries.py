@@ -48,11 +48,11 @@ def test_no_entry_is_hashed_twice(replica: Replica, monkeypatch: pytest.MonkeyPa
 
 
 @pytest.mark.parametrize(("place", "is_reused"), [(0, False), (-1, True)])
-def test_own_chain_values_are_reused_only_if_the_first_one_continues_the_log(replica, place, is_reused) -> None:
+def test_own_chain_values_are_reused_only_if_they_continue_the_log(replica, place, is_reused) -> None:
     value = block_of(replica)
     rows = list(replica.window)
-    rows[place].chain = bytes(32)
-    rows[-1].chain = bytes(32)
+    for row in rows[place:]:
+        row.chain = bytes(32)
     replica.window.clear()
     for row in rows:
         replica.window.append(row)
